@@ -70,7 +70,10 @@ export function parseDockerfile(
   const flags = nodeArgs.slice(0, -1);
   const program = nodeArgs.at(-1);
   if (executable !== 'node' || program === undefined)
-    throw new Error('the ENTRYPOINT of the Dockerfile does not start a program with node');
+    throw new Error(
+      'the benchmark cannot tell how to start the node, because the ENTRYPOINT in the Dockerfile does not have ' +
+        'the form ["node", ...flags, program]. Change the ENTRYPOINT, or adapt bench/build.ts',
+    );
 
   const allVariables = listInstructionArguments(lines, 'ENV').flatMap(parseEnvAssignments);
   const variables = allVariables.filter(([name]) => !CONTAINER_ONLY_VARIABLES.test(name));

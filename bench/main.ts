@@ -28,7 +28,7 @@ const EXIT_OK = 0;
 const EXIT_THRESHOLD_MISSED = 1;
 const EXIT_NOT_MEASURED = 3;
 const EXIT_CODE_HELP = `
-Exit: 0 measured, 1 a threshold is missed (with --gate), 3 wrong usage or the run failed, 130 interrupted.`;
+Exit codes: 0 success, 1 a threshold was missed (with --gate), 3 wrong usage or the run failed, 130 interrupted.`;
 
 /** The command-line options that every suite has in addition to its own. */
 interface CommonOptions {
@@ -62,8 +62,8 @@ function registerSuite<Options>(suite: Suite<Options>): void {
   for (const option of suite.options) command.addOption(option);
 
   command
-    .option('--gate', 'exit with 1 if a threshold is missed')
-    .option('--json <file>', 'also write the table to this file')
+    .option('--gate', 'exit with code 1 if a result misses its threshold')
+    .option('--json <file>', 'also write the results to this file as JSON')
     .option('--plot <file>', 'also draw the ratios as an SVG file')
     .action(async (options: Options & CommonOptions) => {
       const exitCode = await runSuite(suite, options);

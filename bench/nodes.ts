@@ -114,7 +114,11 @@ export async function startNodes(
   try {
     const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: START_TIMEOUT_MS, signal: sandbox.signal };
     const pollResult = await poll(checkAllConnected, pollOptions);
-    if (pollResult === null) throw new Error(`the nodes did not link within ${START_TIMEOUT_MS / 1_000} s`);
+    if (pollResult === null)
+      throw new Error(
+        `the nodes did not all connect to each other within ${START_TIMEOUT_MS / 1_000} s. ` +
+          'Check that the machine is not overloaded, and run the benchmark again',
+      );
     return nodes;
   } finally {
     for (const { client } of nodes) client.close();
@@ -164,7 +168,7 @@ export function assertRunning(child: ChildProcess, directory: string): void {
   if (exitStatus === null) return;
 
   const log = readFileSync(join(directory, LOG_FILE), 'utf8');
-  throw new Error(`a node exited with ${exitStatus}:\n${getLogTail(log)}`);
+  throw new Error(`a node exited unexpectedly with ${exitStatus}. Its log ends with:\n${getLogTail(log)}`);
 }
 
 /** Converts a build into the options that make the chaos lab's cluster of processes run that build. */
@@ -202,7 +206,7 @@ export async function writeRecords(client: HttpNodeClient, recordCount: number):
       path: '/api/lattice/state',
       body: JSON.stringify({ entries }),
     });
-    if (status >= 300) throw new Error(`a batch was answered with ${status}: ${JSON.stringify(data)}`);
+    if (status >= 300) throw new Error(`a batch write failed with HTTP ${status}: ${JSON.stringify(data)}`);
   }
 }
 

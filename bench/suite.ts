@@ -59,7 +59,7 @@ export function isThresholdMet({ value, reference, threshold }: ResultRow): bool
 
 /** Creates the option `--only`, which selects some of a suite's measurements. By default, all are selected. */
 export function createOnlyOption(measurementNames: readonly string[]): Option {
-  return new Option('--only <measures...>', 'run only these')
+  return new Option('--only <measures...>', 'run only these measurements')
     .choices(measurementNames)
     .default(measurementNames, 'all');
 }
@@ -73,7 +73,8 @@ export function computeMedian(values: readonly number[]): number {
   const sortedValues = values.toSorted((a, b) => a - b);
   const upperMiddle = sortedValues[Math.floor(sortedValues.length / 2)];
   const lowerMiddle = sortedValues[Math.floor((sortedValues.length - 1) / 2)];
-  if (upperMiddle === undefined || lowerMiddle === undefined) throw new RangeError('no values for a median');
+  if (upperMiddle === undefined || lowerMiddle === undefined)
+    throw new RangeError('cannot compute the median of an empty list');
 
   return (lowerMiddle + upperMiddle) / 2;
 }

@@ -53,7 +53,8 @@ export class EndpointPool {
     // The option is either one URL or an array of URLs.
     const urls = [options.endpoints].flat();
     this.#endpoints = urls.map((url) => new Endpoint(url, options));
-    if (this.#endpoints.length === 0) throw new TypeError('endpoints is empty');
+    if (this.#endpoints.length === 0)
+      throw new TypeError('The option `endpoints` is empty. Pass the URL of at least one node.');
     this.#options = options;
   }
 

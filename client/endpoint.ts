@@ -48,7 +48,10 @@ export class Endpoint {
     const { origin, pathname, username, password } = new URL(url);
     const hasCredentials = username !== '' || password !== '';
     if (!origin.startsWith('http') || hasCredentials)
-      throw new TypeError('An endpoint must be an http or https URL without a user name or password.');
+      throw new TypeError(
+        'Each URL in the option `endpoints` must be an http or https URL without a ' +
+          'user name or password. To authenticate, use the option `token`.',
+      );
 
     const pathWithoutTrailingSlashes = pathname.replace(/\/+$/, '');
     this.#baseUrl = origin + pathWithoutTrailingSlashes;
@@ -110,7 +113,14 @@ export class Endpoint {
 
     const bearerToken = typeof token === 'function' ? await waitUnlessAborted(token(), signal) : token;
     if (signal.aborted)
-      return { failure: 'not done', error: new LatticeError('The token did not come in time.', 0) };
+      return {
+        failure: 'not done',
+        error: new LatticeError(
+          'The request was not sent, because the function in the option `token` did not return a ' +
+            'token in time. Make that function faster, or raise the option `tryMs`.',
+          0,
+        ),
+      };
 
     const { body } = request;
     const headers = createHeaders(request, deadline, bearerToken);
@@ -167,7 +177,10 @@ function createHeaders(
   // `fetch` would refuse such a header too, but its error would look like a lost connection, and reveal the token.
   for (const [name, value] of Object.entries(headers)) {
     if (INVALID_HEADER_CHARACTER.test(value))
-      throw new TypeError(`${name} has a character that is not printable ASCII.`);
+      throw new TypeError(
+        `The request was not sent, because its header ${name} has a character that is not ` +
+          'printable ASCII. Check the token or option that this header is built from.',
+      );
   }
   return headers;
 }

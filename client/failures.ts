@@ -55,7 +55,9 @@ export function classifyErrorResponse(
 
   const isFromNode = error.type.startsWith(PROBLEM_TYPE_PREFIX);
   if (!isFromNode) {
-    const message = `The answer of ${endpointUrl} is not from a node: HTTP ${status} ${createExcerpt(bodyText)}`;
+    const message =
+      `The response from ${endpointUrl} is not from a node, so check the URL and any proxy in between: ` +
+      `HTTP ${status} ${createExcerpt(bodyText)}`;
     return { failure: classifyProxyStatus(status), error: new LatticeError(message.trim(), status) };
   }
 
@@ -86,7 +88,7 @@ export function classifyFetchError(endpointUrl: string, fetchError: unknown): Fa
 
   const reason = message.includes(code) ? message : `${message} (${code})`;
   const error = new LatticeError(
-    `No answer from ${endpointUrl}: ${reason.trim()}`,
+    `No response from ${endpointUrl}: ${reason.trim()}. Check that the node is running and reachable`,
     0,
     {},
     { cause: fetchError },

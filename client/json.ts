@@ -38,12 +38,13 @@ export function stringify(value: unknown, location: string, depth = 0): string {
     throw createNotJsonError(location, description);
   }
   if (depth > MAX_DEPTH) throw createNotJsonError(location, 'circular, or nested too deeply');
-  if (hasEnumerableSymbol(value)) throw createNotJsonError(location, 'an object with a symbol as a name');
+  if (hasEnumerableSymbol(value))
+    throw createNotJsonError(location, 'an object with a symbol as a property name');
 
   if (Array.isArray(value)) {
     const items = Array.from(value, (item, index) => stringify(item, `${location}[${index}]`, depth + 1));
     const hasNamedProperties = Object.keys(value).length > items.length;
-    if (hasNamedProperties) throw createNotJsonError(location, 'an array with named members');
+    if (hasNamedProperties) throw createNotJsonError(location, 'an array with named properties');
     return `[${items.join()}]`;
   }
 
@@ -71,7 +72,10 @@ function isPlainObject(value: object): boolean {
 
 function createNotJsonError(location: string, description: string): TypeError {
   const shortLocation = location.slice(0, MAX_LOCATION_LENGTH_IN_ERROR);
-  return new TypeError(`Nothing was written: ${shortLocation} is ${description}, which JSON cannot hold.`);
+  return new TypeError(
+    `Nothing was written: ${shortLocation} is ${description}, which JSON ` +
+      'cannot represent. Convert the value to plain JSON data first.',
+  );
 }
 
 /**
@@ -105,7 +109,10 @@ export function parse(text: string): unknown {
     const isNumber = quotedString === undefined;
     if (isNumber && mayBeRounded(token)) {
       const shortNumber = token.slice(0, MAX_NUMBER_LENGTH_IN_ERROR);
-      throw new RangeError(`The stored number ${shortNumber} does not fit a double.`);
+      throw new RangeError(
+        `The stored number ${shortNumber} does not fit a double, so ` +
+          'JavaScript would round it. Store such numbers as strings.',
+      );
     }
   }
   return hasEscapedName ? parseWithEscapedNames(text) : value;

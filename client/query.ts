@@ -13,7 +13,11 @@ export function formatQuery(parameters: Readonly<Record<string, string | undefin
   const encodedParameters: string[] = [];
   for (const [name, value] of Object.entries(parameters)) {
     if (value === undefined) continue;
-    if (LONE_SURROGATE.test(value)) throw new TypeError(`The ${name} has a lone surrogate.`);
+    if (LONE_SURROGATE.test(value))
+      throw new TypeError(
+        `The ${name} is not valid Unicode, because it has a lone surrogate (half of a UTF-16 ` +
+          'pair). Check whether the string was cut in the middle of a character.',
+      );
     encodedParameters.push(`${name}=${encodeURIComponent(value)}`);
   }
   return encodedParameters.length === 0 ? '' : `?${encodedParameters.join('&')}`;

@@ -163,7 +163,8 @@ export class RetryState {
     // The status is 0 even if a retry got a 412 (precondition failed). The lost attempt itself may have caused that
     // 412, so it must not make the caller's retry loop apply the write again.
     return new UnknownOutcomeError(
-      `Nobody knows whether the write was done: ${message}`,
+      'The write may or may not have been applied. Read the affected ' +
+        `keys before you repeat the write. Cause: ${message}`,
       0,
       {},
       { cause: mainError },

@@ -139,7 +139,9 @@ async function* readConnection(
     const hasIdleTimeoutExpired = connectionController.signal.aborted;
     if (hasIdleTimeoutExpired) {
       endpointPool.preferNextEndpoint();
-      const message = `The watch got nothing for ${idleTimeoutMs} ms. The node is frozen, or a proxy is buffering.`;
+      const message =
+        `The watch received no data for ${idleTimeoutMs} ms, and will reconnect. If this recurs, ` +
+        'check whether the node is frozen or a proxy is buffering the stream.';
       yield new ConnectionStatus(new LatticeError(message, 0));
       return;
     }
@@ -158,5 +160,10 @@ async function* readConnection(
 }
 
 function createCutOffError(): LatticeError {
-  return new LatticeError('The node reaches no other member.', 503, { type: CUT_OFF_PROBLEM_TYPE });
+  return new LatticeError(
+    'The node cannot reach any other member of its cluster, so its data may be out of ' +
+      'date. Check its network, or add other nodes to the option `endpoints`.',
+    503,
+    { type: CUT_OFF_PROBLEM_TYPE },
+  );
 }

@@ -55,7 +55,9 @@ export async function buildPage(): Promise<PageFiles> {
   const scriptBytes = computeGzippedScriptBytes(files);
   if (scriptBytes > MAX_GZIPPED_SCRIPT_BYTES) {
     throw new RangeError(
-      `the page's script weighs ${scriptBytes} bytes, at most ${MAX_GZIPPED_SCRIPT_BYTES}`,
+      `the page's script is ${scriptBytes} bytes after gzip, but the limit is ` +
+        `${MAX_GZIPPED_SCRIPT_BYTES}. Make the script smaller, or raise MAX_GZIPPED_SCRIPT_BYTES in ` +
+        'demo/build.ts',
     );
   }
   return files;

@@ -47,7 +47,7 @@ const UnstarvedMs = z
   .int()
   .min(0)
   .max(3_600_000)
-  .describe('time in which a busy machine starves the nodes is left out');
+  .describe('in milliseconds, not counting time in which the nodes wait for a CPU on a busy machine');
 
 const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
   /** An operator forces the node to use one lung, and afterwards lets the node choose its lung again. */
@@ -90,7 +90,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
     fields: {},
     findUnsupportedReason: findMissingPortsReason,
     perform: (context, member) => {
-      context.reportProgress(`an intruder at ${member.node.name}`);
+      context.reportProgress(`trying to connect to ${member.node.name} as a non-member`);
       return intrude(context, member);
     },
   },
@@ -110,7 +110,9 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
       if (reason !== null) return reason;
 
       // Only the hardened set-up (./cluster/bank.ts) has tokens that can be revoked.
-      return cluster.bank ? null : 'it needs `setup: bank`';
+      return cluster.bank
+        ? null
+        : "revoking a token requires nodes that use API tokens; add `setup: bank` to the scenario's settings";
     },
     perform: revokeToken,
   },
@@ -148,7 +150,10 @@ export const actionsWorkload: TargetWorkload = {
 export function findForceOverlapProblem(steps: readonly ScheduledStep[]): string | null {
   const forceSteps = steps.filter(isForceStep);
   const hasConflict = forceSteps.some((forceStep) => steps.some((step) => canInterrupt(step, forceStep)));
-  return hasConflict ? '`force` may overlap only with a partition, or with steps on other nodes' : null;
+  return hasConflict
+    ? 'a `force` step overlaps with a step that could interrupt its node. Change the timing, ' +
+        'so that `force` overlaps only with partitions or with steps on other nodes'
+    : null;
 }
 
 /** Returns the reason why the cluster cannot run the action on these nodes, or null if it can. */
@@ -159,7 +164,8 @@ function findUnsupportedStepReason(
 ): string | null {
   const existingNodes = cluster.nodes.map(({ name }) => name);
   const missingNames = requestedNodes.filter((name) => !existingNodes.includes(name)).join(', ');
-  if (missingNames !== '') return `there is no ${missingNames}; the nodes are ${existingNodes.join(', ')}`;
+  if (missingNames !== '')
+    return `the cluster has no node named ${missingNames}; use one of ${existingNodes.join(', ')}`;
 
   return definition.findUnsupportedReason?.(cluster) ?? null;
 }
@@ -167,7 +173,9 @@ function findUnsupportedStepReason(
 function findMissingPortsReason(cluster: GateContext['cluster']): string | null {
   // A cluster creates clients itself only if its nodes are simulated, and so have no network ports.
   const hasPorts = cluster.createClient === undefined;
-  return hasPorts ? null : 'these nodes have no ports to connect to';
+  return hasPorts
+    ? null
+    : 'simulated nodes have no network ports to connect to; use --cluster processes or --cluster containers';
 }
 
 function isForceStep(step: ScheduledStep): step is ScheduledAction {

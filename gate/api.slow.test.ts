@@ -25,7 +25,7 @@ describe('one lab, step by step', () => {
     await expect(lab.inject({ explode: 'node1' })).rejects.toThrow(/needs exactly one of .*kill/);
     await expect(lab.kill('node9')).rejects.toThrow(/node9/);
     // @ts-expect-error
-    await expect(lab.inject({ kill: 'node1', for: '1s' })).rejects.toThrow(/without times/);
+    await expect(lab.inject({ kill: 'node1', for: '1s' })).rejects.toThrow(/without `after`, `at` or `for`/);
     await expect(lab.inject({ crash: 'node1' })).rejects.toThrow(/capability crash/);
     await expect(lab.node('node1')).toReachStatus({ sync_mode: 'P2P' });
   });
@@ -53,8 +53,10 @@ describe('one lab, step by step', () => {
   });
 
   it('passes no claim that it has not checked, even with not', async () => {
-    await expect(expect(lab).toHold('linearizable')).rejects.toThrow(/linearizable is not proven/);
-    await expect(expect(lab).not.toHold('linearizable')).rejects.toThrow(/linearizable is not proven/);
+    await expect(expect(lab).toHold('linearizable')).rejects.toThrow(/linearizable could not be verified/);
+    await expect(expect(lab).not.toHold('linearizable')).rejects.toThrow(
+      /linearizable could not be verified/,
+    );
   });
 
   it('records a schedule that replay reads', async () => {
@@ -78,8 +80,8 @@ it('passes nothing after an unproven fault, even with not', async () => {
   const lab = await processes.start();
   // There is no backup to restore.
   const restore = await lab.inject({ restore: 'node1' });
-  await expect(restore.heal()).rejects.toThrow(/the fault is not proven/);
-  await expect(expect(lab).toConverge()).rejects.toThrow(/convergence is not proven/);
-  await expect(expect(lab).not.toConverge()).rejects.toThrow(/convergence is not proven/);
+  await expect(restore.heal()).rejects.toThrow(/the fault could not be verified/);
+  await expect(expect(lab).toConverge()).rejects.toThrow(/convergence could not be verified/);
+  await expect(expect(lab).not.toConverge()).rejects.toThrow(/convergence could not be verified/);
   await expect(expect(lab).not.toPass()).rejects.toThrow(/verdict: inconclusive/);
 });

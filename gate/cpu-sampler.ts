@@ -58,7 +58,9 @@ export function startCpuSampling(
   const sampleUntilStopped = async (): Promise<void> => {
     let previous = await takeReading();
     if (previous.clusterTimes === null)
-      lab.reportProgress('waiting for a processor cannot be measured: time limits double');
+      lab.reportProgress(
+        'this system cannot measure how long processes wait for a CPU, so all time limits are doubled',
+      );
 
     while (!stopController.signal.aborted) {
       await time.wait(SAMPLE_INTERVAL_MS, stopController.signal);

@@ -9,7 +9,8 @@ const defaultTargetPath = path.relative('.', path.join(import.meta.dirname, 'def
 
 /** The lab shows this advice if it cannot use Docker. */
 const setupAdvice =
-  'docs/how-to/offline.md explains how to get an engine and a base image. --cluster processes needs neither.';
+  'docs/how-to/offline.md explains how to install Docker and get the ' +
+  'base image. To run without Docker, use --cluster processes.';
 
 // This variable sets the program name in the lab's messages. The lab reads the variable while it is being loaded, so
 // the import must be dynamic and come afterwards.

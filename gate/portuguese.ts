@@ -16,7 +16,7 @@ export const TRANSLATIONS: Translations = {
   'a root means something': 'a raiz tem significado',
   'stored data stays': 'os dados guardados ficam',
   'traffic and reads are private': 'tráfego e leituras são privados',
-  'only one member lies': 'só um membro mente',
+  'only one malicious member is tested': 'só um membro malicioso é testado',
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge':
     'sem atualização, memória cheia, restauração em um nó vazio, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',
@@ -30,33 +30,39 @@ export const TRANSLATIONS: Translations = {
 
   // The claims that the checkers verify.
   'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
-  'bad input gets a 4xx problem and changes nothing':
-    'uma entrada inválida recebe um problema 4xx e não altera nada',
+  'an invalid request gets a 4xx error response and changes nothing':
+    'uma requisição inválida recebe uma resposta de erro 4xx e não altera nada',
   'a node writes all of a batch or nothing': 'um nó grava todo o lote ou nada',
-  'a node accepts a conditional write exactly if its condition holds there':
+  'a node accepts a conditional write if and only if the condition is true on that node':
     'um nó aceita uma escrita condicional se, e somente se, a condição vale nele',
   'a deleted value stays deleted': 'um valor excluído continua excluído',
   'a value expires after its time-to-live, and not before':
     'um valor expira depois de seu tempo de vida, e não antes',
-  'a listing has the keys of its range in order, as reads show them':
-    'uma listagem tem as chaves de seu intervalo em ordem, como as leituras as mostram',
-  'nodes show only what clients have written': 'os nós só mostram o que os clientes escreveram',
-  'every proof verifies offline, and proves the answer':
-    'toda prova é verificável offline e prova a resposta',
-  'a watch has every change of its node': 'um watch recebe toda alteração de seu nó',
-  'a write with w= is acknowledged only when that many members have it':
-    'uma escrita com w= só é confirmada quando esse número de membros a tem',
+  'a key listing returns the keys of its range in order, and agrees with reads of single keys':
+    'uma listagem retorna as chaves de seu intervalo em ordem, e concorda com as leituras de cada chave',
+  'nodes return only values that clients have written':
+    'os nós só retornam valores que os clientes escreveram',
+  'every Merkle proof can be verified offline, and matches the value that the node returned':
+    'toda prova de Merkle é verificável offline e corresponde ao valor que o nó retornou',
+  'a watch (change stream) delivers every change on its node':
+    'um watch (fluxo de alterações) entrega toda alteração de seu nó',
+  'a write that requires several copies (w=) is acknowledged only when that many members have stored it':
+    'uma escrita que exige várias cópias (w=) só é confirmada quando esse número de membros a armazenou',
   'no time is far beyond its budget': 'nenhum tempo excede muito a sua meta',
   'writes reach every node that either lung connects':
     'as escritas chegam a todo nó que algum pulmão conecta',
-  'concurrent writes to a key are both kept, with the same winner everywhere, and reported':
-    'escritas simultâneas são preservadas e informadas, com a mesma vencedora em todo nó',
-  'all nodes end with one root and the same values':
-    'todos os nós terminam com uma só raiz e os mesmos valores',
-  "every node's root matches its entries": 'a raiz de cada nó corresponde a seus registros',
-  'exactly the callers with the right may write and operate': 'só quem tem o direito pode escrever e operar',
-  'exactly the callers with the right may read': 'só quem tem o direito pode ler',
-  'a revoked member neither gets nor spreads new records':
+  'concurrent writes to a key are all kept and reported as a conflict, with the same winner on every node':
+    'escritas simultâneas em uma chave são preservadas e ' +
+    'informadas como conflito, com a mesma vencedora em todo nó',
+  'all nodes end with the same Merkle root and the same values':
+    'todos os nós terminam com a mesma raiz de Merkle e os mesmos valores',
+  "every node's Merkle root matches the data that the node stores":
+    'a raiz de Merkle de cada nó corresponde aos dados que ele armazena',
+  'writes and operator requests succeed for authorised clients, and only for those':
+    'escritas e requisições de operador funcionam para clientes autorizados, e só para eles',
+  'reads succeed for authorised clients, and only for those':
+    'leituras funcionam para clientes autorizados, e só para eles',
+  'a revoked member can neither receive nor spread new records':
     'um membro revogado não recebe nem espalha registros novos',
   'the operator revokes a member and a token: neither gets or spreads a new record':
     'o operador revoga um membro e um token: nenhum deles recebe nem espalha registros novos',
@@ -66,16 +72,16 @@ export const TRANSLATIONS: Translations = {
     'uma reversão traz de volta os valores e os prazos de validade do backup',
   'draws 80 clusters, each with a minute of random faults: all keep their promises':
     'sorteia 80 clusters, cada um com um minuto de falhas aleatórias: todos cumprem as promessas',
-  'simulated clusters keep their promises under random faults':
-    'clusters simulados cumprem as promessas sob falhas aleatórias',
-  'a removed cluster key stays refused on both lungs':
-    'uma chave de cluster removida continua recusada nos dois pulmões',
-  'after a recovery, every pair of nodes communicates on each lung':
-    'depois de uma recuperação, cada par de nós se comunica pelos dois pulmões',
+  'simulated clusters keep their guarantees under random faults':
+    'clusters simulados mantêm suas garantias sob falhas aleatórias',
+  'nodes reject a removed cluster key over both P2P and HTTP':
+    'os nós recusam uma chave de cluster removida, por P2P e por HTTP',
+  'after a recovery, every pair of nodes communicates over both P2P and HTTP':
+    'depois de uma recuperação, cada par de nós se comunica por P2P e por HTTP',
   'after a recovery, a write with w=all succeeds on every node':
     'depois de uma recuperação, uma escrita com w=all tem sucesso em todo nó',
-  'after a recovery, every node is ready, and its local health is normal':
-    'depois de uma recuperação, todo nó está pronto, e sua saúde local é normal',
+  'after a recovery, every node is ready, and uses its normal timeouts again':
+    'depois de uma recuperação, todo nó está pronto e volta a usar seus tempos limite normais',
   'after a recovery, no node keeps more connections than its pools allow':
     'depois de uma recuperação, nenhum nó mantém mais conexões do que seus pools permitem',
   'member revoked': 'membro revogado',
@@ -104,7 +110,7 @@ export const TRANSLATIONS: Translations = {
     'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
 
   // The descriptions of the scenarios.
-  'keeps the machine at a load of forty for a minute: all nodes converge afterwards':
+  'keeps the machine at a load average of 40 for a minute: all nodes converge afterwards':
     'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'moves the clock of one node two minutes ahead: the node gains no priority and loses no write':
     'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
@@ -122,8 +128,9 @@ export const TRANSLATIONS: Translations = {
     'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
   'tries both lungs without the cluster key, then a member forges records: all is refused':
     'tenta os dois pulmões sem a chave do cluster, depois um membro forja registros: tudo é recusado',
-  'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
-    'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
+  'a malicious member joins and forges many kinds of messages: nothing is lost, and the others agree and serve':
+    'um membro malicioso entra e envia vários tipos de mensagens forjadas: ' +
+    'nada se perde, e os demais nós concordam e seguem atendendo',
   'drops a fifth of all packets of two nodes, and delays those of a third: every write still arrives':
     'descarta um quinto dos pacotes de dois nós e atrasa os de um terceiro: todas as escritas ainda chegam',
   'adds a node and removes it again: the newcomer gets the data, and nothing is lost':
@@ -154,18 +161,22 @@ export const TRANSLATIONS: Translations = {
     'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
-  'payers overspend and repeat ids under a sample of the single failures: both sites go on paying':
-    'pagadores gastam além do saldo e repetem ids sob uma amostra das falhas isoladas: os dois sites seguem pagando',
-  'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay':
-    'cada falha isolada de um nó, de um pulmão, de um processo ou do enlace entre os sites: os dois seguem pagando',
-  'a sample of the pairs of faults that change state, while payments run: every promise holds':
-    'uma amostra dos pares de falhas que alteram o estado, durante pagamentos: todas as promessas se mantêm',
-  'each other fault that changes state, and then the one in the name, while payments run':
-    'cada uma das outras falhas que alteram o estado, seguida da que está no nome, durante pagamentos',
+  'clients overspend and reuse payment ids during a sample of single failures: both sites keep settling payments':
+    'clientes gastam além do saldo e repetem ids de pagamento durante uma ' +
+    'amostra de falhas isoladas: os dois sites seguem liquidando pagamentos',
+  'fails each node, transport, ledger process and link between sites in turn: both sites keep settling payments':
+    'faz falhar cada nó, transporte e processo do livro-razão, e o enlace entre ' +
+    'os sites, um por vez: os dois sites seguem liquidando pagamentos',
+  'injects a sample of the pairs of faults that change stored state, while payments run: no guarantee is violated':
+    'injeta uma amostra dos pares de falhas que alteram o estado ' +
+    'armazenado, durante pagamentos: nenhuma garantia é violada',
+  'injects each other state-changing fault, followed by the fault that names the scenario, while payments run':
+    'injeta cada uma das outras falhas que alteram o estado armazenado, ' +
+    'seguida da falha que dá nome ao cenário, durante pagamentos',
   'the same payers under a cut, and a power loss of all nodes':
     'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
-  "injects random faults for --duration, under the ledger's payers":
-    'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
+  'injects random faults for --duration, while clients send payments to the ledger':
+    'injeta falhas aleatórias por --duration, enquanto clientes enviam pagamentos ao livro-razão',
   'nodes sleep and crash at each of their failpoints: nothing is lost':
     'os nós pausam e caem em cada um de seus failpoints: nada se perde',
   'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost':
@@ -187,8 +198,9 @@ export const TRANSLATIONS: Translations = {
   'P2P port taken': 'porta P2P ocupada',
   '{mode} forced': '{mode} forçado',
   'automatic again': 'automático de novo',
-  'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.':
-    'Sem --strict-timing, nós reais reprovam acima do triplo da meta. A espera por um processador não conta.',
+  'Without --strict-timing, real nodes fail only above three times a budget. Waiting for a CPU does not count.':
+    'Sem --strict-timing, nós reais só reprovam se levarem mais que o ' +
+    'triplo da meta. O tempo de espera por uma CPU não conta.',
 
   // The names of measured times.
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',

@@ -7,8 +7,8 @@ const UNTESTED_STORAGE_CASES =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 
 /**
- * The promises by their ids. `statement` is the short title that reports show. `gap` describes what the gate does not test
- * of that promise.
+ * The promises by their ids. `statement` is the short title that reports show. `gap` describes what the gate does not
+ * test of that promise.
  */
 export const PROMISES = {
   P1: { statement: 'acknowledged writes survive' },
@@ -21,7 +21,7 @@ export const PROMISES = {
   P5: { statement: 'no conflict is swallowed' },
   P6: {
     statement: 'only members take part',
-    gap: 'only one member lies',
+    gap: 'only one malicious member is tested',
   },
   P7: { statement: 'bad input changes nothing' },
   /** Two nodes have equal Merkle roots exactly if they have equal data, and every key has a proof against the root. */

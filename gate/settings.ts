@@ -59,4 +59,6 @@ export const ScenarioSettings = z.strictObject({
  * The schema of a scenario's claim that turns on an optional checker. A checker is optional if it needs something that
  * only some scenarios do.
  */
-export const OptInClaim = z.literal(true, 'must be true; only `except` switches a checker off').optional();
+export const OptInClaim = z
+  .literal(true, 'must be true. To turn a checker off, list it under `except`')
+  .optional();

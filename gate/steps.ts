@@ -11,7 +11,7 @@
 import { LAB_EVENTS, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
 import { hasAllP2pLinks } from './cluster/p2p-links.ts';
 import { poll } from './util/poll.ts';
-import { TOO_STARVED_MESSAGE } from './unstarved-clock.ts';
+import { TOO_STARVED_ADVICE, TOO_STARVED_MESSAGE } from './unstarved-clock.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
 import { LATTICE_EVENTS } from './observations.ts';
@@ -39,7 +39,7 @@ const FINAL_READ_RETRY_INTERVAL_MS = 250;
  * respond are skipped.
  */
 export async function readStatesAfterEarlyEnd(context: GateContext): Promise<void> {
-  context.reportProgress('last reads');
+  context.reportProgress('reading the state of the nodes after the scenario ended early');
   await waitForConvergence(context, EARLY_END_LIMIT_MS).catch((error: unknown) => {
     const isTimeout = error instanceof LimitExceededError || error instanceof NotSteadyError;
     if (!isTimeout) throw error;
@@ -71,15 +71,20 @@ export async function waitUntilOrThrow(
 
 /** Waits until all nodes use P2P, have P2P links to all other nodes, and have equal roots. */
 export async function waitForSteadyState(context: GateContext): Promise<void> {
-  context.reportProgress('steady state');
-  await waitUntilOrThrow(context, 'P2P between all nodes', STEADY_STATE_LIMIT_MS, () => {
-    const observations = listLatestObservations(context);
-    const nodeCount = context.members.length;
-    const isFullyLinked = (observation: Observation | null): boolean =>
-      observation?.status.sync_mode === 'P2P' && hasAllP2pLinks(observation.status, nodeCount);
+  context.reportProgress('waiting for all nodes to connect and synchronise');
+  await waitUntilOrThrow(
+    context,
+    'all nodes to connect over P2P and to have the same data',
+    STEADY_STATE_LIMIT_MS,
+    () => {
+      const observations = listLatestObservations(context);
+      const nodeCount = context.members.length;
+      const isFullyLinked = (observation: Observation | null): boolean =>
+        observation?.status.sync_mode === 'P2P' && hasAllP2pLinks(observation.status, nodeCount);
 
-    return haveEqualRoots(observations) && observations.every(isFullyLinked);
-  });
+      return haveEqualRoots(observations) && observations.every(isFullyLinked);
+    },
+  );
 }
 
 /** Waits until each of these nodes has acknowledged a few more writes, and every running node has those writes. */
@@ -89,21 +94,23 @@ export async function waitForMoreWrites(context: GateContext, writers: readonly 
     const initialCount = facts.factsOf(node.name).length;
     return { nodeName: node.name, initialCount, targetCount: initialCount + STEADY_WRITE_COUNT };
   });
-  await waitUntilOrThrow(context, 'new acknowledged writes', WRITE_LIMIT_MS, () =>
+  await waitUntilOrThrow(context, 'the nodes to acknowledge new client writes', WRITE_LIMIT_MS, () =>
     goals.every(({ nodeName, targetCount }) => facts.factsOf(nodeName).length >= targetCount),
   );
 
   const newFacts = goals.flatMap(({ nodeName, initialCount, targetCount }) =>
     facts.factsOf(nodeName).slice(initialCount, targetCount),
   );
-  await waitUntilOrThrow(context, 'every write on every node', WRITE_LIMIT_MS, () => facts.areSeen(newFacts));
+  await waitUntilOrThrow(context, 'the acknowledged writes to replicate to every node', WRITE_LIMIT_MS, () =>
+    facts.areSeen(newFacts),
+  );
 }
 
 /** Writes one new fact to each of these nodes concurrently, and retries until each node has acknowledged one. */
 export function writeNewFacts(context: GateContext, writers: readonly Member[]): Promise<readonly Fact[]> {
   const timing = { everyMs: WRITE_RETRY_INTERVAL_MS, budgetMs: WRITE_LIMIT_MS };
   const writes = writers.map((writer) => {
-    const description = `an acknowledged write on ${writer.node.name}`;
+    const description = `${writer.node.name} to acknowledge a write`;
     return pollOrThrow(context, description, timing, () => context.facts.writeOne(writer));
   });
   return Promise.all(writes);
@@ -115,7 +122,7 @@ export function writeNewFacts(context: GateContext, writers: readonly Member[]):
  * @returns The time at which that was the case.
  */
 export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fact[]): Promise<number> {
-  return waitUntilOrThrow(context, 'the new writes on every node', CONVERGENCE_LIMIT_MS, () =>
+  return waitUntilOrThrow(context, 'the latest writes to replicate to every node', CONVERGENCE_LIMIT_MS, () =>
     context.facts.areSeen(facts),
   );
 }
@@ -132,7 +139,7 @@ export async function pauseUntilRootsAreEqual(context: GateContext): Promise<voi
 /** Waits until all writes have arrived everywhere, and reads every node's final state. The clients must be stopped. */
 export async function readAllFinalStates(context: GateContext): Promise<void> {
   const { facts, members } = context;
-  context.reportProgress('final reads');
+  context.reportProgress('reading the final state of every node');
 
   const newestFacts = members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1));
   await waitForFactsOnAllNodes(context, newestFacts);
@@ -144,7 +151,7 @@ export async function readAllFinalStates(context: GateContext): Promise<void> {
 
   const timing = { everyMs: FINAL_READ_RETRY_INTERVAL_MS, budgetMs: CONVERGENCE_LIMIT_MS };
   for (const member of members) {
-    const description = `a backup and a listing of ${member.node.name}`;
+    const description = `${member.node.name} to return a backup and a key listing of its final state`;
     await pollOrThrow(context, description, timing, async () => {
       const hasResponded = await readFinal(context, member);
       return hasResponded ? true : null;
@@ -164,7 +171,7 @@ export async function waitForEqualRoots(
   const isFresh = (observation: Observation | null): boolean =>
     observation !== null && observation.observedAt >= startedAt;
 
-  await waitUntilOrThrow(context, 'equal roots', limitMs, () => {
+  await waitUntilOrThrow(context, 'all nodes to have the same data (equal Merkle roots)', limitMs, () => {
     const observations = listLatestObservations(context);
     return haveEqualRoots(observations) && observations.every(isFresh);
   });
@@ -196,7 +203,9 @@ async function pollOrThrow<T>(
   if (result !== null) return result;
 
   if (clock.isTooStarved(startedAt, history.now()))
-    throw new NotSteadyError(`${TOO_STARVED_MESSAGE}: the lab gave up waiting for ${description}`);
+    throw new NotSteadyError(
+      `${TOO_STARVED_MESSAGE}: the lab timed out waiting for ${description}. ${TOO_STARVED_ADVICE}`,
+    );
   throw new LimitExceededError(description, timing.budgetMs, describeNodes(context));
 }
 
@@ -214,11 +223,11 @@ function haveEqualRoots(observations: readonly (Observation | null)[]): boolean 
 function describeNodes({ members, observer }: GateContext): string {
   const descriptions = members.map(({ node }) => {
     const observation = observer.findLatest(node.name);
-    if (observation === null) return `${node.name} does not answer`;
+    if (observation === null) return `${node.name} does not respond`;
 
     const { sync_mode: mode, merkle_root: root } = observation.status;
     const shortRoot = root.slice(0, 8);
-    return `${node.name} ${mode}, ${observation.p2pAlive} P2P peers, root ${shortRoot}`;
+    return `${node.name} has sync_mode ${mode}, ${observation.p2pAlive} P2P peers and Merkle root ${shortRoot}`;
   });
-  return `last seen: ${descriptions.join('; ')}`;
+  return `last status: ${descriptions.join('; ')}. Open the run's report.html to see which faults came before`;
 }

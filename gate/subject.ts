@@ -11,10 +11,16 @@ import { createLatticeTarget } from './target.ts';
 export const createSubject: PluginModule['createSubject'] = ({ compose: composeFiles, scale }) => {
   const composeFile = composeFiles[0] ?? '';
   if (path.basename(composeFile) !== 'docker-compose.yml' || composeFiles.length > 1)
-    throw new TypeError('use(lattice) needs Lab.compose() with the docker-compose.yml of Aethel Lattice');
+    throw new TypeError(
+      'use(lattice) supports only the docker-compose.yml of Aethel Lattice. ' +
+        'Pass that file, and no other compose file, to Lab.compose()',
+    );
 
   const scalesOtherService = Object.keys(scale).some((service) => service !== LATTICE_SERVICE);
-  if (scalesOtherService) throw new RangeError(`the lattice scales only ${LATTICE_SERVICE}`);
+  if (scalesOtherService)
+    throw new RangeError(
+      `use(lattice) can scale only the service ${LATTICE_SERVICE}. Remove the other services from \`scale\``,
+    );
 
   const checkout = path.dirname(path.resolve(composeFile));
   // Null selects the target's default number of nodes.

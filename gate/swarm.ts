@@ -32,7 +32,7 @@ const MAX_FAILURE_TEXT_LENGTH = 500;
 /** Fails if any simulation has violated one of the store's guarantees, the "promises" of ./promises.ts. */
 const swarmChecker: Checker = {
   name: 'swarm',
-  claim: 'simulated clusters keep their promises under random faults',
+  claim: 'simulated clusters keep their guarantees under random faults',
   begin() {
     const results: SwarmResult[] = [];
     return {
@@ -54,7 +54,10 @@ export const swarmWorkload: TargetWorkload = {
       if (action !== 'swarm') return null;
 
       return {
-        unsupportedReason: lab.time instanceof VirtualTime ? null : 'it would starve real nodes',
+        unsupportedReason:
+          lab.time instanceof VirtualTime
+            ? null
+            : 'the simulations would take CPU time away from real nodes; run this scenario with --cluster simulated',
         perform: () => runSimulations(lab, schedule.seed, fields),
       };
     },
@@ -80,7 +83,7 @@ async function runSimulations(
   };
   const simulations = swarm(options, (_result, finishedCount) => {
     if (finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0)
-      reportProgress(`${finishedCount} of ${seedCount} seeds`);
+      reportProgress(`finished ${finishedCount} of ${seedCount} simulations`);
   });
 
   // The worker threads need real time, so the run's own virtual clock must stand still meanwhile.
@@ -99,13 +102,16 @@ function evaluateResults(results: readonly SwarmResult[]): Finding {
   const seedCount = results.reduce((sum, result) => sum + result.seeds, 0);
 
   const violations = failures.map(({ seed, text }) => ({
-    what: `${text} (npm run sim -- run --seed ${seed})`,
+    what: `${text} (to reproduce this simulation: npm run sim -- run --seed ${seed})`,
     at: null,
     node: null,
   }));
   const violatedPromises = failures.map(({ promise }) => promise).filter((promise) => promise !== null);
-  const finding = { ...createFinding(violations, `${seedCount} seeds`), promises: violatedPromises };
+  const finding = {
+    ...createFinding(violations, `ran ${seedCount} simulations`),
+    promises: violatedPromises,
+  };
 
   // Without any simulation, the result is inconclusive instead of a pass.
-  return requireCoverage(finding, [seedCount > 0, 'no seed was played']);
+  return requireCoverage(finding, [seedCount > 0, 'no simulation was run (check steps.log for the reason)']);
 }

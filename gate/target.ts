@@ -44,7 +44,7 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     properties: Object.keys(PROMISES),
     promises: PROMISES,
     budgetsDescription:
-      'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.',
+      'Without --strict-timing, real nodes fail only above three times a budget. Waiting for a CPU does not count.',
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],

@@ -26,7 +26,7 @@ it('adds up the samples, and parts of them', () => {
 
 it('says when it had to guess', () => {
   expect(clockOf(second({ cluster: null })).annotateFinding(createFinding([], 'fine')).detail).toContain(
-    'not measured',
+    'could not be measured',
   );
 });
 

@@ -16,7 +16,10 @@ import type { CpuSample } from './observations.ts';
  */
 const MIN_CLOCK_SPEED = 1 / 5;
 
-export const TOO_STARVED_MESSAGE = 'the machine was too starved of processor time to tell';
+export const TOO_STARVED_MESSAGE =
+  'the machine was too starved of CPU time to check whether the nodes were fast enough';
+export const TOO_STARVED_ADVICE =
+  'Stop other programs or use a machine with more cores, and run the scenario again';
 
 /**
  * The kind of activity that a limit applies to, which decides how much starved time is excused.
@@ -88,8 +91,10 @@ export class UnstarvedClock {
     if (isDecidable) return countedMs > limitMs;
 
     this.#inconclusiveReason ??=
-      `${TOO_STARVED_MESSAGE}: from ${Math.round(from)} ms on, something took ${Math.round(realMs)} ms, ` +
-      `and a node or the lab waited for a processor for ${Math.round(this.computeStarvedMs(from, to))} ms of them`;
+      `${TOO_STARVED_MESSAGE}: an operation that began ${Math.round(from)} ms into the run ` +
+      `took ${Math.round(realMs)} ms, of which a node or the lab spent ` +
+      `${Math.round(this.computeStarvedMs(from, to))} ms waiting for a CPU. ` +
+      `${TOO_STARVED_ADVICE}`;
     return false;
   }
 
@@ -106,7 +111,7 @@ export class UnstarvedClock {
 
     const details = [finding.detail];
     if (this.#hasEstimatedSamples)
-      details.push('waiting for a processor was not measured, so limits were doubled');
+      details.push('the time spent waiting for a CPU could not be measured, so all time limits were doubled');
     if (this.#limitFactor !== 1) details.push(`the scenario multiplies time limits by ${this.#limitFactor}`);
     return { ...finding, numbers, detail: details.join('; ') };
   }

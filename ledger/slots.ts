@@ -1,43 +1,59 @@
 /**
- * Keys of the lattice that are used again and again. The ledger does not delete what it no longer needs, because the
- * nodes keep a tombstone for every deleted key while any member is offline, and would fill up with them.
+ * Stores the ledger's temporary data in reusable keys, called slots, of the lattice (the replicated key-value store).
+ * The ledger does not delete keys that it no longer needs, because the nodes keep a tombstone (a record of the delete)
+ * for every deleted key while any member is offline, and would fill up with tombstones.
  *
- * A pool is a prefix with numbered slots, `<pool><number>`. A value takes a free slot, and a new slot is added only if
- * none is free. So a pool has about as many keys as it has ever held values at one time.
+ * A pool is a key prefix with numbered slots, `<pool><number>`. A value takes a free slot, and a new slot is added only
+ * if no slot is free. A pool therefore has about as many keys as the most values that it has ever held at one time.
  *
- * Every write names the version that it has read, so a delayed process cannot overwrite a later value. A slot is freed
- * with an empty text and not with a delete. If two nodes take concurrent writes, readers then see both values, whereas
- * a tombstone could hide the other value.
+ * Every write is conditional on the version that was read before, so a delayed process cannot overwrite a later value.
+ * A slot is freed by writing an empty string instead of deleting the key. If one node frees a slot while another node
+ * stores a value in it, readers then see both writes, whereas a tombstone could hide the value.
  *
  * All functions throw LatticeError if the node fails.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, type Json, type LatticeClient, type Range } from '../client/index.ts';
 
+/** One reusable key, as it was read from a node. */
 export interface Slot {
   readonly key: string;
+  /** The version that was read. A write to the slot succeeds only while the key still has this version. */
   readonly version: string;
-  /** A free slot has no value. Concurrent writes leave several. */
+  /** The values in the slot. A free slot has none, and concurrent writes can leave several. */
   readonly values: readonly Json[];
 }
 
-const FREE = '';
-/** Slots that are freed at one time share a commit at the node. More would delay the votes. */
-const CONCURRENT_WRITES = 8;
-const COPIES_TIMEOUT_MS = 2_000;
+/** The value that marks a slot as free. */
+const FREE_MARKER = '';
+/**
+ * The number of slots that are freed at the same time. The node stores such writes in one commit, and a larger commit
+ * would delay the Paxos votes that the ledger writes to the same node.
+ */
+const MAX_CONCURRENT_WRITES = 8;
+/** How long a write waits for the requested number of nodes to store it. */
+const REPLICATION_TIMEOUT_MS = 2_000;
+const HTTP_PRECONDITION_FAILED = 412;
 
+/** Reads all slots in a range of keys, including the free slots. */
 export async function readSlots(client: LatticeClient, range: Range): Promise<readonly Slot[]> {
   const slots: Slot[] = [];
   for await (const { key, version, value, siblings } of client.list(range)) {
-    const values = [value, ...siblings.map((sibling) => sibling.value)];
-    slots.push({ key, version, values: values.filter((one) => one !== FREE && one !== null) });
+    // Siblings are the concurrent writes of a key. A null value stands for a delete.
+    const concurrentValues = [value, ...siblings.map((sibling) => sibling.value)];
+    const values = concurrentValues.filter((candidate) => candidate !== FREE_MARKER && candidate !== null);
+    slots.push({ key, version, values });
   }
   return slots;
 }
 
 /**
- * Resolves when this many nodes have each value on disk. A value that the pool has already is written to the same slot
- * again, because only a write tells how many nodes have it. If another process takes a slot first, the call throws.
+ * Stores each value in a slot of the pool. A value that is already in the pool is written to the same slot again,
+ * because only the response to a write confirms how many nodes have the value.
+ *
+ * @param pool The key prefix of the pool.
+ * @param copies The number of nodes that must have each value on disk before the promise resolves.
+ * @throws LatticeError if another process takes one of the chosen slots first.
  */
 export async function storeInPool(
   client: LatticeClient,
@@ -48,45 +64,51 @@ export async function storeInPool(
   const slots = await readSlots(client, { prefix: pool });
   const vacantSlots = slots.filter((slot) => slot.values.length === 0);
   const usedKeys = new Set(slots.map(({ key }) => key));
-  const options = { w: copies, timeoutMs: COPIES_TIMEOUT_MS };
+  const writeOptions = { w: copies, timeoutMs: REPLICATION_TIMEOUT_MS };
 
   for (const value of values) {
-    const slot = slots.find((one) => holdsOnly(one, value)) ?? vacantSlots.shift();
-    if (slot !== undefined) {
-      await client.put(slot.key, value, { ...options, ifMatch: slot.version });
+    const slotWithSameValue = slots.find((slot) => hasOnlyValue(slot, value));
+    const existingSlot = slotWithSameValue ?? vacantSlots.shift();
+    if (existingSlot !== undefined) {
+      await client.put(existingSlot.key, value, { ...writeOptions, ifMatch: existingSlot.version });
       continue;
     }
-    const key = findUnusedKey(pool, usedKeys);
-    usedKeys.add(key);
-    await client.put(key, value, { ...options, ifNoneMatch: '*' });
+
+    const newKey = findUnusedKey(pool, usedKeys);
+    usedKeys.add(newKey);
+    await client.put(newKey, value, { ...writeOptions, ifNoneMatch: '*' });
   }
 }
 
-/** Frees those of the slots that hold only obsolete values. A slot that changes meanwhile is left as it is. */
+/** Frees each slot that holds only obsolete values. A slot that has changed since it was read is left as it is. */
 export async function freeSlots(
   client: LatticeClient,
   slots: readonly Slot[],
   isObsolete: (value: Json) => boolean,
 ): Promise<void> {
-  const obsolete = slots.filter(({ values }) => values.length > 0 && values.every(isObsolete));
-  while (obsolete.length > 0)
-    await Promise.all(obsolete.splice(0, CONCURRENT_WRITES).map((slot) => freeSlot(client, slot)));
+  const slotsToFree = slots.filter(({ values }) => values.length > 0 && values.every(isObsolete));
+
+  while (slotsToFree.length > 0) {
+    const batch = slotsToFree.splice(0, MAX_CONCURRENT_WRITES);
+    await Promise.all(batch.map((slot) => freeSlot(client, slot)));
+  }
 }
 
 async function freeSlot(client: LatticeClient, { key, version }: Slot): Promise<void> {
   try {
-    await client.put(key, FREE, { ifMatch: version });
+    await client.put(key, FREE_MARKER, { ifMatch: version });
   } catch (error) {
-    if (!(error instanceof LatticeError) || error.status !== 412) throw error;
+    const hasSlotChanged = error instanceof LatticeError && error.status === HTTP_PRECONDITION_FAILED;
+    if (!hasSlotChanged) throw error;
   }
 }
 
-function holdsOnly({ values }: Slot, value: Json): boolean {
-  return values.length > 0 && values.every((one) => isDeepStrictEqual(one, value));
+function hasOnlyValue({ values }: Slot, expectedValue: Json): boolean {
+  return values.length > 0 && values.every((value) => isDeepStrictEqual(value, expectedValue));
 }
 
 function findUnusedKey(pool: string, usedKeys: ReadonlySet<string>): string {
-  let number = 0;
-  while (usedKeys.has(pool + number)) number += 1;
-  return pool + number;
+  let slotNumber = 0;
+  while (usedKeys.has(pool + slotNumber)) slotNumber += 1;
+  return pool + slotNumber;
 }

@@ -1,13 +1,13 @@
 /**
- * A node inside another program:
+ * The entry point for running a node inside another program:
  *
  *     import { createNode } from 'aethel-lattice';
  *     const node = await createNode({ AETHEL_CLUSTER_KEY_FILE: 'cluster.key', AETHEL_STATE_DIR: 'state' });
  *     await fetch(`${node.url}/api/lattice/state/hello`);
  *     await node.stop();
  *
- * It takes its settings (docs/reference/settings.md) from here only, not from the environment, and handles no signals.
- * Once it has stopped, another one can be created for the same state directory.
+ * Such a node takes its settings (docs/reference/settings.md) only from the argument of `createNode`. It ignores the
+ * environment variables, and handles no signals. After it has stopped, a new node can use the same state directory.
  */
 import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
 import { disk } from './config/exposure.ts';
@@ -15,48 +15,70 @@ import { assembleNode } from './app/assemble.ts';
 import { HttpServer } from './http/server/server.ts';
 import { createLogger } from './observe/logger.ts';
 
-/** Keyed by variable name, such as `AETHEL_HTTP_PORT`. The cluster's key is required. */
+/** A node's settings, keyed by their variable names, such as `AETHEL_HTTP_PORT`. The cluster key is required. */
 export type NodeSettings = Readonly<Record<`AETHEL_${string}`, string>>;
 
+/** A running node. */
 export interface LatticeNode {
-  /** base URL of its HTTP API, without a trailing slash */
+  /** The base URL of the node's HTTP API, without a trailing slash. */
   readonly url: string;
+  /** The id by which the other members of the cluster know this node. */
   readonly peerId: string;
-  /** Resolves when everything acknowledged is on disk and the node is gone, within five seconds. */
+  /** Stops the node. Resolves within five seconds, once all acknowledged writes are on disk and the node has ended. */
   stop(): Promise<void>;
 }
 
-/** The host program's `.env` file is not meant for this node, so it is not read. */
-function read(path: string): Uint8Array {
-  if (path === DEFAULT_ENV_FILE) throw Object.assign(new Error('not read'), { code: 'ENOENT' });
-  return disk.read(path);
-}
-
-/** @throws ConfigError for a wrong setting, and errors of the store and of the network when it cannot start */
+/**
+ * Creates a node and starts it.
+ *
+ * @throws ConfigError if a setting is invalid. If the node cannot open its store or listen on its port, the error of
+ *   the store or of the network is thrown.
+ */
 export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
-  const config = loadConfig(settings, { ...disk, read });
+  const config = loadConfig(settings, { ...disk, read: readUnlessEnvFile });
   const server = new HttpServer(config.http);
   await server.secure(config.tls);
   await server.listen();
   const logger = createLogger({ ...config.log, node: config.nodeName });
+
   try {
     const node = await assembleNode(config, {
       logger,
       server,
-      end: () => void stop(),
+      end: () => {
+        void stop();
+      },
+      // An embedded node never reloads its settings, so it watches no files.
       settings: { config, failure: null, unapplied: [] },
       secretFiles: [],
       fileVersions: new Map(),
       onSecretChange: () => undefined,
     });
-    let stopping: Promise<void> | null = null;
-    const stop = (): Promise<void> => (stopping ??= node.stop().then(() => logger.close()));
+
+    // Repeated calls of `stop` share one shutdown.
+    let shutdown: Promise<void> | null = null;
+    const stop = (): Promise<void> => {
+      shutdown ??= node.stop().then(() => logger.close());
+      return shutdown;
+    };
+
     await node.start();
-    const host = config.http.host.includes(':') ? `[${config.http.host}]` : config.http.host;
-    return { url: `http://${host}:${server.port}`, peerId: node.peerId, stop };
+    return { url: formatBaseUrl(config.http.host, server.port), peerId: node.peerId, stop };
   } catch (error) {
     await server.close();
     await logger.close();
     throw error;
   }
+}
+
+/** Reads a file, but reports `.env` as missing, because that file belongs to the host program and not to the node. */
+function readUnlessEnvFile(path: string): Uint8Array {
+  if (path === DEFAULT_ENV_FILE) throw Object.assign(new Error('not read'), { code: 'ENOENT' });
+  return disk.read(path);
+}
+
+function formatBaseUrl(host: string, port: number): string {
+  const isIpv6Address = host.includes(':');
+  const urlHost = isIpv6Address ? `[${host}]` : host;
+  return `http://${urlHost}:${port}`;
 }

@@ -1,26 +1,34 @@
 /**
- * The node's error classes, all but the codec's, which belongs to the pure core. Callers tell errors apart by
- * `instanceof` and `code`, never by a name or a message.
+ * Defines the error classes of the node, the exit codes of its process, and the error responses of its HTTP API. Only
+ * the error of the binary codec is defined elsewhere, because it belongs to the protocol core. Callers distinguish
+ * errors by `instanceof` and `code`, never by their name or message.
  *
- * Imports nothing at run time: the HTTP server loads this file before the rest of the node.
+ * This file imports nothing at run time, because the HTTP server loads it before the rest of the node is loaded.
  */
 import type { Problem } from './http/schemas.ts';
 
-/** Exit codes of the process, by kind of failure. cli/program.ts describes them. */
+/** The exit codes of the process. cli/program.ts describes them for users. */
 export const EXIT = {
   ok: 0,
   crash: 1,
+  /** An argument or a setting is wrong. */
   config: 2,
+  /** The store, the identity key or another file cannot be used. */
   store: 3,
+  /** The node cannot listen on its HTTP port. */
   listen: 4,
+  /** A signal has interrupted the process. */
   interrupted: 130,
-  // For commands that ask a node.
+
+  // The remaining codes are for commands that query a node or check something.
   unreachable: 5,
+  /** The node has responded with an error status. */
   refused: 6,
+  /** The command has worked, but a key has no value, the node is not ready, or a check has found a problem. */
   no: 7,
 } as const;
 
-/** An error that can end a start. The process then exits with `exitCode`. */
+/** An error that prevents a node from starting, or a command from running. The process then exits with `exitCode`. */
 export abstract class StartError extends Error {
   abstract readonly code: string;
   abstract readonly exitCode: number;
@@ -28,16 +36,17 @@ export abstract class StartError extends Error {
 
 // ---- configuration -------------------------------------------------------------------------------------------------
 
-/** A mistake in one setting. It never contains a secret. */
+/** A mistake in one setting. None of its fields ever contains a secret. */
 export interface ConfigProblem {
-  /** the setting, or the file where the problem concerns the file itself */
+  /** The name of the setting, or the path of a file if the problem concerns the file as a whole. */
   readonly name: string;
+  /** A description of the mistake. */
   readonly problem: string;
-  /** the line that sets it, when a file does */
+  /** The file and line that define the setting. It is absent if the setting does not come from a file. */
   readonly at?: { readonly file: string; readonly line: number };
 }
 
-/** Every problem found in the environment, reported at once. */
+/** The configuration is invalid. The error lists all problems at once, so that the user can fix them together. */
 export class ConfigError extends StartError {
   override readonly name = 'ConfigError';
   readonly code = 'config';
@@ -45,47 +54,51 @@ export class ConfigError extends StartError {
   readonly problems: readonly ConfigProblem[];
 
   constructor(problems: readonly ConfigProblem[]) {
-    const many = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
-    super(`the environment has ${many}:\n${problems.map((problem) => `  ${lineOf(problem)}`).join('\n')}`);
+    const countText = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
+    const lines = problems.map((problem) => `  ${lineOf(problem)}`);
+    super(`the configuration has ${countText}:\n${lines.join('\n')}`);
     this.problems = problems;
   }
 }
 
-/** For people: `AETHEL_HTTP_PORT (.env, line 3): must be …`. */
-export function lineOf({ name, problem, at }: ConfigProblem): string {
-  if (at === undefined) return `${name}: ${problem}`;
-  return `${name === at.file ? '' : `${name} `}(${at.file}, line ${at.line}): ${problem}`;
+/** Formats a problem as one line, such as `AETHEL_HTTP_PORT (.env, line 3): must be …`. */
+export function lineOf({ name, problem, at: location }: ConfigProblem): string {
+  if (location === undefined) return `${name}: ${problem}`;
+
+  const isAboutFile = name === location.file;
+  const namePrefix = isAboutFile ? '' : `${name} `;
+  return `${namePrefix}(${location.file}, line ${location.line}): ${problem}`;
 }
 
-/** `keygen` or `key` cannot write the file, or the file's content does not allow the operation. */
+/** The command `keygen` or `key` cannot write the key file, or the file's content does not allow the operation. */
 export class KeygenError extends StartError {
   override readonly name = 'KeygenError';
   readonly code = 'keygen';
   readonly exitCode = EXIT.store;
 }
 
-/** `token` was called wrongly, or cannot change the file with the API's tokens. */
+/** The command `token` has invalid arguments, or cannot change the file with the API's tokens. */
 export class TokenError extends StartError {
   override readonly name = 'TokenError';
   readonly code = 'token';
   readonly exitCode = EXIT.config;
 }
 
-/** `tls` was called wrongly, or cannot read or write its files. */
+/** The command `tls` has invalid arguments, or cannot read or write its files. */
 export class CertificateError extends StartError {
   override readonly name = 'CertificateError';
   readonly code = 'certificate';
   readonly exitCode = EXIT.config;
 }
 
-/** A backup cannot be restored here. */
+/** A backup cannot be restored, or an earlier restore has not finished. */
 export class BackupError extends StartError {
   override readonly name = 'BackupError';
   readonly code = 'backup';
   readonly exitCode = EXIT.store;
 }
 
-/** A command of the operator is wrong, or a node refused what the operator signed. */
+/** A command of the operator (who admits and revokes members) is invalid, or a node has refused what it signed. */
 export class OperatorError extends StartError {
   override readonly name = 'OperatorError';
   readonly code = 'operator';
@@ -95,7 +108,8 @@ export class OperatorError extends StartError {
 // ---- identity and store --------------------------------------------------------------------------------------------
 
 /**
- * The identity file cannot be read or created, or it holds something else. `code` is the system's, `GONE` or `SIZE`.
+ * The file with the node's identity key cannot be read or created, or does not contain a key. `code` is either the
+ * operating system's error code, `GONE` if the file has disappeared, or `SIZE` if the file has the wrong length.
  */
 export class IdentityError extends StartError {
   override readonly name = 'IdentityError';
@@ -104,18 +118,18 @@ export class IdentityError extends StartError {
   readonly file: string;
 
   constructor(
-    facts: { readonly code: string; readonly file: string; readonly detail: string },
+    context: { readonly code: string; readonly file: string; readonly detail: string },
     options?: ErrorOptions,
   ) {
-    super(`${facts.file}: ${facts.detail}`, options);
-    this.code = facts.code;
-    this.file = facts.file;
+    super(`${context.file}: ${context.detail}`, options);
+    this.code = context.code;
+    this.file = context.file;
   }
 }
 
 /**
- * The disk refused a batch, and nothing of the batch was kept. `code` is the system's (`ENOSPC`, `EIO`, …), LMDB's
- * (`MDB_PANIC`) or `CLOSED`.
+ * The store could not write a batch, and has kept nothing of that batch. `code` comes from the operating system (such
+ * as `ENOSPC` or `EIO`) or from the database LMDB (`MDB_PANIC`). It is `CLOSED` if the store was already closed.
  */
 export class StorageFailedError extends StartError {
   override readonly name = 'StorageFailedError';
@@ -123,28 +137,30 @@ export class StorageFailedError extends StartError {
   readonly code: string;
   readonly detail: string;
 
-  constructor(facts: { readonly code: string; readonly detail: string }, options?: ErrorOptions) {
-    super(`the store failed (${facts.code}): ${facts.detail}`, options);
-    this.code = facts.code;
-    this.detail = facts.detail;
+  constructor(context: { readonly code: string; readonly detail: string }, options?: ErrorOptions) {
+    super(`the store failed (${context.code}): ${context.detail}`, options);
+    this.code = context.code;
+    this.detail = context.detail;
   }
 }
 
-/** The disk returned other bytes than were written. `serial` is null when the damage is not in a single record. */
+/** The disk has returned different bytes than were written. */
 export class StorageCorruptError extends StartError {
   override readonly name = 'StorageCorruptError';
   readonly code = 'CORRUPT';
   readonly exitCode = EXIT.store;
+  /** The damaged record's position in the store, or null if the damage is not confined to one record. */
   readonly serial: number | null;
 
-  constructor(facts: { readonly serial: number | null; readonly detail: string }, options?: ErrorOptions) {
+  constructor(context: { readonly serial: number | null; readonly detail: string }, options?: ErrorOptions) {
+    const location = context.serial === null ? '' : ` at record number ${context.serial}`;
     super(
-      `the store is corrupt${facts.serial === null ? '' : ` at serial ${facts.serial}`}: ${facts.detail}. ` +
-        '"aethel salvage" writes its intact records to a backup, for "aethel restore --replace". Or give the node ' +
-        'the address of a member that knew it. See docs/how-to/recover.md, also for how to accept the loss',
+      `the store is corrupt${location}: ${context.detail}. ` +
+        'Run "aethel salvage" to copy the intact records to a backup, and load that backup with "aethel restore --replace". Alternatively, set AETHEL_LATTICE_NODES to ' +
+        'the URL of a member that was in contact with this node before the damage, so that the node can fetch the lost records. See docs/how-to/recover.md, which also explains how to continue without them',
       options,
     );
-    this.serial = facts.serial;
+    this.serial = context.serial;
   }
 }
 
@@ -154,9 +170,9 @@ export class StorageFormatError extends StartError {
   readonly code = 'FORMAT';
   readonly exitCode = EXIT.store;
 
-  constructor(facts: { readonly dir: string; readonly found: string; readonly known: string }) {
+  constructor(context: { readonly dir: string; readonly found: string; readonly known: string }) {
     super(
-      `${facts.dir} holds a store of format "${facts.found}"; this program reads "${facts.known}". ` +
+      `${context.dir} holds a store of format "${context.found}"; this program reads "${context.known}". ` +
         'To carry keys and values over, start the version that wrote it and run "aethel list --json > FILE". ' +
         'Then start this version on an empty directory or volume and run "aethel import FILE". ' +
         'See "Upgrades" in docs/how-to/run.md',
@@ -170,8 +186,10 @@ export class StorageLockedError extends StartError {
   readonly code = 'LOCKED';
   readonly exitCode = EXIT.store;
 
-  constructor(facts: { readonly dir: string }) {
-    super(`${facts.dir} is in use by another process; two nodes must not share a state directory`);
+  constructor(context: { readonly dir: string }) {
+    super(
+      `${context.dir} is in use by another process; two nodes must not share a state directory. Stop the other process, or set AETHEL_STATE_DIR to a different directory`,
+    );
   }
 }
 
@@ -181,7 +199,7 @@ export class StorageLockedError extends StartError {
 export class NodeStoppingError extends Error {
   override readonly name = 'NodeStoppingError';
   readonly code = 'node_stopping';
-  /** false: the write was refused before it changed anything */
+  /** Whether the write may have been stored nevertheless. If false, it was refused before it changed anything. */
   readonly mayBeWritten: boolean;
 
   constructor({ mayBeWritten }: { readonly mayBeWritten: boolean }) {
@@ -190,44 +208,46 @@ export class NodeStoppingError extends Error {
   }
 }
 
-/** The store lost records or a value, and no member has returned them yet. */
+/** The store has lost records or a value, and no other member of the cluster has sent them back yet. */
 export class NodeHealingError extends Error {
   override readonly name = 'NodeHealingError';
   readonly code = 'healing';
 }
 
-/** The node has not caught up since its start, and the answer depends on records that it may lack. */
+/** The node has not fetched the other members' records since its start, and the response depends on those records. */
 export class NodeCatchingUpError extends Error {
   override readonly name = 'NodeCatchingUpError';
   readonly code = 'catching-up';
   override readonly message =
-    'This node has not caught up with the members since its start (see `aethel doctor`)';
+    'This node has not yet caught up with the other members since it started (run `aethel doctor` for details)';
 }
 
-/** Why the P2P lung did not start. The codes appear in the log and the status. */
+/** The reason why the P2P lung (the node's libp2p transport) did not start. It appears in the log and the status. */
 export type P2pStartCode =
-  /** `start` took longer than `startTimeoutMs` */
+  /** The start took longer than `startTimeoutMs`. */
   | 'p2p_start_timeout'
-  /** an address to listen on is malformed, taken or not ours */
+  /** An address to listen on is malformed, is in use, or does not belong to this machine. */
   | 'p2p_listen_failed'
-  /** the seed does not belong to the identity's id, or the cluster key is too short */
+  /** The node's private key does not match its id, or the cluster key is too short. */
   | 'p2p_bad_key'
-  /** `stop` was called before `start` ended */
+  /** The lung was stopped before its start had finished. */
   | 'p2p_stopped'
+  /** The start failed for any other reason. */
   | 'p2p_start_failed';
 
-/** The P2P lung could not start. The node goes on over HTTP and tries again. */
+/** The P2P lung could not start. The node continues over HTTP, and retries the start later. */
 export class P2pStartError extends Error {
   override readonly name = 'P2pStartError';
   readonly code: P2pStartCode;
 
   constructor(code: P2pStartCode, message: string, cause?: unknown) {
-    super(`${code}: ${message}`, cause === undefined ? undefined : { cause });
+    const options = cause === undefined ? undefined : { cause };
+    super(`${code}: ${message}`, options);
     this.code = code;
   }
 }
 
-/** A peer broke the framing of a stream, as opposed to a stream that ended early. */
+/** A peer has sent an invalid frame on a stream. A stream that merely ends early does not cause this error. */
 export class FrameError extends Error {
   override readonly name = 'FrameError';
   readonly code = 'frame';
@@ -235,8 +255,11 @@ export class FrameError extends Error {
 
 // ---- HTTP ----------------------------------------------------------------------------------------------------------
 
-/** Status and title of each problem type. A type's URN is `urn:aethel:problem:<slug>`. */
-const PROBLEMS = {
+/**
+ * The HTTP status and the title of each problem type, keyed by the type's slug. The API reports errors as "problem
+ * details" (RFC 9457), in which the field `type` has the form `urn:aethel:problem:<slug>`.
+ */
+const PROBLEM_TYPES = {
   'bad-request': [400, 'Bad request'],
   'malformed-json': [400, 'Malformed JSON'],
   'invalid-key': [400, 'Invalid key'],
@@ -274,7 +297,7 @@ const PROBLEMS = {
   'too-few-acks': [504, 'Too few acknowledgements'],
   'storage-full': [507, 'Storage full'],
 
-  // Only members see these.
+  // The remaining types occur only in responses to other nodes, never in responses to clients.
   'not-a-member': [401, 'Not a member'],
   outsider: [403, 'Not admitted'],
   'unknown-session': [401, 'Unknown session'],
@@ -283,74 +306,78 @@ const PROBLEMS = {
   'not-understood': [422, 'Not understood'],
   busy: [503, 'Busy'],
   'no-answer': [504, 'No answer in time'],
-} as const satisfies Record<string, readonly [number, string]>;
+} as const satisfies Record<string, readonly [status: number, title: string]>;
 
-/** The end of the URN of a problem type. Slugs are a contract. */
-export type ProblemSlug = keyof typeof PROBLEMS;
+/** The last part of a problem's `type`. Clients depend on the slugs, so they must not change. */
+export type ProblemSlug = keyof typeof PROBLEM_TYPES;
 
-export const PROBLEM_SLUGS = Object.keys(PROBLEMS) as readonly ProblemSlug[];
+export const PROBLEM_SLUGS = Object.keys(PROBLEM_TYPES) as readonly ProblemSlug[];
 
-/** Whether `PROBLEMS` has this slug, the last part of a problem’s `type` (RFC 9457). Inherited names do not count. */
+/** Returns whether this is the slug of a problem type. Inherited property names, such as `toString`, do not count. */
 export function isProblem(name: string): name is ProblemSlug {
-  return Object.hasOwn(PROBLEMS, name);
+  return Object.hasOwn(PROBLEM_TYPES, name);
 }
 
-/** The HTTP status of a problem type. */
+/** Returns the HTTP status of a problem type. */
 export function statusOf(slug: ProblemSlug): number {
-  return PROBLEMS[slug][0];
+  const [status] = PROBLEM_TYPES[slug];
+  return status;
 }
 
-/** The `title` of a problem type, which is the same in every answer (RFC 9457). */
+/** Returns the title of a problem type, which is the same in every response of that type. */
 export function titleOf(slug: ProblemSlug): string {
-  return PROBLEMS[slug][1];
+  const [, title] = PROBLEM_TYPES[slug];
+  return title;
 }
 
-interface ProblemExtras {
+interface HttpProblemOptions {
+  /** Additional headers of the response. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** JSON members in addition to those of RFC 9457 */
+  /** Fields for the response body, in addition to the standard fields of RFC 9457. */
   readonly extra?: Readonly<Record<string, unknown>>;
-  /** more members as JSON text, for values that must be sent exactly as they are stored: `"a":1,"b":2`, or '' */
+  /**
+   * Further fields that are already serialised, such as `"a":1,"b":2`. This is for values that must be sent exactly as
+   * they are stored. An empty string adds no fields.
+   */
   readonly extraText?: string;
 }
 
-/** A failure as the client sees it: one problem of RFC 9457. */
+/** An error that the HTTP API sends to the client as a problem details document (RFC 9457). */
 export class HttpProblem extends Error {
   override readonly name = 'HttpProblem';
   readonly slug: ProblemSlug;
   readonly headers: Readonly<Record<string, string>>;
-  readonly #extra: Readonly<Record<string, unknown>>;
-  readonly #extraText: string;
+  readonly #extraFields: Readonly<Record<string, unknown>>;
+  readonly #serializedExtraFields: string;
 
-  constructor(
-    slug: ProblemSlug,
-    detail: string,
-    { headers = {}, extra = {}, extraText = '' }: ProblemExtras = {},
-  ) {
-    // Nobody reads the stack of a problem, and capturing it costs as much as the rest of the answer.
-    const { stackTraceLimit } = Error;
+  constructor(slug: ProblemSlug, detail: string, options: HttpProblemOptions = {}) {
+    // No stack trace is captured. Nobody would read it, and capturing it costs as much as the rest of the response.
+    const originalStackTraceLimit = Error.stackTraceLimit;
     Error.stackTraceLimit = 0;
     super(detail);
-    Error.stackTraceLimit = stackTraceLimit;
+    Error.stackTraceLimit = originalStackTraceLimit;
+
     this.slug = slug;
-    this.headers = headers;
-    this.#extra = extra;
-    this.#extraText = extraText;
+    this.headers = options.headers ?? {};
+    this.#extraFields = options.extra ?? {};
+    this.#serializedExtraFields = options.extraText ?? '';
   }
 
   get status(): number {
     return statusOf(this.slug);
   }
 
-  /** The same problem with further headers. */
-  withHeaders(more: Readonly<Record<string, string>>): HttpProblem {
-    const headers = { ...this.headers, ...more };
+  /** Returns a copy of this problem that has these headers in addition to its own. */
+  withHeaders(additionalHeaders: Readonly<Record<string, string>>): HttpProblem {
+    const headers = { ...this.headers, ...additionalHeaders };
     return new HttpProblem(this.slug, this.message, {
       headers,
-      extra: this.#extra,
-      extraText: this.#extraText,
+      extra: this.#extraFields,
+      extraText: this.#serializedExtraFields,
     });
   }
 
+  /** Returns the response body as an object, without the fields that were given as `extraText`. */
   body(): Problem {
     return {
       success: false,
@@ -359,19 +386,23 @@ export class HttpProblem extends Error {
       status: this.status,
       detail: this.message,
       help: `/problems/${this.slug}`,
-      ...this.#extra,
+      ...this.#extraFields,
     };
   }
 
+  /** Returns the complete response body as JSON text. */
   text(): string {
-    const text = JSON.stringify(this.body());
-    return this.#extraText === '' ? text : `${text.slice(0, -1)},${this.#extraText}}`;
+    const json = JSON.stringify(this.body());
+    if (this.#serializedExtraFields === '') return json;
+
+    const withoutClosingBrace = json.slice(0, -1);
+    return `${withoutClosingBrace},${this.#serializedExtraFields}}`;
   }
 }
 
 // ---- commands -------------------------------------------------------------------------------------------------------
 
-/** The command cannot do its work. The message is one line for people. */
+/** A command of the command line cannot do its work. The message is one line that is shown to the user. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
@@ -382,7 +413,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The node answered with an error status. */
+/** The node has responded to a command's request with an error status. */
 export class RefusedError extends CommandError {
   readonly status: number;
 
@@ -392,24 +423,30 @@ export class RefusedError extends CommandError {
   }
 }
 
-/** A readable message for any thrown value. */
+/**
+ * The node has sent a backup whose records are not authentic, or do not match the Merkle root that the node has signed.
+ * Downloading the backup again would not help.
+ */
+export class DamagedBackupError extends CommandError {
+  constructor(cause: { readonly reason: string }) {
+    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
+  }
+}
+
+// ---- helpers for any thrown value ----------------------------------------------------------------------------------
+
+/** Returns a readable message for any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 /**
- * The code of a system error, such as `ENOENT`, or else its name. It goes by shape, because Node's own errors may come
- * from another realm.
+ * Returns the code of a system error, such as `ENOENT`, or else the error's name. The function inspects properties
+ * instead of using `instanceof`, because the errors of Node.js itself may come from another JavaScript realm.
  */
 export function codeOf(error: unknown): string {
   if (typeof error !== 'object' || error === null) return 'error';
   if ('code' in error && typeof error.code === 'string') return error.code;
-  return 'name' in error && typeof error.name === 'string' ? error.name : 'error';
-}
-
-/** The node sent records that are not genuine, or that do not have its signed root. Another try would not help. */
-export class DamagedBackupError extends CommandError {
-  constructor(cause: { readonly reason: string }) {
-    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
-  }
+  if ('name' in error && typeof error.name === 'string') return error.name;
+  return 'error';
 }

@@ -1,11 +1,23 @@
 #!/usr/bin/env node
 /**
- * The program `aethel`. With a command, node/cli runs it. Without one, this process is a node: read the configuration →
- * listen for HTTP → load the code and the state → start. A signal drains and stops it. It listens before it loads, so
- * that probes get an answer at once: alive, not ready yet.
+ * The entry point of the program `aethel`. If the command line names a command, cli/main.ts runs it. Otherwise this
+ * process becomes a node of the replicated key-value store, in these steps:
  *
- *   0 stopped as asked   1 crashed   2 configuration, or too few file descriptors   3 store or identity
- *   4 HTTP port taken    130 stopped by a second signal
+ * 1. It reads the configuration.
+ * 2. It listens for HTTP. This comes early, so that health probes immediately learn that it is alive but not ready.
+ * 3. It loads the rest of the code and the stored state. For that reason, most imports in this file are dynamic.
+ * 4. It starts the node, and runs it until a signal stops it.
+ *
+ * The exit code of a node is one of these:
+ *
+ *     0    It has stopped on request.
+ *     1    It has crashed.
+ *     2    The configuration is invalid, or the limit on file descriptors is too low.
+ *     3    The store or the identity key cannot be used.
+ *     4    The HTTP port is in use.
+ *     130  A second signal has interrupted the shutdown.
+ *
+ * To learn how the parts of a node fit together, read app/node-assembly.ts and ports.ts next.
  */
 import { exitOnStop, handleSignals } from './app/signals.ts';
 import { enableCompileCache } from 'node:module';
@@ -18,181 +30,280 @@ import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
 import { onBrokenInvariant } from './protocol/assertions.ts';
 import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './app/reload.ts';
 import { retainTickObject, setCompilerFlags, setV8Flags } from './app/v8-flags.ts';
+import type { AssembledNode, NodeHost } from './app/assemble.ts';
+import type { NodeLogger } from './observe/logger.ts';
+
+/**
+ * A node promises to exit within five seconds of SIGTERM. This limit is just below that, and counts only the time in
+ * which the machine lets the process run.
+ */
+const MAX_SHUTDOWN_MS = 4_800;
+/** A node that has left the cluster waits this long before it stops, so that it can respond to the request to leave. */
+const STOP_DELAY_AFTER_LEAVING_MS = 50;
+
+/** The configuration as it was read at the start, together with what is needed to reload it. */
+interface StartupConfig {
+  readonly config: Config;
+  /** The version that each configuration file had when it was read, keyed by the file's path. */
+  readonly fileVersions: ReadonlyMap<string, string | null>;
+  /** Reads the environment and the configuration files again. */
+  readonly rereadConfig: () => Config;
+  /** Makes sure that a log file can be written. Returns the reason why it cannot, or null. */
+  readonly prepareLogFile: (path: string) => string | null;
+}
+
+/** The settings of the running node. A reload updates this object, and the node's modules read from it. */
+interface MutableSettings {
+  config: Config;
+  /** The reason why the last reload failed, or null if it did not fail. */
+  failure: string | null;
+  /** The names of the changed settings that take effect only after a restart. */
+  unapplied: readonly string[];
+}
+
+/** The parts of the process that a reload of the settings affects. */
+interface ReloadDependencies extends Pick<NodeHost, 'logger' | 'server'> {
+  readonly node: AssembledNode;
+  readonly settings: MutableSettings;
+  readonly prepareLogFile: StartupConfig['prepareLogFile'];
+}
 
 enableCompileCache();
 retainTickObject();
 
+/** Starts a node in this process. The promise resolves once the node is running, or if its configuration is invalid. */
 async function runNode(): Promise<void> {
-  const short = shortOfDescriptors();
-  if (short !== null) return fail(EXIT.config, short);
-  const { loadConfig } = await import('./config/config.ts');
-  const { disk } = await import('./config/exposure.ts');
-  const { recordingVersions } = await import('./config/file-versions.ts');
-  const fileVersions = new Map<string, string | null>();
-  const files = recordingVersions(disk, fileVersions);
-  const readConfig = (): Config => loadConfig(process.env, files.atReload);
-  let config: Config;
-  try {
-    config = loadConfig(process.env, files.atStart);
-  } catch (error) {
-    if (error instanceof ConfigError) return fail(error.exitCode, error.message);
-    throw error;
-  }
-  const { file } = config.log;
-  const { prepareLogFile } = await import('./config/log-file.ts');
-  const logProblem = file === null ? null : prepareLogFile(file);
-  if (logProblem !== null) return fail(EXIT.config, `AETHEL_LOG_FILE: ${logProblem}`);
-  // A parent that started us with an IPC channel (the lab, the demo) may die. Then this process ends too.
-  const endEarly = (): void => endProcess(EXIT.ok);
-  process.on('disconnect', endEarly);
+  const startupConfig = await loadStartupConfig();
+  if (startupConfig === null) return;
+  const { config, fileVersions, rereadConfig, prepareLogFile } = startupConfig;
+
+  // The chaos lab and the demo start nodes as child processes with an IPC channel. Such a node ends with its parent.
+  const exitImmediately = (): void => endProcess(EXIT.ok);
+  process.on('disconnect', exitImmediately);
 
   const { HttpServer } = await import('./http/server/server.ts');
   const server = new HttpServer({ ...config.http, connectionsMax: connectionsFor() });
   await server.secure(config.tls);
-  const refusal = await server.listen().then(() => null, messageOf);
+  // A failure to listen is reported below, once the logger exists.
+  const listenFailure = await server.listen().then(() => null, messageOf);
 
+  const logger = await setUpLogging(config);
+  await logStartupMessages(logger, config);
+  if (listenFailure !== null) {
+    const { host, port } = config.http;
+    return logFailureAndExit(
+      logger,
+      EXIT.listen,
+      `cannot listen for HTTP on ${host}:${port}: ${listenFailure}. If another program uses the port, stop that program. Otherwise, change AETHEL_HTTP_HOST or AETHEL_HTTP_PORT`,
+    );
+  }
+
+  const { assembleNode } = await import('./app/assemble.ts');
+  setV8Flags();
+  const settings: MutableSettings = { config, failure: null, unapplied: [] };
+  let node: AssembledNode;
+  try {
+    node = await assembleNode(config, {
+      logger,
+      server,
+      end: () => {
+        setTimeout(() => requestShutdown('left the cluster'), STOP_DELAY_AFTER_LEAVING_MS);
+      },
+      settings,
+      secretFiles: createSecretPathGetters(settings),
+      fileVersions,
+      onSecretChange: () => {
+        reloadSettings(reloadDependencies, () => withSecretsOf(settings.config, rereadConfig()));
+      },
+    });
+  } catch (error) {
+    // Any error other than a StartError is an error of the operating system about the state directory.
+    const exitCode = error instanceof StartError ? error.exitCode : EXIT.store;
+    return logFailureAndExit(logger, exitCode, messageOf(error));
+  }
+  setCompilerFlags();
+
+  const reloadDependencies: ReloadDependencies = { node, server, logger, settings, prepareLogFile };
+  let isStopping = false;
+  const shutDown = async (reason: string): Promise<void> => {
+    if (isStopping) flushAndExit(logger, EXIT.interrupted);
+    isStopping = true;
+
+    logger.info(`Shutdown: ${reason}`, { tag: 'STARTUP' });
+    exitIfShutdownHangs(logger);
+    // mutation point: stop-node
+    await node.stop();
+    await logger.close();
+    flushAndExit(logger, EXIT.ok);
+  };
+  const requestShutdown = (reason: string): void => {
+    void shutDown(reason);
+  };
+
+  // From now on, a signal or the death of the parent leads to an orderly shutdown.
+  process.off('disconnect', exitImmediately);
+  handleSignals({
+    stop: requestShutdown,
+    reload: () => {
+      settings.unapplied = reloadSettings(reloadDependencies, rereadConfig);
+    },
+    ignored: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
+  });
+  process.on('disconnect', () => requestShutdown('the parent process has exited'));
+
+  await node.start();
+}
+
+/** Loads and checks the configuration. If the node cannot start with it, reports the problem and returns null. */
+async function loadStartupConfig(): Promise<StartupConfig | null> {
+  const descriptorProblem = shortOfDescriptors();
+  if (descriptorProblem !== null) {
+    reportEarlyFailure(EXIT.config, descriptorProblem);
+    return null;
+  }
+
+  const { loadConfig } = await import('./config/config.ts');
+  const { disk } = await import('./config/exposure.ts');
+  const { recordingVersions } = await import('./config/file-versions.ts');
+  const fileVersions = new Map<string, string | null>();
+  const fileSystems = recordingVersions(disk, fileVersions);
+
+  let config: Config;
+  try {
+    config = loadConfig(process.env, fileSystems.atStart);
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    reportEarlyFailure(error.exitCode, error.message);
+    return null;
+  }
+
+  const { prepareLogFile } = await import('./config/log-file.ts');
+  const logFileProblem = config.log.file === null ? null : prepareLogFile(config.log.file);
+  if (logFileProblem !== null) {
+    reportEarlyFailure(EXIT.config, `AETHEL_LOG_FILE: ${logFileProblem}`);
+    return null;
+  }
+
+  const rereadConfig = (): Config => loadConfig(process.env, fileSystems.atReload);
+  return { config, fileVersions, rereadConfig, prepareLogFile };
+}
+
+/** Creates the logger, and routes console output and unhandled errors to it. An unhandled error ends the process. */
+async function setUpLogging(config: Config): Promise<NodeLogger> {
   const { createLogger } = await import('./observe/logger.ts');
   const { captureConsole } = await import('./observe/capture-console.ts');
   const logger = createLogger({ ...config.log, node: config.nodeName });
+
   process.on('exit', () => logger.flush());
   process.on('uncaughtException', (error) => crash(logger, error));
   process.on('unhandledRejection', (error) => crash(logger, error));
   onBrokenInvariant((error) => crash(logger, error));
   captureConsole(logger);
+  return logger;
+}
+
+async function logStartupMessages(logger: NodeLogger, config: Config): Promise<void> {
   logger.info('Aethel Lattice node', { tag: 'STARTUP', node: config.nodeName, env_file: config.envFile });
-  const warn = (): void => {
-    for (const warning of config.warnings) logger.warn(lineOf(warning), { tag: 'STARTUP' });
-  };
-  warn();
+  logConfigWarnings(logger, config);
+
   const { accessOf } = await import('./config/access.ts');
   logger.info('Who may use the HTTP API', {
     tag: 'STARTUP',
     ...accessOf(config),
     tls: config.tls.cert !== null,
   });
+}
 
-  if (refusal !== null) {
-    const { host, port } = config.http;
-    return failLater(EXIT.listen, `cannot listen for HTTP on ${host}:${port}: ${refusal}`);
-  }
+function logConfigWarnings(logger: NodeLogger, config: Config): void {
+  for (const warning of config.warnings) logger.warn(lineOf(warning), { tag: 'STARTUP' });
+}
 
-  const { assembleNode } = await import('./app/assemble.ts');
-  setV8Flags();
-  let reloadFailure: string | null = null;
-  let unapplied: readonly string[] = [];
-  let node: Awaited<ReturnType<typeof assembleNode>>;
+/** Returns a getter for the path of each file that may hold a secret. A reload can change these paths. */
+function createSecretPathGetters(settings: MutableSettings): readonly (() => string | null)[] {
+  return [
+    () => settings.config.clusterKeyFile,
+    () => settings.config.api.tokenFile,
+    () => settings.config.api.tokensFile,
+    () => settings.config.tls.certFile,
+    () => settings.config.tls.keyFile,
+    () => settings.config.tls.clientCaFile,
+  ];
+}
+
+/**
+ * Reads a new configuration, and applies the settings that can change while the node runs. If the new configuration is
+ * invalid, the failure is logged and the old settings stay in effect.
+ *
+ * @returns The names of the changed settings that need a restart. After a failure, this is the previous list.
+ */
+function reloadSettings(dependencies: ReloadDependencies, readNewConfig: () => Config): readonly string[] {
+  const { node, server, logger, settings, prepareLogFile } = dependencies;
   try {
-    node = await assembleNode(config, {
-      logger,
-      server,
-      end: () => void setTimeout(() => void stop(EXIT.ok, 'left the cluster'), FLUSH_MS),
-      settings: {
-        get config() {
-          return config;
-        },
-        get failure() {
-          return reloadFailure;
-        },
-        get unapplied() {
-          return unapplied;
-        },
-      },
-      secretFiles: [
-        () => config.clusterKeyFile,
-        () => config.api.tokenFile,
-        () => config.api.tokensFile,
-        () => config.tls.certFile,
-        () => config.tls.keyFile,
-        () => config.tls.clientCaFile,
-      ],
-      fileVersions,
-      onSecretChange: () => void reload(() => withSecretsOf(config, readConfig())),
-    });
-  } catch (error) {
-    return failLater(exitCodeOf(error), messageOf(error));
-  }
-  setCompilerFlags();
+    const { config: newConfig, changed, needRestart } = planReload(settings.config, readNewConfig());
 
-  let isStopping = false;
-  const stop = async (code: number, why: string): Promise<void> => {
-    if (isStopping) end(EXIT.interrupted);
-    isStopping = true;
-    logger.info(`Shutdown: ${why}`, { tag: 'STARTUP' });
-    afterAwakeMs(STOP_MAX_MS, () => {
-      logger.error('Shutdown is taking too long; exiting now', { tag: 'STARTUP' });
-      end(EXIT.crash);
-    });
-    // mutation point: stop-node
-    await node.stop();
-    await logger.close();
-    end(code);
-  };
-  /** @returns the settings that were changed, but need a restart */
-  const reload = (read: () => Config): readonly string[] => {
-    try {
-      const { config: next, changed, needRestart } = planReload(config, read());
-      const newFile = next.log.file === config.log.file ? null : next.log.file;
-      const problem = newFile === null ? null : prepareLogFile(newFile);
-      if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
-      // The last step that can fail, and the first that changes anything.
-      server.renew(next.tls);
-      config = next;
-      server.recheck();
-      reloadFailure = null;
-      logger.reload(config.log);
-      logger.info('Reloaded', { tag: 'STARTUP', changed });
-      if (changed.length > 0)
-        node.audit({ action: 'reload', by: 'the settings', from: null, detail: { changed } });
-      if (changesKeys(changed)) node.changeKeys(config);
-      warn();
-      return needRestart;
-    } catch (error) {
-      reloadFailure = wrongSettingsOf(error);
-      logger.reload(config.log);
-      logger.error('Reload failed, the old settings stay', { tag: 'STARTUP', reason: messageOf(error) });
-      return unapplied;
+    const logFile = newConfig.log.file;
+    const isNewLogFile = logFile !== null && logFile !== settings.config.log.file;
+    const problem = isNewLogFile ? prepareLogFile(logFile) : null;
+    if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
+
+    // Renewing the TLS certificates is the last step that can fail, and the first step that changes anything.
+    server.renew(newConfig.tls);
+    settings.config = newConfig;
+    server.recheck();
+    settings.failure = null;
+    logger.reload(newConfig.log);
+
+    logger.info('Reloaded', { tag: 'STARTUP', changed });
+    if (changed.length > 0) {
+      node.audit({ action: 'reload', by: 'the settings', from: null, detail: { changed } });
     }
-  };
-  process.off('disconnect', endEarly);
-  handleSignals({
-    stop: (signal) => void stop(EXIT.ok, signal),
-    reload: () => void (unapplied = reload(readConfig)),
-    ignored: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
+    if (changesKeys(changed)) node.changeKeys(newConfig);
+    logConfigWarnings(logger, newConfig);
+    return needRestart;
+  } catch (error) {
+    settings.failure = wrongSettingsOf(error);
+    // The log file is reopened even after a failure, so that log rotation keeps working.
+    logger.reload(settings.config.log);
+    logger.error(
+      'Reload failed, so the old settings remain in effect. Correct the settings, and send SIGHUP to retry',
+      { tag: 'STARTUP', reason: messageOf(error) },
+    );
+    return settings.unapplied;
+  }
+}
+
+/** Starts a timer that ends the process if the shutdown takes too long. */
+function exitIfShutdownHangs(logger: NodeLogger): void {
+  afterAwakeMs(MAX_SHUTDOWN_MS, () => {
+    logger.error('Shutdown is taking too long; exiting now', { tag: 'STARTUP' });
+    flushAndExit(logger, EXIT.crash);
   });
-  process.on('disconnect', () => void stop(EXIT.ok, 'the parent is gone'));
-
-  await node.start();
-
-  async function failLater(code: number, message: string): Promise<void> {
-    logger.error(message, { tag: 'STARTUP' });
-    await logger.close();
-    end(code);
-  }
-
-  function end(code: number): never {
-    logger.flush();
-    return endProcess(code);
-  }
 }
 
-/** The contract is five seconds from SIGTERM, on a machine that lets the node work. */
-const STOP_MAX_MS = 4_800;
-const FLUSH_MS = 50;
-
-function fail(code: number, message: string): void {
+/** Reports a failure that occurs before the logger exists. Nothing is running yet, so the process ends by itself. */
+function reportEarlyFailure(exitCode: number, message: string): void {
   console.error(`aethel: ${message}`);
-  process.exitCode = code;
+  process.exitCode = exitCode;
 }
 
-/** Any error other than a StartError is a system error from the state directory. */
-function exitCodeOf(error: unknown): number {
-  return error instanceof StartError ? error.exitCode : EXIT.store;
+async function logFailureAndExit(logger: NodeLogger, exitCode: number, message: string): Promise<void> {
+  logger.error(message, { tag: 'STARTUP' });
+  await logger.close();
+  flushAndExit(logger, exitCode);
 }
 
-// A node starts without loading the parser of commands.
-const words = process.argv.slice(2);
-if (words.length === 0 || words.join(' ') === 'start') await runNode();
-else {
+function flushAndExit(logger: NodeLogger, exitCode: number): never {
+  logger.flush();
+  return endProcess(exitCode);
+}
+
+// A plain start is recognised here, so that a node does not need to load the command-line parser.
+const args = process.argv.slice(2);
+const isPlainStart = args.length === 0 || args.join(' ') === 'start';
+if (isPlainStart) {
+  await runNode();
+} else {
   exitOnStop(EXIT.interrupted);
-  await (await import('./cli/main.ts')).runCommand(words, runNode);
+  const { runCommand } = await import('./cli/main.ts');
+  await runCommand(args, runNode);
 }

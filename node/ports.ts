@@ -1,6 +1,16 @@
 /**
- * The interfaces between the modules. The runtime and the adapters (lungs, storage, signing, http, observe) implement
- * or use them, and never import one another; app/ connects them.
+ * Defines the interfaces between the modules of a node. The runtime and the adapters (the folders lungs, storage,
+ * signing, http and observe) implement or use these interfaces, and never import one another. The folder app connects
+ * them.
+ *
+ * These terms occur throughout the file:
+ *
+ * - A lung is one of the node's two transports, libp2p (called P2P) or HTTP.
+ * - A member is a node that has been admitted to the cluster. The operator holds the key that admits and revokes
+ *   members.
+ * - A record is a signed, immutable write of one key. Its dot is its author together with its sequence number.
+ * - The root is the Merkle root of all current records.
+ * - The core is the protocol's state machine, in the folder protocol.
  */
 import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/inputs-effects.ts';
@@ -17,65 +27,86 @@ import type { VersionVector } from './protocol/state/version-vector.ts';
 import type { Usage } from './protocol/state/write.ts';
 import type { SizeFailure } from './protocol/sync/page-size.ts';
 
-/** Reaches the other members: a transport with its exchange discipline. It carries bytes and knows no records. */
+// ---- lungs ---------------------------------------------------------------------------------------------------------
+
+/** A transport that exchanges messages with the other members. It carries bytes, and knows nothing about records. */
 export interface Lung {
   readonly name: LungName;
-  /** Resolves when the lung works, throws a named error with a `code` when it cannot. */
+  /** Resolves when the lung is working. Rejects with a named error that has a `code` if the lung cannot start. */
   start(sink: LungSink): Promise<void>;
-  /** Ends every socket, timer and pending exchange. Idempotent; safe before `start` ended. */
+  /**
+   * Closes every socket, and cancels every timer and pending request. It may be called repeatedly, and also before
+   * `start` has finished.
+   */
   stop(): Promise<void>;
   /**
-   * Never throws and never blocks. Failures come back through the sink, which is never called before `perform` returns:
-   * what fails at once is reported in a later turn, and not at all after `stop`.
+   * Begins an action. The method never throws and never blocks. Failures are reported to the sink, but never before
+   * `perform` has returned: even an immediate failure is reported in a later turn of the event loop. Nothing is
+   * reported after `stop`.
    */
   perform(effect: LungEffect): void;
   /**
-   * Adds an address at which a member may be: a multiaddr for p2p, a base URL for http.
+   * Adds an address at which a member may be reachable.
    *
-   * @param isTold another member reported the address: it is tried a few times, and forgotten unless a member answers
-   *   there
-   * @param source the member that named the address; absent: the settings or DNS. P2P keeps only a few from each member
+   * @param address A multiaddr for the P2P lung, or a base URL for the HTTP lung.
+   * @param isSecondHand Whether a third member has reported the address. The lung tries such an address only a few
+   *   times, and forgets it unless a member responds there.
+   * @param source The member that has supplied the address. It is absent if the address comes from the settings or from
+   *   DNS. The P2P lung keeps only a few addresses from each source.
    */
-  addAddress(address: string, isTold?: boolean, source?: NodeId): void;
+  addAddress(address: string, isSecondHand?: boolean, source?: NodeId): void;
 }
 
-/** The keys that make a node a member of its cluster. They may change while the node runs. */
+/** The shared secrets that give a node access to its cluster. They may change while the node runs. */
 export interface ClusterKeys {
-  /** for everything that this node sends */
+  /** The key that this node uses for everything that it sends. */
   readonly own: Uint8Array;
-  /** second key that members may use while the cluster's key is being changed; null: none */
+  /** A second key that other members may use during a key rotation, or null if there is none. */
   readonly accepted: Uint8Array | null;
 }
 
-/** A member with its addresses, as another member knows it: multiaddrs and base URLs. */
+/** A member and its addresses, as one member reports them to another. */
 export interface ToldMember {
   readonly peer: NodeId;
+  /** Multiaddrs for the P2P lung, and base URLs for the HTTP lung. */
   readonly addresses: readonly string[];
 }
-/** Members in one message, and addresses of each. */
+
+/** The most members that one message about the members' addresses may list. */
 export const TOLD_MEMBERS_MAX = 64;
+/** The most addresses that such a message may list for each member. */
 export const TOLD_ADDRESSES_MAX = 4;
-/** Both lungs forget an address where nobody answers after this time, unless it is named again. A guess. */
+/**
+ * Both lungs forget an address at which nobody has responded for this long, unless the address is added again. The
+ * value is an estimate.
+ */
 export const ADDRESS_FORGET_MS = 600_000;
 
-/** Receives everything that a lung observes. */
+/** The callback to which a lung reports its events. */
 export type LungSink = (event: LungEvent) => void;
 
-/** The largest message of gossip. Larger ones are never sent, and refused when they arrive. */
+/** The size limit of a gossip message. A node never sends a larger message, and refuses to receive one. */
 export const MESSAGE_BYTES_MAX = 1_048_576;
 
-/** An estimate of the memory that a client's waiting request holds, without its headers, body and answer. */
+/** An estimate of the memory that a client's pending request takes, apart from its headers, body and response. */
 export const REQUEST_BYTES = 4_096;
-/** The largest question or answer of anti-entropy. A larger one ends its stream. */
+/**
+ * The size limit of a request or response in anti-entropy, which is the protocol that compares and repairs the states
+ * of two nodes. A larger message closes the stream that carries it.
+ */
 export { EXCHANGE_BYTES_MAX } from './protocol/sync/messages.ts';
 
-/** What the runtime asks a lung to do. */
+/** An action that the runtime instructs a lung to perform. */
 export type LungEffect =
+  /** Sends a gossip message to all members. */
   | { readonly type: 'publish'; readonly bytes: Uint8Array }
-  /** to this member alone; lost when there is no link */
+  /** Sends an acknowledgement of stored records to one member. It is dropped if there is no link to that member. */
   | { readonly type: 'acknowledge'; readonly peer: NodeId; readonly bytes: Uint8Array }
+  /** Sends a heartbeat. Its beacon is a summary of this node's state. */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
+  /** Requests a summary of the peer's state over HTTP. The peer waits up to `waitMs` while its root equals `root`. */
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
+  /** Sends an anti-entropy request. The event that reports the result has the same `exchange` number. */
   | {
       readonly type: 'send-request';
       readonly peer: NodeId;
@@ -83,43 +114,57 @@ export type LungEffect =
       readonly bytes: Uint8Array;
       readonly timeoutMs: number;
     }
+  /** Closes the connections to the peer. The lung decides when to connect again. */
   | { readonly type: 'reset'; readonly peer: NodeId }
-  /** link with these members only, and with those that dial us; null: with all. It may come before `start` */
+  /**
+   * Limits the lung to links with these members, and with members that connect to this node themselves. If `peers` is
+   * null, the lung links with all members. This effect may be performed before `start`.
+   */
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null };
 
-/** What a lung reports. `peer` is authenticated; everything that the peer says may be false. */
+/** An event that a lung reports. The id in `peer` is authenticated, but anything that the peer sends may be false. */
 export type LungEvent =
   /**
-   * an authenticated link to this member is up (p2p: connected and subscribed to the topic; http: an encrypted answer)
+   * An authenticated link to the member is up. For P2P, the member is connected and has subscribed to the gossip topic.
+   * For HTTP, the member has sent an encrypted response.
    */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'up'; readonly address: string }
-  /** the last link to this member is certainly down (closed, reset, aborted), not merely silent */
+  /** The last link to the member was closed, reset or aborted. A link that is merely silent is not reported as down. */
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'down'; readonly reason: string }
-  /** this member was heard */
+  /** A message from the member has arrived, which shows that the member is alive. */
   | {
       readonly type: 'peer-seen';
       readonly peer: NodeId;
+      /** The round-trip time, or null if the message did not allow measuring it. */
       readonly rttMs: number | null;
+      /** The summary of the member's state, or null if the message had none. */
       readonly beacon: Beacon | null;
-      /** the member's wall clock, if the message had no beacon; ms since the epoch */
+      /** The member's wall clock, in ms since the epoch. It is given only for a message without a beacon. */
       readonly wallMs?: number;
     }
-  /** a poll of this member failed */
+  /** A poll of the member has failed. */
   | { readonly type: 'silent'; readonly peer: NodeId; readonly reason: string }
+  /** A gossip message has arrived. */
   | { readonly type: 'gossip'; readonly peer: NodeId; readonly bytes: Uint8Array }
+  /** The member has acknowledged that it has stored records. */
   | { readonly type: 'acknowledged'; readonly peer: NodeId; readonly bytes: Uint8Array }
-  /**
-   * a member asks; `answer` is called once with the reply, or with null to refuse. The lung calls `taken` when the
-   * whole reply has been sent
-   */
+  /** The member has sent an anti-entropy request. */
   | {
       readonly type: 'request-received';
       readonly peer: NodeId;
       readonly bytes: Uint8Array;
-      readonly answer: (bytes: Uint8Array | null, taken?: () => void) => void;
-      /** whether the member still waits for the reply; absent: it does */
+      /**
+       * Sends the response, or refuses the request if `bytes` is null. The receiver of the event calls it once. The
+       * lung calls `onSent` when it has sent the whole response.
+       */
+      readonly answer: (bytes: Uint8Array | null, onSent?: () => void) => void;
+      /**
+       * Returns whether the member is still waiting for the response. If this function is absent, the member counts as
+       * waiting.
+       */
       readonly isAwaited?: () => boolean;
     }
+  /** The member has responded to a `send-request` effect. */
   | {
       readonly type: 'response-received';
       readonly peer: NodeId;
@@ -127,184 +172,222 @@ export type LungEvent =
       readonly bytes: Uint8Array;
       readonly rttMs: number;
     }
+  /** A `send-request` effect has ended without a response. */
   | {
       readonly type: 'request-failed';
       readonly peer: NodeId;
       readonly exchange: number;
       readonly reason: string;
-      /** whether the size of the message may be the reason; absent: no sign of it */
+      /** The evidence that the size of the message has caused the failure. It is absent or null if there is none. */
       readonly doubt?: SizeFailure;
     }
-  /** another live process has the identity of this member, or our own: its messages are signed with that key */
+  /**
+   * A duplicate identity was detected: a second running process signs its messages with the key of `peer`, which may
+   * be this node itself.
+   */
   | {
       readonly type: 'twin';
       readonly peer: NodeId;
+      /** The random id that the second process has generated at its start. */
       readonly instance: string;
-      /** when it started, ms since the epoch */
+      /** When the second process started, in ms since the epoch. */
       readonly sinceMs: number;
-      /** it has our own identity, and started before us */
+      /** Whether the second process has this node's identity and has started before this process. */
       readonly isOlder: boolean;
     }
-  /** a peer without the cluster's key, or a broken message, was refused */
+  /** The lung has refused either a peer that lacks the cluster key, or a malformed message. */
   | {
       readonly type: 'refused';
+      /** The sender, or null if its identity is unknown. */
       readonly peer: NodeId | null;
       readonly what: 'message' | 'peer';
       readonly reason: string;
     };
 
 /**
- * The purpose of a lung's bytes; `poll`: asks for a peer's state over HTTP; `probe`: finds out who lives at an address.
+ * The purpose of the bytes that a lung transfers:
+ *
+ * - `beat` is a heartbeat.
+ * - `gossip` spreads new records.
+ * - `exchange` is an anti-entropy request or response.
+ * - `poll` requests a summary of a peer's state over HTTP.
+ * - `probe` finds out which node listens at an address.
  */
 export type TrafficKind = 'beat' | 'gossip' | 'exchange' | 'poll' | 'probe';
-/** Called for each message that a lung sends or receives, so it must be cheap. */
+/** Counts traffic for the metrics. A lung calls it for each message that it sends or receives, so it must be cheap. */
 export type CountBytes = (direction: 'in' | 'out', kind: TrafficKind, bytes: number) => void;
 
+// ---- storage -------------------------------------------------------------------------------------------------------
+
 /**
- * What one write to the store changes, atomically. Serials are numbers chosen by the core and never reused within a
- * process.
+ * The changes that one write applies to the store atomically. The store identifies each record by a serial number,
+ * which the core chooses and never reuses while the process runs.
  */
 export interface StoreBatch {
+  /** The encoded records to add. */
   readonly put: readonly { readonly serial: number; readonly bytes: Uint8Array }[];
+  /** The serial numbers of the records to remove. */
   readonly remove: readonly number[];
   readonly meta: BatchMeta;
-  /** what this node signed, for its log of commits; absent: nothing */
+  /** New entries for the log of the commits (groups of records) that this node has signed, if there are any. */
   readonly commits?: readonly LogEntry[];
 }
 
-/** The meta that one write stores. Its metadata may be only an addendum to the stored one (metadata-log.ts). */
+/** The `StoreMeta` of one batch, whose `metadata` may be just an addition to the stored bytes (see metadata-log.ts). */
 export interface BatchMeta extends StoreMeta {
-  /** Size in bytes of the stored metadata to which this metadata is appended. Absent: it replaces the stored one. */
+  /**
+   * If this field is present, `metadata` is appended to the stored metadata, which must be this many bytes long. If it
+   * is absent, `metadata` replaces the stored metadata.
+   */
   readonly follows?: number;
 }
 
-/** The metadata that is stored atomically with each batch of records. */
+/** The state of the core, other than its records, that is stored atomically with each batch. */
 export interface StoreMeta {
-  /** the last sequence that this node used for a record of its own */
+  /** The last sequence number that this node has used for a record of its own. */
   readonly sequence: number;
-  /** the greatest stamp seen */
+  /** The wall-clock part of the greatest timestamp that the node has seen. Timestamps use a hybrid logical clock. */
   readonly wallMs: number;
+  /** The logical part of that timestamp. */
   readonly counter: number;
-  /** opaque to the store; null: never written */
+  /** Further state of the core, which the store does not interpret. It is null if it has never been written. */
   readonly metadata: Uint8Array | null;
 }
 
-/** Damage in the store. */
+/** One piece of damage that was found in the store. */
 export interface StoreFault {
-  /** the damaged record's serial; null: records are missing altogether */
+  /** The serial number of the damaged record, or null if records are missing altogether. */
   readonly serial: number | null;
-  /** the store replaces one that was lost as a whole */
+  /** Whether the whole store was lost, and has been replaced with a new one. */
   readonly isTotal: boolean;
   readonly detail: string;
-  /** the start of the damaged bytes, not to be trusted; null: nothing is left */
+  /** The first bytes of the damaged record, which must not be trusted. It is null if nothing is left of the record. */
   readonly bytes: Uint8Array | null;
 }
 
-/** The operator creates this file in the state directory to accept the loss of what is damaged. */
+/** The operator creates a file with this name in the state directory to accept the loss of damaged records. */
 export const ACCEPT_LOSS_FILE = 'accept-loss';
 
 /** The node's durable store of records and metadata. */
 export interface Storage {
   /**
-   * All sound records in serial order, for a start. A record's bytes are valid until the next one is read.
+   * Reads the store when the node starts. The result has all intact records, in the order of their serial numbers. The
+   * bytes of a record are valid only until the next record is read.
    *
-   * @param damaged called for damage while the records are read; each load reports it again until `dropDamaged`.
-   *   Without it the first damage throws StorageCorruptError. Damage to `meta` always throws.
+   * @param onDamage Is called for each piece of damage that is found while the records are read. Every load reports the
+   *   damage again until `dropDamaged` has removed it.
+   * @throws StorageCorruptError if `meta` is damaged, or if a record is damaged and `onDamage` is not given.
    */
-  load(damaged?: (fault: StoreFault) => void): {
+  load(onDamage?: (fault: StoreFault) => void): {
     readonly meta: StoreMeta | null;
     readonly records: Iterable<{ readonly serial: number; readonly bytes: Uint8Array }>;
   };
   /**
-   * Resolves when the batch is durable: it survives SIGKILL and power loss. Batches become durable in the order of the
-   * calls.
+   * Resolves when the batch is durable, which means that it survives SIGKILL and a loss of power. Batches become
+   * durable in the order of the calls.
    */
   write(batch: StoreBatch): Promise<void>;
   /**
-   * The sound bytes under a serial, valid until the next call. Null when there are none; what was written a moment ago
-   * may not be there yet.
+   * Reads the record with this serial number. The bytes are valid only until the next call. Returns null if there is no
+   * intact record, which may also happen for a record that was written only a moment ago.
    */
   read(serial: number): Uint8Array | null;
-  /** Removes what the last load found damaged, and stores this meta. Call it before any write. */
+  /**
+   * Removes the damaged records that the last load has found, and stores `meta`. This method must be called before any
+   * write.
+   */
   dropDamaged(meta: StoreMeta): Promise<void>;
   close(): Promise<void>;
 }
 
-/** A batch of records as the core has them. */
+/** A batch as the core produces it, with records that are not encoded yet. */
 export interface RecordBatch extends Omit<StoreBatch, 'put'> {
-  /** by serial */
+  /** The records to add, keyed by serial number. */
   readonly put: ReadonlyMap<number, SignedRecord>;
 }
 
-/** How far a store is from filling its disk. */
+/** The disk space that the store uses, and the space that it has left. The store is one file of the database LMDB. */
 export interface DiskSpace {
-  readonly roomBytes: number; // free on the disk, plus the part of LMDB's file behind its last page
-  readonly usedBytes: number; // LMDB's file up to its last page
-  readonly liveBytes: number; // the part of `usedBytes` that is not free pages
-  readonly leafBytes: number; // the part of `liveBytes` that holds small values
+  /** The free space on the disk, plus the unused part of the file after its last page. */
+  readonly roomBytes: number;
+  /** The size of the file up to the end of its last page. */
+  readonly usedBytes: number;
+  /** The part of `usedBytes` that holds data, which excludes the free pages. */
+  readonly liveBytes: number;
+  /** The part of `liveBytes` in leaf pages, which hold the small values. */
+  readonly leafBytes: number;
 }
 
-/** Stores batches for the group commit. */
+/** Stores the batches of the group commit, which combines many clients' writes into one flush. */
 export interface BatchWriter {
-  /** Resolves when the batch is durable, as for `Storage.write`. */
+  /** Resolves when the batch is durable, with the same guarantees as `Storage.write`. */
   writeRecords(batch: RecordBatch): Promise<void>;
 }
 
-/** Verifies the signatures of members' records. */
+// ---- signatures, time and logging ----------------------------------------------------------------------------------
+
+/** Verifies the signatures of the records that members send. */
 export interface Verifier {
   /**
-   * Checks each record as `verifyRecord` does. A later call may be answered first. The caller limits how many records
-   * wait.
+   * Checks each record as `verifyRecord` does. Calls may finish in any order. The verifier does not limit its queue, so
+   * the caller must limit the number of pending records.
    *
-   * @param told called once with a verdict per record, in order; possibly before `verify` returns
+   * @param onVerified Is called once, possibly before `verify` returns. It gets one result for each record, in the same
+   *   order. The result for an invalid record is null.
    */
   verify(
     records: readonly SignedRecord[],
-    told: (verdicts: readonly (VerifiedRecord | null)[]) => void,
+    onVerified: (results: readonly (VerifiedRecord | null)[]) => void,
   ): void;
 }
 
-/** Time and timers. Tests pass a clock that they advance by hand. */
+/** The source of time and timers. Tests pass a clock that they advance manually. */
 export interface Clock {
-  /** ms since the epoch; may jump */
+  /** Returns the time in ms since the epoch. This time may jump in either direction. */
   wallMs(): number;
-  /** ms since some start; never goes back */
+  /** Returns the time in ms since an arbitrary origin. This time never goes backwards. */
   monotonicMs(): number;
-  /** @returns a function that cancels */
-  after(ms: number, run: () => void): () => void;
+  /** Calls `callback` once, after the delay. Returns a function that cancels the timer. */
+  after(delayMs: number, callback: () => void): () => void;
 }
 
-/** The log. Keep the message constant, and put the facts into fields. Fields named like a secret are redacted. */
+/** The node's log. Callers keep the message constant, and put the facts in fields. Fields with secrets are redacted. */
 export interface Logger {
   error(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   debug(message: string, fields?: LogFields): void;
 }
+
 /**
- * `tag` is printed as `[TAG]` in front of the message: STARTUP, LATTICE_P2P, P2P_HEARTBEAT, HTTP_SYNC, RECONCILIATION
+ * The facts of a log line. A field is redacted if its name suggests a secret. `tag` names the subsystem, and is printed
+ * in brackets before the message. Examples are STARTUP, LATTICE_P2P, P2P_HEARTBEAT, HTTP_SYNC and RECONCILIATION.
  */
 export type LogFields = { readonly tag?: string } & Readonly<Record<string, unknown>>;
 
-/** Ed25519 key of this node, kept in the state directory. */
+/** The node's Ed25519 key pair, which is kept in the state directory. */
 export interface Identity {
   readonly id: NodeId;
-  /** 32 bytes */
+  /** The public key, of 32 bytes. */
   readonly publicKey: Uint8Array;
-  /** 32 bytes; never logged */
+  /** The private key, of 32 bytes. It must never be logged. */
   readonly seed: Uint8Array;
-  /** 64 bytes over the given bytes */
+  /** Returns the 64-byte signature of these bytes. */
   sign(bytes: Uint8Array): Uint8Array;
 }
 
-/** The health of one peer over one lung. Times are in ms; null: not measured yet. */
+// ---- the node's status ---------------------------------------------------------------------------------------------
+
+/** The health of the link to one peer over one lung. */
 export interface LinkStatus {
   readonly state: LinkState;
+  /** The time since the last message from the peer, or null if there has been none. */
   readonly lastHeardMs: number | null;
+  /** The round-trip time, or null if it has not been measured yet. */
   readonly rttMs: number | null;
 }
 
-/** One peer, as the status shows it. */
+/** What the node's status shows about one peer. A field is null while its value is unknown. */
 export interface PeerStatus {
   readonly peerId: NodeId;
   readonly zone: string | null;
@@ -312,30 +395,36 @@ export interface PeerStatus {
   readonly p2p: LinkStatus;
   readonly http: LinkStatus;
   readonly root: Digest | null;
-  /** see `PeerReport` */
+  /** The serial number in this node's store up to which the two nodes are known to be in sync. See `PeerReport`. */
   readonly stableSerial: number;
 }
 
-/** A snapshot of the node, for `/api/lattice/p2p/status` and the metrics. */
+/** A snapshot of the node's status, for the route `/api/lattice/p2p/status` and for the metrics. */
 export interface NodeStatus {
   readonly name: string;
-  /** the slot of a shared volume that holds the state; null: the node has a state directory of its own */
+  /** The number of the node's state directory on a shared volume, or null if the node has its own directory. */
   readonly slot: number | null;
   readonly peerId: NodeId;
+  /** The site or rack in which the node runs, or null if none is configured. */
   readonly zone: string | null;
   readonly p2p: {
     readonly enabled: boolean;
     readonly started: boolean;
+    /** The reason why the P2P lung could not start, or null. */
     readonly error: string | null;
     readonly topic: string;
     readonly listenMultiaddrs: readonly string[];
     readonly bootstrapPeers: readonly string[];
   };
+  /** The URLs of the peers that the HTTP lung knows. */
   readonly httpUrls: readonly string[];
+  /** The lung that currently carries the data, or `NONE`. */
   readonly mode: SyncMode;
+  /** The mode that an administrator has forced, or null if the node chooses the mode itself. */
   readonly forcedMode: 'P2P' | 'HTTP' | null;
-  /** ms since the epoch */
+  /** When the current mode began, in ms since the epoch. */
   readonly modeSince: number;
+  /** The last change of the mode, or null if there has been none. */
   readonly lastSwitch: {
     readonly from: SyncMode;
     readonly to: SyncMode;
@@ -343,46 +432,52 @@ export interface NodeStatus {
     readonly at: number;
   } | null;
   readonly root: Digest;
-  /** keys that have a value */
+  /** The number of keys that have a value. */
   readonly size: number;
-  /** concurrent records that lost, and stay until the next write of their key */
+  /** The number of records that have lost against a concurrent write. They stay until their key is written again. */
   readonly siblings: number;
-  /** deletes that are not collected yet */
+  /** The number of records of deletes that have not been garbage-collected yet. */
   readonly tombstones: number;
-  /** approximate space that the records take, and its limit; Infinity: no limit */
+  /** The approximate space that the records take, together with its limit. The limit is Infinity if there is none. */
   readonly usage: { readonly memory: Usage; readonly store: Usage };
   readonly peers: readonly PeerStatus[];
-  /** the members that count for `w=` */
+  /** The members that count towards the quorum of a write, which a client chooses with the parameter `w=`. */
   readonly members: Omit<MembersReport, 'reachable' | 'suspects'> & {
-    /** The other members that count, including those with which this node has no link. */
+    /** The ids of the other members that count, including members with which this node has no link. */
     readonly counting: readonly NodeId[];
   };
-  /** the local health multiplier, 1 to 9; see protocol/local-health.ts */
+  /** The factor, from 1 to 9, by which the node lengthens its timeouts under load. See protocol/local-health.ts. */
   readonly localHealth: number;
   readonly conditions: readonly Condition[];
 }
 
-/** Something that is wrong with the node now; see app/conditions.ts. */
+/** A problem that the node currently has. app/conditions.ts defines the possible conditions. */
 export interface Condition {
   readonly name: string;
-  /** false: a warning */
+  /**
+   * Whether the node reports that it is not ready while it has the problem. If false, the problem is only a warning.
+   */
   readonly blocksReadiness: boolean;
+  /** A description of the problem. */
   readonly text: string;
+  /** Advice on how to fix the problem. */
   readonly remedy: string;
 }
 
-/** The winning record of a key, with its siblings. */
+// ---- the interface that the HTTP routes use ------------------------------------------------------------------------
+
+/** The current record of a key. If there were concurrent writes, it is the winner, and the others are its siblings. */
 export interface ReadEntry {
   readonly key: string;
-  /** JSON text; null: the winner is a tombstone, shown because concurrent writes lost to it (`siblings`) */
+  /** The value as JSON text. It is null if the winner is a delete, which is shown only because it has siblings. */
   readonly value: string | null;
   readonly version: string;
   readonly author: NodeId;
-  /** ms since the epoch, from the record's stamp */
+  /** The wall-clock part of the record's timestamp, in ms since the epoch. */
   readonly timestamp: number;
-  /** when the value expires, ms since the epoch; absent: never */
+  /** When the value expires, in ms since the epoch. It is absent if the value never expires. */
   readonly expiresAt?: number;
-  /** concurrent records that lost; value null is a concurrent delete */
+  /** The concurrent records that have lost against the winner. A sibling with the value null is a delete. */
   readonly siblings: readonly {
     readonly value: string | null;
     readonly version: string;
@@ -391,69 +486,94 @@ export interface ReadEntry {
   }[];
 }
 
-/** Which keys a listing shows, and in which order. */
+/** Selects the keys that a listing shows, and their order. */
 export type Listed = KeyRange & Walk;
 
 /** One page of a listing of keys. */
 export interface KeyPage {
   readonly keys: readonly string[];
-  /** the last key of the page when more keys follow, else null */
+  /** The last key of the page if more keys follow, and otherwise null. */
   readonly next: string | null;
 }
 
-/** An event for a watcher. `cursor`: where a new watcher would resume after this event. */
+/** One page of a listing of entries. */
+interface EntryListingPage {
+  readonly entries: readonly ReadEntry[];
+  /** The keys that a lenient listing has left out because their values are damaged. */
+  readonly unreadable?: readonly string[];
+  /** The last key of the page if more keys follow, and otherwise null. */
+  readonly next: string | null;
+}
+
+/** An event for a client that watches keys. A new watch that is given `cursor` resumes after this event. */
 export type Watched = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
   | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
-  /** the snapshot omits this key, because its value is damaged */
+  /** The snapshot omits this key, because its value is damaged. */
   | { readonly type: 'unreadable'; readonly key: string }
-  /** earlier events are void: all entries follow, in the order of their keys */
+  /**
+   * A snapshot begins. The client must discard all earlier events, and then receives all entries in the order of their
+   * keys.
+   */
   | { readonly type: 'snapshot' }
-  /** the snapshot is complete */
+  /** The snapshot is complete. The following events are changes. */
   | { readonly type: 'live' }
 );
 
-/** One reader of changes. */
+/** One client's subscription to the changes of a range of keys. */
 export interface Watch {
+  /** The position at which a new watch would resume this one. */
   readonly cursor: string;
-  /** The next events, up to about `bytesMax` of keys and values. Empty: wait until woken. */
-  next(bytesMax: number): readonly Watched[];
+  /**
+   * Returns the next events, with up to about `maxBytes` of keys and values. If the list is empty, the caller waits
+   * until the watch's callback is called.
+   */
+  next(maxBytes: number): readonly Watched[];
   close(): void;
 }
 
-/** A JSON document that a third party can check offline; see protocol/state/proof/proof-document.ts. */
+/** A JSON document that a third party can verify offline. See protocol/state/proof/proof-document.ts. */
 export type ProofDocument = object;
 
-/** The outcome of a write, with the root of the durable state at that time, which includes the write. */
+/** The outcome of a write, together with the root of a durable state that includes the write. */
 export type WriteAnswer = WriteOutcome & { readonly root: Digest };
 
 /**
- * What an answer claims: that keys are absent, or that the node has all records. A member that hears nobody claims the
- * first, as it would in any partition.
+ * How far a node must have caught up with the other members since its start before it may send a response.
+ *
+ * - `absence` is for a response that implies that some keys do not exist. A node that reaches no other member may send
+ *   such a response, as it would during any network partition.
+ * - `all` is for a response that relies on the node having fetched all records.
  */
 export type Need = 'absence' | 'all';
 
-/** The writes of one author from one sequence to another, both included. */
+/** The writes of one author whose sequence numbers are between `from` and `to`, both included. */
 export interface Span {
   readonly author: NodeId;
-  /** no sequence is unused from this one up to `to`, so spans of the same run can be joined */
+  /**
+   * The start of the unbroken run of the author's sequence numbers to which the span belongs. Every number from this
+   * one up to `to` has been used, so spans with the same start can be merged.
+   */
   readonly run: number;
   readonly from: number;
   readonly to: number;
 }
 
-/** The Merkle root and size of the durable state. */
+/** A summary of the node's durable state. */
 export interface StateSummary {
   readonly root: Digest;
-  /** keys that have a value */
+  /** The number of keys that have a value. */
   readonly size: number;
-  /** the end of the log of this node's own commits; null: unknown */
+  /** The end of the log of the commits that this node has signed, or null if it is unknown. */
   readonly log: LogEnd | null;
-  /** what the node had seen at this root; absent unless it was asked for, is short enough and is durable */
+  /**
+   * The set of dots that the node had seen when it had this root. It is included only if the caller has requested it,
+   * it is short enough, and the state that it describes is durable.
+   */
   readonly vector?: VersionVector | null;
 }
 
-/** Something that an operator did, for the audit log. */
+/** An administrative action, as it is written to the audit log. */
 export interface OperatorAction {
   readonly action:
     | 'accept-loss'
@@ -464,18 +584,27 @@ export interface OperatorAction {
     | 'reload'
     | 'restore'
     | 'switch';
-  /** the name of the token, or what stood in for one */
+  /** The name of the API token that was used. Without a token, it describes what else has caused the action. */
   readonly by: string;
-  /** the client's address; null: it was done on the machine */
+  /** The client's address, or null if the action was taken on the node's own machine. */
   readonly from: string | null;
   readonly detail: Readonly<Record<string, unknown>>;
 }
 
+/** The result of a request to change the cluster's membership. */
+type MembershipChangeResult = { ok: true } | { ok: false; reason: string };
+
 /**
- * What the HTTP API asks of the node. Reads wait for the flush under way, so nothing is shown that a crash could undo.
+ * The operations that the node offers to its HTTP routes. Reads wait for any flush that is in progress, so they never
+ * return data that a crash could undo.
  */
 export interface LatticeApi {
-  /** Resolves when the records are durable here. Rejects with StorageFailedError or NodeStoppingError. */
+  /**
+   * Writes the entries, and resolves when their records are durable on this node.
+   *
+   * @param acks The acknowledgements of other members that the write must also wait for, or null if it needs none.
+   * @throws StorageFailedError or NodeStoppingError, as a rejection.
+   */
   write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
@@ -483,80 +612,89 @@ export interface LatticeApi {
     deadlineMs?: number,
   ): Promise<WriteAnswer>;
   /**
-   * Returns a promise only if it waits until the key's last change is durable. When too many reads wait, it shows the
-   * older, durable entry instead. With `isForProof` it always waits, to show the same state as `proof`.
+   * Reads a key. The result is null if the key has no entry.
+   *
+   * The method returns a promise only if it has to wait, as when the key's last change is not durable yet. If too many
+   * reads are already waiting, it returns the older, durable entry instead. With `isForProof` it waits in that case
+   * too, so that it returns the same state as `createProof`.
    */
   read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
-  /** Spans that contain these writes. A key without a dot stands for its live records. */
+  /** Computes spans that contain these writes. A write without a dot stands for all current records of its key. */
   spansOf(writes: readonly { readonly key: string; readonly dot?: Dot }[]): readonly Span[];
-  /** Whether reads show these writes, or what has replaced them. */
+  /** Returns whether reads at this node reflect all writes of the span, or later writes that have replaced them. */
   hasSpan(span: Span): boolean;
-  /** The node is part of a cluster, but reaches no other member. */
+  /** Returns whether the node is part of a cluster, but reaches no other member. */
   isCutOff(): boolean;
-  /** A proof of inclusion or non-inclusion in the state at the time of the call. */
+  /** Creates a proof that the key is, or is not, part of the state at the time of the call. */
   proof(key: string): Promise<ProofDocument>;
-  /** The node's own commits that a checkpoint may cover, valid in this turn of the event loop; null: none. */
+  /**
+   * Returns the log of this node's own commits that a signed checkpoint may cover, or null if there is none. The log is
+   * valid only during the current turn of the event loop.
+   */
   commitLog(): CommitLog | null;
-  /** @param hasVector for a member's poll */
-  state(hasVector?: boolean): Promise<StateSummary>;
-  /** Waits up to `waitMs` while the root is still `root`, or until `signal` aborts. */
+  /**
+   * Returns a summary of the durable state.
+   *
+   * @param includesVector Whether to include the version vector, which a member's poll needs.
+   */
+  state(includesVector?: boolean): Promise<StateSummary>;
+  /** Resolves when the node's root differs from `root`, when `waitMs` has passed, or when `signal` aborts. */
   awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void>;
   /**
-   * Live entries in the order of the keys' UTF-8 bytes. A page ends before `bytesMax` of values, siblings included, but
-   * has at least one entry. `next` is its last key when more follow.
+   * Lists one page of entries, sorted by the UTF-8 bytes of their keys.
    *
-   * @param isLenient a damaged value does not fail the page; its key is in `unreadable`
+   * @param maxBytes The limit on the total size of the values, including siblings. A page may exceed the limit if it
+   *   has only one entry.
+   * @param isLenient If true, a damaged value does not make the call fail. Its key is listed in `unreadable` instead.
    */
-  entries(
-    listed: Listed,
-    limit: number,
-    bytesMax: number,
-    isLenient?: boolean,
-  ): Promise<{
-    readonly entries: readonly ReadEntry[];
-    readonly unreadable?: readonly string[];
-    readonly next: string | null;
-  }>;
-  /** Only the keys, without reading a value. */
-  keys(listed: Listed, limit: number): Promise<KeyPage>;
+  entries(range: Listed, limit: number, maxBytes: number, isLenient?: boolean): Promise<EntryListingPage>;
+  /** Lists one page of keys, without reading their values. */
+  keys(range: Listed, limit: number): Promise<KeyPage>;
   /**
-   * Follows the keys under a prefix.
+   * Subscribes to the changes of the keys that have this prefix.
    *
-   * @param cursor from an earlier watch, `now`, or null to start with a snapshot. An unknown cursor acts like null
-   * @param wake called when there may be more events
-   * @param isLenient a damaged value does not fail the snapshot
+   * @param cursor A cursor from an earlier watch, or `now` to get only future changes. If the cursor is null or
+   *   unknown, the watch begins with a snapshot of all entries.
+   * @param onEventsAvailable Is called when the watch may have more events.
+   * @param isLenient If true, a damaged value does not make the snapshot fail.
    */
-  watch(prefix: string, cursor: string | null, wake: () => void, isLenient?: boolean): Watch;
+  watch(prefix: string, cursor: string | null, onEventsAvailable: () => void, isLenient?: boolean): Watch;
   status(): NodeStatus;
+  /** Forces the node to use this lung for its data. With null, the node chooses the lung itself again. */
   force(mode: 'P2P' | 'HTTP' | null): void;
   /**
-   * Takes certificates that the cluster's operator signed. Resolves when they are durable here; `reason`: why one of
-   * them was rejected
+   * Applies membership certificates that the cluster's operator has signed. Resolves when they are durable on this
+   * node, or with the reason why one of them was rejected.
    */
-  certify(certificates: readonly Uint8Array[]): Promise<{ ok: true } | { ok: false; reason: string }>;
+  certify(certificates: readonly Uint8Array[]): Promise<MembershipChangeResult>;
   /**
-   * Without an operator's key: this node signs what it is told about members, and acts on it. Resolves as `certify`
-   * does
+   * Admits, revokes or forgets members in a cluster that has no operator key. This node signs the decision itself.
+   * Resolves when the decision is durable on this node, or with the reason why it was rejected.
    */
-  judge(verdict: MemberVerdict): Promise<{ ok: true } | { ok: false; reason: string }>;
+  judge(decision: MemberVerdict): Promise<MembershipChangeResult>;
   /**
-   * This node leaves the cluster for good and ends. Resolves when most others have its data, or with the reason why it
-   * stays
+   * Makes this node leave the cluster permanently, after which it stops. Resolves with null once most of the other
+   * members have this node's data, or with the reason why the node cannot leave.
    */
   leave(): Promise<string | null>;
   /**
-   * The whole state of one moment as a file, piece by piece (protocol/backup/format.ts). Whoever stops reading must
-   * call `return`, as a loop over it does.
-   */
-  backup(held: Held): AsyncGenerator<Uint8Array, void, undefined>;
-  /**
-   * Waits briefly until the node has caught up since its start. `read` and `write` do that themselves; call it before
-   * a listing, proof, watch or backup.
+   * Streams a backup of the whole state at one moment, in the file format of protocol/backup/format.ts. A caller that
+   * stops reading early must call the generator's `return` method, which `for await` does automatically.
    *
-   * @throws NodeCatchingUpError
+   * @param resumePosition The records that the caller already has from an interrupted backup.
    */
-  caughtUp(need: Need): Promise<void>;
+  backup(resumePosition: Held): AsyncGenerator<Uint8Array, void, undefined>;
+  /**
+   * Waits briefly until the node has caught up with the other members since its start. `read` and `write` do this
+   * themselves. The caller must do it before a listing, proof, watch or backup.
+   *
+   * @throws NodeCatchingUpError if the node does not catch up in time.
+   */
+  caughtUp(requirement: Need): Promise<void>;
+  /** Lists the problems that the node currently has. */
   conditions(): readonly Condition[];
+  /** Subscribes to the node's events. Returns a function that unsubscribes. */
   subscribe(listener: (event: DatedEvent) => void): () => void;
+  /** Signs the bytes with the node's identity key. */
   sign(bytes: Uint8Array): Uint8Array;
 }

@@ -57,7 +57,10 @@ export function judgeAcknowledgements(json: unknown, requiredSigner: NodeId | nu
 
   const requiredCount = Math.max(response.acks, 1);
   if (holders.length < requiredCount)
-    return { ok: false, reason: `Only ${holders.length} of ${requiredCount} nodes signed for the whole write.` };
+    return {
+      ok: false,
+      reason: `Only ${holders.length} of ${requiredCount} nodes signed for the whole write.`,
+    };
   if (requiredSigner !== null && !holders.includes(requiredSigner))
     return { ok: false, reason: `${requiredSigner} did not sign for the whole write.` };
   return { ok: true, versions: writtenVersions, holders: holders.sort() };

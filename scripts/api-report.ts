@@ -78,12 +78,17 @@ function extractReports(declarationsDirectory: string): readonly string[] {
 
     // In a "local build", API Extractor overwrites an outdated report and does not fail.
     const { succeeded } = Extractor.invoke(config, { compilerState, localBuild: !isCheckOnly });
-    if (!succeeded) problems.push(`The report of the entry point ${name} is not current: run npm run api-report`);
+    if (!succeeded)
+      problems.push(`The report of the entry point ${name} is not current: run npm run api-report`);
   }
   return problems;
 }
 
-function createExtractorConfig(reportName: string, entryPoint: string, declarationsDirectory: string): ExtractorConfig {
+function createExtractorConfig(
+  reportName: string,
+  entryPoint: string,
+  declarationsDirectory: string,
+): ExtractorConfig {
   const compilerOptions = {
     target: 'es2024',
     module: 'preserve',
@@ -120,7 +125,9 @@ function createExtractorConfig(reportName: string, entryPoint: string, declarati
  * API contains two different types with that name.
  */
 function findAmbiguousNames(): readonly string[] {
-  const reports = readdirSync(REPORTS_DIRECTORY).map((file) => readFileSync(path.join(REPORTS_DIRECTORY, file), 'utf8'));
+  const reports = readdirSync(REPORTS_DIRECTORY).map((file) =>
+    readFileSync(path.join(REPORTS_DIRECTORY, file), 'utf8'),
+  );
   // A relative import in a report would hide a declaration from the checks below.
   for (const report of reports)
     assert.doesNotMatch(report, /from '\./, 'a report only imports a declaration that it should show');
@@ -128,7 +135,9 @@ function findAmbiguousNames(): readonly string[] {
   const exportedNames = reports.flatMap(listExportedNames);
   console.log(`aethel-chaos exports ${exportedNames.length} names.`);
 
-  const types = reports.flatMap(parseDeclarations).filter(({ kind }) => kind !== 'const' && kind !== 'function');
+  const types = reports
+    .flatMap(parseDeclarations)
+    .filter(({ kind }) => kind !== 'const' && kind !== 'function');
   const ambiguousNames = exportedNames.filter((name, index) => {
     const isRepeatedExport = exportedNames.indexOf(name) < index;
     return isRepeatedExport || countDistinctDefinitions(name, types) > 1;

@@ -108,7 +108,8 @@ async function buildApi(outdir: string): Promise<void> {
   const externalLabProcess = { path: './lab-process.js', external: true };
   const shareLabProcess: Plugin = {
     name: 'shared',
-    setup: (pluginBuild) => pluginBuild.onResolve({ filter: /^\.\/lab-process\.ts$/ }, () => externalLabProcess),
+    setup: (pluginBuild) =>
+      pluginBuild.onResolve({ filter: /^\.\/lab-process\.ts$/ }, () => externalLabProcess),
   };
 
   await build({

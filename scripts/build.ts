@@ -41,7 +41,8 @@ const NATIVE_PACKAGES = ['fs-native-extensions', 'lmdb', 'sodium-native'];
  * Matches the files of Swagger UI that the node serves at `/docs`, and their licences. The rest of the package would
  * take 10 MB. The empty alternative matches the package's directory itself.
  */
-const SWAGGER_UI_FILE_PATTERN = /^(|package\.json|LICENSE|NOTICE|swagger-ui\.css|swagger-ui-bundle\.js(\.LICENSE\.txt)?)$/;
+const SWAGGER_UI_FILE_PATTERN =
+  /^(|package\.json|LICENSE|NOTICE|swagger-ui\.css|swagger-ui-bundle\.js(\.LICENSE\.txt)?)$/;
 /** The name that the tool prebuildify gives to the folder with this platform's prebuilt binaries. */
 const PREBUILD_FOLDER = `${process.platform}-${process.arch}`;
 
@@ -68,7 +69,10 @@ writeFileSync(path.join(outputDirectory, 'NOTICE'), noticeOf(includedPackages));
 const bundleFiles = readdirSync(outputDirectory).filter((name) => name.endsWith('.mjs'));
 for (const name of bundleFiles) escapeNonAsciiCharacters(path.join(outputDirectory, name));
 
-const totalBytes = bundleFiles.reduce((sum, name) => sum + statSync(path.join(outputDirectory, name)).size, 0);
+const totalBytes = bundleFiles.reduce(
+  (sum, name) => sum + statSync(path.join(outputDirectory, name)).size,
+  0,
+);
 const programFile = path.join(outputDirectory, 'aethel-node.mjs');
 console.log(
   `${programFile}: ${Math.round(totalBytes / 1024)} KiB in ${bundleFiles.length} files, ` +
@@ -188,7 +192,8 @@ function shouldCopyFile(file: string): boolean {
   // Some packages include their authors' editor settings in hidden files.
   if (topLevelName.startsWith('.')) return false;
   if (['node_modules', 'deps', 'dependencies', 'src'].includes(topLevelName)) return false;
-  if (topLevelName === 'prebuilds' && secondLevelName !== undefined) return secondLevelName === PREBUILD_FOLDER;
+  if (topLevelName === 'prebuilds' && secondLevelName !== undefined)
+    return secondLevelName === PREBUILD_FOLDER;
   return !file.endsWith('.map') && !file.endsWith('.md') && !file.endsWith('.c');
 }
 
@@ -220,9 +225,13 @@ function resolveOutputDirectory(requestedDirectory: string | undefined): string 
 
   const existingNames = readdirSync(directory);
   const hasEarlierBuild = existingNames.includes('aethel-node.mjs');
-  const unrelatedName = hasEarlierBuild ? existingNames.find((name) => !BUILD_OUTPUT_PATTERN.test(name)) : existingNames[0];
+  const unrelatedName = hasEarlierBuild
+    ? existingNames.find((name) => !BUILD_OUTPUT_PATTERN.test(name))
+    : existingNames[0];
   if (unrelatedName !== undefined)
-    exitWithUsageError(`${directory} holds ${unrelatedName}, which a build would delete. Name another directory.`);
+    exitWithUsageError(
+      `${directory} holds ${unrelatedName}, which a build would delete. Name another directory.`,
+    );
   return realpathSync(directory);
 }
 

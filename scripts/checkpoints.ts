@@ -51,7 +51,9 @@ export function judgeCheckpoints(
     }
 
     const consistencyLines = verifyConsistency(checkpoints);
-    const inclusionLines = documents.map((document) => verifyInclusion(checkpoints, document, requiredSigner));
+    const inclusionLines = documents.map((document) =>
+      verifyInclusion(checkpoints, document, requiredSigner),
+    );
     lines.push(...consistencyLines, ...inclusionLines);
     return { ok: true, lines, hasContradiction: false };
   } catch (error) {
@@ -88,7 +90,9 @@ function parseLogResponse(json: unknown, requiredSigner: NodeId | null): Checkpo
 /** Finds a checkpoint for which another checkpoint has the same size but a different root. */
 function findForkedCheckpoint(checkpoints: readonly Checkpoint[]): Checkpoint | undefined {
   return checkpoints.find((checkpoint) =>
-    checkpoints.some((other) => other.size === checkpoint.size && Buffer.compare(other.root, checkpoint.root) !== 0),
+    checkpoints.some(
+      (other) => other.size === checkpoint.size && Buffer.compare(other.root, checkpoint.root) !== 0,
+    ),
   );
 }
 

@@ -1,8 +1,10 @@
 /**
- * `node scripts/launch.mjs [NODE OPTIONS] FILE [ARGUMENTS]` runs a file of this project on the pinned Node (ADR 1).
+ * `node scripts/launch.mjs [NODE OPTIONS] FILE [ARGUMENTS]` runs a file of this project on the pinned Node.js, which is
+ * the exact version that package.json lists as an optional dependency (ADR 1).
  *
- * Every npm script starts here, on whichever Node the user has. This file is therefore plain JavaScript without recent
- * syntax, and imports no package. It does not use node_modules/.bin/node, because npm 10 does not create that link.
+ * Every npm script starts here, on whichever version of Node.js the user has. This file is therefore plain JavaScript
+ * without recent syntax, and imports no package. It does not use node_modules/.bin/node, because npm 10 does not create
+ * that link.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
@@ -17,17 +19,20 @@ const NODE_FILE_NAME = IS_WINDOWS ? 'node.exe' : 'node';
 const MINIMUM_NODE_MAJOR = 24;
 
 const EXIT_USAGE = 2;
-/** The lab's exit code for a problem of the environment. Code 1 would read as a failed check. */
-const EXIT_UNSUITABLE = 3;
+/** The exit code for an unsuitable environment, as in the chaos lab. Exit code 1 would look like a failed check. */
+const EXIT_UNSUITABLE_ENVIRONMENT = 3;
+/** By convention, a process that a signal has ended exits with this number plus the number of the signal. */
+const SIGNAL_EXIT_CODE_BASE = 128;
 
-const WITNESS_EXIT_ON_QUIT = 131;
+/** The code with which the sentinel shell (see `startSignalForwarder`) exits when it receives SIGQUIT. */
+const SENTINEL_EXIT_ON_SIGQUIT = 131;
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 const WINDOWS_CONSOLE_SIGNALS = ['SIGINT', 'SIGBREAK', 'SIGHUP'];
 
 const USAGE = `Usage: node scripts/launch.mjs [NODE OPTIONS] FILE [ARGUMENTS]
 
 Runs FILE on the Node that "npm ci" has installed, or else on this Node if it is ${MINIMUM_NODE_MAJOR} or newer.
-Exits with the code of FILE, or with ${EXIT_UNSUITABLE} if there is no suitable Node.`;
+Exits with the code of FILE, or with ${EXIT_UNSUITABLE_ENVIRONMENT} if there is no suitable Node.`;
 
 launch(process.argv.slice(2));
 
@@ -38,135 +43,166 @@ function launch(args) {
     return;
   }
 
-  refuseSwallowedOptions();
-  const node = chooseNode();
-  putFirstOnPath(node);
+  exitIfOptionsWereSwallowed();
+  const nodePath = chooseNode();
+  putFirstOnPath(nodePath);
 
-  // Since 22.15, Node can replace its own process, except on Windows. No launcher is then left in between.
-  if (!IS_WINDOWS && typeof process.execve === 'function') process.execve(node, [node, ...args], process.env);
-  else runAsChild(node, args);
+  // Since version 22.15, Node.js can replace its own process, except on Windows. Then no launcher process remains
+  // between the user and the program.
+  const canReplaceProcess = !IS_WINDOWS && typeof process.execve === 'function';
+  if (canReplaceProcess) process.execve(nodePath, [nodePath, ...args], process.env);
+  else runAsChild(nodePath, args);
 }
 
-function refuseSwallowedOptions() {
+/** Ends the process if npm has consumed options that were meant for the script. */
+function exitIfOptionsWereSwallowed() {
   const options = findSwallowedOptions(process.env);
   if (options.length === 0) return;
 
   const command = `npm run ${process.env.npm_lifecycle_event || 'SCRIPT'} "--" ARGUMENTS`;
   exitWithMessage(
-    EXIT_UNSUITABLE,
+    EXIT_UNSUITABLE_ENVIRONMENT,
     `npm kept ${options.join(', ')} for itself, because no -- came first. ` +
       `PowerShell drops a -- without quotes, so type: ${command}`,
   );
 }
 
-/** Returns the path of the pinned Node, or else of this Node. Ends the process if neither is suitable. */
+/**
+ * Returns the path of the pinned Node.js if that can run, or else the path of the running Node.js if that is recent
+ * enough. Ends the process if neither is suitable.
+ */
 function chooseNode() {
-  const pinnedNode = findPinnedNodePath();
-  if (pinnedNode !== undefined && canRun(pinnedNode)) return pinnedNode;
+  const pinnedNodePath = findPinnedNodePath();
+  if (pinnedNodePath !== undefined && canRun(pinnedNodePath)) return pinnedNodePath;
   if (Number.parseInt(process.versions.node, 10) >= MINIMUM_NODE_MAJOR) return process.execPath;
 
-  const canNpmInstallIt = pinnedNode !== undefined && !existsSync(pinnedNode);
-  const download = `install Node ${MINIMUM_NODE_MAJOR} from https://nodejs.org`;
-  const remedy = canNpmInstallIt ? `run "npm ci --include=optional", or ${download}` : download;
+  const canNpmInstallPinnedNode = pinnedNodePath !== undefined && !existsSync(pinnedNodePath);
+  const downloadAdvice = `install Node ${MINIMUM_NODE_MAJOR} from https://nodejs.org`;
+  const remedy = canNpmInstallPinnedNode
+    ? `run "npm ci --include=optional", or ${downloadAdvice}`
+    : downloadAdvice;
   return exitWithMessage(
-    EXIT_UNSUITABLE,
+    EXIT_UNSUITABLE_ENVIRONMENT,
     `Node ${process.versions.node} is too old for this project: ${remedy}.`,
   );
 }
 
-/** Returns where npm installs the pinned Node, or undefined if package.json pins none for this platform. */
+/** Returns the path at which npm installs the pinned Node.js, or undefined if none is pinned for this platform. */
 function findPinnedNodePath() {
   const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8'));
   const platform = `${IS_WINDOWS ? 'win' : process.platform}-${process.arch}`;
-  const candidates = [`node-${platform}`, `node-bin-${platform}`];
-  const packageName = candidates.find((name) => name in manifest.optionalDependencies);
+  const candidatePackages = [`node-${platform}`, `node-bin-${platform}`];
+  const packageName = candidatePackages.find((name) => name in manifest.optionalDependencies);
   if (packageName === undefined) return undefined;
+
   return path.join(ROOT, 'node_modules', packageName, 'bin', NODE_FILE_NAME);
 }
 
-/** npm also installs the pinned Node on systems that cannot load it, such as Alpine or an old macOS. */
-function canRun(node) {
-  return node === process.execPath || spawnSync(node, ['--version'], { stdio: 'ignore' }).status === 0;
+/**
+ * Returns whether the binary starts on this machine. npm installs the pinned Node.js even on systems that cannot load
+ * it, such as Alpine Linux or an old macOS.
+ */
+function canRun(nodePath) {
+  if (nodePath === process.execPath) return true;
+  return spawnSync(nodePath, ['--version'], { stdio: 'ignore' }).status === 0;
 }
 
 /**
- * Makes `node` mean this binary for all descendants. A PATH that already does so stays unchanged, so that the tools in
- * a system directory do not hide those of the project.
+ * Puts the binary's directory first on the PATH, so that the command `node` starts this binary in all descendant
+ * processes. If the command already does so, the PATH stays unchanged. Otherwise, a system directory could move to the
+ * front, and its tools would hide the project's own tools.
  */
-function putFirstOnPath(node) {
+function putFirstOnPath(nodePath) {
   const directories = process.env.PATH ? process.env.PATH.split(path.delimiter) : [];
-  const firstNode = directories.map((directory) => path.join(directory, NODE_FILE_NAME)).find(existsSync);
-  if (firstNode !== undefined && realpathSync(firstNode) === realpathSync(node)) return;
-  process.env.PATH = [path.dirname(node), ...directories].join(path.delimiter);
+  const candidatePaths = directories.map((directory) => path.join(directory, NODE_FILE_NAME));
+  const firstNodeOnPath = candidatePaths.find(existsSync);
+  if (firstNodeOnPath !== undefined && realpathSync(firstNodeOnPath) === realpathSync(nodePath)) return;
+
+  process.env.PATH = [path.dirname(nodePath), ...directories].join(path.delimiter);
 }
 
-/** Runs Node as a child with our standard streams, and ends this process in the way that the child ends. */
-function runAsChild(node, args) {
-  // On Windows, the console sends its signals to the child too, and the system ends the child with its parent.
+/**
+ * Runs Node.js as a child process that shares the launcher's standard streams. When the child ends, the launcher ends
+ * with the same exit code or signal.
+ */
+function runAsChild(nodePath, args) {
+  // The handlers are installed before the child starts, so that no signal can end the launcher and leave the child
+  // behind. On Windows, nothing needs forwarding: the console sends its signals to the child too, and the system ends
+  // the child together with its parent.
   const signals = IS_WINDOWS ? WINDOWS_CONSOLE_SIGNALS : FORWARDED_SIGNALS;
   const onSignal = (signal) => {
     if (!IS_WINDOWS) forwarder.receive(signal);
   };
   for (const signal of signals) process.on(signal, onSignal);
 
-  const child = spawn(node, args, { stdio: 'inherit' });
+  const child = spawn(nodePath, args, { stdio: 'inherit' });
   const forwarder = IS_WINDOWS ? undefined : startSignalForwarder(child);
-  child.on('error', (error) => exitWithMessage(EXIT_UNSUITABLE, `Cannot start ${node}: ${error.message}`));
+  child.on('error', (error) =>
+    exitWithMessage(EXIT_UNSUITABLE_ENVIRONMENT, `Cannot start ${nodePath}: ${error.message}`),
+  );
 
   child.on('exit', (code, signal) => {
     if (!IS_WINDOWS) forwarder.stop();
     if (signal === null) process.exit(code);
 
-    for (const name of signals) process.off(name, onSignal);
+    // A signal has ended the child, so the launcher ends itself with the same signal.
+    for (const handledSignal of signals) process.off(handledSignal, onSignal);
     process.kill(process.pid, signal);
-    // Node ignores a few signals, such as SIGPIPE.
-    process.exit(128 + constants.signals[signal]);
+    // The launcher is still alive here if the signal is one of the few that Node.js ignores, such as SIGPIPE.
+    process.exit(SIGNAL_EXIT_CODE_BASE + constants.signals[signal]);
   });
 }
 
 /**
- * Forwards only the signals that the child has not received itself.
+ * Forwards signals to the child, but only the signals that the child has not already received directly.
  *
- * Ctrl-C goes to the whole process group. If it were forwarded, the child would receive it twice, and a second signal
- * makes our programs skip their clean-up. Node does not tell such a signal from one that was sent to the launcher
- * alone. So a waiting shell in the same group serves as a witness. After a signal, the launcher asks it to exit. If
- * that signal has ended the witness instead, it went to the whole group.
+ * Ctrl-C goes to the whole process group, including the child. If the launcher forwarded it, the child would receive it
+ * twice, and a second signal makes our programs skip their clean-up. Node.js cannot distinguish a signal for the group
+ * from a signal for the launcher alone.
  *
- * If the launcher is killed, the input of the witness ends, and the witness kills the child.
+ * The launcher therefore keeps an idle shell, the sentinel, in the same process group. After each signal, the launcher
+ * writes a line to the sentinel, which makes the sentinel exit normally. If the signal has killed the sentinel instead,
+ * the signal went to the whole group, and is not forwarded.
+ *
+ * The sentinel has a second job. If the launcher is killed, the sentinel's input ends, and the sentinel kills the
+ * child.
  */
 function startSignalForwarder(child) {
-  const received = new Set();
-  const sentToGroup = new Set();
-  let witness = startWitness();
+  // The signals that the launcher has received, and has not yet forwarded or discarded.
+  const pendingSignals = new Set();
+  // The signals that have ended a sentinel, and that the child has therefore received too.
+  const groupSignals = new Set();
+  let sentinel = startSentinel();
 
-  function startWitness() {
-    // Bash ignores SIGQUIT unless there is a trap.
-    const script = `trap 'exit ${WITNESS_EXIT_ON_QUIT}' QUIT; read -r request || kill -s KILL ${child.pid}`;
+  function startSentinel() {
+    // Bash ignores SIGQUIT unless the script sets a trap for it.
+    const script = `trap 'exit ${SENTINEL_EXIT_ON_SIGQUIT}' QUIT; read -r request || kill -s KILL ${child.pid}`;
     const shell = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'ignore', 'ignore'] });
-    // The request to exit fails if the shell has already ended.
+    // Writing to the shell fails if a signal has already ended it. That error is expected.
     shell.stdin.on('error', () => {});
-    return shell.on('exit', onWitnessExit);
+    return shell.on('exit', onSentinelExit);
   }
 
-  function onWitnessExit(code, signal) {
-    if (signal !== null) sentToGroup.add(signal);
-    if (code === WITNESS_EXIT_ON_QUIT) sentToGroup.add('SIGQUIT');
-    witness = startWitness();
+  function onSentinelExit(code, signal) {
+    if (signal !== null) groupSignals.add(signal);
+    if (code === SENTINEL_EXIT_ON_SIGQUIT) groupSignals.add('SIGQUIT');
 
-    for (const name of received) {
-      const hasChildReceivedIt = sentToGroup.delete(name);
-      if (!hasChildReceivedIt) child.kill(name);
+    sentinel = startSentinel();
+
+    for (const pendingSignal of pendingSignals) {
+      const wasSentToGroup = groupSignals.delete(pendingSignal);
+      if (!wasSentToGroup) child.kill(pendingSignal);
     }
-    received.clear();
+    pendingSignals.clear();
   }
 
   return {
     receive(signal) {
-      received.add(signal);
-      witness.stdin.write('exit\n');
+      pendingSignals.add(signal);
+      sentinel.stdin.write('exit\n');
     },
     stop() {
-      witness.kill('SIGKILL');
+      sentinel.kill('SIGKILL');
     },
   };
 }

@@ -1,63 +1,90 @@
 /**
- * The NOTICE beside the bundle: the licence texts of every package that the build bundles or copies. The bundler drops
- * licence comments, and most licences ask that their text goes with each copy.
+ * Creates the text of the file NOTICE, which contains the licences of all third-party packages that a build bundles or
+ * copies. The bundler drops licence comments, but most licences require that their text accompanies every copy.
  *
- * A package without a licence file gets the standard text of the licence that it declares. The build fails where a
- * package declares none that is known here.
+ * For a package without a licence file, NOTICE contains the standard text of the licence that the package declares. The
+ * build fails if the folder scripts/licences has no standard text for that licence.
  */
 import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const STANDARD_TEXTS = fileURLToPath(new URL('./licences', import.meta.url));
-const LICENCE_FILE = /^(licen[cs]e|copying|copyright|notice)/i;
-/** Libraries compiled into a package's binary or bundle, with the files that hold their licences. */
-const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
+const STANDARD_TEXTS_DIRECTORY = fileURLToPath(new URL('./licences', import.meta.url));
+const LICENCE_FILE_PATTERN = /^(licen[cs]e|copying|copyright|notice)/i;
+/**
+ * Lists, for each package, the licence files of the other libraries that are compiled into the package. Relative paths
+ * start at the package's directory.
+ */
+const EMBEDDED_LICENCE_FILES: Readonly<Record<string, readonly string[]>> = {
   lmdb: [
     'dependencies/lmdb/libraries/liblmdb/COPYRIGHT',
     'dependencies/lmdb/libraries/liblmdb/LICENSE',
     'dependencies/lz4/lib/LICENSE',
   ],
-  'sodium-native': [path.join(STANDARD_TEXTS, 'libsodium.txt')],
+  'sodium-native': [path.join(STANDARD_TEXTS_DIRECTORY, 'libsodium.txt')],
   'swagger-ui-dist': ['swagger-ui-bundle.js.LICENSE.txt'],
 };
 
-interface Manifest {
+/** The fields of a package.json that this file needs. */
+interface PackageManifest {
   readonly name: string;
   readonly version: string;
   readonly license?: string;
   readonly author?: string | { readonly name: string };
 }
 
-/** @param packages directories of installed packages */
-export function noticeOf(packages: Iterable<string>): string {
-  const packagesOfText = new Map<string, Set<string>>();
-  for (const directory of packages) {
-    const manifest = JSON.parse(readFileSync(path.join(directory, 'package.json'), 'utf8')) as Manifest;
-    for (const text of licenceTexts(directory, manifest)) {
-      const named = packagesOfText.get(text) ?? new Set();
-      packagesOfText.set(text, named.add(`${manifest.name}@${manifest.version}`));
+/**
+ * Returns the text of NOTICE. Each distinct licence text appears once, below the names of the packages that use it.
+ *
+ * @param packageDirectories the directories of the installed packages
+ */
+export function noticeOf(packageDirectories: Iterable<string>): string {
+  const packagesByLicenceText = new Map<string, Set<string>>();
+  for (const directory of packageDirectories) {
+    const manifest = JSON.parse(
+      readFileSync(path.join(directory, 'package.json'), 'utf8'),
+    ) as PackageManifest;
+    for (const text of readLicenceTexts(directory, manifest)) {
+      const packageNames = packagesByLicenceText.get(text) ?? new Set();
+      packageNames.add(`${manifest.name}@${manifest.version}`);
+      packagesByLicenceText.set(text, packageNames);
     }
   }
-  const sections = [...packagesOfText].map(([text, names]) => `${[...names].sort().join('\n')}\n\n${text}\n`);
-  const rule = `\n${'='.repeat(80)}\n\n`;
-  return ['Third-party software in this directory, with its licences.\n', ...sections.sort()].join(rule);
+
+  const sections = [...packagesByLicenceText].map(([text, packageNames]) => {
+    const heading = [...packageNames].sort().join('\n');
+    return `${heading}\n\n${text}\n`;
+  });
+  const separator = `\n${'='.repeat(80)}\n\n`;
+  return ['Third-party software in this directory, with its licences.\n', ...sections.sort()].join(separator);
 }
 
-function licenceTexts(directory: string, manifest: Manifest): readonly string[] {
-  const own = readdirSync(directory).filter((file) => LICENCE_FILE.test(file));
-  const read = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8').trim();
-  // A package's NOTICE means nothing without its licence, so they stay together.
-  const ownText = own.length > 0 ? own.map(read).join('\n\n') : standardText(manifest);
-  return [ownText, ...(COMPILED_IN[manifest.name] ?? []).map(read)];
+/** Returns the package's own licence text, followed by the licence texts of the libraries compiled into it. */
+function readLicenceTexts(directory: string, manifest: PackageManifest): readonly string[] {
+  const readText = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8').trim();
+
+  // The files are joined into one text, because a package's own NOTICE file makes no sense without its licence.
+  const licenceFiles = readdirSync(directory).filter((file) => LICENCE_FILE_PATTERN.test(file));
+  const packageText =
+    licenceFiles.length > 0 ? licenceFiles.map(readText).join('\n\n') : readStandardLicenceText(manifest);
+
+  const embeddedLicenceFiles = EMBEDDED_LICENCE_FILES[manifest.name] ?? [];
+  return [packageText, ...embeddedLicenceFiles.map(readText)];
 }
 
-function standardText({ name, license = 'no licence', author = `the authors of ${name}` }: Manifest): string {
-  // Where a package offers a choice, as `Apache-2.0 OR MIT`, we take the first.
-  const [id] = license.replace(/[()]/g, '').split(' OR ');
-  if (id !== 'Apache-2.0' && id !== 'MIT')
+/** Returns the standard text of the licence that a package declares. Throws unless that is Apache-2.0 or MIT. */
+function readStandardLicenceText(manifest: PackageManifest): string {
+  const { name, license = 'no licence', author = `the authors of ${name}` } = manifest;
+
+  // If a package offers a choice, such as `(Apache-2.0 OR MIT)`, we take the first licence.
+  const [licenceId] = license.replace(/[()]/g, '').split(' OR ');
+  if (licenceId !== 'Apache-2.0' && licenceId !== 'MIT')
     throw new Error(`${name} has no licence file and declares ${license}`);
-  const text = readFileSync(path.join(STANDARD_TEXTS, `${id}.txt`), 'utf8').trim();
-  if (id === 'Apache-2.0') return text;
-  return `MIT License\n\nCopyright (c) ${typeof author === 'string' ? author : author.name}\n\n${text}`;
+
+  const text = readFileSync(path.join(STANDARD_TEXTS_DIRECTORY, `${licenceId}.txt`), 'utf8').trim();
+  if (licenceId === 'Apache-2.0') return text;
+
+  // The MIT licence begins with a copyright line, which differs for each package.
+  const authorName = typeof author === 'string' ? author : author.name;
+  return `MIT License\n\nCopyright (c) ${authorName}\n\n${text}`;
 }

@@ -1,51 +1,85 @@
-/** What the builders of a release's parts share. */
+/**
+ * Provides the helpers that the release scripts share: running programs, compiling TypeScript, copying documents and
+ * packing npm packages.
+ */
 import { execFile } from 'node:child_process';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import project from '../package.json' with { type: 'json' };
 
+/** The root directory of the repository. */
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** Code is matched first, so that nothing in it is taken for a link. */
+/**
+ * Matches a fenced code block, inline code, or a relative link or image in Markdown. For a link, it captures the title,
+ * the target file and the anchor. Code is matched too, so that text inside code is not mistaken for a link.
+ */
 const CODE_OR_RELATIVE_LINK = /^```[^]*?^```|`[^`]*`|!?\[([^\]]*)\]\((?![a-z]+:)([^)#]+)(#[^)]*)?\)/gm;
 
+/** The input for building one file of a release. */
 export interface Job {
-  /** the path of the one file to build */
+  /** The path of the file to build. */
   readonly file: string;
-  /** empty, and removed afterwards */
+  /** An empty working directory, which is removed afterwards. */
   readonly directory: string;
-  /** Only slow steps need to watch it. */
+  /** Aborts when the user interrupts the release. Only slow steps need to check this signal. */
   readonly signal: AbortSignal;
 }
 
-/** Packs the job's directory as an npm package, with the project's version and licence. */
-export async function npmPack({ file, directory }: Job, manifest: object): Promise<void> {
+/**
+ * Packs the job's working directory as an npm package, and moves the tarball to `job.file`.
+ *
+ * @param manifest the content of package.json, to which the project's version and licence are added
+ */
+export async function npmPack(job: Job, manifest: object): Promise<void> {
+  const { file, directory } = job;
   const { version, license } = project;
   writeJson(path.join(directory, 'package.json'), { ...manifest, version, license });
-  const packed = await run('npm', 'pack', directory, '--pack-destination', directory);
-  renameSync(path.join(directory, packed), file);
+
+  const tarballName = await run('npm', 'pack', directory, '--pack-destination', directory);
+  renameSync(path.join(directory, tarballName), file);
 }
 
-/** Copies Markdown pages of the repository side by side. Links to files that stay behind become plain text. */
+/**
+ * Copies Markdown pages of the repository into one flat directory, and adjusts the links between them. A link to a file
+ * that is not copied becomes plain text.
+ *
+ * @param pages paths relative to the repository's root
+ */
 export function copyPages(pages: readonly string[], directory: string): void {
   for (const page of pages) {
-    const relink = (code: string, title: string, target?: string, anchor: string = ''): string => {
-      if (target === undefined) return code;
-      const isCopied = pages.includes(path.join(path.dirname(page), target));
-      return isCopied ? `[${title}](${path.basename(target)}${anchor})` : title;
+    const rewriteLink = (
+      matchedText: string,
+      title: string,
+      target?: string,
+      anchor: string = '',
+    ): string => {
+      // A match without a target is code, which stays as it is.
+      if (target === undefined) return matchedText;
+
+      const isTargetCopied = pages.includes(path.join(path.dirname(page), target));
+      return isTargetCopied ? `[${title}](${path.basename(target)}${anchor})` : title;
     };
+
     const text = readFileSync(path.join(ROOT, page), 'utf8');
-    writeFileSync(path.join(directory, path.basename(page)), text.replaceAll(CODE_OR_RELATIVE_LINK, relink));
+    const rewrittenText = text.replaceAll(CODE_OR_RELATIVE_LINK, rewriteLink);
+    writeFileSync(path.join(directory, path.basename(page)), rewrittenText);
   }
 }
 
+/** Runs the TypeScript compiler on a project, and writes the output to `outDir`. */
 export async function compile(tsconfig: string, outDir: string): Promise<void> {
   await run(process.execPath, 'node_modules/typescript/bin/tsc', '-p', tsconfig, '--outDir', outDir);
 }
 
-/** Runs a program in the checkout. @returns its standard output; rejects with both outputs */
+/**
+ * Runs a program in the repository's root directory.
+ *
+ * @returns the program's standard output, without trailing whitespace
+ * @throws if the program fails. The error's message contains both standard error and standard output.
+ */
 export function run(command: string, ...args: readonly string[]): Promise<string> {
-  // On Windows, npm is a batch file, which `execFile` cannot start.
+  // On Windows, npm is a batch file, which `execFile` cannot start. So Node.js runs npm's JavaScript file directly.
   const npmScript = process.env['npm_execpath'];
   if (command === 'npm' && process.platform === 'win32' && npmScript !== undefined)
     return run(process.execPath, npmScript, ...args);

@@ -1,4 +1,8 @@
-/** The parts of a release. Except for the image, the same source and tools give the same bytes. */
+/**
+ * Defines the parts of a release, such as the npm packages, the Helm chart and the Docker image, and how each part is
+ * built. release.ts runs these builds. Except for the image, the builds are reproducible: the same source and the same
+ * tools produce the same bytes.
+ */
 import {
   createReadStream,
   createWriteStream,
@@ -12,10 +16,10 @@ import {
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
-import { create } from 'tar';
+import { create as createTarball } from 'tar';
 import { connectEngine } from '../chaos/backends/docker/engine.ts';
 import { chooseBaseImage, buildOnBaseImage, inspectImage } from '../chaos/backends/docker/image.ts';
-import client from '../client/package.json' with { type: 'json' };
+import clientManifest from '../client/package.json' with { type: 'json' };
 import nodeManifest from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
 import { packLab } from './build-lab.ts';
@@ -28,13 +32,15 @@ One node of an Aethel Lattice. \`npx aethel\` starts it, and \`npx aethel --help
 To run a node inside your own program, import \`createNode\` from this package.
 `;
 
-interface Part {
+interface ReleasePart {
+  /** The name with which `npm run release -- --only` selects the part. */
   readonly name: string;
+  /** The name of the file that the part adds to the release. */
   readonly file: string;
   readonly build: (job: Job) => Promise<void> | void;
 }
 
-export const PARTS: readonly Part[] = [
+export const PARTS: readonly ReleasePart[] = [
   { name: 'node', file: `aethel-lattice-${version}.tgz`, build: packNode },
   { name: 'client', file: `aethel-client-${version}.tgz`, build: packClient },
   { name: 'lab', file: `aethel-chaos-${version}.tgz`, build: packLab },
@@ -48,42 +54,56 @@ export const PARTS: readonly Part[] = [
   { name: 'image', file: `aethel-node-${version}.image.tar.gz`, build: saveImage },
 ];
 
-/** It includes its native packages, so installing it fetches nothing, and it runs on this platform only. */
+/**
+ * Builds the npm package of the node. The package includes its dependencies with native code, so installing it
+ * downloads nothing else, and it runs only on the platform on which it was built.
+ */
 async function packNode(job: Job): Promise<void> {
-  const inside = (name: string): string => path.join(job.directory, name);
+  const toPackagePath = (name: string): string => path.join(job.directory, name);
   await run(process.execPath, 'scripts/build.ts', job.directory, '--library');
-  await compile('scripts/library.tsconfig.json', inside('types'));
-  // This file holds all the types of the library's one function.
-  renameSync(inside('types/node/create-node.d.ts'), inside('create-node.d.ts'));
-  rmSync(inside('types'), { recursive: true });
-  writeFileSync(inside('README.md'), NODE_README);
-  const bundled = globSync('node_modules/{*,@*/*}/package.json', { cwd: job.directory })
-    .toSorted()
-    .map((file) => JSON.parse(readFileSync(inside(file), 'utf8')) as { name: string; version: string });
+
+  // The library exports one function, and create-node.d.ts contains all of its types. The other files are not needed.
+  await compile('scripts/library.tsconfig.json', toPackagePath('types'));
+  renameSync(toPackagePath('types/node/create-node.d.ts'), toPackagePath('create-node.d.ts'));
+  rmSync(toPackagePath('types'), { recursive: true });
+
+  writeFileSync(toPackagePath('README.md'), NODE_README);
+
+  const manifestFiles = globSync('node_modules/{*,@*/*}/package.json', { cwd: job.directory }).toSorted();
+  const includedPackages = manifestFiles.map(
+    (file) => JSON.parse(readFileSync(toPackagePath(file), 'utf8')) as { name: string; version: string },
+  );
   await npmPack(job, {
     ...nodeManifest.publishConfig,
-    // The bundled native packages fit only the machine of this build.
+    // The included native code works only on the operating system and processor of this build.
     os: [process.platform],
     cpu: [process.arch],
-    dependencies: Object.fromEntries(bundled.map((one) => [one.name, one.version])),
-    bundleDependencies: bundled.map(({ name }) => name),
+    dependencies: Object.fromEntries(includedPackages.map((manifest) => [manifest.name, manifest.version])),
+    bundleDependencies: includedPackages.map(({ name }) => name),
   });
 }
 
 async function packClient(job: Job): Promise<void> {
   await compile('client', path.join(job.directory, 'dist'));
   copyPages(['client/README.md'], job.directory);
-  await npmPack(job, { ...client, private: undefined });
+  // Setting `private` to undefined leaves the field out, so that the package can be published.
+  await npmPack(job, { ...clientManifest, private: undefined });
 }
 
-/** A chart's archive is a tarball of its folder, so this needs no Helm. */
+/** Packs the Helm chart. A chart's archive is only a tarball of its folder, so Helm need not be installed. */
 async function packChart({ file }: Job): Promise<void> {
-  const cwd = path.join(ROOT, 'kubernetes/chart');
-  const files = globSync('**', { cwd }).filter((name) => statSync(path.join(cwd, name)).isFile());
-  await create({ file, cwd, prefix: 'aethel', gzip: true, portable: true, noMtime: true }, files.toSorted());
+  const chartDirectory = path.join(ROOT, 'kubernetes/chart');
+  const entries = globSync('**', { cwd: chartDirectory });
+  const files = entries.filter((name) => statSync(path.join(chartDirectory, name)).isFile());
+
+  // Sorting the files, and omitting their owners and times, makes the archive reproducible.
+  await createTarball(
+    { file, cwd: chartDirectory, prefix: 'aethel', gzip: true, portable: true, noMtime: true },
+    files.toSorted(),
+  );
 }
 
-/** The parts of a CycloneDX document that a release changes. */
+/** A software bill of materials (SBOM) in the format CycloneDX. Only the fields that this file uses are declared. */
 interface Sbom {
   serialNumber?: string;
   readonly metadata: { timestamp: string; readonly component: { name: string; readonly 'bom-ref': string } };
@@ -91,57 +111,75 @@ interface Sbom {
   dependencies: readonly { readonly ref: string; readonly dependsOn: readonly string[] }[];
 }
 
-/** npm's list of the node's dependencies (CycloneDX), without what differs from run to run. */
+/**
+ * Writes the SBOM of the node, which lists the node's dependencies. npm generates the document, and this function
+ * removes or replaces the fields that would differ between two builds of the same commit.
+ */
 async function writeSbom({ file }: Job): Promise<void> {
-  const sbom = JSON.parse(
-    await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--workspace', 'node'),
-  ) as Sbom;
-  removeUnshipped(sbom);
+  const sbomJson = await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--workspace', 'node');
+  const sbom = JSON.parse(sbomJson) as Sbom;
+  removeUnshippedPackages(sbom);
 
   delete sbom.serialNumber;
+  // The time of the last commit replaces the time of the build.
   sbom.metadata.timestamp = await run('git', 'log', '-1', '--format=%cI');
   sbom.metadata.component.name = project.name;
   writeJson(file, sbom);
 }
 
-/** npm's own `--omit dev` also omits a shipped package if a development tool needs it too. */
-function removeUnshipped(sbom: Sbom): void {
+/**
+ * Removes from the SBOM every package that the node does not need at run time. npm's option `--omit dev` is no
+ * substitute, because it also omits a run-time dependency if a development tool needs the same package.
+ */
+function removeUnshippedPackages(sbom: Sbom): void {
   const nodeRef = `${nodeManifest.name}@${nodeManifest.version}`;
-  const toolRefs = Object.entries(nodeManifest.devDependencies).map(([name, pinned]) => `${name}@${pinned}`);
+  const devDependencyRefs = Object.entries(nodeManifest.devDependencies).map(
+    ([name, pinnedVersion]) => `${name}@${pinnedVersion}`,
+  );
 
-  // The loop also visits the entries that it adds.
-  const shipped = new Set([nodeRef]);
-  for (const parent of shipped) {
+  // This is a breadth-first search from the node's package. A loop over a Set also visits the entries that it adds.
+  const shippedRefs = new Set([nodeRef]);
+  for (const parent of shippedRefs) {
     const children = sbom.dependencies
       .filter(({ ref }) => ref === parent)
       .flatMap(({ dependsOn }) => dependsOn);
-    for (const child of children) if (!toolRefs.includes(child)) shipped.add(child);
+    for (const child of children) {
+      if (!devDependencyRefs.includes(child)) shippedRefs.add(child);
+    }
   }
 
-  sbom.components = sbom.components.filter((component) => shipped.has(component['bom-ref']));
+  sbom.components = sbom.components.filter((component) => shippedRefs.has(component['bom-ref']));
   const shippedEdges = sbom.dependencies
-    .filter(({ ref }) => shipped.has(ref))
-    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((child) => shipped.has(child)) }));
-  sbom.dependencies = [{ ref: sbom.metadata.component['bom-ref'], dependsOn: [nodeRef] }, ...shippedEdges];
+    .filter(({ ref }) => shippedRefs.has(ref))
+    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((child) => shippedRefs.has(child)) }));
+  const rootEdge = { ref: sbom.metadata.component['bom-ref'], dependsOn: [nodeRef] };
+  sbom.dependencies = [rootEdge, ...shippedEdges];
 }
 
-/** The engine keeps the tag only if it had it before. */
+/**
+ * Builds the node's Docker image, and saves it as a compressed archive. The image's tag is then removed from the Docker
+ * engine, unless the tag existed before.
+ */
 async function saveImage({ file, directory, signal }: Job): Promise<void> {
   const tag = `aethel/node:${version}`;
   const engine = await connectEngine();
-  const hasTag = async (): Promise<boolean> => (await inspectImage(engine, tag)) !== null;
-  const hadTag = await hasTag();
-  const base = await chooseBaseImage(engine);
+  const doesTagExist = async (): Promise<boolean> => (await inspectImage(engine, tag)) !== null;
+  const didTagExistBefore = await doesTagExist();
+
+  const baseImage = await chooseBaseImage(engine);
   const revision = await run('git', 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
-  const labels = [`--build-arg=AETHEL_VERSION=${version}`, `--build-arg=AETHEL_REVISION=${revision}`];
+  const buildArguments = [`--build-arg=AETHEL_VERSION=${version}`, `--build-arg=AETHEL_REVISION=${revision}`];
   const archive = path.join(directory, 'image.tar');
+
   try {
-    console.log(`      building ${tag} on ${base.name}; the first build takes minutes`);
-    await buildOnBaseImage(base, ['--tag', tag, ...labels, ROOT], signal);
+    console.log(`      building ${tag} on ${baseImage.name}; the first build takes minutes`);
+    await buildOnBaseImage(baseImage, ['--tag', tag, ...buildArguments, ROOT], signal);
     console.log('      saving it');
     await run('docker', 'save', '--output', archive, tag);
   } finally {
-    if (!hadTag && (await hasTag())) await run('docker', 'rmi', tag);
+    const wasTagAdded = !didTagExistBefore && (await doesTagExist());
+    if (wasTagAdded) await run('docker', 'rmi', tag);
   }
+
   await pipeline(createReadStream(archive), createGzip(), createWriteStream(file), { signal });
 }

@@ -1,12 +1,16 @@
 /**
- * Finds options that were meant for an npm script, but that npm has taken as its own settings. That happens if the `--`
- * before them is missing, and PowerShell can drop it: https://github.com/npm/cli/issues/4903. The script would then run
- * without them, for example the quick gate in place of the full one. launch.mjs imports this file on any Node.
+ * Finds options that were meant for an npm script, but that npm has consumed ("swallowed") as its own settings. That
+ * happens if the `--` before the options is missing, and PowerShell can drop it:
+ * https://github.com/npm/cli/issues/4903. The script would then silently run without the options, and might, for
+ * example, run the quick tests instead of the full tests.
+ *
+ * launch.mjs imports this file, so the code must also work on old versions of Node.js.
  */
 
 /**
- * The options of our scripts, except those that npm or node-gyp have too, such as `--json`. Other settings may come
- * from the user's own configuration, and must not stop a script. A test compares this list with the documents.
+ * The names of our scripts' options, except the options that npm or node-gyp also have, such as `--json`. Only these
+ * names are checked, because other npm settings may come from the user's own configuration, and must not stop a script.
+ * A test compares this list with the options that the documents mention.
  */
 const SCRIPT_OPTIONS = `
   accounts after against allow-host allow-skip archive at batch beat checkpoint-every cluster command config dir draft
@@ -18,13 +22,17 @@ const SCRIPT_OPTIONS = `
   .trim()
   .split(/\s+/);
 
-/** Returns options such as `--full`, from the variables in which npm passes its settings to a script. */
+/**
+ * Returns the swallowed options, such as `--full`. They are visible because npm passes its settings to a script in
+ * environment variables such as `npm_config_full`.
+ */
 export function findSwallowedOptions(env) {
-  const swallowed = SCRIPT_OPTIONS.filter((name) => {
+  const swallowedNames = SCRIPT_OPTIONS.filter((name) => {
     const value = env[`npm_config_${name.replace(/-/g, '_')}`];
-    // People who compile addons set `target` to a version of Node.
+    // People who compile native addons set npm's `target` to a version of Node.js. That is not our option `--target`.
     const isNodeVersion = name === 'target' && /^v?\d+\.\d+/.test(value);
     return value !== undefined && !isNodeVersion;
   });
-  return swallowed.map((name) => `--${name}`);
+
+  return swallowedNames.map((name) => `--${name}`);
 }

@@ -1,6 +1,11 @@
 /**
- * `npm run twin`: two nodes on this machine. Node A starts first. Its API gives its peer id, and node B dials that.
- * Prints the start-up log of both, then a status line now and then. Ctrl-C stops both.
+ * Implements `npm run twin`, which runs a cluster of two nodes on this machine. Node A starts first. The script reads
+ * A's peer-to-peer (P2P) address from A's HTTP API, and starts node B with that address. It prints the start-up logs of
+ * both nodes, and then a status line every few seconds, until Ctrl-C stops both nodes. With `--once`, the script
+ * instead checks that the nodes replicate a write, and exits.
+ *
+ * The folder twin/ contains the helpers: settings.ts reads the configuration, node-process.ts controls a node's
+ * process, and replication-check.ts implements `--once`.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import net from 'node:net';
@@ -29,9 +34,18 @@ import type { NodeSettings, TwinArgs, TwinSettings } from './twin/settings.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const EXIT_FAILED = 1;
 const EXIT_NOT_STARTED = 3;
-/** A node starts in two seconds. Under Wine on a busy machine, loading its modules has taken a minute. */
-const START_BUDGET_MS = 120_000;
-const LINE_EVERY_MS = 3000;
+/**
+ * How long the script waits for a node to start. A node normally starts in two seconds, but under Wine on a busy
+ * machine, loading its modules has taken a minute.
+ */
+const START_TIMEOUT_MS = 120_000;
+const START_POLL_INTERVAL_MS = 50;
+const STATUS_INTERVAL_MS = 3000;
+const REQUEST_TIMEOUT_MS = 1000;
+/** How many of a node's last log lines are shown if the node exits while it starts. */
+const MAX_RECENT_LOG_LINES = 20;
+/** How many hex digits of a Merkle root (the hash of a node's whole state) are printed. */
+const SHORT_ROOT_LENGTH = 8;
 
 async function main(args: TwinArgs): Promise<number> {
   switch (args.kind) {
@@ -42,26 +56,30 @@ async function main(args: TwinArgs): Promise<number> {
       console.error(`${args.message}\n\n${TWIN_HELP}`);
       return EXIT_NOT_STARTED;
     case 'run':
-      return run(args);
+      return runTwin(args);
   }
 }
 
-async function run(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number> {
+/** Starts both nodes, and stops them again however the run ends. Returns the script's exit code. */
+async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number> {
   const interrupt = listenForInterrupts();
   const children: NodeChild[] = [];
+
   try {
-    const settings = readTwinSettings(envFile(args.fileA), envFile(args.fileB));
-    await refuseTakenPorts([settings.a, settings.b]);
-    if (settings.keyFile !== null) await makeClusterKey(settings.keyFile);
-    await startBoth(settings, children, interrupt.signal);
-    if (!args.once) return await stay(settings, children, interrupt.signal);
-    const meeting = await meet(settings, children, interrupt.signal);
-    console.log(
-      meeting.ok
-        ? `met: both P2P, equal roots after a write (${meeting.root.slice(0, 8)})`
-        : `not met: ${meeting.reason}`,
-    );
-    return meeting.ok ? 0 : EXIT_FAILED;
+    const settings = readTwinSettings(readEnvFile(args.fileA), readEnvFile(args.fileB));
+    await checkPortsAreFree([settings.a, settings.b]);
+    if (settings.keyFile !== null) await ensureClusterKey(settings.keyFile);
+    await startBothNodes(settings, children, interrupt.signal);
+
+    if (!args.once) return await printStatusUntilInterrupted(settings, children, interrupt.signal);
+
+    const result = await meet(settings, children, interrupt.signal);
+    if (!result.ok) {
+      console.log(`not met: ${result.reason}`);
+      return EXIT_FAILED;
+    }
+    console.log(`met: both P2P, equal roots after a write (${result.root.slice(0, SHORT_ROOT_LENGTH)})`);
+    return 0;
   } catch (error) {
     if (interrupt.signal.aborted) return interrupt.getExitCode();
     console.error(error instanceof Error ? error.message : String(error));
@@ -72,7 +90,7 @@ async function run(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number> {
   }
 }
 
-function envFile(name: string): { readonly file: string; readonly text: string } {
+function readEnvFile(name: string): { readonly file: string; readonly text: string } {
   const file = path.resolve(ROOT, name);
   try {
     return { file, text: readFileSync(file, 'utf8') };
@@ -81,14 +99,20 @@ function envFile(name: string): { readonly file: string; readonly text: string }
   }
 }
 
-/** Creates the key on the first run. An existing key is kept. */
-async function makeClusterKey(keyFile: string): Promise<void> {
-  mkdirSync(path.dirname(path.resolve(ROOT, keyFile)), { recursive: true, mode: 0o700 });
+/**
+ * Creates the secret key that the nodes share. If the file already exists, the command `keygen` leaves it unchanged.
+ */
+async function ensureClusterKey(keyFile: string): Promise<void> {
+  const keyDirectory = path.dirname(path.resolve(ROOT, keyFile));
+  mkdirSync(keyDirectory, { recursive: true, mode: 0o700 });
   await NodeChild.run(ROOT, ['keygen', '--out', keyFile]);
 }
 
-/** Runs before any node starts. If a port is taken, the node would exit, or another process would answer for it. */
-async function refuseTakenPorts(nodes: readonly NodeSettings[]): Promise<void> {
+/**
+ * Throws a `SettingsError` if a port that the nodes need is unavailable. This check runs before any node starts,
+ * because otherwise the node would exit, or the script would mistake another process on that port for the node.
+ */
+async function checkPortsAreFree(nodes: readonly NodeSettings[]): Promise<void> {
   for (const { file, ports } of nodes) {
     for (const { variable, host, port } of ports) {
       const server = net.createServer();
@@ -102,113 +126,167 @@ async function refuseTakenPorts(nodes: readonly NodeSettings[]): Promise<void> {
           { cause: error },
         );
       }
+
       server.close();
       await once(server, 'close');
     }
   }
 }
 
-async function startBoth(settings: TwinSettings, children: NodeChild[], signal: AbortSignal): Promise<void> {
-  const { a, b } = settings;
-  await startNode(a, {}, children, signal);
-  const bootstrap = await addressOf(a, signal);
-  console.log(
-    `${b.name} dials ${a.name} at ${bootstrap ?? `nothing: the P2P lung of ${a.name} does not run`}`,
-  );
-  await startNode(b, bootstrap === null ? {} : { AETHEL_P2P_BOOTSTRAP: bootstrap }, children, signal);
+/** Starts node A and then node B, and adds their processes to `children`. */
+async function startBothNodes(
+  settings: TwinSettings,
+  children: NodeChild[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { a: nodeA, b: nodeB } = settings;
+  await startNode(nodeA, {}, children, signal);
+
+  const addressOfNodeA = await waitForP2pAddress(nodeA, signal);
+  const addressText = addressOfNodeA ?? `nothing: the P2P lung of ${nodeA.name} does not run`;
+  console.log(`${nodeB.name} dials ${nodeA.name} at ${addressText}`);
+
+  const envOverrides: Record<string, string> =
+    addressOfNodeA === null ? {} : { AETHEL_P2P_BOOTSTRAP: addressOfNodeA };
+  await startNode(nodeB, envOverrides, children, signal);
 }
 
-/** Polls for the node's P2P address, which is known shortly after HTTP is up. Returns null if P2P cannot start. */
-async function addressOf(node: NodeSettings, signal: AbortSignal): Promise<string | null> {
-  const client = new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 });
-  const ask = async (): Promise<{ readonly address: string | null } | null> => {
-    const answer = await fetch(`${urlOf(node)}/api/lattice/p2p/identity`, { signal });
-    const identity = IdentityResponse.parse(await answer.json());
+/**
+ * Waits for the node's P2P address, which becomes known shortly after the node's HTTP API is up.
+ *
+ * @returns the address, or null if P2P is disabled, has failed, or does not start in time
+ */
+async function waitForP2pAddress(node: NodeSettings, signal: AbortSignal): Promise<string | null> {
+  const client = createClient(node);
+
+  // `poll` retries while this function returns null, so "there will be no address" is returned as `{ address: null }`.
+  const fetchAddress = async (): Promise<{ readonly address: string | null } | null> => {
+    const response = await fetch(`${urlOf(node)}/api/lattice/p2p/identity`, { signal });
+    const identity = IdentityResponse.parse(await response.json());
     const address = bootstrapAddress(identity.peer_id, identity.listen_addrs);
     if (address !== null) return { address };
-    const { enabled, error } = await client.fetchStatus();
-    return enabled && error === null ? null : { address: null };
+
+    const status = await client.fetchStatus();
+    const isP2pStillStarting = status.enabled && status.error === null;
+    return isP2pStillStarting ? null : { address: null };
   };
+
   try {
-    return (await poll(ask, { everyMs: 50, budgetMs: START_BUDGET_MS, signal }))?.address ?? null;
+    const result = await poll(fetchAddress, {
+      everyMs: START_POLL_INTERVAL_MS,
+      budgetMs: START_TIMEOUT_MS,
+      signal,
+    });
+    return result?.address ?? null;
   } finally {
     client.close();
   }
 }
 
-/** Resolves when the node answers HTTP. */
+/**
+ * Starts a node, adds its process to `children`, and waits until the node responds to HTTP requests.
+ *
+ * @throws NodeEndedError if the node exits, or does not respond in time
+ */
 async function startNode(
   node: NodeSettings,
-  env: Readonly<Record<string, string>>,
+  envOverrides: Readonly<Record<string, string>>,
   children: NodeChild[],
   signal: AbortSignal,
 ): Promise<void> {
-  const lastLines: string[] = [];
+  const recentLogLines: string[] = [];
   const child = new NodeChild({
     root: ROOT,
     envFile: node.file,
-    env,
+    env: envOverrides,
     onLine: (line) => {
       if (line.includes('[STARTUP]')) console.log(`${node.name} | ${line}`);
-      lastLines.push(line);
-      if (lastLines.length > 20) lastLines.shift();
+      recentLogLines.push(line);
+      if (recentLogLines.length > MAX_RECENT_LOG_LINES) recentLogLines.shift();
     },
   });
   children.push(child);
   console.log(`${node.name} starts: process ${child.pid}, ${urlOf(node)}, log ${node.logFile ?? 'not kept'}`);
-  const client = new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 });
-  const answers = await poll(
-    async () => (child.isGone || (await client.fetchStatusIfServing()) !== null ? true : null),
-    {
-      everyMs: 50,
-      budgetMs: START_BUDGET_MS,
-      signal,
-    },
-  );
+
+  const client = createClient(node);
+  // `poll` retries while this function returns null.
+  const checkServingOrExited = async (): Promise<true | null> => {
+    if (child.isGone) return true;
+    const status = await client.fetchStatusIfServing();
+    return status === null ? null : true;
+  };
+  const pollResult = await poll(checkServingOrExited, {
+    everyMs: START_POLL_INTERVAL_MS,
+    budgetMs: START_TIMEOUT_MS,
+    signal,
+  });
   client.close();
-  if (child.isGone)
-    throw new NodeEndedError(`${node.name} ended with ${await child.ended}:\n${lastLines.join('\n')}`);
-  if (answers === null) throw new NodeEndedError(`${node.name} does not answer after ${START_BUDGET_MS} ms`);
+
+  if (child.isGone) {
+    const exitDescription = await child.ended;
+    throw new NodeEndedError(`${node.name} ended with ${exitDescription}:\n${recentLogLines.join('\n')}`);
+  }
+  if (pollResult === null)
+    throw new NodeEndedError(`${node.name} does not answer after ${START_TIMEOUT_MS} ms`);
 }
 
-async function stay(
+/** Prints a status line at regular intervals. Throws when the signal is aborted, or when a node exits. */
+async function printStatusUntilInterrupted(
   settings: TwinSettings,
   children: readonly NodeChild[],
   signal: AbortSignal,
 ): Promise<never> {
   const nodes = [settings.a, settings.b];
-  const clients = nodes.map((node) => new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 }));
+  const clients = nodes.map(createClient);
+
+  // The view collects what is known about the nodes. `reduceClusterView` applies one event to it.
   let view = createEmptyClusterView(Date.now());
   for (const node of nodes)
     view = reduceClusterView(view, { type: 'node', at: Date.now(), node: node.name, url: urlOf(node) });
-  for (;;) {
+
+  while (true) {
     signal.throwIfAborted();
+
     for (const [index, node] of nodes.entries()) {
-      if (children[index]?.isGone === true)
+      const child = children[index];
+      if (child?.isGone === true) {
+        const exitDescription = await child.ended;
         throw new NodeEndedError(
-          `${node.name} ended with ${await children[index].ended}; see ${node.logFile ?? 'its log'}`,
+          `${node.name} ended with ${exitDescription}; see ${node.logFile ?? 'its log'}`,
         );
+      }
+
       const status = await clients[index]?.fetchStatus().catch(() => null);
-      const about = { at: Date.now(), node: node.name };
-      view = reduceClusterView(
-        view,
-        status ? { type: 'status', ...about, status } : { type: 'reach', ...about, reach: 'down' },
-      );
+      if (status) view = reduceClusterView(view, { type: 'status', at: Date.now(), node: node.name, status });
+      else view = reduceClusterView(view, { type: 'reach', at: Date.now(), node: node.name, reach: 'down' });
     }
-    console.log(lineOf(view));
-    await sleep(LINE_EVERY_MS, undefined, { signal });
+
+    console.log(formatStatusLine(view));
+    await sleep(STATUS_INTERVAL_MS, undefined, { signal });
   }
 }
 
-/** `12.5 s · one root | a P2P 01234567 | b down` */
-function lineOf(view: ClusterView): string {
-  const age = `${((view.now - view.startedAt) / 1000).toFixed(1)} s`;
-  const roots = listDistinctRoots(view).length;
-  const nodes = view.nodes.map(({ name, reach, said }) => {
+/**
+ * Formats a line such as `12.5 s · one root | a P2P 01234567 | b down`. The line shows the elapsed time and the number
+ * of distinct Merkle roots, followed by the transport and the root of each node.
+ */
+function formatStatusLine(view: ClusterView): string {
+  const elapsedSeconds = (view.now - view.startedAt) / 1000;
+  const elapsedText = `${elapsedSeconds.toFixed(1)} s`;
+  const rootCount = listDistinctRoots(view).length;
+  const rootsText = rootCount === 1 ? 'one root' : `${rootCount} roots`;
+
+  const nodeTexts = view.nodes.map(({ name, reach, said: status }) => {
     if (reach === 'down') return `${name} down`;
-    return said === null ? `${name} starting` : `${name} ${said.mode} ${said.root.slice(0, 8)}`;
+    if (status === null) return `${name} starting`;
+    return `${name} ${status.mode} ${status.root.slice(0, SHORT_ROOT_LENGTH)}`;
   });
-  return [`${age} · ${roots === 1 ? 'one root' : `${roots} roots`}`, ...nodes].join(' | ');
+  return [`${elapsedText} · ${rootsText}`, ...nodeTexts].join(' | ');
+}
+
+function createClient(node: NodeSettings): HttpNodeClient {
+  const apiToken = null;
+  return new HttpNodeClient(() => urlOf(node), apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 process.exitCode = await main(parseTwinArgs(process.argv.slice(2)));

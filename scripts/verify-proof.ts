@@ -1,6 +1,14 @@
 /**
- * `node scripts/verify-proof.ts proof.json`: checks a proof document offline, signed notes, or acknowledgements. It
- * needs what was signed and the public key of the expected signer; no node, no network, no configuration.
+ * A command-line tool that verifies signed data from a node offline: `node scripts/verify-proof.ts proof.json`. The
+ * tool needs only the signed data and the public key of the expected signer. It needs no node, network or
+ * configuration.
+ *
+ * It accepts four kinds of input, which `HELP` describes for the user:
+ *
+ * - A proof document proves the state of one key against a node's signed Merkle root. This file checks it.
+ * - Notes (a node's signed summaries of its state) and records in hex are checked by contradictions.ts.
+ * - Checkpoints (the signed size and root of a node's log) are checked by checkpoints.ts.
+ * - Acknowledgements (signed statements that nodes have stored a write) are checked by acknowledgements.ts.
  */
 import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -47,53 +55,55 @@ const EXIT_VALID = 0;
 const EXIT_INVALID = 1;
 const EXIT_USAGE = 2;
 const EXIT_CONTRADICTION = 3;
-/** More than the largest document needs: 1024 records of 77 kB in base64. Raising it costs the verifier memory. */
-const TEXT_BYTES_MAX = 134_217_728;
+/**
+ * The size limit for one input file, 128 MiB. This is more than the largest proof document needs, which has 1024
+ * records of 77 kB each in base64. Raising the limit costs memory.
+ */
+const MAX_INPUT_BYTES = 134_217_728;
 
-const UNEXPECTED = ' (nobody was expected: make sure that you trust this node)';
+/** The warning that follows the signer's id if the user has not named an expected signer. */
+const UNCHECKED_SIGNER_WARNING = ' (nobody was expected: make sure that you trust this node)';
 
-type ValidDocument = Extract<DocumentVerdict, { ok: true }>;
+type ValidDocumentVerdict = Extract<DocumentVerdict, { ok: true }>;
+
+/** The nodes that the user expects. Null means that any node is accepted. */
+interface ExpectedNodes {
+  /** The node that must have signed the input. */
+  readonly signer: NodeId | null;
+  /** The node that must have written the winning record, which is the record that determines the key's state. */
+  readonly author: NodeId | null;
+}
+
+interface InputFile {
+  readonly text: string;
+  /** The parsed text, or undefined if the text is not JSON. */
+  readonly json: unknown;
+  /** The kinds of signed data that the JSON contains. See `listContentKinds`. */
+  readonly kinds: readonly string[];
+}
 
 async function main(args: readonly string[]): Promise<number> {
   try {
-    const { values, positionals, tokens } = parse(args);
-    // parseArgs keeps only the last value, so the first demand would go unchecked.
-    const options = tokens.flatMap((token) => (token.kind === 'option' ? token.name : []));
-    const repeated = options.find((name, i) => options.indexOf(name) < i);
-    if (repeated !== undefined) throw new UsageError(`give --${repeated} only once`);
+    const { values, positionals, tokens } = parseCommandLine(args);
+
+    // For a repeated option, `parseArgs` keeps only the last value, so the earlier values would go unchecked.
+    const optionNames = tokens.filter((token) => token.kind === 'option').map((token) => token.name);
+    const repeatedOption = optionNames.find((name, index) => optionNames.indexOf(name) < index);
+    if (repeatedOption !== undefined) throw new UsageError(`give --${repeatedOption} only once`);
+
     if (values.help === true) {
       console.log(HELP);
       return EXIT_VALID;
     }
+
+    const signer = parseExpectedSigner(values['peer-id'], values['public-key']);
+    const author = values.author === undefined ? null : parseNodeId(values.author, '--author');
+
     const files = positionals.length === 0 ? ['-'] : positionals;
-    const peerId = signerOf(values['peer-id'], values['public-key']);
-    const author = values.author === undefined ? null : nodeId(values.author, '--author');
     const texts: string[] = [];
-    for (const file of files) texts.push(await read(file));
-    const jsons = texts.map(jsonIn);
-    const [json] = jsons;
-    const kinds = jsons.map(kindsIn);
-    // Otherwise a genuine part would make a file valid whose other part is forged.
-    if (kinds.some((ofOne) => ofOne.length > 1))
-      return tellInvalid('A file must hold only one of a proof, a note and acknowledgements.');
-    if (kinds.flat().includes('checkpoint')) {
-      if (author !== null) throw new UsageError('--author cannot be used with checkpoints');
-      const others = jsons.filter((_, i) => kinds[i]?.[0] !== 'checkpoint').map(documentIn);
-      const answers = jsons.filter((_, i) => kinds[i]?.[0] === 'checkpoint');
-      return tellStories(judgeCheckpoints(answers, others, peerId));
-    }
-    const notes = texts.flatMap((text, i) => noteIn(text, jsons[i]) ?? []);
-    const isWrite = kinds[0]?.[0] === 'acks';
-    if (author !== null && (notes.length > 0 || isWrite)) throw new UsageError('--author needs a proof');
-    if (notes.length > 0 || texts.length > 1) {
-      if (notes.length < texts.length) throw new UsageError('several files must all be notes or records');
-      return tellStories(judgeStories(notes, peerId));
-    }
-    if (isWrite) return tellHolders(json, peerId);
-    const verdict = judge(json, peerId, author);
-    if (!verdict.ok) return tellInvalid(verdict.reason);
-    console.log(describe(verdict, peerId !== null));
-    return EXIT_VALID;
+    for (const file of files) texts.push(await readInput(file));
+
+    return verifyInputs(texts.map(parseInput), { signer, author });
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     console.error(`${error.message}\nTry --help.`);
@@ -101,16 +111,68 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-/** @param json the parsed text. @returns null when it is something else, such as a proof */
-function noteIn(text: string, json: unknown): string | null {
-  if (!text.trimStart().startsWith('{')) return /^(aethel\/note\/|[0-9a-f]+\s*$)/.test(text) ? text : null;
-  return typeof json === 'object' && json !== null && 'note' in json && typeof json.note === 'string'
-    ? json.note
-    : null;
+/** Chooses the check that fits the kind of input, prints the result, and returns the exit code. */
+function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): number {
+  // Only one kind of data is checked in each file. With two kinds, a valid part would hide a forged part.
+  const hasMixedFile = inputs.some(({ kinds }) => kinds.length > 1);
+  if (hasMixedFile)
+    return reportInvalid('A file must hold only one of a proof, a note and acknowledgements.');
+
+  if (inputs.some(hasCheckpoint)) {
+    if (expected.author !== null) throw new UsageError('--author cannot be used with checkpoints');
+
+    const logResponses = inputs.filter(hasCheckpoint).map(({ json }) => json);
+    const documents = inputs
+      .filter((input) => !hasCheckpoint(input))
+      .map(({ json }) => extractProofDocument(json));
+    return reportContradictionVerdict(judgeCheckpoints(logResponses, documents, expected.signer));
+  }
+
+  const [firstInput] = inputs;
+  const evidenceTexts = inputs.map(findNoteOrHexEvidence).filter((text) => text !== null);
+  const hasEvidence = evidenceTexts.length > 0;
+  const isWriteResponse = firstInput?.kinds[0] === 'acks';
+  if (expected.author !== null && (hasEvidence || isWriteResponse))
+    throw new UsageError('--author needs a proof');
+
+  if (hasEvidence || inputs.length > 1) {
+    if (evidenceTexts.length < inputs.length)
+      throw new UsageError('several files must all be notes or records');
+    return reportContradictionVerdict(judgeStories(evidenceTexts, expected.signer));
+  }
+
+  if (isWriteResponse) return reportAcknowledgements(firstInput.json, expected.signer);
+
+  const verdict = verifyProof(firstInput?.json, expected);
+  if (!verdict.ok) return reportInvalid(verdict.reason);
+  console.log(formatProofReport(verdict, expected.signer !== null));
+  return EXIT_VALID;
 }
 
-/** @returns undefined when the text is not JSON */
-function jsonIn(text: string): unknown {
+function parseInput(text: string): InputFile {
+  const json = tryParseJson(text);
+  return { text, json, kinds: listContentKinds(json) };
+}
+
+function hasCheckpoint(input: InputFile): boolean {
+  return input.kinds.includes('checkpoint');
+}
+
+/** Returns the file's signed note or its evidence in hex, or null if the file holds something else, such as a proof. */
+function findNoteOrHexEvidence({ text, json }: InputFile): string | null {
+  const looksLikeJson = text.trimStart().startsWith('{');
+  if (!looksLikeJson) {
+    const isNoteOrHex = /^(aethel\/note\/|[0-9a-f]+\s*$)/.test(text);
+    return isNoteOrHex ? text : null;
+  }
+
+  // A response of the API has the note in a field.
+  if (typeof json !== 'object' || json === null || !('note' in json)) return null;
+  return typeof json.note === 'string' ? json.note : null;
+}
+
+/** Parses JSON, and returns undefined if the text is not JSON. */
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -118,37 +180,49 @@ function jsonIn(text: string): unknown {
   }
 }
 
-/** The fields that say what a file holds. */
-function kindsIn(json: unknown): readonly string[] {
+/**
+ * Lists the kinds of signed data in a file. Each kind is recognised by, and named after, a field of the JSON:
+ *
+ * - `proof`: a response that contains a proof document
+ * - `path`: a proof document on its own
+ * - `note`: a response that contains a signed note
+ * - `checkpoint`: a response that contains a checkpoint of a node's log
+ * - `acks`: a response to a write, with acknowledgements
+ */
+function listContentKinds(json: unknown): readonly string[] {
   if (typeof json !== 'object' || json === null) return [];
-  const isWrite = 'acks' in json || 'acknowledgements' in json;
-  return [
-    ...['proof', 'path', 'note', 'checkpoint'].filter((field) => field in json),
-    ...(isWrite ? ['acks'] : []),
-  ];
+
+  const kinds = ['proof', 'path', 'note', 'checkpoint'].filter((field) => field in json);
+  const isWriteResponse = 'acks' in json || 'acknowledgements' in json;
+  if (isWriteResponse) kinds.push('acks');
+  return kinds;
 }
 
-function tellInvalid(reason: string): number {
+/** Prints why the input is invalid, and returns the exit code. */
+function reportInvalid(reason: string): number {
   console.log(`invalid: ${reason}`);
   return EXIT_INVALID;
 }
 
-function tellHolders(json: unknown, peerId: NodeId | null): number {
-  const verdict = judgeAcknowledgements(json, peerId);
-  if (!verdict.ok) return tellInvalid(verdict.reason);
+/** Verifies the response to a write, prints the nodes that have stored the write, and returns the exit code. */
+function reportAcknowledgements(json: unknown, expectedSigner: NodeId | null): number {
+  const verdict = judgeAcknowledgements(json, expectedSigner);
+  if (!verdict.ok) return reportInvalid(verdict.reason);
+
   console.log('valid: these nodes signed that they have the write on disk (make sure that they are members)');
   for (const holder of verdict.holders) console.log(`signed: ${holder}`);
   for (const version of verdict.versions) console.log(`version: ${version}`);
   return EXIT_VALID;
 }
 
-function tellStories(verdict: StoriesVerdict): number {
-  if (!verdict.ok) return tellInvalid(verdict.reason);
+/** Prints the result of a check of notes, records or checkpoints, and returns the exit code. */
+function reportContradictionVerdict(verdict: StoriesVerdict): number {
+  if (!verdict.ok) return reportInvalid(verdict.reason);
   console.log(verdict.lines.join('\n'));
   return verdict.hasContradiction ? EXIT_CONTRADICTION : EXIT_VALID;
 }
 
-function parse(args: readonly string[]) {
+function parseCommandLine(args: readonly string[]) {
   try {
     return parseArgs({
       args: [...args],
@@ -162,103 +236,136 @@ function parse(args: readonly string[]) {
       },
     });
   } catch (error) {
-    throw new UsageError(messageOf(error));
+    throw new UsageError(getErrorMessage(error));
   }
 }
 
-function signerOf(peerId: string | undefined, publicKey: string | undefined): NodeId | null {
+/** Returns the signer that `--peer-id` or `--public-key` names, or null if neither option was given. */
+function parseExpectedSigner(peerId: string | undefined, publicKey: string | undefined): NodeId | null {
   if (peerId !== undefined && publicKey !== undefined)
     throw new UsageError('--peer-id and --public-key are alternatives; give only one');
-  if (peerId !== undefined) return nodeId(peerId, '--peer-id');
+
+  if (peerId !== undefined) return parseNodeId(peerId, '--peer-id');
   if (publicKey === undefined) return null;
+
   if (!/^[0-9a-f]{64}$/i.test(publicKey)) throw new UsageError('--public-key is not 64 hex digits');
   return nodeIdOf(Buffer.from(publicKey, 'hex'));
 }
 
-function nodeId(text: string, option: string): NodeId {
+function parseNodeId(text: string, option: string): NodeId {
   if (!isNodeId(text)) throw new UsageError(`${option} is not the peer id of an Ed25519 key`);
   return text;
 }
 
-async function read(file: string): Promise<string> {
+/** Reads a file as text, or reads standard input if the file is `-`. */
+async function readInput(file: string): Promise<string> {
   if (file === '-' && process.stdin.isTTY)
     throw new UsageError('nothing to read: give a file, or pipe one in');
+
   const chunks: Buffer[] = [];
-  let bytes = 0;
+  let totalBytes = 0;
   try {
-    for await (const chunk of file === '-' ? process.stdin : createReadStream(file)) {
-      const block = chunk as Buffer;
-      bytes += block.length;
-      if (bytes > TEXT_BYTES_MAX) throw new UsageError(`more than ${TEXT_BYTES_MAX} bytes`);
-      chunks.push(block);
+    const stream: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file);
+    for await (const chunk of stream) {
+      totalBytes += chunk.length;
+      if (totalBytes > MAX_INPUT_BYTES) throw new UsageError(`more than ${MAX_INPUT_BYTES} bytes`);
+      chunks.push(chunk);
     }
   } catch (error) {
-    throw error instanceof UsageError ? error : new UsageError(`cannot read: ${messageOf(error)}`);
+    if (error instanceof UsageError) throw error;
+    throw new UsageError(`cannot read: ${getErrorMessage(error)}`);
   }
   return Buffer.concat(chunks).toString('utf8');
 }
 
-function judge(json: unknown, peerId: NodeId | null, author: NodeId | null): DocumentVerdict {
+/** Verifies a proof document, and checks that its signer and its winning record's author are the expected nodes. */
+function verifyProof(json: unknown, expected: ExpectedNodes): DocumentVerdict {
   if (json === undefined) return { ok: false, reason: 'The text is not JSON.' };
-  const verdict = verifyDocument(documentIn(json), peerId);
-  if (!verdict.ok || author === null) return verdict;
-  if (verdict.winner === null) return { ok: false, reason: `There is no record by ${author} or others.` };
-  if (verdict.winner.dot.author === author) return verdict;
-  return { ok: false, reason: `The record is written by ${verdict.winner.dot.author}, not by ${author}.` };
+
+  const verdict = verifyDocument(extractProofDocument(json), expected.signer);
+  if (!verdict.ok || expected.author === null) return verdict;
+  if (verdict.winner === null)
+    return { ok: false, reason: `There is no record by ${expected.author} or others.` };
+
+  const actualAuthor = verdict.winner.dot.author;
+  if (actualAuthor === expected.author) return verdict;
+  return { ok: false, reason: `The record is written by ${actualAuthor}, not by ${expected.author}.` };
 }
 
-/** The document itself, or the field `proof` of an answer of the API. */
-function documentIn(json: unknown): unknown {
+/** Returns the field `proof` if the JSON is a response of the API. Any other JSON is taken to be the document. */
+function extractProofDocument(json: unknown): unknown {
   if (typeof json !== 'object' || json === null || !('proof' in json)) return json;
   return json.proof;
 }
 
-function describe(verdict: ValidDocument, isExpected: boolean): string {
-  const { key, state, winner, signed } = verdict;
-  const siblings = contenders(verdict.siblings);
-  const name = printable(JSON.stringify(key));
+/** Formats the report for a valid proof document. */
+function formatProofReport(verdict: ValidDocumentVerdict, hasExpectedSigner: boolean): string {
+  const { winner, signed: signedRoot } = verdict;
+  const lines = [`valid: ${describeKeyState(verdict)}`];
+
+  if (winner !== null) {
+    lines.push(
+      `author: ${winner.dot.author}`,
+      `written: ${formatTimestamp(winner.stamp.wallMs)}`,
+      `version: ${winner.id}`,
+      `sequence: ${winner.dot.sequence}`,
+    );
+  }
+
   const expiresAt = winner?.expiresAt ?? null;
-  const facts = {
-    value: `the key ${name} has the value ${printable(winner?.value ?? '')}`,
-    tombstone: `the key ${name} ${winner !== null && isExpiry(winner) ? 'has expired' : 'was deleted'}`,
-    absent: `nothing is known of the key ${name}`,
-  };
-  return [
-    `valid: ${facts[state]}`,
-    ...(winner === null
-      ? []
-      : [
-          `author: ${winner.dot.author}`,
-          `written: ${dateOf(winner.stamp.wallMs)}`,
-          `version: ${winner.id}`,
-          `sequence: ${winner.dot.sequence}`,
-        ]),
-    ...(expiresAt === null ? [] : [`expires: ${dateOf(expiresAt)}`]),
-    siblings.length === 0 ? 'conflict: no' : `conflict: yes, ${siblings.map(siblingLine).join('; ')}`,
-    `root: ${signed.root}`,
-    `signed: ${dateOf(signed.timestamp)} by ${signed.peerId}${isExpected ? '' : UNEXPECTED}`,
-  ].join('\n');
+  if (expiresAt !== null) lines.push(`expires: ${formatTimestamp(expiresAt)}`);
+
+  // Siblings are records of the same key that were written concurrently with the winning record.
+  const siblings = contenders(verdict.siblings);
+  if (siblings.length === 0) lines.push('conflict: no');
+  else lines.push(`conflict: yes, ${siblings.map(describeSibling).join('; ')}`);
+
+  const warning = hasExpectedSigner ? '' : UNCHECKED_SIGNER_WARNING;
+  lines.push(`root: ${signedRoot.root}`);
+  lines.push(`signed: ${formatTimestamp(signedRoot.timestamp)} by ${signedRoot.peerId}${warning}`);
+  return lines.join('\n');
 }
 
-function siblingLine({ value, dot }: ValidDocument['siblings'][number]): string {
-  return `${printable(value ?? 'deleted')} by ${dot.author}`;
+function describeKeyState({ key, state, winner }: ValidDocumentVerdict): string {
+  const quotedKey = toPrintableText(JSON.stringify(key));
+  switch (state) {
+    case 'value':
+      return `the key ${quotedKey} has the value ${toPrintableText(winner?.value ?? '')}`;
+    case 'tombstone': {
+      const hasExpired = winner !== null && isExpiry(winner);
+      return `the key ${quotedKey} ${hasExpired ? 'has expired' : 'was deleted'}`;
+    }
+    case 'absent':
+      return `nothing is known of the key ${quotedKey}`;
+  }
 }
 
-/** JSON text on one line. Control and bidirectional characters, which occur in strings only, are escaped. */
-function printable(json: string): string {
-  const escape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  return json
-    .replace(/[\t\n\r]+/g, ' ')
-    .replace(/[\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2066-\u2069]/g, escape);
+function describeSibling(sibling: ValidDocumentVerdict['siblings'][number]): string {
+  return `${toPrintableText(sibling.value ?? 'deleted')} by ${sibling.dot.author}`;
 }
 
-/** A stamp may lie outside the range of Date. */
-function dateOf(ms: number): string {
-  const date = new Date(ms);
-  return Number.isNaN(date.getTime()) ? `${ms} ms after 1970` : date.toISOString();
+/**
+ * Puts JSON text on one line, and escapes the invisible characters that could disguise it in a terminal: control
+ * characters, and characters that change the direction of text. These occur only inside JSON strings, where an escape
+ * sequence means the same.
+ */
+function toPrintableText(json: string): string {
+  const singleLine = json.replace(/[\t\n\r]+/g, ' ');
+  return singleLine.replace(/[\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2066-\u2069]/g, toUnicodeEscape);
 }
 
-function messageOf(error: unknown): string {
+function toUnicodeEscape(character: string): string {
+  const hexCode = character.charCodeAt(0).toString(16).padStart(4, '0');
+  return `\\u${hexCode}`;
+}
+
+/** Formats a timestamp as an ISO date, or as a number if the timestamp is outside the range of `Date`. */
+function formatTimestamp(timestampMs: number): string {
+  const date = new Date(timestampMs);
+  return Number.isNaN(date.getTime()) ? `${timestampMs} ms after 1970` : date.toISOString();
+}
+
+function getErrorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 

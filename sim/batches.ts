@@ -1,7 +1,9 @@
 /**
- * Gossip's duplicate filter, stored by batch instead of by host: two bytes per host say in which life (`Machine.life`)
- * it saw the batch. The same records in the same order are the same message, whoever announces them. This matches
- * gossipsub, which identifies a message by its hash.
+ * Simulates the duplicate filter of gossip, so that each simulated host receives a batch of records only once.
+ *
+ * In a real cluster, every node remembers which messages it has seen. To save memory, the simulator instead keeps one
+ * object for each batch, which stores two bytes for each host. As in libp2p's gossipsub, which identifies a message by
+ * its hash, the same records in the same order are the same message, no matter which host publishes them.
  */
 import { encodeBatch, type Awaited } from '../node/protocol/gossip/batch.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
@@ -9,38 +11,46 @@ import type { Machine } from './machine.ts';
 import type { Spread } from './traffic.ts';
 import type { World } from './world.ts';
 
+/** One gossip message, which all hosts share. */
 export interface Batch {
   readonly records: readonly SignedRecord[];
+  /** Identifies the host that waits for acknowledgements of this batch. Null if no host waits. */
   readonly awaited: Awaited | null;
+  /** The encoded message. */
   readonly bytes: Uint8Array;
+  /** Statistics on how the batch has spread through the cluster. */
   readonly spread: Spread;
   readonly publishedAt: number;
-  /** by host: the life in which it saw the batch, 0 for never */
+  /**
+   * For each host number, the incarnation in which the host saw the batch, or 0 if the host has never seen it. A host's
+   * incarnation number changes with every restart, so a restarted host has forgotten the batch, like a real node.
+   */
   readonly seenIn: Uint16Array;
 }
 
-/** How long the duplicate filter remembers a batch, in ms; gossipsub's seenTTL is two minutes. */
-const FORGET_MS = 120_000;
-/** Number of new batches between two sweeps for expired ones. */
-const SWEEP_EVERY = 1_000;
+/** How long the duplicate filter remembers a batch. Two minutes is the value of gossipsub's option `seenTTL`. */
+const RETENTION_MS = 120_000;
+/** Expired batches are removed each time that this many new batches have been created. */
+const BATCHES_PER_CLEANUP = 1_000;
 
-/** Interns gossip batches, so that each host receives a batch once. */
+/** Keeps one shared `Batch` for each distinct gossip message. */
 export class Batches {
   readonly #world: World;
-  readonly #hosts: number;
-  readonly #byName = new Map<string, Batch>();
-  #untilSweep = SWEEP_EVERY;
+  readonly #hostCount: number;
+  readonly #batchesByMessageId = new Map<string, Batch>();
+  #batchesUntilCleanup = BATCHES_PER_CLEANUP;
 
-  constructor(world: World, hosts: number) {
+  constructor(world: World, hostCount: number) {
     this.#world = world;
-    this.#hosts = hosts;
+    this.#hostCount = hostCount;
   }
 
+  /** Returns the batch with this content, and creates the batch if it has not been published recently. */
   of(records: readonly SignedRecord[], awaited: Awaited | null): Batch {
-    const ids = records.length === 1 ? (records[0]?.id ?? '') : records.map(({ id }) => id).join(' ');
-    const name = awaited === null ? ids : `${awaited.by} ${awaited.number} ${ids}`;
-    const known = this.#byName.get(name);
-    if (known !== undefined) return known;
+    const messageId = computeMessageId(records, awaited);
+    const existingBatch = this.#batchesByMessageId.get(messageId);
+    if (existingBatch !== undefined) return existingBatch;
+
     const { now, traffic, rng } = this.#world;
     const batch: Batch = {
       records,
@@ -48,31 +58,45 @@ export class Batches {
       bytes: encodeBatch(records, awaited),
       spread: traffic.published(now, rng),
       publishedAt: now,
-      seenIn: new Uint16Array(this.#hosts),
+      seenIn: new Uint16Array(this.#hostCount),
     };
-    this.#byName.set(name, batch);
-    this.#untilSweep -= 1;
-    if (this.#untilSweep <= 0) this.#sweep();
+    this.#batchesByMessageId.set(messageId, batch);
+
+    this.#batchesUntilCleanup -= 1;
+    if (this.#batchesUntilCleanup <= 0) this.#removeExpiredBatches();
     return batch;
   }
 
-  /** The map is in publication order, so the oldest batches come first. */
-  #sweep(): void {
-    this.#untilSweep = SWEEP_EVERY;
-    for (const [name, { publishedAt }] of this.#byName) {
-      if (this.#world.now - publishedAt < FORGET_MS) return;
-      this.#byName.delete(name);
+  #removeExpiredBatches(): void {
+    this.#batchesUntilCleanup = BATCHES_PER_CLEANUP;
+
+    // The map is in order of publication, so the loop can stop at the first batch that has not expired.
+    for (const [messageId, { publishedAt }] of this.#batchesByMessageId) {
+      if (this.#world.now - publishedAt < RETENTION_MS) return;
+      this.#batchesByMessageId.delete(messageId);
     }
   }
 }
 
+/** Returns whether the machine has seen the batch since its last start. */
 export function hasSeen(batch: Batch, machine: Machine): boolean {
   return batch.seenIn[machine.number] === machine.life;
 }
 
-/** @returns false if the machine has already seen the batch */
+/**
+ * Records that the machine has seen the batch.
+ *
+ * @returns true if the batch is new to the machine, or false if it is a duplicate
+ */
 export function see(batch: Batch, machine: Machine): boolean {
   if (hasSeen(batch, machine)) return false;
   batch.seenIn[machine.number] = machine.life;
   return true;
+}
+
+/** Returns a text that is equal for two batches exactly if their encoded messages are equal. */
+function computeMessageId(records: readonly SignedRecord[], awaited: Awaited | null): string {
+  // For a single record, the id is used directly, which avoids creating an array.
+  const recordIds = records.length === 1 ? (records[0]?.id ?? '') : records.map(({ id }) => id).join(' ');
+  return awaited === null ? recordIds : `${awaited.by} ${awaited.number} ${recordIds}`;
 }

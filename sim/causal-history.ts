@@ -1,6 +1,10 @@
 /**
- * What each writer really knew of its key, taken from the disks. A record's context only claims that, and the code
- * under test makes the claim.
+ * Tracks which earlier records of a key each author really knew when it wrote that key. The simulator's checks
+ * (checks.ts) use this to verify that a write replaces only records that its author knew.
+ *
+ * A record lists the records that it replaces in its causal context. The checks cannot trust that list, because the
+ * code under test produces it. This file therefore derives the same knowledge independently, from what the simulated
+ * disks have stored.
  *
  * @see Schwarz, Mattern: Detecting Causal Relationships in Distributed Computations, 1994 (causal histories)
  */
@@ -8,30 +12,43 @@ import type { NodeId, RecordId } from '../node/protocol/ids.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 export class CausalHistory {
-  /** by record: the records of its key that its author knew */
-  readonly #before = new Map<RecordId, ReadonlySet<RecordId>>();
-  /** by host and key: the records that its disk has had, and those before them */
-  readonly #known = new Map<NodeId, Map<string, Set<RecordId>>>();
+  /** For each record, the records of the same key that its author knew when it wrote the record. */
+  readonly #predecessorsByRecord = new Map<RecordId, ReadonlySet<RecordId>>();
+  /** For each host and key, the records that the host has ever stored, together with their predecessors. */
+  readonly #knownRecordsByHost = new Map<NodeId, Map<string, Set<RecordId>>>();
 
   /**
-   * Notes a record on a host's disk. Call it in the order in which the host stored them.
+   * Registers that a host has stored a record on its disk. The calls must follow the order in which the host stored its
+   * records.
    *
-   * @returns the records of the key that the host knew, if this is a new write of its own; else null
+   * @returns for a new write by this host, the earlier records of the key that the host knew. For any other record, the
+   *   result is null.
    */
-  add(host: NodeId, { id, key, dot }: SignedRecord): ReadonlySet<RecordId> | null {
-    const byKey = this.#known.get(host) ?? new Map<string, Set<RecordId>>();
-    const known = byKey.get(key) ?? new Set();
-    this.#known.set(host, byKey.set(key, known));
-    const before = dot.author === host && !this.#before.has(id) ? new Set(known) : null;
-    if (before !== null) this.#before.set(id, before);
-    for (const earlier of this.#before.get(id) ?? []) known.add(earlier);
-    known.add(id);
-    return before;
+  add(hostId: NodeId, record: SignedRecord): ReadonlySet<RecordId> | null {
+    const knownRecords = this.#getOrCreateKnownRecords(hostId, record.key);
+
+    const isNewWriteByHost = record.dot.author === hostId && !this.#predecessorsByRecord.has(record.id);
+    const predecessorsOfNewWrite = isNewWriteByHost ? new Set(knownRecords) : null;
+    if (predecessorsOfNewWrite !== null) this.#predecessorsByRecord.set(record.id, predecessorsOfNewWrite);
+
+    // A host that stores a record also counts as knowing every record that the record's author knew.
+    for (const predecessor of this.#predecessorsByRecord.get(record.id) ?? []) knownRecords.add(predecessor);
+    knownRecords.add(record.id);
+    return predecessorsOfNewWrite;
   }
 
-  /** The host forgets all but the records of this backup. */
-  restore(host: NodeId, records: Iterable<SignedRecord>): void {
-    this.#known.delete(host);
-    for (const record of records) this.add(host, record);
+  /** Registers that a host has been restored from a backup, and therefore knows only the backup's records. */
+  restore(hostId: NodeId, records: Iterable<SignedRecord>): void {
+    this.#knownRecordsByHost.delete(hostId);
+    for (const record of records) this.add(hostId, record);
+  }
+
+  #getOrCreateKnownRecords(hostId: NodeId, key: string): Set<RecordId> {
+    const knownRecordsByKey = this.#knownRecordsByHost.get(hostId) ?? new Map<string, Set<RecordId>>();
+    this.#knownRecordsByHost.set(hostId, knownRecordsByKey);
+
+    const knownRecords = knownRecordsByKey.get(key) ?? new Set();
+    knownRecordsByKey.set(key, knownRecords);
+    return knownRecords;
   }
 }

@@ -1,6 +1,15 @@
 /**
- * Checks the promises from outside, during a run and after it has settled. The first broken promise halts the world,
- * because what follows proves nothing.
+ * Checks that the simulated nodes ("hosts") keep the project's promises, both during a run and after the cluster has
+ * settled. The checks observe the hosts' inputs, events and disks, and compare them with an independent model of which
+ * records must exist (record-log.ts). The first violation halts the simulation, because later events would prove
+ * nothing.
+ *
+ * This file uses these terms:
+ * - A record is a signed write of one key. A tombstone is the record of a delete or an expiry.
+ * - A dot is a record's author and sequence number. An honest author never uses a dot twice.
+ * - A record is live until another record of the same key replaces ("covers") it.
+ * - The root is the Merkle root of a host's live records, and the core is the protocol's state machine.
+ * - A fact is a key that a simulated client writes only once, so its expected value is always known.
  */
 import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -17,386 +26,539 @@ import { compareShown, covers, isWrittenAnew, knows, mustLive, RecordLog } from 
 import type { Wait } from './schedule.ts';
 import type { World } from './world.ts';
 
-/** DESIGN section 1. */
+/**
+ * The promises of docs/DESIGN.md (section 1) that the simulator checks:
+ *
+ * - P1: No acknowledged write is lost.
+ * - P2: Connected nodes converge to the same root.
+ * - P3: The mode that a node reports names the transport that really carries its data.
+ * - P4: One of the two transports is enough to replicate a write.
+ * - P5: Concurrent writes to a key are all kept, and every node shows the same winner.
+ * - P6: Only members take part, and a record without a valid signature is never accepted.
+ * - P8: Two nodes have equal roots exactly if they have the same live records.
+ */
 export type PromiseId = 'P1' | 'P2' | 'P3' | 'P4' | 'P5' | 'P6' | 'P8';
 
 export interface Violation {
+  /**
+   * `safety` means that something forbidden happened, and `liveness` that something required did not happen in time.
+   * `broken` means that the core or the simulator threw an error.
+   */
   readonly kind: 'liveness' | 'safety' | 'broken';
-  /** null: the core or the simulator itself failed */
+  /** The violated promise, or null for the kind `broken`. */
   readonly promise: PromiseId | null;
-  /** virtual ms */
+  /** The virtual time of the violation, in ms since the start of the simulation. */
   readonly at: number;
   readonly text: string;
 }
 
-type Write = Extract<WriteOutcome, { readonly ok: true }>;
+type SuccessfulWrite = Extract<WriteOutcome, { readonly ok: true }>;
 
 export interface CheckOptions {
+  /** The options with which the hosts' cores run. */
   readonly core: CoreOptions;
-  /** whether everyone knows everyone */
+  /** Whether every host is linked with every other host. */
   readonly isFullMesh: boolean;
 }
 
-/** A grace period this long outlasts any run, in ms. */
-const LONG_MS = 3_600_000;
-/** Time for syncs and heartbeats after a clock jumped, in ms. */
-const MARGIN_MS = 3_000;
-/** Correct clocks differ by at most this, in ms. */
-const SKEW_MS = 30_000;
+/** A timeout of at least this length never expires during a run. */
+const LONGER_THAN_ANY_RUN_MS = 3_600_000;
+/** The tolerance in the check of future timestamps. It leaves time for syncing and heartbeats after a clock jump. */
+const TIMESTAMP_TOLERANCE_MS = 3_000;
+/** A clock counts as correct if it differs from the true time by less than this. */
+const MAX_CLOCK_SKEW_MS = 30_000;
 
-/** Watches all hosts, and records the first violation of a promise. */
+/** Observes all hosts, and records violations of the promises. */
 export class Checks implements HostWatch {
   readonly violations: Violation[] = [];
   readonly #world: World;
-  readonly #hosts: () => readonly Host[];
+  readonly #getHosts: () => readonly Host[];
   readonly #modeChecker: ModeChecker;
-  readonly #log = new RecordLog();
-  readonly #history = new CausalHistory();
-  /** acknowledged unique facts: key to value and record */
-  readonly #facts = new Map<string, { readonly value: string; readonly id: RecordId }>();
-  readonly #deletes = new Set<string>();
-  /** dots that were signed twice on purpose */
-  readonly #doubled = new Set<string>();
+  readonly #recordLog = new RecordLog();
+  readonly #causalHistory = new CausalHistory();
+  /** The value and the record id of each acknowledged fact, by key. */
+  readonly #acknowledgedFacts = new Map<string, { readonly value: string; readonly id: RecordId }>();
+  /** The keys that a client has tried to delete. */
+  readonly #possiblyDeletedKeys = new Set<string>();
+  /** The dots for which the simulation has deliberately signed two different records. */
+  readonly #dotsSignedTwice = new Set<string>();
   readonly #options: CheckOptions;
-  /** hosts that were restored from a backup: they may have forgotten something */
-  readonly #restored = new Set<number>();
-  /** hosts whose revocation has begun: no tombstone waits for them */
-  readonly #revoked = new Set<number>();
-  /** by host: how far its clock was ever ahead */
-  readonly #aheadMs = new Map<number, number>();
-  #restores = 0;
-  #clockMoves = 0;
-  /** each root that a host ever had, with the checksum of its records, and the reverse */
-  readonly #checksums = new Map<Digest, bigint>();
-  readonly #roots = new Map<bigint, Digest>();
-  /** by host: the members it has met, and whether each is stored on its disk */
-  readonly #membersOf = new Map<number, Map<NodeId, { isKept: boolean }>>();
+  /** The numbers of the hosts that were restored from a backup, and that may therefore have lost records. */
+  readonly #restoredHosts = new Set<number>();
+  /** The numbers of the hosts that are being revoked. Tombstones may be collected before these hosts have them. */
+  readonly #revokedHosts = new Set<number>();
+  /** For each host number, the furthest that the host's clock has ever been ahead of the true time. */
+  readonly #maxClockLeadMsByHost = new Map<number, number>();
+  #restoreCount = 0;
+  #clockJumpCount = 0;
+  /** For each root that any host has ever had, the checksum of the records that the host had at that time. */
+  readonly #checksumByRoot = new Map<Digest, bigint>();
+  readonly #rootByChecksum = new Map<bigint, Digest>();
+  /** For each host number, the members that the host counts for quorums, and whether each is saved on its disk. */
+  readonly #membersByHost = new Map<number, Map<NodeId, { isSaved: boolean }>>();
 
-  constructor(world: World, hosts: () => readonly Host[], options: CheckOptions) {
+  constructor(world: World, getHosts: () => readonly Host[], options: CheckOptions) {
     this.#world = world;
     this.#options = options;
-    this.#hosts = hosts;
+    this.#getHosts = getHosts;
     this.#modeChecker = new ModeChecker(options.core);
   }
 
+  /** The number of facts that have been acknowledged so far. */
   get acknowledged(): number {
-    return this.#facts.size;
+    return this.#acknowledgedFacts.size;
   }
 
-  /** Number of disk restores so far. A restore invalidates any earlier count of copies. */
+  /** The number of times that a disk has been restored from a backup. Each restore may destroy copies of a record. */
   get restores(): number {
-    return this.#restores;
+    return this.#restoreCount;
   }
 
+  /** Records a violation, and halts the simulation. */
   fail(kind: Violation['kind'], promise: PromiseId | null, text: string): void {
     this.violations.push({ kind, promise, at: this.#world.now, text });
     this.#world.halt();
   }
 
-  // ── while it goes on ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Checks during the run ────────────────────────────────────────────────────────────────────────────────────────
 
   stepped(host: Host, input: Input): void {
-    const wrong = this.#modeChecker.stepped(host, input, this.#world.now);
-    if (wrong !== null) this.fail('safety', 'P3', wrong);
+    const violation = this.#modeChecker.stepped(host, input, this.#world.now);
+    if (violation !== null) this.fail('safety', 'P3', violation);
   }
 
   emitted(host: Host, event: LatticeEvent): void {
-    if (event.type === 'member' && event.counts) this.#met(host, event.peer);
-    const wrong = this.#modeChecker.accused(host, event, this.#world.now);
-    if (wrong !== null) this.fail('safety', 'P3', wrong);
+    if (event.type === 'member' && event.counts) this.#checkNewlyCountedMember(host, event.peer);
+
+    const violation = this.#modeChecker.accused(host, event, this.#world.now);
+    if (violation !== null) this.fail('safety', 'P3', violation);
   }
 
-  /** The clock of a host was moved. */
+  /** Must be called after the simulation has made a host's clock jump. */
   clockMoved(host: Host): void {
-    this.#clockMoves += 1;
-    this.#noteClock(host);
+    this.#clockJumpCount += 1;
+    this.#observeClock(host);
     this.#modeChecker.clockMoved(host, this.#world.now);
   }
 
-  durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void {
-    this.#noteKept(host);
-    for (const record of put) {
-      this.#checkStamp(host, record);
-      this.#checkContext(host, record);
-      this.#checkExpiry(host, record);
-      const other = this.#log.add(record, host.number, EPOCH_MS + this.#world.now);
-      if (this.#doubled.has(dotOf(record))) this.#log.excuse(record.id, 'signed-twice');
-      else if (other !== null)
-        this.fail(
-          'safety',
-          'P1',
-          `host ${host.number} has ${nameOf(record)} with the dot of ${nameOf(other)}`,
-        );
+  durable(
+    host: Host,
+    addedRecords: readonly VerifiedRecord[],
+    removedRecords: readonly VerifiedRecord[],
+  ): void {
+    this.#markMembersSaved(host);
+
+    for (const record of addedRecords) {
+      this.#checkTimestampNotInFuture(host, record);
+      this.#checkCausalContext(host, record);
+      this.#checkExpiryNotEarly(host, record);
+      this.#logRecordAndCheckDot(host, record);
     }
-    // Last, because a record of this flush may have replaced a tombstone.
-    for (const record of removed) this.#checkCollected(host, record);
+
+    // Removals are checked after additions, because a record of this flush may have replaced a removed tombstone.
+    for (const record of removedRecords) this.#checkTombstoneCollection(host, record);
     this.#checkRoot(host);
   }
 
   /**
-   * @param restores number of disk restores when the write began
-   * @param wait the acknowledgements that the write asked for
+   * Checks P1 when a host reports a successful write: the records must be on the host's disk, and on as many disks as
+   * the host claims.
+   *
+   * @param restoreCountAtStart the value of `restoreCount` when the write was requested
+   * @param wait the acknowledgements that the client requested, or null if the host's own disk is enough
    */
-  acknowledge(host: Host, outcome: Write, restores: number, wait: Wait | null): void {
-    const need = this.#needOf(host, wait);
-    if (outcome.acks < need)
-      return this.fail('safety', 'P1', `a write that needed ${need} was acknowledged by ${outcome.acks}`);
-    this.#checkClock(host);
+  acknowledge(host: Host, outcome: SuccessfulWrite, restoreCountAtStart: number, wait: Wait | null): void {
+    const requiredAcks = this.#computeRequiredAcks(host, wait);
+    if (outcome.acks < requiredAcks) {
+      this.fail('safety', 'P1', `a write that needed ${requiredAcks} was acknowledged by ${outcome.acks}`);
+      return;
+    }
+
+    this.#checkClockAllowsWrites(host);
+
+    // If a disk has been restored in the meantime, a copy may have disappeared after it was acknowledged.
+    const shouldCountCopies = outcome.acks >= 2 && restoreCountAtStart === this.#restoreCount;
     for (const { key, version } of outcome.written) {
       const id = version as RecordId;
-      if (!this.#hasOrReplaced(host, id))
-        return this.fail(
-          'safety',
-          'P1',
-          `${key} was acknowledged and is not on the disk of host ${host.number}`,
-        );
-      if (outcome.acks < 2 || restores !== this.#restores) continue;
-      const having = this.#hosts().filter((one) => this.#hasOrReplaced(one, id)).length;
-      if (having < outcome.acks)
-        return this.fail(
-          'safety',
-          'P1',
-          `${key} was acknowledged by ${outcome.acks} and is on ${having} disks`,
-        );
+      if (!this.#isStoredOrReplaced(host, id)) {
+        this.fail('safety', 'P1', `${key} was acknowledged and is not on the disk of host ${host.number}`);
+        return;
+      }
+      if (!shouldCountCopies) continue;
+
+      const copyCount = this.#getHosts().filter((candidate) =>
+        this.#isStoredOrReplaced(candidate, id),
+      ).length;
+      if (copyCount < outcome.acks) {
+        this.fail('safety', 'P1', `${key} was acknowledged by ${outcome.acks} and is on ${copyCount} disks`);
+        return;
+      }
     }
   }
 
-  /** Call this when a write is requested. @returns a function that checks when the acknowledged records expire */
-  expectLifetime(host: Host, ttlMs: number | undefined): (outcome: Write) => void {
+  /**
+   * Prepares the check that a write gets the requested time-to-live. Must be called when the write is requested.
+   *
+   * @returns the check, which must be called when the write has succeeded
+   */
+  expectLifetime(host: Host, ttlMs: number | undefined): (outcome: SuccessfulWrite) => void {
     const requestedAtMs = host.wallMs();
-    const clockMoves = this.#clockMoves;
+    const clockJumpCountAtStart = this.#clockJumpCount;
 
     return ({ written }) => {
-      // If a clock has jumped meanwhile, the time from which the host counted is unknown.
-      const countedFromMs = clockMoves === this.#clockMoves ? requestedAtMs : -Infinity;
+      // After a clock jump, it is unknown when the lifetime began. With -Infinity, every expiry time passes the check.
+      const hasClockJumped = clockJumpCountAtStart !== this.#clockJumpCount;
+      const lifetimeStartMs = hasClockJumped ? -Infinity : requestedAtMs;
+
       for (const { version } of written) {
-        const logged = this.#log.find(version as RecordId);
-        const violation = logged && checkExpiryTime(logged.record, ttlMs, countedFromMs);
-        if (violation !== null) return this.fail('safety', 'P1', violation);
+        const logEntry = this.#recordLog.find(version as RecordId);
+        if (logEntry === null) continue;
+
+        const violation = checkExpiryTime(logEntry.record, ttlMs, lifetimeStartMs);
+        if (violation !== null) {
+          this.fail('safety', 'P1', violation);
+          return;
+        }
       }
     };
   }
 
+  /** Registers an acknowledged fact, which the cluster must still have at the end of the run. */
   fact(key: string, value: string, id: RecordId): void {
-    this.#facts.set(key, { value, id });
+    this.#acknowledgedFacts.set(key, { value, id });
   }
 
-  /** A client tried to delete the key, so it may be gone even if the delete was not acknowledged. */
+  /** Registers that a client tries to delete the key. The key may then be gone even if the delete seems to fail. */
   deleting(key: string): void {
-    this.#deletes.add(key);
+    this.#possiblyDeletedKeys.add(key);
   }
 
+  /** Registers that the simulation is about to sign a second record with the same dot. Either record may be lost. */
   willSignTwice(record: SignedRecord): void {
-    this.#doubled.add(dotOf(record));
-    this.#log.excuse(record.id, 'signed-twice');
+    this.#dotsSignedTwice.add(formatDot(record));
+    this.#recordLog.excuse(record.id, 'signed-twice');
   }
 
-  /** Losing records that only this disk had breaks no promise. Call this before the disk is replaced. */
+  /**
+   * Must be called before a host's disk is replaced with a backup. Records that only this disk had may then be lost
+   * without violating a promise.
+   */
   restoring(host: Host, backup: DiskImage): void {
-    this.#restores += 1;
-    this.#restored.add(host.number);
-    this.#membersOf.delete(host.number);
-    this.#history.restore(host.id, backup.records.values());
-    this.#log.wipe(host.number, new Set([...backup.records.values()].map(({ id }) => id)));
+    this.#restoreCount += 1;
+    this.#restoredHosts.add(host.number);
+    this.#membersByHost.delete(host.number);
+    this.#causalHistory.restore(host.id, backup.records.values());
+
+    const idsInBackup = new Set([...backup.records.values()].map(({ id }) => id));
+    this.#recordLog.wipe(host.number, idsInBackup);
   }
 
-  /** Call this before the first member is told to revoke the host. */
+  /** Must be called before the first member is instructed to revoke the host. */
   revoking(host: Host): void {
-    this.#revoked.add(host.number);
+    this.#revokedHosts.add(host.number);
   }
 
-  /** Checks that the host rejected a forged record. */
-  forged(host: Host, key: string, wasTaken: boolean): void {
-    if (wasTaken || host.core.state.get(key) !== null)
+  /** Checks P6: the host must have rejected the forged record for this key. */
+  forged(host: Host, key: string, hasPassedVerification: boolean): void {
+    if (hasPassedVerification || host.core.state.get(key) !== null)
       this.fail('safety', 'P6', `host ${host.number} took ${key}, which its author never signed`);
   }
 
-  // ── once it has settled ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── Checks after the cluster has settled ─────────────────────────────────────────────────────────────────────────
 
-  /** Records on these hosts' disks that nothing covers: after the hosts have settled, each must have them. */
+  /**
+   * Lists the records on these hosts' disks that must not be lost. Once the hosts have converged, each of them must
+   * have every listed record that has not been replaced.
+   */
   held(hosts: readonly Host[]): readonly RecordId[] {
-    const held = new Set(hosts.flatMap((host) => [...host.disk.ids()]));
-    return [...held].filter((id) => {
-      const logged = this.#log.find(id);
-      return logged !== null && mustLive(logged);
+    const storedIds = new Set(hosts.flatMap((host) => [...host.disk.ids()]));
+    return [...storedIds].filter((id) => {
+      const logEntry = this.#recordLog.find(id);
+      return logEntry !== null && mustLive(logEntry);
     });
   }
 
-  /** @param held the records that any of these hosts had before the heal */
-  settledCore(hosts: readonly Host[], held: readonly RecordId[]): void {
-    for (const id of held) {
-      const logged = this.#log.find(id);
-      if (logged === null || !mustLive(logged) || this.#log.isCovered(logged.record)) continue;
-      const { record } = logged;
-      for (const host of hosts) {
-        if (record.value === null || host.core.state.record(id) !== null) continue;
-        return this.fail(
+  /**
+   * Checks P1 for a group of hosts that has converged, even if the rest of the cluster is still unreachable.
+   *
+   * @param requiredIds the result of `listRequiredRecords` from before the hosts converged
+   */
+  settledCore(hosts: readonly Host[], requiredIds: readonly RecordId[]): void {
+    for (const id of requiredIds) {
+      const record = this.#findUnreplacedRecord(id);
+      // A tombstone may have been garbage-collected, so only values are checked.
+      if (record === null || record.value === null) continue;
+
+      const lackingHost = hosts.find((host) => host.core.state.record(id) === null);
+      if (lackingHost === undefined) continue;
+
+      this.fail(
+        'safety',
+        'P1',
+        `host ${lackingHost.number} lacks ${describeRecord(record)}, which a member of its core had`,
+      );
+      return;
+    }
+  }
+
+  /** Runs the final checks. All hosts must be running, must have equal roots, and must have flushed their disks. */
+  settled(hosts: readonly Host[]): void {
+    const [firstHost, ...otherHosts] = hosts;
+    if (firstHost === undefined || this.violations.length > 0) return;
+
+    for (const host of hosts) this.#checkDiskMatchesMemory(host);
+
+    for (const key of this.#recordLog.keys) {
+      this.#checkKey(firstHost, key);
+
+      // The other hosts have the same records, but each host chooses the winner of a conflict by itself.
+      const mayHaveConflict = this.#recordLog.of(key).length > 1;
+      if (mayHaveConflict) {
+        for (const host of otherHosts) this.#checkKey(host, key);
+      }
+    }
+
+    this.#checkFacts(firstHost);
+  }
+
+  // ── The individual checks ────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Adds a record to the log of all records, and checks P1: no other record may have the same dot. */
+  #logRecordAndCheckDot(host: Host, record: VerifiedRecord): void {
+    const recordWithSameDot = this.#recordLog.add(record, host.number, EPOCH_MS + this.#world.now);
+    if (this.#dotsSignedTwice.has(formatDot(record))) {
+      this.#recordLog.excuse(record.id, 'signed-twice');
+    } else if (recordWithSameDot !== null) {
+      this.fail(
+        'safety',
+        'P1',
+        `host ${host.number} has ${describeRecord(record)} with the dot of ${describeRecord(recordWithSameDot)}`,
+      );
+    }
+  }
+
+  /** Checks P8: across all hosts and all times, each root belongs to exactly one set of records, and vice versa. */
+  #checkRoot(host: Host): void {
+    // The disk has the same records as the core only if no write is pending.
+    if (!host.isUp || !host.disk.isIdle) return;
+
+    const root = host.core.state.root();
+    const checksum = host.disk.checksum;
+    const earlierChecksum = this.#checksumByRoot.get(root);
+    const earlierRoot = this.#rootByChecksum.get(checksum);
+    if (earlierChecksum !== undefined && earlierChecksum !== checksum)
+      this.fail('safety', 'P8', `host ${host.number} has a root that other records had before`);
+    else if (earlierRoot !== undefined && earlierRoot !== root)
+      this.fail('safety', 'P8', `host ${host.number} has records that had another root before`);
+
+    this.#checksumByRoot.set(root, checksum);
+    this.#rootByChecksum.set(checksum, root);
+  }
+
+  /** Checks P5 for one key: the host has every expected record, has no replaced record, and shows the right winner. */
+  #checkKey(host: Host, key: string): void {
+    const expectedRecords = this.#recordLog.expected(key);
+    const liveRecords = listLiveRecords(host, key);
+
+    const missingRecord = findMissingRecord(expectedRecords, liveRecords);
+    if (missingRecord !== undefined) {
+      const shownRecords = liveRecords.length === 0 ? 'nothing' : liveRecords.map(describeRecord).join(', ');
+      this.fail(
+        'safety',
+        'P5',
+        `host ${host.number} shows ${shownRecords} of ${key} and not ${describeRecord(missingRecord)}`,
+      );
+      return;
+    }
+
+    const replacedRecord = liveRecords.find((record) => {
+      const logEntry = this.#recordLog.find(record.id);
+      return logEntry !== null && mustLive(logEntry) && this.#recordLog.isCovered(record);
+    });
+    if (replacedRecord !== undefined) {
+      this.fail(
+        'safety',
+        'P5',
+        `host ${host.number} still shows ${describeRecord(replacedRecord)}, which was replaced`,
+      );
+      return;
+    }
+
+    const expectedOrder = liveRecords.toSorted((a, b) => compareShown(b, a));
+    const isInExpectedOrder = expectedOrder.every((record, index) => liveRecords[index]?.id === record.id);
+    if (!isInExpectedOrder) this.fail('safety', 'P5', `host ${host.number} shows the wrong winner of ${key}`);
+  }
+
+  /** Checks P1: the host has every acknowledged fact, unless there is a legitimate reason for its absence. */
+  #checkFacts(host: Host): void {
+    for (const [key, { value, id }] of this.#acknowledgedFacts) {
+      const logEntry = this.#recordLog.find(id);
+      const wasLostInRestore = logEntry?.isWiped === true;
+      const wasSignedTwice = logEntry?.excuse === 'signed-twice';
+      if (wasLostInRestore || wasSignedTwice || this.#possiblyDeletedKeys.has(key)) continue;
+
+      // `#checkExpiryNotEarly` has already checked that an expired value did not expire too early.
+      const hasExpired = this.#recordLog.of(key).some(({ record }) => isExpiry(record));
+      if (hasExpired) continue;
+
+      const hasValue = listLiveRecords(host, key).some((record) => record.value === value);
+      if (!hasValue) {
+        this.fail('safety', 'P1', `${key} was acknowledged and is lost`);
+        return;
+      }
+    }
+  }
+
+  /**
+   * Checks P1 when a host starts to count a member for its quorums. Every later majority must take that member into
+   * account. If the host had already saved the member and now counts it anew, the host must have forgotten the member.
+   */
+  #checkNewlyCountedMember(host: Host, member: NodeId): void {
+    const members = this.#membersByHost.get(host.number) ?? new Map<NodeId, { isSaved: boolean }>();
+    this.#membersByHost.set(host.number, members);
+
+    // With a short absence limit, a silent member legitimately stops counting, and counts again when it returns.
+    const canMembersTimeOut = this.#options.core.policy.absenceMs < LONGER_THAN_ANY_RUN_MS;
+    const wasAlreadySaved = members.get(member)?.isSaved === true;
+    if (wasAlreadySaved && !canMembersTimeOut)
+      this.fail('safety', 'P1', `host ${host.number} had met ${shortenNodeId(member)} and forgot it`);
+
+    members.set(member, { isSaved: false });
+  }
+
+  /**
+   * Marks all members of a host as saved if the host has no pending writes. This does not apply to a killed host, whose
+   * pending writes were lost and not saved.
+   */
+  #markMembersSaved(host: Host): void {
+    if (!host.isUp || !host.disk.isIdle) return;
+    for (const member of this.#membersByHost.get(host.number)?.values() ?? []) member.isSaved = true;
+  }
+
+  /**
+   * Checks P5 for a new write, in two respects on which all other checks rely. The write must not replace a live record
+   * that its author did not know. And its timestamp must be late enough to replace the records that it lists as known.
+   */
+  #checkCausalContext(host: Host, record: SignedRecord): void {
+    const idsKnownToAuthor = this.#causalHistory.add(host.id, record);
+    // The result is null unless the record is a new write by this host.
+    if (idsKnownToAuthor === null) return;
+
+    const mustHaveLatestTimestamp = this.#isTimestampReliable(host, record);
+    for (const liveRecord of this.#recordLog.expected(record.key)) {
+      const wasKnown = idsKnownToAuthor.has(liveRecord.id);
+      const isReplaced = covers(record, liveRecord);
+
+      if (!wasKnown && isReplaced) {
+        this.fail(
           'safety',
-          'P1',
-          `host ${host.number} lacks ${nameOf(record)}, which a member of its core had`,
+          'P5',
+          `${describeRecord(record)} replaces ${describeRecord(liveRecord)}, which its author did not know`,
+        );
+      }
+
+      const isTimestampTooEarly = wasKnown && !isReplaced && knows(record, liveRecord);
+      if (isTimestampTooEarly && mustHaveLatestTimestamp) {
+        this.fail(
+          'safety',
+          'P5',
+          `${describeRecord(record)} loses against ${describeRecord(liveRecord)}, which its author knew`,
         );
       }
     }
   }
 
-  /** All hosts are up, connected, and have had time to write to their disks. */
-  settled(hosts: readonly Host[]): void {
-    const [first] = hosts;
-    if (first === undefined || this.violations.length > 0) return;
-    for (const host of hosts) this.#checkDisk(host);
-    for (const key of this.#log.keys) {
-      this.#checkKey(first, key);
-      // The other hosts have the same records, but each resolves conflicts on its own.
-      if (this.#log.of(key).length > 1) for (const host of hosts.slice(1)) this.#checkKey(host, key);
+  /** Returns whether a new write can be expected to have a later timestamp than all records that its author knew. */
+  #isTimestampReliable(author: Host, record: SignedRecord): boolean {
+    // An author whose clock is far off cannot distinguish correct timestamps from wrong timestamps.
+    const isClockCorrect = Math.abs(this.#observeClock(author).offsetMs) < MAX_CLOCK_SKEW_MS;
+    if (!isClockCorrect) return false;
+    if (this.#dotsSignedTwice.has(formatDot(record))) return false;
+
+    // An author may rewrite its own record in order to correct a timestamp that was too late.
+    const isCorrection = this.#recordLog
+      .of(record.key)
+      .some((earlier) => isWrittenAnew(earlier.record, record));
+    return !isCorrection;
+  }
+
+  /** Checks P1: the tombstone of an expiry may replace only values whose time-to-live has ended. */
+  #checkExpiryNotEarly(host: Host, record: SignedRecord): void {
+    const isNewExpiry =
+      isExpiry(record) && record.dot.author === host.id && this.#recordLog.find(record.id) === null;
+    if (!isNewExpiry) return;
+
+    const latestClockMs = EPOCH_MS + this.#world.now + this.#observeClock(host).maxLeadMs;
+    for (const liveRecord of this.#recordLog.expected(record.key)) {
+      if (!covers(record, liveRecord)) continue;
+
+      const violation = checkEndedValue(liveRecord, latestClockMs);
+      if (violation !== null) {
+        this.fail('safety', 'P1', `on host ${host.number}, ${violation}`);
+        return;
+      }
     }
-    this.#checkFacts(first);
-  }
-
-  /** P8: equal roots ⇔ equal live records, among all hosts and all moments. An idle disk has the live records. */
-  #checkRoot({ isUp, disk, core, number }: Host): void {
-    if (!isUp || !disk.isIdle) return;
-    const [root, { checksum }] = [core.state.root(), disk];
-    if ((this.#checksums.get(root) ?? checksum) !== checksum)
-      this.fail('safety', 'P8', `host ${number} has a root that other records had before`);
-    else if ((this.#roots.get(checksum) ?? root) !== root)
-      this.fail('safety', 'P8', `host ${number} has records that had another root before`);
-    this.#checksums.set(root, checksum);
-    this.#roots.set(checksum, root);
-  }
-
-  #checkKey(host: Host, key: string): void {
-    const expected = this.#log.expected(key);
-    const view = host.core.state.get(key);
-    const live = view === null ? [] : [view.winner, ...view.siblings];
-    const have = new Set(live.map(({ id }) => id));
-    const hasValues = expected.some(({ value }) => value !== null);
-    for (const record of expected) {
-      if (have.has(record.id) || (record.value === null && (!hasValues || live.length === 0))) continue;
-      const why = live.length === 0 ? 'nothing' : live.map(nameOf).join(', ');
-      return this.fail(
-        'safety',
-        'P5',
-        `host ${host.number} shows ${why} of ${key} and not ${nameOf(record)}`,
-      );
-    }
-    for (const record of live) {
-      const logged = this.#log.find(record.id);
-      if (logged === null || !mustLive(logged) || !this.#log.isCovered(record)) continue;
-      return this.fail(
-        'safety',
-        'P5',
-        `host ${host.number} still shows ${nameOf(record)}, which was replaced`,
-      );
-    }
-    const ranked = [...live].sort((a, b) => compareShown(b, a));
-    if (ranked.some(({ id }, i) => live[i]?.id !== id))
-      this.fail('safety', 'P5', `host ${host.number} shows the wrong winner of ${key}`);
-  }
-
-  #checkFacts(host: Host): void {
-    for (const [key, { value, id }] of this.#facts) {
-      const logged = this.#log.find(id);
-      const isExcused = logged?.isWiped === true || logged?.excuse === 'signed-twice';
-      if (isExcused || this.#deletes.has(key)) continue;
-      // The tombstone of an expiry was checked when it was written.
-      if (this.#log.of(key).some(({ record }) => isExpiry(record))) continue;
-      const view = host.core.state.get(key);
-      const values = view === null ? [] : [view.winner, ...view.siblings].map((record) => record.value);
-      if (!values.includes(value)) return this.fail('safety', 'P1', `${key} was acknowledged and is lost`);
-    }
-  }
-
-  /** P1: a member counts as soon as it is met; every majority must take it into account. */
-  #met(host: Host, member: NodeId): void {
-    const met = this.#membersOf.get(host.number) ?? new Map<NodeId, { isKept: boolean }>();
-    this.#membersOf.set(host.number, met);
-    if (met.get(member)?.isKept === true && this.#options.core.policy.absenceMs >= LONG_MS)
-      this.fail('safety', 'P1', `host ${host.number} had met ${member.slice(-4)} and forgot it`);
-    met.set(member, { isKept: false });
-  }
-
-  /** An idle disk has stored everything that the core asked for. A killed host has lost its pending writes. */
-  #noteKept(host: Host): void {
-    if (!host.isUp || !host.disk.isIdle) return;
-    for (const member of this.#membersOf.get(host.number)?.values() ?? []) member.isKept = true;
   }
 
   /**
-   * P5: a write replaces no live record that its author did not know, and its stamp lets it replace those that it
-   * names. The other checks believe both. An author whose clock is far off cannot tell which stamps are real.
+   * Checks P5 for a record that a host has removed from its disk. A tombstone may be garbage-collected only after every
+   * member has seen it, because a member without the tombstone could bring the deleted value back.
    */
-  #checkContext(host: Host, record: SignedRecord): void {
-    const known = this.#history.add(host.id, record);
-    if (known === null) return;
-    const isStampedNow =
-      Math.abs(this.#noteClock(host).offsetMs) < SKEW_MS &&
-      !this.#doubled.has(dotOf(record)) &&
-      !this.#log.of(record.key).some((old) => isWrittenAnew(old.record, record));
-    for (const one of this.#log.expected(record.key)) {
-      const [isKnown, isReplaced] = [known.has(one.id), covers(record, one)];
-      if (!isKnown && isReplaced)
-        this.fail('safety', 'P5', `${nameOf(record)} replaces ${nameOf(one)}, which its author did not know`);
-      if (isKnown && !isReplaced && isStampedNow && knows(record, one))
-        this.fail('safety', 'P5', `${nameOf(record)} loses against ${nameOf(one)}, which its author knew`);
-    }
-  }
+  #checkTombstoneCollection(host: Host, record: VerifiedRecord): void {
+    const isTombstone = record.value === null;
+    if (!isTombstone) return;
 
-  /** P1: an expiry ends only values whose time has come. */
-  #checkExpiry(host: Host, record: SignedRecord): void {
-    const isNewExpiry =
-      isExpiry(record) && record.dot.author === host.id && this.#log.find(record.id) === null;
-    if (!isNewExpiry) return;
-
-    const latestClockMs = EPOCH_MS + this.#world.now + this.#noteClock(host).aheadMs;
-    for (const ended of this.#log.expected(record.key)) {
-      const violation = covers(record, ended) ? checkEndedValue(ended, latestClockMs) : null;
-      if (violation !== null) return this.fail('safety', 'P1', `on host ${host.number}, ${violation}`);
-    }
-  }
-
-  /** P5: a tombstone is collected only after every member has seen it; else its value could come back. */
-  #checkCollected(host: Host, record: VerifiedRecord): void {
+    // The rule holds only if every host knows all others, and never stops waiting for a silent member.
     const { isFullMesh, core } = this.#options;
-    if (record.value !== null || !isFullMesh || core.policy.graceMs < LONG_MS) return;
-    const logged = this.#log.find(record.id);
-    if (logged === null || !mustLive(logged) || this.#log.isCovered(record)) return;
-    const without = this.#hosts().find(
-      (one) =>
-        !this.#restored.has(one.number) &&
-        !this.#revoked.has(one.number) &&
-        !this.#hasOrReplaced(one, record.id) &&
-        !one.core.state.vector.has(record.dot),
-    );
-    if (without === undefined) return;
+    if (!isFullMesh || core.policy.graceMs < LONGER_THAN_ANY_RUN_MS) return;
+    if (this.#findUnreplacedRecord(record.id) === null) return;
+
+    const lackingHost = this.#getHosts().find((member) => {
+      if (this.#restoredHosts.has(member.number) || this.#revokedHosts.has(member.number)) return false;
+      const hasSeenTombstone = this.#isStoredOrReplaced(member, record.id) || hasSeenDot(member, record);
+      return !hasSeenTombstone;
+    });
+    if (lackingHost === undefined) return;
+
     this.fail(
       'safety',
       'P5',
-      `host ${host.number} collected ${nameOf(record)}, which host ${without.number} lacks`,
+      `host ${host.number} collected ${describeRecord(record)}, which host ${lackingHost.number} lacks`,
     );
   }
 
   /**
-   * P5: a future stamp would win its key until that time, so only hosts whose clocks are as far ahead may accept it.
+   * Checks P5: a host must refuse another author's record whose timestamp is too far ahead of the host's own clock.
+   * Such a record would win against all other writes of its key until that time has come.
    */
-  #checkStamp(host: Host, record: VerifiedRecord): void {
+  #checkTimestampNotInFuture(host: Host, record: VerifiedRecord): void {
     if (record.dot.author === host.id) return;
-    const limit = EPOCH_MS + this.#world.now + this.#options.core.aheadMaxMs + this.#noteClock(host).aheadMs;
-    const tooFarMs = record.stamp.wallMs - limit;
-    if (tooFarMs > MARGIN_MS)
+
+    const trueTimeMs = EPOCH_MS + this.#world.now;
+    const latestAcceptableMs =
+      trueTimeMs + this.#options.core.aheadMaxMs + this.#observeClock(host).maxLeadMs;
+    const excessMs = record.stamp.wallMs - latestAcceptableMs;
+    if (excessMs > TIMESTAMP_TOLERANCE_MS) {
       this.fail(
         'safety',
         'P5',
-        `host ${host.number} took ${nameOf(record)}, ${Math.round(tooFarMs)} ms too far ahead`,
+        `host ${host.number} took ${describeRecord(record)}, ${Math.round(excessMs)} ms too far ahead`,
       );
+    }
   }
 
-  /** P5: a host whose clock disagrees with everybody's takes no writes. */
-  #checkClock(host: Host): void {
-    const { offsetMs } = this.#noteClock(host);
-    const others = this.#hosts().filter((one) => one !== host);
-    const areRight = others.every((one) => Math.abs(one.clockOffsetMs) < SKEW_MS);
-    const isWrong = Math.abs(offsetMs) > this.#options.core.aheadMaxMs + 2 * SKEW_MS;
-    if (isWrong && areRight && this.#modeChecker.hasAskedTheTime(host, this.#world.now))
+  /** Checks P5: a host must refuse writes once it could have noticed that its clock disagrees with all other clocks. */
+  #checkClockAllowsWrites(host: Host): void {
+    const { offsetMs } = this.#observeClock(host);
+    const isClockFarOff = Math.abs(offsetMs) > this.#options.core.aheadMaxMs + 2 * MAX_CLOCK_SKEW_MS;
+    const otherHosts = this.#getHosts().filter((other) => other !== host);
+    const areOtherClocksCorrect = otherHosts.every(
+      (other) => Math.abs(other.clockOffsetMs) < MAX_CLOCK_SKEW_MS,
+    );
+    if (!isClockFarOff || !areOtherClocksCorrect) return;
+
+    const couldHaveNoticed = this.#modeChecker.hasAskedTheTime(host, this.#world.now);
+    if (couldHaveNoticed)
       this.fail(
         'safety',
         'P5',
@@ -404,49 +566,109 @@ export class Checks implements HostWatch {
       );
   }
 
-  /** Returns the host's clock offset from world time, and records the furthest that it has ever been ahead. */
-  #noteClock(host: Host): { readonly aheadMs: number; readonly offsetMs: number } {
-    const offsetMs = host.wallMs() - EPOCH_MS - this.#world.now;
-    const aheadMs = Math.max(offsetMs, this.#aheadMs.get(host.number) ?? 0);
-    this.#aheadMs.set(host.number, aheadMs);
-    return { aheadMs, offsetMs };
+  /** Checks P8: a disk without pending writes has as many records as the core, and has no record twice. */
+  #checkDiskMatchesMemory(host: Host): void {
+    const { disk } = host;
+    if (!disk.isIdle) return;
+
+    const hasSameCount = disk.size === host.core.state.recordCount();
+    const hasDuplicates = disk.size !== disk.idCount;
+    if (!hasSameCount || hasDuplicates)
+      this.fail('safety', 'P8', `host ${host.number} has ${disk.size} records on disk and others in memory`);
   }
 
-  /** The fewest acknowledgements that a successful write may report; 1 if the host may not know all members. */
-  #needOf(host: Host, wait: Wait | null): number {
+  // ── Helpers ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Reads a host's clock, and updates the furthest that the clock has ever been ahead of the true time.
+   *
+   * @returns that maximum, and the clock's current offset from the true time
+   */
+  #observeClock(host: Host): { readonly maxLeadMs: number; readonly offsetMs: number } {
+    const offsetMs = host.wallMs() - EPOCH_MS - this.#world.now;
+    const maxLeadMs = Math.max(offsetMs, this.#maxClockLeadMsByHost.get(host.number) ?? 0);
+    this.#maxClockLeadMsByHost.set(host.number, maxLeadMs);
+    return { maxLeadMs, offsetMs };
+  }
+
+  /** Returns the smallest number of acknowledgements that a successful write may report. */
+  #computeRequiredAcks(host: Host, wait: Wait | null): number {
     if (wait === null) return 1;
     if (typeof wait.need === 'number') return wait.need;
-    const nodes = this.#hosts().length;
-    const { activeView, counted } = host.core.members();
-    const known = activeView === null ? host.core.peers().length + 1 : counted;
-    const knowsAll = known === nodes && this.#options.core.policy.graceMs >= LONG_MS;
-    if (!knowsAll) return 1;
-    return wait.need === 'all' ? nodes : Math.floor(nodes / 2) + 1;
+
+    // In a large cluster, a host has only some members as peers (its active view), so its count of members is used.
+    const hostCount = this.#getHosts().length;
+    const { activeView, counted: countedMembers } = host.core.members();
+    const knownMemberCount = activeView === null ? host.core.peers().length + 1 : countedMembers;
+
+    // If the host may not know all members, then "majority" and "all" could mean any number.
+    const knowsAllMembers =
+      knownMemberCount === hostCount && this.#options.core.policy.graceMs >= LONGER_THAN_ANY_RUN_MS;
+    if (!knowsAllMembers) return 1;
+
+    return wait.need === 'all' ? hostCount : Math.floor(hostCount / 2) + 1;
   }
 
-  /** An idle disk has each live record once, and no other. */
-  #checkDisk({ disk, core, number }: Host): void {
-    if (!disk.isIdle || (disk.size === core.state.recordCount() && disk.size === disk.idCount)) return;
-    this.fail('safety', 'P8', `host ${number} has ${disk.size} records on disk and others in memory`);
+  /** Returns the record with this id, or null if the record is unknown, may be lost, or has been replaced. */
+  #findUnreplacedRecord(id: RecordId): SignedRecord | null {
+    const logEntry = this.#recordLog.find(id);
+    if (logEntry === null || !mustLive(logEntry)) return null;
+    return this.#recordLog.isCovered(logEntry.record) ? null : logEntry.record;
   }
 
-  /** Whether the record is on this host's disk, or was replaced there before or after it arrived. */
-  #hasOrReplaced(host: Host, id: RecordId): boolean {
+  /** Returns whether the record is on the host's disk, or is absent only because another record has replaced it. */
+  #isStoredOrReplaced(host: Host, id: RecordId): boolean {
     if (host.disk.has(id)) return true;
-    const logged = this.#log.find(id);
-    if (logged === null || !this.#log.isCovered(logged.record)) return false;
-    const { record } = logged;
-    const view = host.core.state.get(record.key);
-    const live = view === null ? [] : [view.winner, ...view.siblings];
-    return host.core.state.vector.has(record.dot) || live.some((one) => covers(one, record));
+
+    const logEntry = this.#recordLog.find(id);
+    if (logEntry === null || !this.#recordLog.isCovered(logEntry.record)) return false;
+
+    // The host may have seen the record before it was replaced, or may have received only the replacement.
+    const { record } = logEntry;
+    const liveRecords = listLiveRecords(host, record.key);
+    return hasSeenDot(host, record) || liveRecords.some((liveRecord) => covers(liveRecord, record));
   }
 }
 
-function dotOf({ dot }: SignedRecord): string {
+/** Lists a host's live records of a key. The winner comes first, followed by the records that conflict with it. */
+function listLiveRecords(host: Host, key: string): readonly SignedRecord[] {
+  const keyView = host.core.state.get(key);
+  return keyView === null ? [] : [keyView.winner, ...keyView.siblings];
+}
+
+/** Finds an expected record of a key that is not among a host's live records, and that may not be absent. */
+function findMissingRecord(
+  expectedRecords: readonly SignedRecord[],
+  liveRecords: readonly SignedRecord[],
+): SignedRecord | undefined {
+  const liveIds = new Set(liveRecords.map(({ id }) => id));
+  const isValueExpected = expectedRecords.some(({ value }) => value !== null);
+  // Tombstones may be garbage-collected once the key has no value any more.
+  const mayLackTombstones = !isValueExpected || liveRecords.length === 0;
+
+  return expectedRecords.find((record) => {
+    const mayBeAbsent = record.value === null && mayLackTombstones;
+    return !liveIds.has(record.id) && !mayBeAbsent;
+  });
+}
+
+/** Returns whether the record's dot is in the host's version vector, which is the set of all dots that it has seen. */
+function hasSeenDot(host: Host, record: SignedRecord): boolean {
+  return host.core.state.vector.has(record.dot);
+}
+
+function formatDot({ dot }: SignedRecord): string {
   return `${dot.author} ${dot.sequence}`;
 }
 
-function nameOf({ key, value, dot, id }: SignedRecord): string {
-  const what = value === null ? 'deleted' : value.slice(0, 20);
-  return `${key}=${what} (${dot.author.slice(-4)}:${dot.sequence}, ${id.slice(0, 6)})`;
+/** Describes a record for a message, with abbreviated forms of its value, author and id. */
+function describeRecord({ key, value, dot, id }: SignedRecord): string {
+  const shortValue = value === null ? 'deleted' : value.slice(0, 20);
+  const shortId = id.slice(0, 6);
+  return `${key}=${shortValue} (${shortenNodeId(dot.author)}:${dot.sequence}, ${shortId})`;
+}
+
+/** Returns the end of a node id, because all node ids begin with the same characters. */
+function shortenNodeId(id: NodeId): string {
+  return id.slice(-4);
 }

@@ -1,4 +1,7 @@
-/** Parses the simulator's command line into a command, or into a one-line error. */
+/**
+ * Parses the command line of the simulator (`npm run sim`) for main.ts, which runs the command. Most commands work on a
+ * schedule, which is the list of writes and faults that is generated from a seed.
+ */
 import { availableParallelism } from 'node:os';
 import { CommanderError, Option, Command as Program } from 'commander';
 import type { DrawOptions } from './draw.ts';
@@ -8,83 +11,149 @@ import { createWholeNumberOption, createWholeNumberParser } from '../chaos/core/
 const DESCRIPTION =
   'Runs real protocol cores in virtual time, and checks the promises P1 to P6 and P8. The seed draws the cluster, ' +
   'its links, disks and clocks, and a schedule of writes and faults. It gives the same trace on every machine.';
-const EXIT_CODES = `
+const EXIT_CODES_HELP = `
 Exit: 0 pass, 1 not converged in time, 2 a promise is broken, 3 bad arguments,
 4 the core or the simulator failed. Of several seeds, the highest code counts.`;
-const SEED_MAX = 2 ** 46;
+const MAX_SEED = 2 ** 46;
 
-/** The options that say how to draw a schedule. */
-export type Drawing = Readonly<
-  Partial<Record<'nodes' | 'seconds' | 'writes' | 'beat' | 'fullMeshMax', number> & { wire: true }>
->;
-type OneSchedule = Drawing & { seed: number; schedule?: string; save?: string };
+/** The command-line options that control how a schedule is generated. `createScheduleOptions` describes each option. */
+export type Drawing = Readonly<{
+  nodes?: number;
+  seconds?: number;
+  writes?: number;
+  beat?: number;
+  fullMeshMax?: number;
+  wire?: true;
+}>;
 
+/** The options of a command that works on one schedule. `schedule` is a file to load, and `save` a file to write. */
+type SingleScheduleFlags = Drawing & { seed: number; schedule?: string; save?: string };
+
+/** A parsed command line. `do` names the command, and the other fields are its options (see `addCommands`). */
 export type Command = Readonly<
   | { do: 'help'; text: string }
-  | ({ do: 'run'; print?: true; json?: true } & OneSchedule)
-  | ({ do: 'shrink'; runs: number } & OneSchedule)
+  | ({ do: 'run'; print?: true; json?: true } & SingleScheduleFlags)
+  | ({ do: 'shrink'; runs: number } & SingleScheduleFlags)
   | ({ do: 'swarm'; from: number; seeds: number; jobs: number; failures: number } & Drawing)
   | { do: 'liars'; from: number; seeds: number }
   | { do: 'scale'; only: readonly string[]; most: number }
 >;
 
-/** @returns what to do, or what is wrong */
+/** Returns the parsed command, or a one-line error message if the arguments are invalid. Prints nothing. */
 export function parseCommand(args: readonly string[]): Command | string {
-  let text = '';
-  let parsed: Command | string = 'no command was given';
+  let helpText = '';
+  let result: Command | string = 'no command was given';
+
+  // `exitOverride` makes commander throw an error where it would otherwise end the process, even after `--help`.
   const program = new Program('npm run sim --')
     .description(DESCRIPTION)
-    .addHelpText('afterAll', EXIT_CODES)
+    .addHelpText('afterAll', EXIT_CODES_HELP)
     .exitOverride()
-    .configureOutput({ writeOut: (part) => void (text += part), writeErr: () => {} });
-  const add = (name: Command['do'], description: string, options: readonly Option[]): Program => {
-    const command = program.command(name, { isDefault: name === 'run' }).description(description);
-    for (const option of options) command.addOption(option);
-    return command.setOptionValue('do', name).action(() => void (parsed = command.opts<Command>()));
-  };
-  add('run', 'play one seed and print a report (default command)', [
-    createWholeNumberOption('--seed <n>', 'draws the schedule', 0, SEED_MAX).default(1).conflicts('schedule'),
-    ...drawingOptions(),
-    new Option('--schedule <file>', 'play this schedule instead of drawing one'),
-    new Option('--save <file>', 'write the schedule as JSON'),
-    new Option('--print', 'print the schedule'),
-    new Option('--json', 'print the report as JSON'),
-  ]);
-  add('swarm', 'play many seeds, on all cores', [
-    ...seedOptions(1_000),
-    ...drawingOptions(),
-    createWholeNumberOption('--jobs <n>', 'threads', 1, 64).default(availableParallelism()),
-    createWholeNumberOption('--failures <n>', 'stop after so many failed seeds', 1, 1_000_000).default(10),
-  ]);
-  const shrink = add('shrink', 'find the smallest schedule that still fails like this seed', [
-    ...drawingOptions(),
-    new Option('--schedule <file>', 'shrink this schedule instead of drawing one'),
-    new Option('--save <file>', 'where to write the result; default: in the temporary directory'),
-    createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 1_000_000).default(2_000),
-  ]).argument('[seed]', 'a seed that fails', createWholeNumberParser(0, SEED_MAX));
-  shrink.hook('preAction', () => {
-    if ((shrink.args.length === 0) === (shrink.getOptionValue('schedule') === undefined))
-      shrink.error('shrink needs either a seed or --schedule FILE');
-    shrink.setOptionValue('seed', shrink.processedArgs[0] ?? 0);
+    .configureOutput({
+      writeOut: (text) => {
+        helpText += text;
+      },
+      writeErr: () => {},
+    });
+  addCommands(program, (command) => {
+    result = command;
   });
-  add('liars', 'let some members lie; the others must lose nothing, and converge', seedOptions(200));
-  add('scale', 'count messages and bytes of large clusters; each part takes minutes or more', [
-    new Option('--only <parts...>', 'measure only these').choices(PART_NAMES).default(PART_NAMES, 'all'),
-    createWholeNumberOption('--most <n>', 'the largest number of nodes', 30, 10_000).default(10_000),
-  ]);
+
   try {
     program.parse(args, { from: 'user' });
-    return parsed;
+    return result;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) return { do: 'help', text };
+    if (error.exitCode === 0) return { do: 'help', text: helpText };
     if (error.code === 'commander.help') return 'unknown command, see --help';
     return error.message.replace(/^error: /, '').replaceAll('\n', ' ');
   }
 }
 
-function drawingOptions(): readonly Option[] {
-  return [
+/** Converts the flags into options for the schedule generator, where null stands for a flag that was not given. */
+export function wishesOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): DrawOptions {
+  return {
+    nodes: nodes ?? null,
+    faultsMs: seconds === undefined ? null : seconds * 1_000,
+    writesPerSecond: writes ?? null,
+    beatMs: beat ?? null,
+    wire: wire ?? null,
+    fullMeshMax: fullMeshMax ?? null,
+  };
+}
+
+/** Formats the flags for the command that replays a run, as in ` --nodes 20 --wire`. A space precedes each flag. */
+export function flagsOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): string {
+  const valuesByFlagName = { nodes, seconds, writes, beat, wire, 'full-mesh-max': fullMeshMax };
+  const givenFlags = Object.entries(valuesByFlagName).filter(([, value]) => value !== undefined);
+  return givenFlags.map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`)).join('');
+}
+
+/** Defines the commands and their options. While the program parses, it passes the chosen command to `onParsed`. */
+function addCommands(program: Program, onParsed: (command: Command) => void): void {
+  const addCommand = (name: Command['do'], description: string, options: readonly Option[]): Program => {
+    const command = program.command(name, { isDefault: name === 'run' }).description(description);
+    for (const option of options) command.addOption(option);
+
+    // With its name stored among the options, the command's options form a complete parsed command.
+    command.setOptionValue('do', name);
+    return command.action(() => onParsed(command.opts<Command>()));
+  };
+
+  addCommand('run', 'play one seed and print a report (default command)', [
+    createWholeNumberOption('--seed <n>', 'draws the schedule', 0, MAX_SEED).default(1).conflicts('schedule'),
+    ...createScheduleOptions(),
+    new Option('--schedule <file>', 'play this schedule instead of drawing one'),
+    new Option('--save <file>', 'write the schedule as JSON'),
+    new Option('--print', 'print the schedule'),
+    new Option('--json', 'print the report as JSON'),
+  ]);
+
+  addCommand('swarm', 'play many seeds, on all cores', [
+    ...createSeedRangeOptions(1_000),
+    ...createScheduleOptions(),
+    createWholeNumberOption('--jobs <n>', 'threads', 1, 64).default(availableParallelism()),
+    createWholeNumberOption('--failures <n>', 'stop after so many failed seeds', 1, 1_000_000).default(10),
+  ]);
+
+  const shrinkCommand = addCommand('shrink', 'find the smallest schedule that still fails like this seed', [
+    ...createScheduleOptions(),
+    new Option('--schedule <file>', 'shrink this schedule instead of drawing one'),
+    new Option('--save <file>', 'where to write the result; default: in the temporary directory'),
+    createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 1_000_000).default(2_000),
+  ]);
+  addSeedArgument(shrinkCommand);
+
+  addCommand(
+    'liars',
+    'let some members lie; the others must lose nothing, and converge',
+    createSeedRangeOptions(200),
+  );
+
+  addCommand('scale', 'count messages and bytes of large clusters; each part takes minutes or more', [
+    new Option('--only <parts...>', 'measure only these').choices(PART_NAMES).default(PART_NAMES, 'all'),
+    createWholeNumberOption('--most <n>', 'the largest number of nodes', 30, 10_000).default(10_000),
+  ]);
+}
+
+/** Lets `shrink` take its seed as a positional argument. Exactly one of the seed and `--schedule` must be given. */
+function addSeedArgument(command: Program): void {
+  command.argument('[seed]', 'a seed that fails', createWholeNumberParser(0, MAX_SEED));
+
+  command.hook('preAction', () => {
+    const hasSeed = command.args.length > 0;
+    const hasScheduleFile = command.getOptionValue('schedule') !== undefined;
+    const hasExactlyOneSource = hasSeed !== hasScheduleFile;
+    if (!hasExactlyOneSource) command.error('shrink needs either a seed or --schedule FILE');
+
+    // With a schedule file, the seed is not used.
+    command.setOptionValue('seed', command.processedArgs[0] ?? 0);
+  });
+}
+
+/** Creates the options that control how a schedule is generated. They cannot be combined with a schedule file. */
+function createScheduleOptions(): readonly Option[] {
+  const options = [
     createWholeNumberOption(
       '--nodes <n>',
       'default 5 to 9, by seed; above 32, gossip is a partial mesh',
@@ -106,31 +175,13 @@ function drawingOptions(): readonly Option[] {
       31,
     ),
     new Option('--wire', 'encode, decode and verify every message; by default, one small run in five does'),
-  ].map((option) => option.conflicts('schedule'));
-}
-
-function seedOptions(seeds: number): readonly Option[] {
-  return [
-    createWholeNumberOption('--seeds <n>', 'how many seeds', 1, 100_000_000).default(seeds),
-    createWholeNumberOption('--from <n>', 'the first seed', 0, SEED_MAX).default(1),
   ];
+  return options.map((option) => option.conflicts('schedule'));
 }
 
-export function wishesOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): DrawOptions {
-  return {
-    nodes: nodes ?? null,
-    faultsMs: seconds === undefined ? null : seconds * 1_000,
-    writesPerSecond: writes ?? null,
-    beatMs: beat ?? null,
-    wire: wire ?? null,
-    fullMeshMax: fullMeshMax ?? null,
-  };
-}
-
-/** The options as text for the replay command, each after a space. */
-export function flagsOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): string {
-  return Object.entries({ nodes, seconds, writes, beat, wire, 'full-mesh-max': fullMeshMax })
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`))
-    .join('');
+function createSeedRangeOptions(defaultSeedCount: number): readonly Option[] {
+  return [
+    createWholeNumberOption('--seeds <n>', 'how many seeds', 1, 100_000_000).default(defaultSeedCount),
+    createWholeNumberOption('--from <n>', 'the first seed', 0, MAX_SEED).default(1),
+  ];
 }

@@ -1,9 +1,12 @@
-/** A cluster of simulated machines, and queries about the whole cluster. */
+/**
+ * Creates a cluster of simulated nodes ("hosts") in a simulated world, which provides virtual time and the network.
+ * This file also has helpers with which simulation runs and tests check the state of the whole cluster.
+ */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
 import { SharedRecords } from './shared-records.ts';
 import { Batches } from './batches.ts';
-import { Host, type HostOptions, type HostWatch, type PlantedBugs } from './host.ts';
+import { Host, type HostModules, type HostOptions, type HostWatch, type PlantedBugs } from './host.ts';
 import type { ScheduleOptions } from './schedule.ts';
 import { topologyOf, type Topology } from './topology.ts';
 import { Wire } from './wire.ts';
@@ -11,95 +14,116 @@ import type { World } from './world.ts';
 
 export interface ClusterPlan {
   readonly seed: number;
+  /** The disk speed and the clock errors of each host. */
   readonly hosts: ScheduleOptions['hosts'];
   readonly topology: Topology;
+  /** Whether messages are really encoded, decoded and verified. If false, they are passed as objects, for speed. */
   readonly wire: boolean;
+  /** The options of each host's protocol core. */
   readonly core: CoreOptions;
-  /** by host; hosts beyond the end of the list have no zone */
+  /** The zone (site or rack) of each host, by host number. Hosts beyond the end of the list have no zone. */
   readonly zones?: readonly string[];
   readonly sabotage: PlantedBugs;
+  /** Is notified of everything that the hosts do. Null if nothing observes the hosts. */
   readonly watch: HostWatch | null;
+  /** Whether each host keeps a list of all events that its core emits. */
   readonly keepsEvents: boolean;
 }
 
-/** The P2P redial interval, and the timeout of an exchange or a poll, in ms. A real exchange may take 2 s. */
-const REDIAL_MS = 250;
-const TIMEOUT_MS = 1_000;
+/** How often a host tries to reconnect to a lost peer over the P2P transport. */
+const REDIAL_INTERVAL_MS = 250;
+/** The timeout of a request or poll between two hosts. On a real node, a request may take 2 s. */
+const REQUEST_TIMEOUT_MS = 1_000;
 
-/** Creates the hosts of a world without starting them. */
+/** Creates the hosts of a cluster without starting them. */
 export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
-  const { seed, topology, wire, core, sabotage, watch, keepsEvents } = plan;
-  const nodes = plan.hosts.length;
+  const { seed, topology, wire: usesRealEncoding, core: coreOptions, sabotage, watch, keepsEvents } = plan;
   const hosts: Host[] = [];
-  const modules = {
+  const dependencies: HostModules = {
     world,
     hosts,
     byId: new Map(),
-    batches: new Batches(world, nodes),
-    wire: new Wire(wire),
-    // With real wire encoding, hosts do not share record objects either.
-    sharedRecords: wire ? null : new SharedRecords(),
+    batches: new Batches(world, plan.hosts.length),
+    wire: new Wire(usesRealEncoding),
+    // If messages are really encoded, each host must also keep its own record objects, like a real node.
+    sharedRecords: usesRealEncoding ? null : new SharedRecords(),
     topology,
     watch,
   };
-  plan.hosts.forEach(({ flushMs, driftPpm, offsetMs }, number) => {
-    const zone = plan.zones?.[number];
+
+  for (const [hostNumber, { flushMs, driftPpm, offsetMs }] of plan.hosts.entries()) {
+    const zone = plan.zones?.[hostNumber];
     const options: HostOptions = {
-      number,
+      number: hostNumber,
       seed,
-      core: zone === undefined ? core : { ...core, policy: { ...core.policy, zone } },
+      core: zone === undefined ? coreOptions : { ...coreOptions, policy: { ...coreOptions.policy, zone } },
       flushMs,
       sabotage,
-      redialMs: REDIAL_MS,
-      timeoutMs: TIMEOUT_MS,
+      redialMs: REDIAL_INTERVAL_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       driftPpm,
       keepsEvents,
     };
-    const host = new Host(modules, options);
+
+    const host = new Host(dependencies, options);
     host.clockOffsetMs = offsetMs;
     hosts.push(host);
-  });
+  }
   return hosts;
 }
 
-/** A small cluster with good disks and clocks, all started: for tests that need no schedule. */
+/**
+ * Creates and starts a small, fully connected cluster with exact clocks, for tests that inject their own faults.
+ *
+ * @param behaviour the duration of a disk flush, and any deliberate bugs that the hosts should have
+ */
 export function startHosts(
   world: World,
   seed: number,
-  nodes: number,
-  sabotage: PlantedBugs & { readonly flushMs: number } = { flushMs: 1 },
+  hostCount: number,
+  behaviour: PlantedBugs & { readonly flushMs: number } = { flushMs: 1 },
 ): readonly Host[] {
-  const { flushMs } = sabotage;
+  const { flushMs } = behaviour;
   const hosts = makeHosts(world, {
     seed,
-    hosts: Array.from({ length: nodes }, () => ({ flushMs, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, nodes, null),
+    hosts: Array.from({ length: hostCount }, () => ({ flushMs, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(seed, hostCount, null),
     wire: false,
     core: CORE_DEFAULTS,
-    sabotage,
+    sabotage: behaviour,
     watch: null,
     keepsEvents: true,
   });
+
   for (const host of hosts) host.start();
   return hosts;
 }
 
+/** Returns whether all hosts are running and report this mode, which names the transport that carries their data. */
 export function allIn(hosts: readonly Host[], mode: SyncMode): boolean {
   return hosts.every((host) => host.isUp && host.core.mode().mode === mode);
 }
 
+/** Returns whether all hosts have the same Merkle root, which means that they have the same records. */
 export function haveEqualRoots(hosts: readonly Host[]): boolean {
-  const root = hosts[0]?.core.state.root();
-  return hosts.every((host) => host.core.state.root() === root);
+  const firstRoot = hosts[0]?.core.state.root();
+  return hosts.every((host) => host.core.state.root() === firstRoot);
 }
 
-/** Writes something new on the first host and runs until all roots are equal and contain it. */
+/**
+ * Writes a new key on the first host, and runs the simulation until the write is acknowledged, all hosts have the key,
+ * and their roots are equal.
+ *
+ * @param deadline the virtual time at which to give up, in ms since the start of the simulation
+ * @returns whether the write was replicated in time
+ */
 export function freshWriteEverywhere(world: World, hosts: readonly Host[], deadline: number): boolean {
   const key = `fresh/${world.now}`;
   let isAcknowledged = false;
   hosts[0]?.write([{ key, value: '"fresh"' }], (outcome) => {
     isAcknowledged = outcome.ok;
   });
-  const isEverywhere = (): boolean => hosts.every((host) => host.core.state.get(key) !== null);
-  return world.runUntil(() => isAcknowledged && haveEqualRoots(hosts) && isEverywhere(), deadline);
+
+  const isOnAllHosts = (): boolean => hosts.every((host) => host.core.state.get(key) !== null);
+  return world.runUntil(() => isAcknowledged && haveEqualRoots(hosts) && isOnAllHosts(), deadline);
 }

@@ -1,19 +1,29 @@
+/** Provides a fast-check generator of single Unicode characters, from which tests and the simulator build strings. */
 import fc from 'fast-check';
 
-const SURROGATES_FROM = 0xd800;
-const SURROGATES = 0x800;
-const CODE_POINT_MAX = 0x10_ffff;
+// Surrogates are the code points that UTF-16 reserves for pairs. A lone surrogate is not valid text.
+const FIRST_SURROGATE = 0xd800;
+const SURROGATE_COUNT = 0x800;
+const MAX_CODE_POINT = 0x10_ffff;
 
 /**
- * Any code point but a surrogate: `fc.string({ unit: CODE_POINT })`. It draws the same strings as `unit: 'binary'`,
- * which first builds a table of all code points. That takes two seconds in every test file.
+ * Generates any code point except a surrogate. Use it as `fc.string({ unit: CODE_POINT })`.
+ *
+ * The strings are the same as with fast-check's own `unit: 'binary'`. That option first builds a table of all code
+ * points, which takes two seconds in every test file.
  */
-export const CODE_POINT = fc.nat(CODE_POINT_MAX - SURROGATES).map(
-  (n) => String.fromCodePoint(n < SURROGATES_FROM ? n : n + SURROGATES),
-  // With this inverse, fast-check also tries strings such as `__proto__`.
-  (text) => {
-    const point = typeof text === 'string' ? text.codePointAt(0) : undefined;
-    if (point === undefined || String.fromCodePoint(point) !== text) throw new Error('not one code point');
-    return point < SURROGATES_FROM ? point : point - SURROGATES;
-  },
-);
+export const CODE_POINT = fc.nat(MAX_CODE_POINT - SURROGATE_COUNT).map(toCharacter, toCharacterIndex);
+
+/** Returns the character at an index in the list of all code points that are not surrogates. */
+function toCharacter(index: number): string {
+  const codePoint = index < FIRST_SURROGATE ? index : index + SURROGATE_COUNT;
+  return String.fromCodePoint(codePoint);
+}
+
+/** The inverse of `toCharacter`. Given an inverse, fast-check also tries risky strings such as `__proto__`. */
+function toCharacterIndex(text: unknown): number {
+  const codePoint = typeof text === 'string' ? text.codePointAt(0) : undefined;
+  if (codePoint === undefined || String.fromCodePoint(codePoint) !== text)
+    throw new Error('not one code point');
+  return codePoint < FIRST_SURROGATE ? codePoint : codePoint - SURROGATE_COUNT;
+}

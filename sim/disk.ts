@@ -1,6 +1,11 @@
 /**
- * A disk that keeps only synced data. A sync takes time, and writes that arrive meanwhile form the next group (group
- * commit, as in the node). A crash loses that next group. The group being synced may or may not survive.
+ * Simulates the disk of one host (host.ts), including what a crash does to unflushed writes.
+ *
+ * Like a real node, the disk uses group commit. A flush takes virtual time, and the writes that arrive in the meantime
+ * form the next group. A crash loses that next group. The group that is being flushed may or may not survive.
+ *
+ * Each record is stored under a serial number, which the protocol core assigns. A tombstone (the record of a delete)
+ * that has been garbage-collected stays on the disk in a special form, but no longer counts as a live record.
  */
 import type { Effect } from '../node/protocol/inputs-effects.ts';
 import type { Kept } from '../node/protocol/defaults.ts';
@@ -9,193 +14,244 @@ import { decodeMetadata, encodeMetadata, type ReplicaMetadata } from '../node/pr
 import { isCollected } from '../node/protocol/state/kept-record.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 
-type Persist = Effect & { readonly type: 'persist' };
+type PersistEffect = Effect & { readonly type: 'persist' };
 
-/** The durable contents of a disk. Also used as a backup. */
+/** A snapshot of the durable contents of a disk. It also serves as a backup. */
 export interface DiskImage {
+  /** The live records and the collected tombstones, by serial number. */
   readonly records: ReadonlyMap<number, VerifiedRecord>;
+  /** The data that the core saves besides the records, or null if the disk has never been written. */
   readonly meta: Kept | null;
 }
 
-/** One group commit: the writes that become durable together, and the effects that wait for them. */
-interface Group {
-  readonly persists: Persist[];
+/** The writes that become durable in one flush, and the effects that wait for that flush. */
+interface CommitGroup {
+  readonly writes: PersistEffect[];
+  /** The core's metadata at the start of the flush, or null before the flush has started. */
   metadata: ReplicaMetadata | null;
-  readonly waiting: Effect[];
+  readonly waitingEffects: Effect[];
 }
+
+/** The core's saved data, as in `DiskImage.meta`, except that the metadata is not encoded as bytes. */
+type DecodedCoreState = Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null };
 
 export interface DiskModules {
-  /** what the node knows beside its records, as of its last step */
-  readonly metadata: () => ReplicaMetadata;
-  /** begins a sync; `done` is called when the data is durable */
-  readonly sync: (done: () => void) => void;
-  /** reports the records that a flush added and removed, once it is durable */
-  readonly durable: (put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]) => void;
-  /** performs an effect that waited for a flush */
-  readonly perform: (effect: Effect) => void;
+  /** Returns the core's current metadata, such as its list of members. */
+  readonly getMetadata: () => ReplicaMetadata;
+  /** Starts a flush, and calls `onFlushed` when the simulated time for the flush has passed. */
+  readonly startFlush: (onFlushed: () => void) => void;
+  /** Is called after each flush, with the records that the flush has added and removed. */
+  readonly onDurable: (added: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]) => void;
+  /** Performs an effect that had to wait for a flush. */
+  readonly performEffect: (effect: Effect) => void;
 }
 
-interface Applied {
-  readonly put: readonly VerifiedRecord[];
+/** The live records that one flush has added to the disk and removed from it. */
+interface DiskChanges {
+  readonly added: readonly VerifiedRecord[];
   readonly removed: readonly VerifiedRecord[];
 }
 
-/** A simulated store with group commit, which loses unsynced writes in a crash. */
+/** A simulated store with group commit, which loses unflushed writes in a crash. */
 export class Disk {
-  readonly #modules: DiskModules;
-  #records = new Map<number, VerifiedRecord>();
-  #ids = new Map<RecordId, number>();
-  /** collected tombstones, which are not live */
-  #collected = new Map<number, VerifiedRecord>();
-  /** encoded only when somebody reads it */
-  #meta: (Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null }) | null = null;
+  readonly #dependencies: DiskModules;
+  #liveRecordsBySerial = new Map<number, VerifiedRecord>();
+  #serialById = new Map<RecordId, number>();
+  #collectedTombstonesBySerial = new Map<number, VerifiedRecord>();
+  /** For speed, the metadata in this state is encoded only when `image` is read, and not in every flush. */
+  #coreState: DecodedCoreState | null = null;
   #checksum = 0n;
-  #gathering: Group | null = null;
-  #flushing: Group | null = null;
+  /** The group that collects writes for the next flush, or null if there are no such writes. */
+  #nextGroup: CommitGroup | null = null;
+  /** The group that is being flushed, or null if no flush is in progress. */
+  #flushingGroup: CommitGroup | null = null;
 
-  constructor(modules: DiskModules) {
-    this.#modules = modules;
+  constructor(dependencies: DiskModules) {
+    this.#dependencies = dependencies;
   }
 
+  /** A copy of the disk's durable contents. */
   get image(): DiskImage {
-    return { records: new Map([...this.#records, ...this.#collected]), meta: this.#kept() };
+    const records = new Map([...this.#liveRecordsBySerial, ...this.#collectedTombstonesBySerial]);
+    return { records, meta: this.#coreState === null ? null : encodeCoreState(this.#coreState) };
   }
 
   /** Whether no write is waiting to become durable. */
   get isIdle(): boolean {
-    return this.#flushing === null && this.#gathering === null;
+    return this.#flushingGroup === null && this.#nextGroup === null;
   }
 
-  /** Whether this record is durable and live. */
+  /** Returns whether this record is durable and live. */
   has(id: RecordId): boolean {
-    return this.#ids.has(id);
+    return this.#serialById.has(id);
   }
 
-  /** How many records are durable and live. */
+  /** The number of durable live records. */
   get size(): number {
-    return this.#records.size;
+    return this.#liveRecordsBySerial.size;
   }
 
-  /** Like `size`, but counts each record id once. */
+  /** The number of distinct ids of durable live records. It is less than `size` if a record is stored twice. */
   get idCount(): number {
-    return this.#ids.size;
+    return this.#serialById.size;
   }
 
-  /** Stands for the set of durable live records, and shares no code with the Merkle trie. */
+  /**
+   * A fingerprint of the set of durable live records, computed as the XOR of their ids. It shares no code with the
+   * node's Merkle trie, so the checks can use it to test the trie's root.
+   */
   get checksum(): bigint {
     return this.#checksum;
   }
 
-  /** Ids of all durable live records. */
+  /** Returns the ids of all durable live records. */
   ids(): Iterable<RecordId> {
-    return this.#ids.keys();
+    return this.#serialById.keys();
   }
 
-  /** Durable live records. */
+  /** Returns all durable live records. */
   records(): Iterable<VerifiedRecord> {
-    return this.#records.values();
+    return this.#liveRecordsBySerial.values();
   }
 
+  /** Returns the durable live record with this id, or null if there is none. */
   record(id: RecordId): VerifiedRecord | null {
-    const serial = this.#ids.get(id);
-    return serial === undefined ? null : (this.#records.get(serial) ?? null);
+    const serial = this.#serialById.get(id);
+    if (serial === undefined) return null;
+    return this.#liveRecordsBySerial.get(serial) ?? null;
   }
 
-  persist(effect: Persist): void {
-    this.#gathering ??= { persists: [], metadata: null, waiting: [] };
-    this.#gathering.persists.push(effect);
-    this.#begin();
+  /** Adds a write to the next group, and starts to flush that group unless another flush is in progress. */
+  persist(effect: PersistEffect): void {
+    this.#nextGroup ??= { writes: [], metadata: null, waitingEffects: [] };
+    this.#nextGroup.writes.push(effect);
+    this.#flushNextGroup();
   }
 
-  /** Performs an effect once everything that came before it is durable: at once when nothing waits. */
+  /** Performs an effect as soon as all earlier writes are durable, which is immediately if the disk is idle. */
   afterDurable(effect: Effect): void {
-    const group = this.#gathering ?? this.#flushing;
-    if (group === null) this.#modules.perform(effect);
-    else group.waiting.push(effect);
+    const latestGroup = this.#nextGroup ?? this.#flushingGroup;
+    if (latestGroup === null) this.#dependencies.performEffect(effect);
+    else latestGroup.waitingEffects.push(effect);
   }
 
   /**
-   * @param keepsSyncing whether the interrupted sync still reached the disk
-   * @returns the records that this sync added and removed
+   * Simulates a crash, which discards the pending writes and all effects that wait for them.
+   *
+   * @param doesFlushComplete whether the flush that is in progress still reaches the disk
+   * @returns the records that this last flush has added and removed
    */
-  crash(keepsSyncing: boolean): Applied {
-    const group = this.#flushing;
-    this.#flushing = null;
-    this.#gathering = null;
-    return group !== null && keepsSyncing ? this.#apply(group) : { put: [], removed: [] };
+  crash(doesFlushComplete: boolean): DiskChanges {
+    const interruptedGroup = this.#flushingGroup;
+    this.#flushingGroup = null;
+    this.#nextGroup = null;
+
+    if (interruptedGroup === null || !doesFlushComplete) return { added: [], removed: [] };
+    return this.#applyGroup(interruptedGroup);
   }
 
   backup(): DiskImage {
     return this.image;
   }
 
-  restore({ records, meta }: DiskImage): void {
-    const all = [...records];
-    this.#records = new Map(all.filter(([, { bytes }]) => !isCollected(bytes)));
-    this.#collected = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
-    this.#ids = new Map([...this.#records].map(([serial, { id }]) => [id, serial]));
-    this.#checksum = [...this.#ids.keys()].reduce((sum, id) => sum ^ numberOf(id), 0n);
-    const metadata = meta?.metadata ?? null;
-    this.#meta = meta && { ...meta, metadata: metadata && decodeMetadata(metadata) };
-  }
+  /** Replaces the disk's durable contents with a backup. */
+  restore(backup: DiskImage): void {
+    this.#liveRecordsBySerial = new Map();
+    this.#collectedTombstonesBySerial = new Map();
+    this.#serialById = new Map();
+    this.#checksum = 0n;
 
-  #kept(): Kept | null {
-    const metadata = this.#meta?.metadata ?? null;
-    return this.#meta && { ...this.#meta, metadata: metadata && encodeMetadata(metadata) };
-  }
-
-  #begin(): void {
-    const group = this.#gathering;
-    if (group === null || this.#flushing !== null) return;
-    this.#gathering = null;
-    this.#flushing = group;
-    group.metadata = this.#modules.metadata();
-    this.#modules.sync(() => {
-      if (this.#flushing !== group) return;
-      const { put, removed } = this.#apply(group);
-      this.#flushing = null;
-      this.#modules.durable(put, removed);
-      for (const effect of group.waiting) this.#modules.perform(effect);
-      this.#begin();
-    });
-  }
-
-  #apply({ persists, metadata }: Group): Applied {
-    const all: VerifiedRecord[] = [];
-    const removed: VerifiedRecord[] = [];
-    for (const { put, remove, sequence, wallMs, counter } of persists) {
-      for (const { serial, record } of put) {
-        // The core persists only records that were verified on arrival.
-        const own = record as VerifiedRecord;
-        if (isCollected(own.bytes)) {
-          this.#collected.set(serial, own);
-          continue;
-        }
-        this.#records.set(serial, own);
-        if (!this.#ids.has(own.id)) this.#checksum ^= numberOf(own.id);
-        this.#ids.set(own.id, serial);
-        all.push(own);
-      }
-      for (const serial of remove) {
-        const gone = this.#remove(serial);
-        if (gone !== null) removed.push(gone);
-      }
-      this.#meta = { sequence, wallMs, counter, metadata };
+    for (const [serial, record] of backup.records) {
+      if (isCollected(record.bytes)) this.#collectedTombstonesBySerial.set(serial, record);
+      else this.#addLiveRecord(serial, record);
     }
-    return { put: all, removed };
+
+    this.#coreState = backup.meta === null ? null : decodeCoreState(backup.meta);
   }
 
-  #remove(serial: number): VerifiedRecord | null {
-    const record = this.#records.get(serial);
-    this.#collected.delete(serial);
+  /** Starts to flush the next group, unless there is no such group or another flush is in progress. */
+  #flushNextGroup(): void {
+    const group = this.#nextGroup;
+    if (group === null || this.#flushingGroup !== null) return;
+
+    this.#nextGroup = null;
+    this.#flushingGroup = group;
+    group.metadata = this.#dependencies.getMetadata();
+    this.#dependencies.startFlush(() => this.#finishFlush(group));
+  }
+
+  #finishFlush(group: CommitGroup): void {
+    const wasInterruptedByCrash = this.#flushingGroup !== group;
+    if (wasInterruptedByCrash) return;
+
+    const { added, removed } = this.#applyGroup(group);
+    this.#flushingGroup = null;
+    this.#dependencies.onDurable(added, removed);
+
+    for (const effect of group.waitingEffects) this.#dependencies.performEffect(effect);
+    this.#flushNextGroup();
+  }
+
+  /** Makes the writes of a group durable. */
+  #applyGroup(group: CommitGroup): DiskChanges {
+    const added: VerifiedRecord[] = [];
+    const removed: VerifiedRecord[] = [];
+
+    for (const write of group.writes) {
+      for (const entry of write.put) {
+        // The core persists only records that were verified when they arrived.
+        const record = entry.record as VerifiedRecord;
+        if (isCollected(record.bytes)) {
+          this.#collectedTombstonesBySerial.set(entry.serial, record);
+        } else {
+          this.#addLiveRecord(entry.serial, record);
+          added.push(record);
+        }
+      }
+
+      for (const serial of write.remove) {
+        const removedRecord = this.#removeRecord(serial);
+        if (removedRecord !== null) removed.push(removedRecord);
+      }
+
+      const { sequence, wallMs, counter } = write;
+      this.#coreState = { sequence, wallMs, counter, metadata: group.metadata };
+    }
+    return { added, removed };
+  }
+
+  #addLiveRecord(serial: number, record: VerifiedRecord): void {
+    this.#liveRecordsBySerial.set(serial, record);
+    if (!this.#serialById.has(record.id)) this.#checksum ^= toChecksumTerm(record.id);
+    this.#serialById.set(record.id, serial);
+  }
+
+  /** Removes whatever is stored under a serial number. Returns the record if it was live, and null otherwise. */
+  #removeRecord(serial: number): VerifiedRecord | null {
+    this.#collectedTombstonesBySerial.delete(serial);
+
+    const record = this.#liveRecordsBySerial.get(serial);
     if (record === undefined) return null;
-    this.#records.delete(serial);
-    if (this.#ids.get(record.id) === serial && this.#ids.delete(record.id))
-      this.#checksum ^= numberOf(record.id);
+    this.#liveRecordsBySerial.delete(serial);
+
+    // If the same record has since been stored under another serial number, its id stays on the disk.
+    if (this.#serialById.get(record.id) === serial) {
+      this.#serialById.delete(record.id);
+      this.#checksum ^= toChecksumTerm(record.id);
+    }
     return record;
   }
 }
 
-function numberOf(id: RecordId): bigint {
+function encodeCoreState(state: DecodedCoreState): Kept {
+  return { ...state, metadata: state.metadata === null ? null : encodeMetadata(state.metadata) };
+}
+
+function decodeCoreState(state: Kept): DecodedCoreState {
+  return { ...state, metadata: state.metadata === null ? null : decodeMetadata(state.metadata) };
+}
+
+/** Returns the first 64 bits of a record's id, which is a hash in hex. */
+function toChecksumTerm(id: RecordId): bigint {
   return BigInt(`0x${id.slice(0, 16)}`);
 }

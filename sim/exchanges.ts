@@ -1,4 +1,10 @@
-/** Anti-entropy requests and replies, over either lung. Each ends exactly once, answered or not. */
+/**
+ * Simulates the requests and responses with which two hosts (simulated nodes) compare and transfer their records. An
+ * exchange is one request together with its response. It travels over either lung (one of the node's two transports,
+ * P2P or HTTP), and the requester's protocol core learns its result exactly once, as a response or as a failure.
+ *
+ * The simulation includes timeouts, the time to verify signatures, and optionally a limited bandwidth.
+ */
 import type { LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import { NOT_ACKNOWLEDGED } from '../node/protocol/state/acknowledgement.ts';
@@ -9,6 +15,7 @@ import type { P2pMachine } from './p2p.ts';
 import type { Wire } from './wire.ts';
 import type { World } from './world.ts';
 
+/** A simulated machine that can take part in exchanges. */
 export interface ExchangeMachine extends P2pMachine {
   readonly exchanges: Exchanges;
 }
@@ -19,175 +26,283 @@ export interface ExchangesModules {
 }
 
 export interface ExchangesOptions {
-  /** timeout of an exchange, in ms */
+  /** How long a request waits for its response. */
   readonly timeoutMs: number;
 }
 
-interface Asked {
+interface PendingRequest {
   readonly peer: NodeId;
   readonly lung: LungName;
   readonly timeout: Planned;
 }
 
-/** Time to verify one signature, in ms. The core gets records only after they are verified. */
-const VERIFY_MS = 0.07;
-/** Records of a page that the core gets at once, as in the node's intake. */
-const PART_RECORDS = 1_024;
+/** Sends a response back to the requester. */
+type Respond = (response: SyncReply) => void;
 
-/** Carries one host's anti-entropy requests and answers, with timeouts. */
+/** The time that it takes to verify one signature. The core receives records only after they have been verified. */
+const SIGNATURE_VERIFICATION_MS = 0.07;
+/** As on a real node, the core receives the records of a large response in chunks of this size. */
+const RECORDS_PER_CHUNK = 1_024;
+/** The time after which the response of an impostor arrives. */
+const IMPOSTOR_LATENCY_MS = 1;
+
+/** Sends one host's requests and responses, and passes the incoming ones to the host's core. */
 export class Exchanges {
-  readonly #modules: ExchangesModules;
+  readonly #dependencies: ExchangesModules;
   readonly #options: ExchangesOptions;
-  readonly #self: ExchangeMachine;
-  /** this machine's pending requests */
-  readonly #asked = new Map<number, Asked>();
-  /** requests from peers that the core has not answered yet */
-  readonly #answers = new Map<number, (reply: SyncReply) => void>();
-  /** virtual time at which the verifier finishes its queue */
-  #verifiedAt = 0;
-  /** virtual time at which the line has carried all messages that are on their way here */
-  #carriedAt = 0;
-  #next = 1;
-  /** the speed of the line that all requests and replies to this machine share; null: no limit */
+  readonly #machine: ExchangeMachine;
+  /** This machine's requests that have no result yet, by exchange number. */
+  readonly #pendingRequests = new Map<number, PendingRequest>();
+  /** The function that sends the response, for each incoming request to which the core has not yet responded. */
+  readonly #respondByExchange = new Map<number, Respond>();
+  /** The virtual time at which all queued signatures will have been verified. */
+  #verifierBusyUntil = 0;
+  /** The virtual time at which all incoming messages will have been downloaded. */
+  #downloadBusyUntil = 0;
+  #nextIncomingExchange = 1;
+  /** The bandwidth that all requests and responses to this machine share, or null for no limit. */
   lineBytesPerMs: number | null = null;
-  /** answers HTTP pushes in this machine's place; see impostor.ts */
-  impostor: ((pushed: readonly SignedRecord[]) => SyncReply) | null = null;
-  /** the last acknowledgement that this machine sent */
+  /**
+   * If not null, an attacker intercepts the HTTP requests that push records to this machine, and this function creates
+   * the attacker's response. See impostor.ts.
+   */
+  impostor: ((pushedRecords: readonly SignedRecord[]) => SyncReply) | null = null;
+  /** The last signed acknowledgement of records that this machine has sent. An impostor can replay it. */
   lastAcknowledgement: Uint8Array = NOT_ACKNOWLEDGED;
 
-  constructor(modules: ExchangesModules, options: ExchangesOptions, self: ExchangeMachine) {
-    this.#modules = modules;
+  constructor(dependencies: ExchangesModules, options: ExchangesOptions, machine: ExchangeMachine) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#self = self;
+    this.#machine = machine;
   }
 
+  /** Forgets all exchanges in progress, because the machine has been killed. */
   stop(): void {
-    this.#asked.clear();
-    this.#answers.clear();
+    this.#pendingRequests.clear();
+    this.#respondByExchange.clear();
   }
 
-  ask(peer: ExchangeMachine, lung: LungName, exchange: number, message: SyncRequest): void {
-    const { world, wire } = this.#modules;
-    const self = this.#self;
-    const packet = wire.request(message);
-    world.traffic.sent('ask', packet.bytes, self.number, peer.number, lung);
-    const timeout = self.later(this.#options.timeoutMs, () => this.#fail(exchange, 'timeout'));
-    this.#asked.set(exchange, { peer: peer.id, lung, timeout });
-    const { life } = self;
-    const answer = (reply: SyncReply): void => {
-      const back = wire.reply(reply);
-      world.traffic.sent('answer', back.bytes, peer.number, self.number, lung);
-      const arrive = (): void => {
-        if (self.life === life) this.#carry(back.bytes, () => this.#answered(exchange, back.open()));
-      };
-      if (lung === 'p2p') peer.p2p.send(self, arrive);
-      else world.send(peer.number, self.number, 'http', () => self.receive(arrive));
-    };
-    const serve = (): void => peer.exchanges.#serve(self.id, lung, packet.open(), answer);
-    const arrive = (): void => peer.exchanges.#carry(packet.bytes, serve);
+  /** Sends a request of the core to a peer. `exchange` is the number by which the core identifies the request. */
+  ask(peer: ExchangeMachine, lung: LungName, exchange: number, request: SyncRequest): void {
+    const { world, wire } = this.#dependencies;
+    const requester = this.#machine;
+    const packet = wire.request(request);
+    world.traffic.sent('ask', packet.bytes, requester.number, peer.number, lung);
+
+    const timeout = requester.later(this.#options.timeoutMs, () => this.#failRequest(exchange, 'timeout'));
+    this.#pendingRequests.set(exchange, { peer: peer.id, lung, timeout });
+
+    // When the request arrives, the peer downloads it, passes it to its core, and finally responds.
+    const respond = this.#createRespondFunction(peer, lung, exchange);
+    const handleRequest = (): void =>
+      peer.exchanges.#handleRequest(requester.id, lung, packet.open(), respond);
+    const onArrival = (): void => peer.exchanges.#simulateDownload(packet.bytes, handleRequest);
+
     switch (lung) {
       case 'p2p':
-        if (self.p2p.isLinked(peer.number)) return self.p2p.send(peer, arrive);
-        self.later(0, () => this.#fail(exchange, 'not_connected'));
+        if (requester.p2p.isLinked(peer.number)) requester.p2p.send(peer, onArrival);
+        else requester.later(0, () => this.#failRequest(exchange, 'not_connected'));
         return;
-      case 'http': {
-        const { impostor } = peer.exchanges;
-        if (impostor !== null && isPush(message)) {
-          self.later(1, () => this.#answered(exchange, wire.reply(impostor(recordsOf(message))).open()));
-          return;
-        }
-        return world.request(self.number, peer.number, 'http', () => {
-          if (peer.isUp) return peer.receive(arrive);
-          world.send(peer.number, self.number, 'http', () => {
-            if (self.life === life) self.receive(() => this.#fail(exchange, 'refused'));
-          });
-        });
-      }
+      case 'http':
+        this.#sendHttpRequest(peer, exchange, request, onArrival);
+        return;
     }
   }
 
-  /** Sends the core's reply to a peer's request. */
-  answer(exchange: number, reply: SyncReply): void {
-    if (reply.type === 'transferred' && reply.acknowledgement.length > 0)
-      this.lastAcknowledgement = reply.acknowledgement;
-    this.#answers.get(exchange)?.(reply);
-    this.#answers.delete(exchange);
+  /** Sends the core's response to a peer's request. */
+  answer(exchange: number, response: SyncReply): void {
+    if (response.type === 'transferred' && response.acknowledgement.length > 0)
+      this.lastAcknowledgement = response.acknowledgement;
+
+    const respond = this.#respondByExchange.get(exchange);
+    respond?.(response);
+    this.#respondByExchange.delete(exchange);
   }
 
-  /** Fails all pending requests to a peer, because the connection has closed. */
+  /** Fails all pending requests to a peer over one lung, because the connection has closed. */
   failAll(peer: NodeId, lung: LungName): void {
-    for (const [exchange, asked] of this.#asked) {
-      if (asked.peer === peer && asked.lung === lung) this.#fail(exchange, 'connection_closed');
+    for (const [exchange, request] of this.#pendingRequests) {
+      if (request.peer === peer && request.lung === lung) this.#failRequest(exchange, 'connection_closed');
     }
   }
 
-  #serve(
-    peer: NodeId,
-    lung: LungName,
-    message: SyncRequest<VerifiedRecord> | null,
-    answer: (reply: SyncReply) => void,
+  #sendHttpRequest(
+    peer: ExchangeMachine,
+    exchange: number,
+    request: SyncRequest,
+    onArrival: () => void,
   ): void {
-    if (message === null) return;
-    if (!isPush(message)) this.#self.step({ type: 'request-arriving', peer, lung });
-    const asked = (): void => {
-      const exchange = this.#next++;
-      this.#answers.set(exchange, answer);
-      this.#self.step({ type: 'request-received', peer, lung, exchange, message });
-    };
-    const count = recordsOf(message).length;
-    if (count === 0) asked();
-    else this.#verify(count, asked);
-  }
+    const { world, wire } = this.#dependencies;
+    const requester = this.#machine;
 
-  /** Simulates the time on the line. Messages pass one at a time, in arrival order. */
-  #carry(bytes: number, done: () => void): void {
-    if (this.lineBytesPerMs === null) return done();
-    const { now } = this.#modules.world;
-    this.#carriedAt = Math.max(now, this.#carriedAt) + bytes / this.lineBytesPerMs;
-    this.#self.later(this.#carriedAt - now, done);
-  }
-
-  #answered(exchange: number, message: SyncReply<VerifiedRecord> | null): void {
-    const asked = this.#asked.get(exchange);
-    if (asked === undefined) return;
-    if (message === null) return this.#fail(exchange, 'bad_signature');
-    asked.timeout.cancel();
-    this.#asked.delete(exchange);
-    const { peer, lung } = asked;
-    const answered = (rest: SyncReply<VerifiedRecord>): void =>
-      this.#self.step({ type: 'response-received', peer, lung, exchange, message: rest });
-    if (message.type !== 'missing') {
-      const count = recordsOf(message).length;
-      if (count === 0) answered(message);
-      else this.#verify(count, () => answered(message));
+    const createForgedResponse = peer.exchanges.impostor;
+    if (createForgedResponse !== null && isPush(request)) {
+      requester.later(IMPOSTOR_LATENCY_MS, () => {
+        const packet = wire.reply(createForgedResponse(recordsOf(request)));
+        this.#handleResponse(exchange, packet.open());
+      });
       return;
     }
-    const { after, records } = message;
-    const arriving = (part: readonly VerifiedRecord[]): void =>
-      this.#self.step({ type: 'response-arriving', peer, lung, exchange, after, records: part });
-    let from = 0;
-    for (; records.length - from > PART_RECORDS; from += PART_RECORDS) {
-      const part = records.slice(from, from + PART_RECORDS);
-      this.#verify(PART_RECORDS, () => arriving(part));
+
+    const incarnationAtStart = requester.life;
+    world.request(requester.number, peer.number, 'http', () => {
+      if (peer.isUp) {
+        peer.receive(onArrival);
+        return;
+      }
+
+      // The peer's process is not running, so its operating system refuses the connection.
+      world.send(peer.number, requester.number, 'http', () => {
+        if (requester.life !== incarnationAtStart) return;
+        requester.receive(() => this.#failRequest(exchange, 'refused'));
+      });
+    });
+  }
+
+  /**
+   * Returns the function with which the peer sends its response to this machine. The response is dropped if this
+   * machine has been killed or restarted since the request, which changes its incarnation number.
+   */
+  #createRespondFunction(peer: ExchangeMachine, lung: LungName, exchange: number): Respond {
+    const { world, wire } = this.#dependencies;
+    const requester = this.#machine;
+    const incarnationAtStart = requester.life;
+
+    return (response) => {
+      const packet = wire.reply(response);
+      world.traffic.sent('answer', packet.bytes, peer.number, requester.number, lung);
+
+      const onArrival = (): void => {
+        if (requester.life !== incarnationAtStart) return;
+        this.#simulateDownload(packet.bytes, () => this.#handleResponse(exchange, packet.open()));
+      };
+      if (lung === 'p2p') peer.p2p.send(requester, onArrival);
+      else world.send(peer.number, requester.number, 'http', () => requester.receive(onArrival));
+    };
+  }
+
+  /**
+   * Passes a peer's request to the core, after the time that it takes to verify the request's records.
+   *
+   * @param request the request, or null if one of its records has an invalid signature. Such a request is ignored.
+   */
+  #handleRequest(
+    peer: NodeId,
+    lung: LungName,
+    request: SyncRequest<VerifiedRecord> | null,
+    respond: Respond,
+  ): void {
+    if (request === null) return;
+    if (!isPush(request)) this.#machine.step({ type: 'request-arriving', peer, lung });
+
+    const passToCore = (): void => {
+      const exchange = this.#nextIncomingExchange;
+      this.#nextIncomingExchange += 1;
+      this.#respondByExchange.set(exchange, respond);
+      this.#machine.step({ type: 'request-received', peer, lung, exchange, message: request });
+    };
+
+    const recordCount = recordsOf(request).length;
+    if (recordCount === 0) passToCore();
+    else this.#simulateVerification(recordCount, passToCore);
+  }
+
+  /**
+   * Passes a peer's response to the core, after the time that it takes to verify the response's records.
+   *
+   * @param response the response, or null if one of its records has an invalid signature
+   */
+  #handleResponse(exchange: number, response: SyncReply<VerifiedRecord> | null): void {
+    // The request is no longer pending if it has timed out, or if this response is a duplicate.
+    const pendingRequest = this.#pendingRequests.get(exchange);
+    if (pendingRequest === undefined) return;
+
+    if (response === null) {
+      this.#failRequest(exchange, 'bad_signature');
+      return;
     }
-    const rest = records.slice(from);
-    this.#verify(rest.length, () => answered({ ...message, records: rest }));
-    if (after !== null) arriving([]);
+
+    pendingRequest.timeout.cancel();
+    this.#pendingRequests.delete(exchange);
+
+    // A response of the type `missing` is a page of the records that this machine lacks, and can be large.
+    const { peer, lung } = pendingRequest;
+    if (response.type === 'missing') {
+      this.#passPageInChunks(peer, lung, exchange, response);
+      return;
+    }
+
+    const passToCore = (): void =>
+      this.#machine.step({ type: 'response-received', peer, lung, exchange, message: response });
+    const recordCount = recordsOf(response).length;
+    if (recordCount === 0) passToCore();
+    else this.#simulateVerification(recordCount, passToCore);
   }
 
-  /** Simulates verification time. Jobs run one at a time, in arrival order. */
-  #verify(count: number, done: () => void): void {
-    const { world } = this.#modules;
-    this.#verifiedAt = Math.max(world.now, this.#verifiedAt) + count * VERIFY_MS;
-    this.#self.later(this.#verifiedAt - world.now, done);
+  /** Passes each chunk of a page to the core as soon as it is verified. The last chunk completes the response. */
+  #passPageInChunks(
+    peer: NodeId,
+    lung: LungName,
+    exchange: number,
+    page: Extract<SyncReply<VerifiedRecord>, { readonly type: 'missing' }>,
+  ): void {
+    const { after: nextPageStart, records } = page;
+    const passChunkToCore = (chunk: readonly VerifiedRecord[]): void =>
+      this.#machine.step({
+        type: 'response-arriving',
+        peer,
+        lung,
+        exchange,
+        after: nextPageStart,
+        records: chunk,
+      });
+
+    let chunkStart = 0;
+    while (records.length - chunkStart > RECORDS_PER_CHUNK) {
+      const chunk = records.slice(chunkStart, chunkStart + RECORDS_PER_CHUNK);
+      this.#simulateVerification(RECORDS_PER_CHUNK, () => passChunkToCore(chunk));
+      chunkStart += RECORDS_PER_CHUNK;
+    }
+
+    const lastChunk = records.slice(chunkStart);
+    this.#simulateVerification(lastChunk.length, () => {
+      const message = { ...page, records: lastChunk };
+      this.#machine.step({ type: 'response-received', peer, lung, exchange, message });
+    });
+
+    // If another page follows, an empty chunk lets the core know where that page starts before any record is verified.
+    if (nextPageStart !== null) passChunkToCore([]);
   }
 
-  #fail(exchange: number, reason: string): void {
-    const asked = this.#asked.get(exchange);
-    if (asked === undefined) return;
-    asked.timeout.cancel();
-    this.#asked.delete(exchange);
-    const { peer, lung } = asked;
-    this.#self.step({ type: 'request-failed', peer, lung, exchange, reason });
+  /** Calls `onDone` when a message has been downloaded. Messages are downloaded one at a time, in order of arrival. */
+  #simulateDownload(sizeBytes: number, onDone: () => void): void {
+    if (this.lineBytesPerMs === null) {
+      onDone();
+      return;
+    }
+
+    const { now } = this.#dependencies.world;
+    this.#downloadBusyUntil = Math.max(now, this.#downloadBusyUntil) + sizeBytes / this.lineBytesPerMs;
+    this.#machine.later(this.#downloadBusyUntil - now, onDone);
+  }
+
+  /** Calls `onDone` when the records have been verified. The jobs run one at a time, in order of arrival. */
+  #simulateVerification(recordCount: number, onDone: () => void): void {
+    const { now } = this.#dependencies.world;
+    this.#verifierBusyUntil =
+      Math.max(now, this.#verifierBusyUntil) + recordCount * SIGNATURE_VERIFICATION_MS;
+    this.#machine.later(this.#verifierBusyUntil - now, onDone);
+  }
+
+  /** Reports the failure of a request to the core, unless the request already has a result. */
+  #failRequest(exchange: number, reason: string): void {
+    const pendingRequest = this.#pendingRequests.get(exchange);
+    if (pendingRequest === undefined) return;
+
+    pendingRequest.timeout.cancel();
+    this.#pendingRequests.delete(exchange);
+
+    const { peer, lung } = pendingRequest;
+    this.#machine.step({ type: 'request-failed', peer, lung, exchange, reason });
   }
 }

@@ -1,24 +1,38 @@
 /**
- * Checks times-to-live (ADR 59): a value gets the lifetime that its writer requested, no host ends the value before
- * that time, and every host ends it eventually. Each check returns the violation as text, or null.
+ * Provides the simulator's checks for values with a time-to-live (ADR 59). A value must get the lifetime that its
+ * writer requested, no host (simulated node) may expire the value early, and every host must expire it eventually. Each
+ * check returns a description of the violation, or null if there is none.
  */
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 import type { Host } from './host.ts';
 
-/** @param requestedAtMs the author's clock when the write was requested */
+/**
+ * Checks that a written record has at least the requested lifetime, and expires only if a lifetime was requested.
+ *
+ * @param ttlMs the requested time-to-live, or undefined if the value must never expire
+ * @param requestedAtMs the time on the author's clock when the write was requested
+ */
 export function checkExpiryTime(
   { key, expiresAt }: SignedRecord,
   ttlMs: number | undefined,
   requestedAtMs: number,
 ): string | null {
-  if (ttlMs === undefined) return expiresAt === undefined ? null : `${key} expires without a time-to-live`;
+  if (ttlMs === undefined) {
+    if (expiresAt === undefined) return null;
+    return `${key} expires without a time-to-live`;
+  }
   if (expiresAt === undefined) return `${key} has a time-to-live, and never expires`;
 
   const lifetimeMs = expiresAt - requestedAtMs;
   return lifetimeMs >= ttlMs ? null : `${key} expires after ${lifetimeMs} ms instead of ${ttlMs} ms`;
 }
 
-/** @param latestClockMs the latest time that the clock of the host that ended the value can have shown */
+/**
+ * Checks that a record that a host has expired was really due to expire. The record of a delete has no value, so it
+ * always passes.
+ *
+ * @param latestClockMs the latest time that the clock of that host can have shown so far
+ */
 export function checkEndedValue(
   { key, value, expiresAt }: SignedRecord,
   latestClockMs: number,
@@ -30,11 +44,16 @@ export function checkEndedValue(
   return earlyMs <= 0 ? null : `${key} expired ${earlyMs} ms early`;
 }
 
-/** @param dueAtMs a time that the clocks of all hosts have passed */
-export function checkOverdueValues({ core, number }: Host, dueAtMs: number): string | null {
-  for (const key of core.state.keysIn()) {
-    const isOverdue = core.state.live(key).some(({ expiresAt = Infinity }) => expiresAt < dueAtMs);
-    if (isOverdue) return `host ${number} still has ${key} after its time-to-live`;
+/**
+ * Checks that a host has no value that should have expired.
+ *
+ * @param dueAtMs a time that the clocks of all hosts have passed
+ */
+export function checkOverdueValues(host: Host, dueAtMs: number): string | null {
+  const { state } = host.core;
+  for (const key of state.keysIn()) {
+    const isOverdue = state.live(key).some(({ expiresAt }) => expiresAt !== undefined && expiresAt < dueAtMs);
+    if (isOverdue) return `host ${host.number} still has ${key} after its time-to-live`;
   }
   return null;
 }

@@ -1,87 +1,116 @@
 /**
- * Which packets pass now, while several faults are under way at once: a path is open again when the last fault that
- * closed it has ended.
+ * Tracks the active network faults of a simulation, and decides for each packet whether it is delivered, delayed or
+ * dropped. Faults may overlap, so a path works again only when the last fault that affects it has ended.
+ *
+ * Hosts (simulated nodes) are identified by their numbers. A lung is one of a node's two transports, P2P or HTTP.
  */
 import type { LungName } from '../node/protocol/events.ts';
 import type { Delivery, Rule } from './world.ts';
 
-/** A set of paths: from each of these to each of those, and back unless it is one-way. */
+/** The network paths from each host in `from` to each host in `to`, on the given lungs. */
 export interface Paths {
   readonly from: readonly number[];
   readonly to: readonly number[];
   readonly lungs: readonly LungName[];
+  /** If false, the paths in the opposite direction are included too. */
   readonly oneWay: boolean;
 }
 
-/** A cut under way: who is on which side, by host. */
+/** An active cut, which drops all packets on some paths. Each mask has a 1 at the number of each included host. */
 interface Cut {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-  readonly oneWay: boolean;
+  readonly fromMask: Uint8Array;
+  readonly toMask: Uint8Array;
+  readonly isOneWay: boolean;
 }
 
 interface Delay {
   readonly paths: Paths;
-  readonly fate: Delivery;
+  readonly delivery: Delivery;
 }
 
-/** The network faults in force, as a rule for the world's packets. */
+/** The network faults that are currently active. */
 export class Faults {
-  readonly #nodes: number;
-  /** few at a time, and checked for every packet; kept compact, or a large world would be memory-bound */
-  readonly #cuts: Record<LungName, readonly Cut[]> = { p2p: [], http: [] };
-  readonly #deaf = new Set<number>();
+  readonly #hostCount: number;
+  /**
+   * The active cuts of each lung. There are only a few at a time, but every packet is checked against them. They use
+   * compact masks, because memory access would otherwise limit the speed of a large simulation.
+   */
+  readonly #cutsByLung: Record<LungName, readonly Cut[]> = { p2p: [], http: [] };
+  readonly #firewalledHosts = new Set<number>();
   #delays: readonly Delay[] = [];
 
-  constructor(nodes: number) {
-    this.#nodes = nodes;
+  constructor(hostCount: number) {
+    this.#hostCount = hostCount;
   }
 
-  readonly isDeaf = (host: number): boolean => this.#deaf.has(host);
+  /** Returns whether a host blocks incoming connections. The simulated world calls this for each new connection. */
+  readonly isDeaf = (host: number): boolean => this.#firewalledHosts.has(host);
 
-  readonly rule: Rule = (from, to, lung) => {
-    for (const cut of this.#cuts[lung]) if (isClosed(cut, from, to)) return 'drop';
-    for (const { paths, fate } of this.#delays) if (isOn(paths, from, to, lung)) return fate;
+  /** Decides what happens to one packet. The simulated world calls this for each packet. */
+  readonly rule: Rule = (sender, receiver, lung) => {
+    for (const cut of this.#cutsByLung[lung]) {
+      if (isBlockedByCut(cut, sender, receiver)) return 'drop';
+    }
+    for (const { paths, delivery } of this.#delays) {
+      if (isOnPaths(paths, sender, receiver, lung)) return delivery;
+    }
     return 'pass';
   };
 
-  /** @returns a function that ends the cut */
+  /** Starts to drop all packets on the paths. Returns a function that ends the fault. */
   cut(paths: Paths): () => void {
-    const { lungs, oneWay } = paths;
-    const cut = { from: this.#members(paths.from), to: this.#members(paths.to), oneWay };
-    for (const lung of lungs) this.#cuts[lung] = [...this.#cuts[lung], cut];
+    const { lungs } = paths;
+    const cut: Cut = {
+      fromMask: this.#toHostMask(paths.from),
+      toMask: this.#toHostMask(paths.to),
+      isOneWay: paths.oneWay,
+    };
+    for (const lung of lungs) this.#cutsByLung[lung] = [...this.#cutsByLung[lung], cut];
+
     return () => {
-      for (const lung of lungs) this.#cuts[lung] = this.#cuts[lung].filter((one) => one !== cut);
+      for (const lung of lungs)
+        this.#cutsByLung[lung] = this.#cutsByLung[lung].filter((other) => other !== cut);
     };
   }
 
-  /** @returns a function that ends the delay */
-  delay(paths: Paths, afterMs: number): () => void {
-    const delay: Delay = { paths, fate: { afterMs } };
+  /** Starts to delay all packets on the paths. Returns a function that ends the fault. */
+  delay(paths: Paths, delayMs: number): () => void {
+    const delay: Delay = { paths, delivery: { afterMs: delayMs } };
     this.#delays = [...this.#delays, delay];
+
     return () => {
-      this.#delays = this.#delays.filter((one) => one !== delay);
+      this.#delays = this.#delays.filter((other) => other !== delay);
     };
   }
 
-  /** Blocks incoming connections to this host. @returns a function that ends the fault */
+  /** Starts to block incoming connections to a host, as a firewall would. Returns a function that ends the fault. */
   deafen(host: number): () => void {
-    this.#deaf.add(host);
-    return () => void this.#deaf.delete(host);
+    this.#firewalledHosts.add(host);
+
+    return () => {
+      this.#firewalledHosts.delete(host);
+    };
   }
 
-  #members(hosts: readonly number[]): Uint8Array {
-    const members = new Uint8Array(this.#nodes);
-    for (const host of hosts) members[host] = 1;
-    return members;
+  #toHostMask(hosts: readonly number[]): Uint8Array {
+    const mask = new Uint8Array(this.#hostCount);
+    for (const host of hosts) mask[host] = 1;
+    return mask;
   }
 }
 
-function isClosed({ from, to, oneWay }: Cut, a: number, b: number): boolean {
-  return (from[a] === 1 && to[b] === 1) || (!oneWay && from[b] === 1 && to[a] === 1);
+function isBlockedByCut({ fromMask, toMask, isOneWay }: Cut, sender: number, receiver: number): boolean {
+  const matchesForward = fromMask[sender] === 1 && toMask[receiver] === 1;
+  if (matchesForward) return true;
+  if (isOneWay) return false;
+  return fromMask[receiver] === 1 && toMask[sender] === 1;
 }
 
-function isOn({ from, to, lungs, oneWay }: Paths, a: number, b: number, lung: LungName): boolean {
-  if (!lungs.includes(lung)) return false;
-  return (from.includes(a) && to.includes(b)) || (!oneWay && from.includes(b) && to.includes(a));
+function isOnPaths(paths: Paths, sender: number, receiver: number, lung: LungName): boolean {
+  if (!paths.lungs.includes(lung)) return false;
+
+  const matchesForward = paths.from.includes(sender) && paths.to.includes(receiver);
+  if (matchesForward) return true;
+  if (paths.oneWay) return false;
+  return paths.from.includes(receiver) && paths.to.includes(sender);
 }

@@ -1,57 +1,84 @@
-/** Messages with a record that its author never signed, one for each way to lie about a commit. */
+/**
+ * Creates forged records, with which the simulator tests that a node rejects every record that its author did not sign.
+ *
+ * An author signs a group of records at once, which is called a commit. Each encoded record ends with a seal, which
+ * proves that the record is part of a signed commit (node/protocol/state/log/commit.ts). There is one kind of forgery
+ * for each part of a record or seal that an attacker could change.
+ */
 import { encodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import { AuthorLog } from '../node/protocol/state/log/author-log.ts';
 import { bodyBytesOf, draftRecord, type DraftRecord } from '../node/protocol/state/record.ts';
 import type { Forgery } from './schedule.ts';
 
+// A seal consists of these fields, in this order. They are followed by the record's Merkle path within the commit.
+const RECORD_COUNT_BYTES = 2;
+const RECORD_INDEX_BYTES = 2;
+const PREVIOUS_COMMIT_HASH_BYTES = 32;
+const SIGNATURE_BYTES = 64;
+
 export interface Claim {
-  /** the claimed author */
+  /** The node that the record names as its author. */
   readonly author: NodeId;
-  /** the liar's signature */
+  /** Signs with the attacker's key. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   readonly key: string;
+  /** The record's timestamp, in ms since the epoch. */
   readonly wallMs: number;
 }
 
-/** Forges the second record of a three-record commit, and returns it as a batch. */
-export function forgedBatch(how: Forgery, { author, sign, key, wallMs }: Claim): Uint8Array {
-  const first = 1 + Math.floor(wallMs);
+/** Signs a commit of three records, forges the second record, and encodes that record as a gossip message. */
+export function forgedBatch(kind: Forgery, { author, sign, key, wallMs }: Claim): Uint8Array {
+  const firstSequence = 1 + Math.floor(wallMs);
   const drafts = [0, 1, 2].map((index) =>
     draftRecord({
       key,
       value: `"${index}"`,
-      dot: { author, sequence: first + index },
+      dot: { author, sequence: firstSequence + index },
       context: [],
       stamp: { wallMs, counter: 0 },
     }),
   );
   new AuthorLog(author, sign).seal(drafts);
-  const [, record] = drafts as [DraftRecord, DraftRecord, DraftRecord];
-  forge(how, record);
-  const batch = encodeBatch([record]);
-  return how === 'cut-short' ? batch.subarray(0, -1) : batch;
+
+  const [, secondRecord] = drafts as [DraftRecord, DraftRecord, DraftRecord];
+  forge(kind, secondRecord);
+
+  const batch = encodeBatch([secondRecord]);
+  return kind === 'cut-short' ? batch.subarray(0, -1) : batch;
 }
 
-/** Changes a digit of the value, a hash, or the commit size from three to four. @param record the second of three */
-export function forge(how: Forgery, { bytes }: DraftRecord): void {
-  const at = placeOf(how, bodyBytesOf(bytes));
-  if (at !== null) bytes[at] = (bytes[at] ?? 0) + 1;
+/**
+ * Forges a record in place, by incrementing the one byte that corresponds to the kind of forgery.
+ *
+ * @param record the second record of a signed commit of three records
+ */
+export function forge(kind: Forgery, record: DraftRecord): void {
+  const { bytes } = record;
+  const offset = findOffsetToChange(kind, bodyBytesOf(bytes));
+  if (offset !== null) bytes[offset] = (bytes[offset] ?? 0) + 1;
 }
 
-/** The byte in which a forged record differs, or null. @param sealAt where its seal begins */
-function placeOf(how: Forgery, sealAt: number): number | null {
-  switch (how) {
+/** Returns the offset of the byte that a kind of forgery changes, or null if that kind changes no byte. */
+function findOffsetToChange(kind: Forgery, sealOffset: number): number | null {
+  const previousHashOffset = sealOffset + RECORD_COUNT_BYTES + RECORD_INDEX_BYTES;
+  const signatureOffset = previousHashOffset + PREVIOUS_COMMIT_HASH_BYTES;
+
+  switch (kind) {
+    // The value directly precedes the seal, and ends with a digit and a closing quotation mark. The digit changes.
     case 'value':
-      return sealAt - 2;
+      return sealOffset - 2;
+    // The low byte of the commit's record count changes from three to four.
     case 'count':
-      return sealAt + 1;
+      return sealOffset + 1;
+    // The hash that links the commit to the author's previous commit changes.
     case 'chain':
-      return sealAt + 4;
+      return previousHashOffset;
     case 'signature':
-      return sealAt + 4 + 32;
+      return signatureOffset;
     case 'path':
-      return sealAt + 4 + 32 + 64;
+      return signatureOffset + SIGNATURE_BYTES;
+    // For `author`, the caller signs with a key that is not the author's. For `cut-short`, the message is truncated.
     case 'author':
     case 'cut-short':
       return null;

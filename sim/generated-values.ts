@@ -1,6 +1,7 @@
 /**
- * The keys, numbers and times-to-live that the simulator's swarm and the gate's clients write. fast-check draws them,
- * because it prefers the values at which programs break: the ends of a range, -0, and names such as `__proto__`.
+ * Generates random keys, numbers and times-to-live for the clients of the simulator and of the chaos tests in gate/.
+ * The values come from fast-check, because that library favours values that tend to break programs: the ends of a
+ * range, -0, and names such as `__proto__`.
  */
 import fc from 'fast-check';
 import { CODE_POINT } from './code-point.ts';
@@ -9,7 +10,10 @@ import { below, type Rng } from './rng.ts';
 /** The longest time-to-live that the API accepts: ten years. */
 export const TTL_MAX_MS = 315_576_000_000;
 
-/** Characters that mean something in a URL, in JSON or in an event stream, and the ends of the ranges of UTF-8. */
+/**
+ * The characters that have a special meaning in a URL, in JSON or in an event stream, and the characters at the
+ * boundaries of the ranges that UTF-8 encodes with the same number of bytes.
+ */
 const SPECIAL_CHARACTER = fc.constantFrom(
   ...Array.from('/.%?#&=+ "\\\0\t\n\r\x7f\x80\u0301\u07ff\u0800\u2028\ud7ff\ue000\ufeff\ufffd\uffff'),
   '\u{10000}',
@@ -22,41 +26,44 @@ const TEXT = fc.oneof(
   fc.string({ unit: fc.oneof(CODE_POINT, SPECIAL_CHARACTER, fc.constantFrom('a', 'b')), size: 'medium' }),
 );
 
-/** Every number that JSON can hold. */
+/** Any number that JSON can represent. */
 const NUMBER = fc.oneof(
   fc.double({ noNaN: true, noDefaultInfinity: true }),
   fc.maxSafeInteger(),
   fc.float({ noNaN: true, noDefaultInfinity: true }),
 );
 
-/** The share of the texts that have exactly the greatest length. */
-const LONGEST_SHARE = 0.05;
+/** The fraction of the generated texts that have exactly the maximum length. */
+const MAX_LENGTH_FRACTION = 0.05;
 
-/** Draws well-formed Unicode text of at most `bytesMax` bytes of UTF-8. The text may be empty. */
-export function drawText(rng: Rng, bytesMax: number): string {
-  const drawn = drawValue(rng, TEXT);
-  const isLongest = rng() < LONGEST_SHARE;
-  const candidate = isLongest ? drawn.repeat(bytesMax) : drawn;
+/** Generates well-formed Unicode text that takes at most `maxBytes` bytes in UTF-8. The text may be empty. */
+export function drawText(rng: Rng, maxBytes: number): string {
+  const baseText = sampleValue(rng, TEXT);
+  const shouldFillToMaximum = rng() < MAX_LENGTH_FRACTION;
+  const text = shouldFillToMaximum ? baseText.repeat(maxBytes) : baseText;
 
-  // The encoder writes only whole characters.
-  const { read, written } = new TextEncoder().encodeInto(candidate, new Uint8Array(bytesMax));
-  const padding = isLongest ? 'x'.repeat(bytesMax - written) : '';
-  return candidate.slice(0, read) + padding;
+  // The encoder stops before the first character that does not fit completely, which shows where to cut the text.
+  const buffer = new Uint8Array(maxBytes);
+  const { read: fittingLength, written: usedBytes } = new TextEncoder().encodeInto(text, buffer);
+  const padding = shouldFillToMaximum ? 'x'.repeat(maxBytes - usedBytes) : '';
+  return text.slice(0, fittingLength) + padding;
 }
 
-/** Draws a finite number, and returns its JSON text. Unlike `JSON.stringify`, the text keeps the sign of -0. */
+/** Generates a finite number, and returns its JSON text. Unlike `JSON.stringify`, the text keeps the sign of -0. */
 export function drawNumberText(rng: Rng): string {
-  const number = drawValue(rng, NUMBER);
+  const number = sampleValue(rng, NUMBER);
   return Object.is(number, -0) ? '-0' : String(number);
 }
 
-/** Draws a time-to-live in ms. Both ends of the range are included. */
+/** Generates a time-to-live in ms. Both ends of the range are included. */
 export function drawTtlMs(rng: Rng, range: { readonly min: number; readonly max: number }): number {
-  return drawValue(rng, fc.integer(range));
+  return sampleValue(rng, fc.integer(range));
 }
 
-function drawValue<T>(rng: Rng, arbitrary: fc.Arbitrary<T>): T {
-  const [value] = fc.sample(arbitrary, { seed: below(rng, 2 ** 31), numRuns: 1 });
+/** Takes one sample from a fast-check generator. The sample's seed comes from `rng`, so the result is reproducible. */
+function sampleValue<T>(rng: Rng, arbitrary: fc.Arbitrary<T>): T {
+  const seed = below(rng, 2 ** 31);
+  const [value] = fc.sample(arbitrary, { seed, numRuns: 1 });
   if (value === undefined) throw new Error('fast-check drew no value');
   return value;
 }

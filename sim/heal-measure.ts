@@ -1,6 +1,8 @@
 /**
- * What a heal costs: a few nodes of a cluster are cut off while clients write on both sides, and come back. Counts what
- * each node receives against what it lacked, in virtual time.
+ * Measures in the simulator how efficiently a cluster recovers from a network partition. A few hosts (simulated nodes)
+ * are cut off while clients write on both sides, and then the partition is healed. The measurement reports how long the
+ * hosts take to catch up, and how many records they receive compared with how many they were missing. heal.slow.test.ts
+ * checks these figures.
  */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
@@ -14,153 +16,210 @@ import { World, WORLD_DEFAULTS } from './world.ts';
 
 export interface HealTrial {
   readonly seed: number;
+  /** The number of hosts in the cluster. */
   readonly nodes: number;
-  /** nodes that were cut off, together */
+  /** The number of hosts that are cut off together. These are the hosts with the lowest numbers. */
   readonly returning: number;
-  /** records written on the other side during the cut; each node writes as many */
+  /**
+   * The number of records that the cut-off hosts miss, because the other hosts write them during the partition. All
+   * hosts, on both sides, write the same number of records.
+   */
   readonly missed: number;
-  /** writes per second that go on after the heal, one node after the other */
+  /** The rate of further writes after the partition has healed. The hosts take turns to write. */
   readonly writesPerSecond: number;
-  /** P2P stays cut */
+  /** If true, only the HTTP transport works after the partition has healed, and the P2P transport does not. */
   readonly isHttpOnly: boolean;
-  /** the first member that the first returning node asks stops at that moment, for good */
+  /** If true, the first peer from which host 0 tries to fetch its missing records freezes and never resumes. */
   readonly freezesDonor: boolean;
-  /** of each value that is written during the cut, as JSON; default 100 */
+  /** The size of the JSON text of each value that is written during the partition. Default: 100. */
   readonly valueBytes?: number;
-  /** the speed at which a node receives anti-entropy; default: no limit */
+  /** The bandwidth with which each host receives the messages that repair its state. By default, there is no limit. */
   readonly lineBytesPerMs?: number | null;
 }
 
 export interface HealFindings {
-  /** records that the worst returning node received for each that it lacked */
+  /** The number of records received for each missing record, on the worst of the cut-off hosts. The ideal is 1. */
   readonly received: number;
-  /** ms from the heal until every node has all that was written before it; null: not within the time limit */
+  /**
+   * The virtual time from the end of the partition until every host has all records that were written before then. Null
+   * if that does not happen within the time limit.
+   */
   readonly tookMs: number | null;
 }
 
 const WARM_UP_MS = 4_000;
-const CUT_MS = 10_000;
-const LIMIT_MS = 30_000;
-/** Traffic is counted for this long after all nodes have caught up. */
-const AFTERMATH_MS = 3_000;
-const POLL_MS = 5;
-/** Records in one write. */
-const PER_WRITE = 20;
-const VALUE_BYTES = 100;
-/** Keys written after the heal. */
-const FRESH = 'fresh/';
+const PARTITION_MS = 10_000;
+const CATCH_UP_TIMEOUT_MS = 30_000;
+/** Received records are still counted for this long after all hosts have caught up, to include late duplicates. */
+const EXTRA_COUNTING_MS = 3_000;
+const POLL_INTERVAL_MS = 5;
+const RECORDS_PER_WRITE = 20;
+const DEFAULT_VALUE_BYTES = 100;
+/** The prefix of the keys that are written after the partition has healed. */
+const POST_HEAL_KEY_PREFIX = 'fresh/';
 
 export function measureHeal(trial: HealTrial): HealFindings {
-  const { seed, nodes, returning, missed, writesPerSecond, isHttpOnly, freezesDonor } = trial;
-  const { valueBytes = VALUE_BYTES, lineBytesPerMs = null } = trial;
-  const world = new World({ ...WORLD_DEFAULTS, seed });
-  const counter = new Counter(nodes);
+  const { nodes: hostCount, returning: cutOffCount, isHttpOnly } = trial;
+  const world = new World({ ...WORLD_DEFAULTS, seed: trial.seed });
+  const counter = new Counter(hostCount);
+  const hosts = startCluster(world, trial, counter);
+  world.runTo(WARM_UP_MS);
+
+  // Partition the cluster, and write on both sides.
+  const isCutOff = (hostNumber: number): boolean => hostNumber < cutOffCount;
+  world.rule = (from, to) => (isCutOff(from) === isCutOff(to) ? 'pass' : 'drop');
+  const totalRecordCount = scheduleWritesDuringPartition(world, hosts, trial);
+  world.runTo(world.now + PARTITION_MS);
+
+  // Heal the partition.
+  const healedAt = world.now;
+  counter.begin(hosts);
+  let frozenHost: Host | undefined;
+  if (trial.freezesDonor) {
+    counter.onAsked = (peerId) => {
+      frozenHost ??= hosts.find(({ id }) => id === peerId);
+      frozenHost?.freeze();
+    };
+  }
+  world.rule = (_from, _to, lung) => (isHttpOnly && lung === 'p2p' ? 'drop' : 'pass');
+  const stopWriting = startSteadyWrites(world, hosts, trial.writesPerSecond);
+
+  // Wait until all hosts have caught up.
+  const haveAllCaughtUp = (): boolean =>
+    hosts.every((host) => host === frozenHost || counter.oldOf(host) >= totalRecordCount);
+  const isCaughtUpInTime = world.pollUntil(haveAllCaughtUp, healedAt + CATCH_UP_TIMEOUT_MS, POLL_INTERVAL_MS);
+  const tookMs = isCaughtUpInTime ? world.now - healedAt : null;
+  world.runTo(world.now + EXTRA_COUNTING_MS);
+  stopWriting();
+
+  const ratios = counter.received.map((count, hostNumber) => count / (counter.lacked[hostNumber] ?? 0));
+  const worstRatio = Math.max(...ratios.slice(0, cutOffCount));
+  return { received: worstRatio, tookMs };
+}
+
+function startCluster(world: World, trial: HealTrial, counter: Counter): readonly Host[] {
+  const { seed, nodes: hostCount, lineBytesPerMs = null } = trial;
   const hosts = makeHosts(world, {
     seed,
-    hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, nodes, null),
+    hosts: Array.from({ length: hostCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(seed, hostCount, null),
     wire: false,
     core: CORE_DEFAULTS,
     sabotage: {},
     watch: counter,
     keepsEvents: false,
   });
+
   for (const host of hosts) {
     host.exchanges.lineBytesPerMs = lineBytesPerMs;
     host.start();
   }
-  world.runTo(WARM_UP_MS);
-
-  world.rule = (from, to) => (from < returning === to < returning ? 'pass' : 'drop');
-  const each = Math.round(missed / (nodes - returning) / PER_WRITE);
-  for (const host of hosts)
-    for (let i = 0; i < each; i += 1)
-      world.after((i * CUT_MS) / 2 / each, () => write(host, `${host.number}/${i}`, PER_WRITE, valueBytes));
-  world.runTo(world.now + CUT_MS);
-
-  const healedAt = world.now;
-  const total = each * nodes * PER_WRITE;
-  counter.begin(hosts);
-  let frozen: Host | undefined;
-  if (freezesDonor)
-    counter.onAsked = (peer) => {
-      frozen ??= hosts.find(({ id }) => id === peer);
-      frozen?.freeze();
-    };
-  world.rule = (_from, _to, lung) => (isHttpOnly && lung === 'p2p' ? 'drop' : 'pass');
-  let isOver = false;
-  let fresh = 0;
-  const writeOn = (): void => {
-    const host = hosts[fresh % nodes];
-    if (isOver || host === undefined) return;
-    write(host, `${FRESH}${fresh}`, 1, VALUE_BYTES);
-    fresh += 1;
-    world.after(1_000 / writesPerSecond, writeOn);
-  };
-  if (writesPerSecond > 0) writeOn();
-  const hasAll = (): boolean => hosts.every((host) => host === frozen || counter.oldOf(host) >= total);
-  const isHealed = world.pollUntil(hasAll, healedAt + LIMIT_MS, POLL_MS);
-  const tookMs = isHealed ? world.now - healedAt : null;
-  world.runTo(world.now + AFTERMATH_MS);
-  isOver = true;
-  const { lacked, received } = counter;
-  const ratios = received.map((count, number) => count / (lacked[number] ?? 0));
-  return { received: Math.max(...ratios.slice(0, returning)), tookMs };
+  return hosts;
 }
 
-function write(host: Host, key: string, count: number, valueBytes: number): void {
+/** Spreads each host's writes over the first half of the partition. Returns the total number of records. */
+function scheduleWritesDuringPartition(world: World, hosts: readonly Host[], trial: HealTrial): number {
+  const { returning: cutOffCount, missed: missedRecordCount, valueBytes = DEFAULT_VALUE_BYTES } = trial;
+  const otherHostCount = hosts.length - cutOffCount;
+  const writesPerHost = Math.round(missedRecordCount / otherHostCount / RECORDS_PER_WRITE);
+
+  for (const host of hosts) {
+    for (let index = 0; index < writesPerHost; index += 1) {
+      const delayMs = (index * PARTITION_MS) / 2 / writesPerHost;
+      world.after(delayMs, () =>
+        writeRecords(host, `${host.number}/${index}`, RECORDS_PER_WRITE, valueBytes),
+      );
+    }
+  }
+  return writesPerHost * hosts.length * RECORDS_PER_WRITE;
+}
+
+/** Writes single records at a steady rate, on each host in turn. Returns a function that stops the writes. */
+function startSteadyWrites(world: World, hosts: readonly Host[], writesPerSecond: number): () => void {
+  let isStopped = false;
+  let writeCount = 0;
+
+  const writeNext = (): void => {
+    const host = hosts[writeCount % hosts.length];
+    if (isStopped || host === undefined) return;
+
+    writeRecords(host, `${POST_HEAL_KEY_PREFIX}${writeCount}`, 1, DEFAULT_VALUE_BYTES);
+    writeCount += 1;
+    world.after(1_000 / writesPerSecond, writeNext);
+  };
+
+  if (writesPerSecond > 0) writeNext();
+  return () => {
+    isStopped = true;
+  };
+}
+
+function writeRecords(host: Host, keyPrefix: string, recordCount: number, valueBytes: number): void {
+  // The two quotation marks of the JSON string count towards the size.
   const value = JSON.stringify('v'.repeat(valueBytes - 2));
-  const entries = Array.from({ length: count }, (_, i) => ({ key: `${key}/${i}`, value }));
+  const entries = Array.from({ length: recordCount }, (_, index) => ({
+    key: `${keyPrefix}/${index}`,
+    value,
+  }));
   host.write(entries, () => {});
 }
 
-/** Counts, by host, the records that it receives, including those that it already has. */
+/** Counts the records that each host receives after `startCounting` has been called. */
 export class Counter implements HostWatch {
+  /** For each host number, the number of received records, including those that the host already had. */
   readonly received: number[];
-  /** by host: records that were new to it */
+  /** For each host number, the number of received records that were new to the host. */
   readonly lacked: number[];
-  /** called when the first host starts a session with this member */
-  onAsked: (peer: string) => void = () => {};
-  /** records that were written before the heal */
-  readonly #old: number[];
-  #isOn = false;
+  /** Is called when host 0 finds that its state differs from a peer's state, and starts a repair with that peer. */
+  onAsked: (peerId: string) => void = () => {};
+  /** For each host number, how many of the records that were written before the heal the host has. */
+  readonly #preHealRecordCounts: number[];
+  #isCounting = false;
 
-  constructor(nodes: number) {
-    this.received = Array.from({ length: nodes }, () => 0);
+  constructor(hostCount: number) {
+    this.received = Array.from({ length: hostCount }, () => 0);
     this.lacked = [...this.received];
-    this.#old = [...this.received];
+    this.#preHealRecordCounts = [...this.received];
   }
 
   begin(hosts: readonly Host[]): void {
-    this.#isOn = true;
-    for (const host of hosts) this.#old[host.number] = host.core.state.size();
+    this.#isCounting = true;
+    for (const host of hosts) this.#preHealRecordCounts[host.number] = host.core.state.size();
   }
 
   oldOf(host: Host): number {
-    return this.#old[host.number] ?? 0;
+    return this.#preHealRecordCounts[host.number] ?? 0;
   }
 
-  stepped({ number }: Host, input: Input): void {
-    if (this.#isOn) this.received[number] = (this.received[number] ?? 0) + recordsIn(input);
+  stepped(host: Host, input: Input): void {
+    if (this.#isCounting) increaseCount(this.received, host, countRecords(input));
   }
 
-  durable({ number, id }: Host, put: readonly VerifiedRecord[]): void {
-    if (!this.#isOn) return;
-    for (const { dot, key } of put) {
-      if (dot.author === id) continue;
-      this.lacked[number] = (this.lacked[number] ?? 0) + 1;
-      if (!key.startsWith(FRESH)) this.#old[number] = (this.#old[number] ?? 0) + 1;
+  durable(host: Host, addedRecords: readonly VerifiedRecord[]): void {
+    if (!this.#isCounting) return;
+
+    for (const record of addedRecords) {
+      const isOwnWrite = record.dot.author === host.id;
+      if (isOwnWrite) continue;
+
+      increaseCount(this.lacked, host, 1);
+      if (!record.key.startsWith(POST_HEAL_KEY_PREFIX)) increaseCount(this.#preHealRecordCounts, host, 1);
     }
   }
 
-  emitted({ number }: Host, event: LatticeEvent): void {
-    if (this.#isOn && number === 0 && event.type === 'divergence') this.onAsked(event.peer);
+  emitted(host: Host, event: LatticeEvent): void {
+    if (this.#isCounting && host.number === 0 && event.type === 'divergence') this.onAsked(event.peer);
   }
 }
 
-function recordsIn(input: Input): number {
+function increaseCount(countsByHost: number[], host: Host, amount: number): void {
+  countsByHost[host.number] = (countsByHost[host.number] ?? 0) + amount;
+}
+
+/** Returns the number of records that an input delivers to a host's protocol core. */
+function countRecords(input: Input): number {
   if (input.type === 'gossip' || input.type === 'response-arriving') return input.records.length;
-  return input.type === 'request-received' || input.type === 'response-received'
-    ? recordsOf(input.message).length
-    : 0;
+  if (input.type === 'request-received' || input.type === 'response-received')
+    return recordsOf(input.message).length;
+  return 0;
 }

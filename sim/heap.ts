@@ -1,19 +1,25 @@
 /**
- * The world's future events, ordered by time, then by the order in which they were planned. A 4-ary heap has half the
- * levels of a binary one, and a pop compares neighbours in memory; a world of 2000 nodes has about thirty million
- * events.
+ * Provides the priority queue of future events that drives the simulation (world.ts). Events are ordered by their
+ * virtual time. Events with the same time keep the order in which they were scheduled, which makes a run deterministic.
+ *
+ * Speed matters here, because a simulation of 2000 nodes has about thirty million events. The heap therefore gives each
+ * entry four children. Such a heap has half as many levels as a binary heap, and the children that `pop` compares are
+ * adjacent in memory.
  */
 
-/** A scheduled event. A cancelled event stays in the heap, without its callback, until it is due. */
+/** An event in the queue. A cancelled event stays in the heap, without its callback, until it is due. */
 export class Planned {
+  /** The virtual time at which the event is due, in ms. */
   readonly at: number;
+  /** The position of this event in the order of scheduling, which breaks ties between events with the same time. */
   readonly sequence: number;
+  /** The function to call when the event is due, or null if the event has been cancelled. */
   run: (() => void) | null;
 
-  constructor(at: number, sequence: number, run: () => void) {
-    this.at = at;
+  constructor(dueAt: number, sequence: number, callback: () => void) {
+    this.at = dueAt;
     this.sequence = sequence;
-    this.run = run;
+    this.run = callback;
   }
 
   cancel(): void {
@@ -21,88 +27,128 @@ export class Planned {
   }
 }
 
-const ARITY = 4;
-const ROOM_MIN = 1_024;
+const CHILDREN_PER_ENTRY = 4;
+const INITIAL_CAPACITY = 1_024;
 
-/** A min-heap of events by virtual time. */
+/** A min-heap of events, ordered by virtual time. */
 export class EventHeap {
-  readonly #entries: Planned[] = [];
-  /** the entries' times, in the same order; contiguous in memory, so that comparisons are cache-friendly */
-  #times = new Float64Array(ROOM_MIN);
-  #sequence = 0;
+  readonly #events: Planned[] = [];
+  /** The due time of the event at each index. Comparisons use this copy, because it is contiguous in memory. */
+  #dueTimes = new Float64Array(INITIAL_CAPACITY);
+  #nextSequence = 0;
 
   get size(): number {
-    return this.#entries.length;
+    return this.#events.length;
   }
 
-  /** When the next event is due; Infinity when there is none. */
+  /** The time at which the next event is due, or Infinity if the heap is empty. */
   get nextAt(): number {
-    return this.#entries.length === 0 ? Infinity : (this.#times[0] ?? Infinity);
+    if (this.#events.length === 0) return Infinity;
+    return this.#dueTimes[0] ?? Infinity;
   }
 
-  push(at: number, run: () => void): Planned {
-    const entries = this.#entries;
-    const planned = new Planned(at, this.#sequence++, run);
-    let child = entries.length;
-    entries.push(planned);
-    if (child >= this.#times.length) this.#grow();
-    const times = this.#times;
-    while (child > 0) {
-      const parent = (child - 1) >> 2;
-      const above = times[parent] ?? 0;
-      const entry = entries[parent];
-      // The new entry has the highest sequence, so it loses ties.
-      if (entry === undefined || above <= at) break;
-      entries[child] = entry;
-      times[child] = above;
-      child = parent;
-    }
-    entries[child] = planned;
-    times[child] = at;
-    return planned;
+  /** Schedules a callback, and returns the event so that the caller can cancel it. */
+  push(dueAt: number, callback: () => void): Planned {
+    const event = new Planned(dueAt, this.#nextSequence, callback);
+    this.#nextSequence += 1;
+
+    this.#events.push(event);
+    if (this.#events.length > this.#dueTimes.length) this.#doubleCapacity();
+    this.#siftUp(event);
+    return event;
   }
 
+  /** Removes and returns the earliest event, or returns null if the heap is empty. */
   pop(): Planned | null {
-    const entries = this.#entries;
-    const times = this.#times;
-    const first = entries[0];
-    const last = entries.pop();
-    if (first === undefined || last === undefined) return null;
-    const { length } = entries;
-    if (length === 0) return first;
-    const { at } = last;
-    let hole = 0;
-    for (;;) {
-      let least = ARITY * hole + 1;
-      if (least >= length) break;
-      let below = times[least] ?? 0;
-      const end = Math.min(least + ARITY, length);
-      for (let other = least + 1; other < end; other += 1) {
-        const time = times[other] ?? 0;
-        if (time < below || (time === below && this.#isBefore(other, least))) {
-          below = time;
-          least = other;
-        }
-      }
-      const entry = entries[least];
-      if (entry === undefined || at < below || (at === below && last.sequence < entry.sequence)) break;
-      entries[hole] = entry;
-      times[hole] = below;
-      hole = least;
+    const earliestEvent = this.#events[0];
+    const lastEvent = this.#events.pop();
+    if (earliestEvent === undefined || lastEvent === undefined) return null;
+
+    if (this.#events.length > 0) this.#siftDown(lastEvent);
+    return earliestEvent;
+  }
+
+  /** Moves the newly appended event towards the root, until its parent is not due later than the event itself. */
+  #siftUp(event: Planned): void {
+    const events = this.#events;
+    const dueTimes = this.#dueTimes;
+    const dueAt = event.at;
+
+    let index = events.length - 1;
+    while (index > 0) {
+      // The shift is a fast integer division by `CHILDREN_PER_ENTRY`.
+      const parentIndex = (index - 1) >> 2;
+      const parentDueAt = dueTimes[parentIndex] ?? 0;
+      const parent = events[parentIndex];
+      // The new event was scheduled last, so it stays below a parent with the same time.
+      if (parent === undefined || parentDueAt <= dueAt) break;
+
+      events[index] = parent;
+      dueTimes[index] = parentDueAt;
+      index = parentIndex;
     }
-    entries[hole] = last;
-    times[hole] = at;
-    return first;
+
+    events[index] = event;
+    dueTimes[index] = dueAt;
   }
 
-  /** Breaks the tie between two entries that are due at the same time. */
-  #isBefore(a: number, b: number): boolean {
-    return (this.#entries[a]?.sequence ?? 0) < (this.#entries[b]?.sequence ?? 0);
+  /** Puts an event in place of the removed root, and moves it down until it comes before all of its children. */
+  #siftDown(event: Planned): void {
+    const events = this.#events;
+    const dueTimes = this.#dueTimes;
+    const dueAt = event.at;
+
+    let index = 0;
+    while (true) {
+      const firstChildIndex = CHILDREN_PER_ENTRY * index + 1;
+      if (firstChildIndex >= events.length) break;
+
+      const childIndex = this.#findEarliestSibling(firstChildIndex);
+      const childDueAt = dueTimes[childIndex] ?? 0;
+      const child = events[childIndex];
+      if (child === undefined) break;
+
+      const comesBeforeChild =
+        dueAt < childDueAt || (dueAt === childDueAt && event.sequence < child.sequence);
+      if (comesBeforeChild) break;
+
+      events[index] = child;
+      dueTimes[index] = childDueAt;
+      index = childIndex;
+    }
+
+    events[index] = event;
+    dueTimes[index] = dueAt;
   }
 
-  #grow(): void {
-    const grown = new Float64Array(2 * this.#times.length);
-    grown.set(this.#times);
-    this.#times = grown;
+  /** Returns the index of the earliest among the children of one entry, given the index of the first child. */
+  #findEarliestSibling(firstIndex: number): number {
+    const dueTimes = this.#dueTimes;
+    const endIndex = Math.min(firstIndex + CHILDREN_PER_ENTRY, this.#events.length);
+
+    let earliestIndex = firstIndex;
+    let earliestDueAt = dueTimes[firstIndex] ?? 0;
+    for (let index = firstIndex + 1; index < endIndex; index += 1) {
+      const dueAt = dueTimes[index] ?? 0;
+      const isEarlier =
+        dueAt < earliestDueAt || (dueAt === earliestDueAt && this.#wasScheduledBefore(index, earliestIndex));
+      if (isEarlier) {
+        earliestDueAt = dueAt;
+        earliestIndex = index;
+      }
+    }
+    return earliestIndex;
+  }
+
+  #wasScheduledBefore(index: number, otherIndex: number): boolean {
+    const sequence = this.#events[index]?.sequence ?? 0;
+    const otherSequence = this.#events[otherIndex]?.sequence ?? 0;
+    return sequence < otherSequence;
+  }
+
+  #doubleCapacity(): void {
+    const largerArray = new Float64Array(2 * this.#dueTimes.length);
+    largerArray.set(this.#dueTimes);
+    this.#dueTimes = largerArray;
   }
 }

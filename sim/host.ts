@@ -1,6 +1,11 @@
 /**
- * A simulated machine: the real core, a disk that keeps only what was synced, a clock that drifts and jumps, and both
- * lungs over the world's networks. It does the driver's duties: persist first, then reply and send.
+ * Simulates one machine of the cluster, which is called a host. A host runs the node's real protocol core, a pure state
+ * machine that turns each input into a list of effects. Everything around the core is simulated: a disk that keeps only
+ * flushed data (disk.ts), a clock that drifts and jumps, and the node's two transports, called lungs (p2p.ts and
+ * http.ts). The world (world.ts) provides virtual time and the network.
+ *
+ * The host performs the core's effects in the same way as a real node (node/runtime/driver.ts): it first makes changes
+ * durable, and only then replies to clients and sends the changes to other hosts.
  */
 import { hash } from 'node:crypto';
 import type {
@@ -18,7 +23,7 @@ import type {
   WriteOutcome,
 } from '../node/protocol/inputs-effects.ts';
 import { Core } from '../node/protocol/core.ts';
-import type { CoreOptions } from '../node/protocol/defaults.ts';
+import type { CoreModules, CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
@@ -41,66 +46,86 @@ import type { Wire } from './wire.ts';
 import { polledVector } from '../node/protocol/sync/gossip-progress.ts';
 import type { World } from './world.ts';
 
-/** The checks, which observe every host. */
+/** Is notified of what the hosts do. The simulator's checks and measurements implement this interface. */
 export interface HostWatch {
-  /** after each step of a host's core */
+  /** Is called after a host's core has processed an input. */
   stepped(host: Host, input: Input): void;
-  /** `put` is on this host's disk now, or was replaced in the same flush; `removed` was deleted from it */
-  durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void;
+  /**
+   * Is called after a host has flushed its disk.
+   *
+   * @param addedRecords the records that the flush has written, including those that the same flush has removed again
+   * @param removedRecords the records that the flush has removed
+   */
+  durable(
+    host: Host,
+    addedRecords: readonly VerifiedRecord[],
+    removedRecords: readonly VerifiedRecord[],
+  ): void;
+  /** Is called for each event that a host's core emits for logs and metrics. */
   emitted(host: Host, event: LatticeEvent): void;
-  /** a step has thrown. Absent: the error goes on to the caller */
+  /** Is called if a host's core throws an error. Without this method, the error propagates to the caller. */
   crashed?(host: Host, error: unknown): void;
 }
 
+/** The objects that all hosts of a simulation share. */
 export interface HostModules {
   readonly world: World;
-  /** every host of the world, this one included; filled before the first start */
+  /** All hosts, by host number. The list must be complete before the first host starts. */
   readonly hosts: readonly Host[];
+  /** All hosts, by node id. Each host adds itself when it is created. */
   readonly byId: Map<NodeId, Host>;
   readonly batches: Batches;
   readonly wire: Wire;
-  /** null: hosts share no record objects */
+  /** Lets the hosts share one object for each record, which saves memory. If null, each host has its own objects. */
   readonly sharedRecords: SharedRecords | null;
   readonly topology: Topology;
   readonly watch: HostWatch | null;
 }
 
+/** Deliberate bugs, with which tests prove that the simulator's checks can fail. */
 export interface PlantedBugs {
-  /** acknowledges a write before the disk has it */
+  /** If true, the host acknowledges a write before the write is on its disk. */
   readonly repliesEarly?: boolean;
-  /** a kill loses the newest half of the records on disk */
+  /** If true, killing the host removes the newer half of the records from its disk. */
   readonly forgetsOnKill?: boolean;
 }
 
 export interface HostOptions {
+  /** The host's position in the cluster, starting at 0. */
   readonly number: number;
+  /** The seed of the simulation, from which the host derives its key and its random numbers. */
   readonly seed: number;
   readonly core: CoreOptions;
-  /** a disk sync, in ms */
+  /** How long a flush of the disk takes. */
   readonly flushMs: number;
-  /** planted bugs, so that the checks can be seen failing */
   readonly sabotage: PlantedBugs;
-  /** how often the P2P lung dials a lost peer, in ms */
+  /** How often the P2P lung tries to reconnect to a lost peer. */
   readonly redialMs: number;
-  /** time limit of an exchange or a poll, in ms */
+  /** How long a request or a poll waits for its response. */
   readonly timeoutMs: number;
-  /** how much faster than the world its clock runs, in millionths */
+  /** How much faster the host's clock runs than virtual time, in parts per million. */
   readonly driftPpm: number;
-  /** keeps every event of the core with its time; else they are only counted */
+  /** If true, the host keeps every event of its core in `Host.events`. Otherwise, events are only counted. */
   readonly keepsEvents: boolean;
 }
 
-/** How many of each kind of event, and the round trips of its sessions. */
 export interface HostCounters {
+  /** The number of events of each type that the core has emitted. */
   readonly events: Map<LatticeEvent['type'], number>;
+  /** The number of anti-entropy sessions, in which two hosts compare their states and repair the difference. */
   sessions: number;
+  /** The total number of round trips in those sessions. */
   roundTrips: number;
 }
 
-/** 2026-01-01, so that stamps look like stamps */
+/** The wall-clock time at which every simulation begins. It is 2026-01-01, so that timestamps look realistic. */
 export const EPOCH_MS = 1_767_225_600_000;
 
-const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
+/** How long a stopping host waits for the other members to acknowledge its shutdown notice. */
+const SHUTDOWN_NOTICE_TIMEOUT_MS = 1_000;
+
+/** The number that represents each type of input in the trace, whose hash shows whether two runs were identical. */
+const INPUT_TRACE_CODES: Readonly<Record<Input['type'], number>> = {
   start: 1,
   timer: 2,
   lung: 3,
@@ -121,7 +146,7 @@ const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
   relayed: 19,
 };
 
-/** One simulated machine: a core with its disk, clock and both lungs. */
+/** One simulated machine: a protocol core with its disk, its clock and both lungs. */
 export class Host implements ExchangeMachine, HttpMachine {
   readonly id: NodeId;
   readonly number: number;
@@ -129,44 +154,53 @@ export class Host implements ExchangeMachine, HttpMachine {
   readonly http: HttpLung;
   readonly exchanges: Exchanges;
   readonly disk: Disk;
-  /** its clock offset, not counting drift, in ms; may be changed at any time */
+  /** How far the host's clock is ahead, in addition to its drift. Changing this value makes the clock jump. */
   clockOffsetMs = 0;
-  /** how many more records of other members fit on its disk; may be changed at any time */
+  /** How many more records from other members fit on the disk. Lowering this value simulates a full disk. */
   room = Infinity;
+  /** The core's events with their virtual times. The list stays empty unless the option `keepsEvents` is set. */
   readonly events: { readonly at: number; readonly event: LatticeEvent }[] = [];
-  /** alters this machine's outgoing messages; null: it is honest */
+  /** Falsifies this host's outgoing messages, which makes the host a malicious member. Null for an honest host. */
   liar: Liar | null = null;
   readonly counters: HostCounters = { events: new Map(), sessions: 0, roundTrips: 0 };
-  readonly #modules: HostModules;
+  readonly #dependencies: HostModules;
   readonly #options: HostOptions;
   readonly #identity: SigningIdentity;
-  /** its milliseconds per millisecond of the world */
-  readonly #rate: number;
-  #life = 0;
+  /** The number of milliseconds that pass on the host's clock in one millisecond of virtual time. */
+  readonly #clockRate: number;
+  /** Increases with every start and every kill, so that callbacks from before a restart can be dropped. */
+  #incarnation = 0;
   #isUp = false;
   #core: Core;
   readonly #timers = new Map<TimerName, Planned>();
-  #writes = new Map<number, (outcome: WriteOutcome) => void>();
-  #stalled: (() => void)[] | null = null;
-  #next = 1;
-  /** the unfinished recovery, which a real node keeps in a file */
+  /** The callback of each write that has no outcome yet, by request number. */
+  #pendingWrites = new Map<number, (outcome: WriteOutcome) => void>();
+  /** The tasks that have arrived while the host is frozen, or null if the host is not frozen. */
+  #tasksWhileFrozen: (() => void)[] | null = null;
+  #nextRequestNumber = 1;
+  /** Describes a recovery from lost data that has not finished, or is null. A real node keeps this in a file. */
   #recovery: RecoveryPlan | null = null;
 
-  constructor(modules: HostModules, options: HostOptions) {
-    this.#modules = modules;
+  constructor(dependencies: HostModules, options: HostOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.number = options.number;
-    this.#rate = 1 + options.driftPpm / 1e6;
-    this.#identity = identityFromSeed(
-      Buffer.from(hash('sha256', `host ${options.seed} ${options.number}`, 'hex'), 'hex'),
-    );
+    this.#clockRate = 1 + options.driftPpm / 1e6;
+
+    const keySeedHex = hash('sha256', `host ${options.seed} ${options.number}`, 'hex');
+    this.#identity = identityFromSeed(Buffer.from(keySeedHex, 'hex'));
     this.id = this.#identity.id;
-    modules.byId.set(this.id, this);
-    const { world, batches, wire, hosts, topology } = modules;
+    dependencies.byId.set(this.id, this);
+
+    const { world, batches, wire, hosts, topology } = dependencies;
     const { redialMs, timeoutMs } = options;
     this.exchanges = new Exchanges({ world, wire }, { timeoutMs }, this);
     this.http = new HttpLung(
-      { world, beacon: (known) => this.#beacon(known), root: () => this.#core.state.root() },
+      {
+        world,
+        beacon: (requesterRoot) => this.#createBeacon(requesterRoot),
+        root: () => this.#core.state.root(),
+      },
       { timeoutMs },
       this,
     );
@@ -175,19 +209,22 @@ export class Host implements ExchangeMachine, HttpMachine {
         world,
         batches,
         wire,
-        machine: (number) => hostOf(hosts, number),
+        machine: (hostNumber) => getHostByNumber(hosts, hostNumber),
         onDown: (peer) => this.exchanges.failAll(peer, 'p2p'),
       },
       { neighbours: topology.p2p[this.number] ?? [], redialMs },
       this,
     );
+
     this.disk = new Disk({
-      metadata: () => this.#core.metadata(),
-      sync: (done) => void this.later(options.flushMs, done),
-      durable: (put, removed) => this.#durable(put, removed),
-      perform: (effect) => this.#perform(effect),
+      getMetadata: () => this.#core.metadata(),
+      startFlush: (onFlushed) => {
+        this.later(options.flushMs, onFlushed);
+      },
+      onDurable: (added, removed) => this.#handleFlush(added, removed),
+      performEffect: (effect) => this.#performEffect(effect),
     });
-    this.#core = this.#newCore();
+    this.#core = this.#createCore();
   }
 
   get core(): ReadView {
@@ -198,112 +235,140 @@ export class Host implements ExchangeMachine, HttpMachine {
     return this.#isUp;
   }
 
+  /** Whether the host is frozen by `freeze` or `stall`. */
   get isStalled(): boolean {
-    return this.#stalled !== null;
+    return this.#tasksWhileFrozen !== null;
   }
 
   get life(): number {
-    return this.#life;
+    return this.#incarnation;
   }
 
-  /** The core's local health multiplier. */
+  /** The factor, from 1 to 9, by which the core lengthens its timeouts because it considers itself overloaded. */
   get health(): number {
-    return this.#core.healthAt(this.#modules.world.now * this.#rate);
+    return this.#core.healthAt(this.#dependencies.world.now * this.#clockRate);
   }
 
-  /** ms since the epoch, by this host's own clock */
+  /** Returns the time on this host's wall clock, in ms since the epoch. */
   wallMs(): number {
-    return EPOCH_MS + Math.floor(this.#modules.world.now * this.#rate) + this.clockOffsetMs;
+    return EPOCH_MS + Math.floor(this.#dependencies.world.now * this.#clockRate) + this.clockOffsetMs;
   }
 
+  /**
+   * Starts the node with a new core, which loads its state from the disk.
+   *
+   * @param loss describes the records that the disk has lost, or is null if the disk is intact
+   * @param conditions anything else that a real node would find in its state directory
+   */
   start(loss: Loss | null = null, conditions: Omit<StartConditions, 'loss' | 'recovery'> = {}): void {
-    this.#life += 1;
+    this.#incarnation += 1;
     this.#isUp = true;
-    this.#core = this.#newCore();
+
+    this.#core = this.#createCore();
     const { records, meta } = this.disk.image;
-    const kept = [...records].map(([serial, record]) => ({ serial, bytes: keptForm(record) }));
-    this.#core.load(meta, kept, this.wallMs());
+    const storedRecords = [...records].map(([serial, record]) => ({ serial, bytes: keptForm(record) }));
+    this.#core.load(meta, storedRecords, this.wallMs());
+
     this.step({ type: 'start', loss, recovery: this.#recovery, ...conditions });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });
     this.step({ type: 'lung', lung: 'p2p', state: 'up', reason: 'simulated' });
-    for (const number of this.#modules.topology.http[this.number] ?? []) {
-      const { id } = hostOf(this.#modules.hosts, number);
-      this.step({ type: 'link', peer: id, lung: 'http', state: 'up', reason: 'simulated' });
+
+    // An HTTP link is only a known address, so these links are up at once. The P2P lung has to connect first.
+    const { topology, hosts } = this.#dependencies;
+    for (const peerNumber of topology.http[this.number] ?? []) {
+      const peer = getHostByNumber(hosts, peerNumber);
+      this.step({ type: 'link', peer: peer.id, lung: 'http', state: 'up', reason: 'simulated' });
     }
     this.p2p.start();
   }
 
   /**
-   * SIGKILL or a power cut: memory, timers and links are gone at once, the disk keeps what was synced. Peers see their
-   * connections reset if packets pass.
+   * Simulates SIGKILL or a power cut. The memory, the timers and the connections are lost at once, and the disk keeps
+   * what has been flushed. Peers notice that their connections are reset, unless the network drops those packets.
    *
-   * @param keepsSyncing whether a sync under way had reached the disk
+   * @param doesFlushComplete whether a flush that is in progress still reaches the disk
    */
-  kill(keepsSyncing = false): void {
-    this.#life += 1;
+  kill(doesFlushComplete = false): void {
+    this.#incarnation += 1;
     this.#isUp = false;
-    this.#stalled = null;
+    this.#tasksWhileFrozen = null;
+
     for (const timer of this.#timers.values()) timer.cancel();
     this.#timers.clear();
-    this.#writes = new Map();
+    this.#pendingWrites = new Map();
     this.exchanges.stop();
     this.http.stop();
     this.p2p.stop();
-    const { put, removed } = this.disk.crash(keepsSyncing);
-    this.#modules.watch?.durable(this, put, removed);
-    if (this.#options.sabotage.forgetsOnKill === true) this.#forgetHalf();
+
+    const { added, removed } = this.disk.crash(doesFlushComplete);
+    this.#dependencies.watch?.durable(this, added, removed);
+    if (this.#options.sabotage.forgetsOnKill === true) this.#dropNewerHalfOfRecords();
   }
 
   /**
-   * SIGTERM: the host signs a record that it is stopping. It exits once all reachable members have it, or after 1 s.
+   * Simulates a graceful shutdown after SIGTERM. The host writes a record that announces its shutdown, and exits when
+   * all reachable members have that record, or after one second.
    */
   stop(shutdown: ShutdownState = 'stopped'): void {
-    const request = this.#next++;
-    this.#writes.set(request, () => void this.later(0, () => this.kill()));
-    const acks: AckDemand = { need: Math.max(2, this.#core.members().reachable), timeoutMs: 1_000 };
+    const request = this.#takeRequestNumber();
+    this.#pendingWrites.set(request, () => {
+      this.later(0, () => this.kill());
+    });
+
+    // The count includes this host, so the minimum of 2 makes the host wait for at least one other member.
+    const requiredAcks = Math.max(2, this.#core.members().reachable);
+    const acks: AckDemand = { need: requiredAcks, timeoutMs: SHUTDOWN_NOTICE_TIMEOUT_MS };
     const writes = [{ request, entries: [], precondition: null, acks, shutdown }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
-  /** Applies an operator's verdict about other members. */
+  /** Submits an operator's decision about other members, such as a revocation. */
   judge(verdict: MemberVerdict): void {
-    const writes = [{ request: this.#next++, entries: [], precondition: null, acks: null, verdict }];
+    const request = this.#takeRequestNumber();
+    const writes = [{ request, entries: [], precondition: null, acks: null, verdict }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
-  /** This host's own signature, for records that an honest host would not make. */
+  /** Signs any bytes with this host's key, so that a test can create records that an honest host would not write. */
   signAs(bytes: Uint8Array): Uint8Array {
     return this.#identity.sign(bytes);
   }
 
-  /** Hands records to this host as if a member had gossiped them. */
+  /** Passes records to the core as if its first peer had sent them by gossip. Does nothing if the host has no peer. */
   plant(records: readonly VerifiedRecord[]): void {
     const [peer] = this.#core.peers();
     if (peer !== undefined) this.step({ type: 'gossip', peer: peer.id, records });
   }
 
-  /** Takes a backup of the disk, for a later `restore`. */
+  /** Returns a copy of the disk, for a later call of `restore`. */
   backup(): DiskImage {
     return this.disk.backup();
   }
 
-  /** Puts a backup in place of a stopped host's disk. */
+  /** Replaces the contents of the disk with a backup. The host must not be running. */
   restore(backup: DiskImage): void {
     this.disk.restore(backup);
   }
 
-  /** Kills the host and starts it with an empty store. The copy of its member list survives by default. */
+  /**
+   * Kills the host, and starts it again with an empty store. A real node also saves its list of members in a separate
+   * file, which survives unless `keepsMemberFile` is false.
+   */
   restartWithoutStore({ keepsMemberFile } = { keepsMemberFile: true }): void {
-    const saved = keepsMemberFile ? this.#core.getMemberSnapshot() : null;
+    const memberFile = keepsMemberFile ? this.#core.getMemberSnapshot() : null;
     this.kill();
     this.restore({ records: new Map(), meta: null });
-    this.#recovery = { formerMembers: saved?.counting ?? [], isMemberListCurrent: saved !== null };
+    this.#recovery = { formerMembers: memberFile?.counting ?? [], isMemberListCurrent: memberFile !== null };
 
-    const savedCertificates = saved?.certificates.flatMap((record) => verifyRecord(record) ?? []) ?? [];
-    this.start({ atMs: this.wallMs(), members: saved?.heard ?? null }, { savedCertificates });
+    const certificates = memberFile?.certificates ?? [];
+    const savedCertificates = certificates
+      .map((record) => verifyRecord(record))
+      .filter((record) => record !== null);
+    const loss: Loss = { atMs: this.wallMs(), members: memberFile?.heard ?? null };
+    this.start(loss, { savedCertificates });
   }
 
-  /** Kills the host and starts it from a copy of its whole state directory. */
+  /** Kills the host, and starts it again as if its whole state directory had been replaced with an older copy. */
   restartFromCopy(backup: DiskImage): void {
     this.kill();
     this.restore(backup);
@@ -311,93 +376,145 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.start();
   }
 
-  /** SIGSTOP, then SIGCONT after `ms`. The host then handles everything that arrived in the meantime. */
-  stall(ms: number): void {
-    this.#modules.world.after(ms, this.freeze());
+  /** Freezes the host for some time, like SIGSTOP followed by SIGCONT. */
+  stall(durationMs: number): void {
+    const resume = this.freeze();
+    this.#dependencies.world.after(durationMs, resume);
   }
 
-  /** SIGSTOP. @returns a function that resumes the host; it does nothing if the host was down or stopped already */
+  /**
+   * Freezes the host, like SIGSTOP.
+   *
+   * @returns a function that resumes the host, which then handles everything that has arrived in the meantime. The
+   *   function does nothing if the host was down or already frozen, or has been killed since.
+   */
   freeze(): () => void {
-    if (!this.#isUp || this.#stalled !== null) return () => {};
-    this.#stalled = [];
-    const life = this.#life;
+    if (!this.#isUp || this.#tasksWhileFrozen !== null) return () => {};
+    this.#tasksWhileFrozen = [];
+    const frozenIncarnation = this.#incarnation;
+
     return () => {
-      if (this.#life !== life) return;
-      const waiting = this.#stalled ?? [];
-      this.#stalled = null;
-      for (const run of waiting) if (this.#life === life) run();
+      if (this.#incarnation !== frozenIncarnation) return;
+
+      const tasks = this.#tasksWhileFrozen ?? [];
+      this.#tasksWhileFrozen = null;
+      for (const task of tasks) {
+        // An earlier task may have killed the host.
+        if (this.#incarnation === frozenIncarnation) task();
+      }
     };
   }
 
-  /** @param acknowledged called once the write is durable here, or refused */
+  /**
+   * Submits a client's write.
+   *
+   * @param onOutcome is called when the write has succeeded or failed. It is never called if the host is down, or is
+   *   killed first.
+   * @param acks the members that must acknowledge the write, or null if this host's disk is enough
+   */
   write(
     entries: readonly WriteEntry[],
-    acknowledged: (outcome: WriteOutcome) => void,
+    onOutcome: (outcome: WriteOutcome) => void,
     acks: AckDemand | null = null,
     precondition: Precondition | null = null,
   ): void {
-    const request = this.#next++;
-    this.#writes.set(request, acknowledged);
+    const request = this.#takeRequestNumber();
+    this.#pendingWrites.set(request, onOutcome);
     const writes = [{ request, entries, precondition, acks }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
+  /** Forces the host to use one lung, as an operator can. Null restores the automatic choice. */
   force(mode: 'P2P' | 'HTTP' | null): void {
     this.receive(() => this.step({ type: 'force', mode }));
   }
 
-  receive(run: () => void): void {
+  /** Runs a task on this host. A frozen host runs the task when it resumes, and a host that is down drops the task. */
+  receive(task: () => void): void {
     if (!this.#isUp) return;
-    if (this.#stalled === null) run();
-    else this.#stalled.push(run);
+    if (this.#tasksWhileFrozen === null) task();
+    else this.#tasksWhileFrozen.push(task);
   }
 
-  later(ms: number, run: () => void): Planned {
-    const life = this.#life;
-    return this.#modules.world.after(ms / this.#rate, () => {
-      if (this.#life === life) this.receive(run);
+  /** Runs a task after a delay on this host's own clock, unless the host is killed first. */
+  later(delayMs: number, task: () => void): Planned {
+    const incarnationAtStart = this.#incarnation;
+    return this.#dependencies.world.after(delayMs / this.#clockRate, () => {
+      if (this.#incarnation === incarnationAtStart) this.receive(task);
     });
   }
 
+  /** Passes one input to the core, and performs or queues the resulting effects. */
   step(input: Input): void {
-    const { world, watch, topology } = this.#modules;
+    const { world, watch, topology } = this.#dependencies;
     if (!this.#isUp) return;
-    world.trace.step(world.now, this.number, INPUT_CODES[input.type]);
+
+    world.trace.step(world.now, this.number, INPUT_TRACE_CODES[input.type]);
+    // A malicious host remembers each request, so that it can falsify the response later.
     if (input.type === 'request-received') this.liar?.asked(input);
-    const seeds = topology.http[this.number]?.length ?? 0;
-    const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate, seeds };
-    for (const effect of this.#effectsOf(input, now)) this.#take(effect);
+
+    // The core's `seeds` is the number of other nodes that a real node's settings would point to.
+    const configuredPeerCount = topology.http[this.number]?.length ?? 0;
+    const now: Now = {
+      wallMs: this.wallMs(),
+      monotonicMs: world.now * this.#clockRate,
+      seeds: configuredPeerCount,
+    };
+    for (const effect of this.#stepCore(input, now)) this.#dispatchEffect(effect);
+
+    // The host may have been killed during this step.
     if (this.#isUp) watch?.stepped(this, input);
   }
 
-  #effectsOf(input: Input, now: Now): readonly Effect[] {
+  /** Returns the core's effects for an input. An error in the core goes to the observer, if that handles crashes. */
+  #stepCore(input: Input, now: Now): readonly Effect[] {
     try {
       return this.#core.step(input, now);
     } catch (error) {
-      const { watch } = this.#modules;
+      const { watch } = this.#dependencies;
       if (watch?.crashed === undefined) throw error;
       watch.crashed(this, error);
       return [];
     }
   }
 
-  #newCore(): Core {
-    const { seed, number, core } = this.#options;
-    const rng = rngOf(seed * 100_000 + number);
-    const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
-    const { sharedRecords } = this.#modules;
-    const shared = sharedRecords === null ? {} : { sharedRecords: sharedRecords.find };
-    const hasHeadroom = (): boolean => this.room > 0;
-    const disk = { hasHeadroom, tryReserve: (): boolean => hasHeadroom() && (this.room -= 1) >= 0 };
-    return new Core({ self: this.id, sign, rng, disk, ...shared }, core);
+  #takeRequestNumber(): number {
+    const requestNumber = this.#nextRequestNumber;
+    this.#nextRequestNumber += 1;
+    return requestNumber;
   }
 
-  #take(effect: Effect): void {
+  #createCore(): Core {
+    const { seed, number: hostNumber, core: coreOptions } = this.#options;
+    // Each host of each simulation gets its own sequence of random numbers.
+    const rng = rngOf(seed * 100_000 + hostNumber);
+    const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
+
+    const hasHeadroom = (): boolean => this.room > 0;
+    const tryReserve = (): boolean => {
+      if (!hasHeadroom()) return false;
+      this.room -= 1;
+      return this.room >= 0;
+    };
+
+    const { sharedRecords } = this.#dependencies;
+    const coreDependencies: CoreModules = {
+      self: this.id,
+      sign,
+      rng,
+      disk: { hasHeadroom, tryReserve },
+    };
+    if (sharedRecords === null) return new Core(coreDependencies, coreOptions);
+    return new Core({ ...coreDependencies, sharedRecords: sharedRecords.find }, coreOptions);
+  }
+
+  /** Performs an effect immediately, or after the pending flushes if the effect could reveal unflushed data. */
+  #dispatchEffect(effect: Effect): void {
     switch (effect.type) {
       case 'persist':
         return this.disk.persist(effect);
       case 'reply':
-        if (this.#options.sabotage.repliesEarly === true) return this.#perform(effect);
+        if (this.#options.sabotage.repliesEarly === true) return this.#performEffect(effect);
         return this.disk.afterDurable(effect);
       case 'publish':
       case 'acknowledge':
@@ -411,107 +528,132 @@ export class Host implements ExchangeMachine, HttpMachine {
       case 'view':
       case 'timer':
       case 'emit':
-        return this.#perform(effect);
+        return this.#performEffect(effect);
     }
   }
 
-  #perform(truth: Effect): void {
-    const effect = this.liar?.told(truth) ?? truth;
+  #performEffect(honestEffect: Effect): void {
+    // A malicious host may replace the effect with a falsified version.
+    const effect = this.liar?.told(honestEffect) ?? honestEffect;
+
     switch (effect.type) {
       case 'persist':
+        // `#dispatchEffect` passes this effect to the disk, so it never arrives here.
         return;
       case 'reply': {
-        const acknowledged = this.#writes.get(effect.request);
-        this.#writes.delete(effect.request);
-        return acknowledged?.(effect.outcome);
+        const onOutcome = this.#pendingWrites.get(effect.request);
+        this.#pendingWrites.delete(effect.request);
+        return onOutcome?.(effect.outcome);
       }
       case 'publish':
         return this.p2p.publish(effect.records, effect.awaited);
       case 'acknowledge':
-        return this.p2p.acknowledge(this.#host(effect.peer), effect);
+        return this.p2p.acknowledge(this.#getHostById(effect.peer), effect);
       case 'relay':
-        return this.p2p.relay(this.#host(effect.peer), effect);
-      case 'view':
-        return this.p2p.want(effect.peers?.map((id) => this.#host(id).number) ?? null);
+        return this.p2p.relay(this.#getHostById(effect.peer), effect);
+      case 'view': {
+        // This effect restricts the P2P lung to certain peers. Null allows all peers.
+        const peerNumbers = effect.peers?.map((id) => this.#getHostById(id).number) ?? null;
+        return this.p2p.want(peerNumbers);
+      }
       case 'beat':
-        return this.p2p.beat(this.#host(effect.peer), effect.beacon);
+        return this.p2p.beat(this.#getHostById(effect.peer), effect.beacon);
       case 'poll':
-        return this.http.poll(this.#host(effect.peer), effect.root, effect.waitMs);
+        return this.http.poll(this.#getHostById(effect.peer), effect.root, effect.waitMs);
       case 'send-request':
-        return this.exchanges.ask(this.#host(effect.peer), effect.lung, effect.exchange, effect.message);
+        return this.exchanges.ask(
+          this.#getHostById(effect.peer),
+          effect.lung,
+          effect.exchange,
+          effect.message,
+        );
       case 'send-response':
         return this.exchanges.answer(effect.exchange, effect.message);
       case 'reset':
-        return this.p2p.reset(this.#host(effect.peer).number);
+        return this.p2p.reset(this.#getHostById(effect.peer).number);
       case 'timer':
         return this.#setTimer(effect.timer, effect.afterMs);
       case 'emit':
-        return this.#note(effect.event);
+        return this.#handleEvent(effect.event);
     }
   }
 
-  #durable(put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void {
-    const { sharedRecords, watch } = this.#modules;
-    if (sharedRecords !== null) for (const record of put) sharedRecords.add(record);
-    watch?.durable(this, put, removed);
+  #handleFlush(addedRecords: readonly VerifiedRecord[], removedRecords: readonly VerifiedRecord[]): void {
+    const { sharedRecords, watch } = this.#dependencies;
+    if (sharedRecords !== null) {
+      for (const record of addedRecords) sharedRecords.add(record);
+    }
+    watch?.durable(this, addedRecords, removedRecords);
+
+    // Peers' long polls wait for this host's Merkle root to change, and may now get their responses.
     this.http.wake(this.#core.state.root());
   }
 
-  #note(event: LatticeEvent): void {
-    const { events } = this.counters;
-    events.set(event.type, (events.get(event.type) ?? 0) + 1);
+  #handleEvent(event: LatticeEvent): void {
+    const eventCounts = this.counters.events;
+    eventCounts.set(event.type, (eventCounts.get(event.type) ?? 0) + 1);
+
     if (event.type === 'recovered') this.#recovery = null;
     if (event.type === 'reconciliation') {
       this.counters.sessions += 1;
       this.counters.roundTrips += event.roundTrips;
     }
-    this.#modules.watch?.emitted(this, event);
-    if (this.#options.keepsEvents) this.events.push({ at: this.#modules.world.now, event });
+
+    this.#dependencies.watch?.emitted(this, event);
+    if (this.#options.keepsEvents) this.events.push({ at: this.#dependencies.world.now, event });
   }
 
-  #setTimer(timer: TimerName, afterMs: number | null): void {
-    this.#timers.get(timer)?.cancel();
+  /** Replaces the timer with this name. If `afterMs` is null, the timer is only cancelled. */
+  #setTimer(name: TimerName, afterMs: number | null): void {
+    this.#timers.get(name)?.cancel();
     if (afterMs === null) {
-      this.#timers.delete(timer);
+      this.#timers.delete(name);
       return;
     }
-    this.#timers.set(
-      timer,
-      this.later(afterMs, () => this.step({ type: 'timer', timer })),
-    );
+
+    const timer = this.later(afterMs, () => this.step({ type: 'timer', timer: name }));
+    this.#timers.set(name, timer);
   }
 
-  /** @param known the root that the asker has */
-  #beacon(known: Digest): Beacon {
+  /**
+   * Creates the summary of this host's state (a beacon) for the response to an HTTP poll.
+   *
+   * @param requesterRoot the Merkle root of the polling host. The beacon includes the version vector, which lists the
+   *   records that this host has seen, only if the two roots differ.
+   */
+  #createBeacon(requesterRoot: Digest): Beacon {
     const { state } = this.#core;
-    const truth = {
+    const honestBeacon = {
       root: state.root(),
       records: state.recordCount(),
       wallMs: this.wallMs(),
       isWatching: false,
       isResting: false,
       ...this.#core.syncFlags,
-      vector: state.root() === known ? null : polledVector(state.vector),
+      vector: state.root() === requesterRoot ? null : polledVector(state.vector),
     };
-    return this.liar?.beacon(truth, null) ?? truth;
+    return this.liar?.beacon(honestBeacon, null) ?? honestBeacon;
   }
 
-  #forgetHalf(): void {
+  /** Implements the planted bug `forgetsOnKill`. Newer records have higher serial numbers. */
+  #dropNewerHalfOfRecords(): void {
     const { records, meta } = this.disk.backup();
     const serials = [...records.keys()].toSorted((a, b) => a - b);
-    const kept = new Set(serials.slice(0, serials.length / 2));
-    this.disk.restore({ records: new Map([...records].filter(([serial]) => kept.has(serial))), meta });
+    const olderSerials = new Set(serials.slice(0, serials.length / 2));
+
+    const olderRecords = [...records].filter(([serial]) => olderSerials.has(serial));
+    this.disk.restore({ records: new Map(olderRecords), meta });
   }
 
-  #host(id: NodeId): Host {
-    const host = this.#modules.byId.get(id);
+  #getHostById(id: NodeId): Host {
+    const host = this.#dependencies.byId.get(id);
     if (host === undefined) throw new RangeError(`no host ${id}`);
     return host;
   }
 }
 
-function hostOf(hosts: readonly Host[], number: number): Host {
-  const host = hosts[number];
-  if (host === undefined) throw new RangeError(`no host ${number}`);
+function getHostByNumber(hosts: readonly Host[], hostNumber: number): Host {
+  const host = hosts[hostNumber];
+  if (host === undefined) throw new RangeError(`no host ${hostNumber}`);
   return host;
 }

@@ -1,6 +1,10 @@
 /**
- * The polling part of a simulated machine's HTTP lung. Polls are conditional: the peer holds one until its root
- * changes.
+ * Simulates the polls of a machine's HTTP lung. A lung is one of the node's two transports, libp2p or HTTP. Each
+ * simulated machine (host.ts) owns one `HttpLung`. All other HTTP requests are simulated in exchanges.ts.
+ *
+ * A poll carries the Merkle root of the requester's records. If the peer has the same root, the peer may delay its
+ * response until its root changes, which is called a long poll. The response is a beacon, which is a summary of the
+ * peer's state.
  */
 import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import type { Digest } from '../node/protocol/ids.ts';
@@ -14,105 +18,140 @@ export interface HttpMachine extends Machine {
 
 export interface HttpModules {
   readonly world: World;
-  /** the machine's current beacon, for an asker with this root */
-  readonly beacon: (known: Digest) => Beacon;
+  /** Creates the beacon with which this machine responds to a requester that has the given root. */
+  readonly beacon: (requesterRoot: Digest) => Beacon;
+  /** Returns this machine's current Merkle root. */
   readonly root: () => Digest;
 }
 
 export interface HttpOptions {
-  /** a poll times out this long after its answer was due, in ms */
+  /** How long a poll waits for its response, in addition to the time for which the peer may delay that response. */
   readonly timeoutMs: number;
 }
 
-interface HeldPoll {
-  readonly root: Digest;
-  readonly answer: () => void;
-  readonly end: Planned;
+/** A long poll that this machine has received, and whose response it is delaying. */
+interface PendingPoll {
+  readonly requesterRoot: Digest;
+  readonly respond: () => void;
+  /** Sends the response when the longest allowed delay is over. */
+  readonly deadlineTimer: Planned;
 }
 
 /**
- * A request and its answer with their headers, in bytes: measured on the HTTP lung, a signed poll and its 304 or short
- * JSON.
+ * The combined size of a poll and its response, including headers. It was measured on the real HTTP lung, for a signed
+ * poll whose response is a 304 or a short JSON body.
  */
 const POLL_BYTES = 700;
 
-/** One host's simulated polls and HTTP links. */
+/** Sends one machine's polls, and responds to the polls of its peers. */
 export class HttpLung {
-  readonly #modules: HttpModules;
+  readonly #dependencies: HttpModules;
   readonly #options: HttpOptions;
   readonly #self: HttpMachine;
-  #held: HeldPoll[] = [];
+  #pendingPolls: PendingPoll[] = [];
 
-  constructor(modules: HttpModules, options: HttpOptions, self: HttpMachine) {
-    this.#modules = modules;
+  constructor(dependencies: HttpModules, options: HttpOptions, self: HttpMachine) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#self = self;
   }
 
+  /** Drops the pending long polls without responding, because the machine's process has ended. */
   stop(): void {
-    this.#held = [];
+    this.#pendingPolls = [];
   }
 
-  poll(peer: HttpMachine, root: Digest, waitMs: number): void {
-    const { world } = this.#modules;
+  /**
+   * Polls a peer, and reports the result to this machine's protocol core: the input `peer-seen` on success, or the
+   * input `silent` on failure.
+   *
+   * @param maxWaitMs How long the peer may delay its response while its root equals `ownRoot`.
+   */
+  poll(peer: HttpMachine, ownRoot: Digest, maxWaitMs: number): void {
+    const { world } = this.#dependencies;
     const self = this.#self;
     const sentAt = world.now;
     world.traffic.sent('poll', POLL_BYTES, self.number, peer.number, 'http');
-    let isOver = false;
-    const silent = (reason: string): void => {
-      if (isOver) return;
-      isOver = true;
+
+    // Only the first result counts, because a response may arrive twice or after the timeout.
+    let isFinished = false;
+    const reportFailure = (reason: string): void => {
+      if (isFinished) return;
+      isFinished = true;
       self.step({ type: 'silent', peer: peer.id, lung: 'http', reason });
     };
-    const timeout = self.later(waitMs + this.#options.timeoutMs, () => silent('timeout'));
+    const timeoutTimer = self.later(maxWaitMs + this.#options.timeoutMs, () => reportFailure('timeout'));
+
+    const reportSuccess = (beacon: Beacon): void => {
+      if (isFinished) return;
+      isFinished = true;
+      timeoutTimer.cancel();
+      // A long poll does not measure the round-trip time, because the peer may have delayed its response.
+      const rttMs = maxWaitMs > 0 ? null : world.now - sentAt;
+      self.step({ type: 'peer-seen', peer: peer.id, lung: 'http', rttMs, beacon });
+    };
+
     world.request(self.number, peer.number, 'http', () => {
-      if (!peer.isUp) return this.#refused(peer, () => silent('refused'));
-      peer.receive(() => {
-        peer.http.#serve(root, waitMs, () => {
-          const beacon = peer.http.#modules.beacon(root);
-          const { life } = self;
-          world.send(peer.number, self.number, 'http', () => {
-            self.receive(() => {
-              if (isOver || self.life !== life) return;
-              isOver = true;
-              timeout.cancel();
-              const rttMs = waitMs > 0 ? null : world.now - sentAt;
-              self.step({ type: 'peer-seen', peer: peer.id, lung: 'http', rttMs, beacon });
-            });
-          });
-        });
+      if (!peer.isUp) {
+        this.#deliverRefusal(peer, () => reportFailure('refused'));
+        return;
+      }
+
+      const respond = (): void => this.#deliverResponse(peer, ownRoot, reportSuccess);
+      peer.receive(() => peer.http.#handlePoll(ownRoot, maxWaitMs, respond));
+    });
+  }
+
+  /** Responds to the pending long polls whose root differs from this machine's current root. */
+  wake(currentRoot: Digest): void {
+    if (this.#pendingPolls.length === 0) return;
+
+    const duePolls = this.#pendingPolls.filter((poll) => poll.requesterRoot !== currentRoot);
+    if (duePolls.length === 0) return;
+
+    this.#pendingPolls = this.#pendingPolls.filter((poll) => poll.requesterRoot === currentRoot);
+    for (const { respond, deadlineTimer } of duePolls) {
+      deadlineTimer.cancel();
+      respond();
+    }
+  }
+
+  /** Handles a poll on the machine that has received it. */
+  #handlePoll(requesterRoot: Digest, maxWaitMs: number, respond: () => void): void {
+    const mustRespondNow = maxWaitMs <= 0 || this.#dependencies.root() !== requesterRoot;
+    if (mustRespondNow) {
+      respond();
+      return;
+    }
+
+    const deadlineTimer = this.#self.later(maxWaitMs, () => {
+      this.#pendingPolls = this.#pendingPolls.filter((poll) => poll !== pendingPoll);
+      respond();
+    });
+    const pendingPoll: PendingPoll = { requesterRoot, respond, deadlineTimer };
+    this.#pendingPolls.push(pendingPoll);
+  }
+
+  /** Sends the peer's beacon back to this machine, which ignores it if it has restarted while the beacon travelled. */
+  #deliverResponse(peer: HttpMachine, ownRoot: Digest, onResponse: (beacon: Beacon) => void): void {
+    const self = this.#self;
+    const beacon = peer.http.#dependencies.beacon(ownRoot);
+    const incarnationAtSend = self.life;
+
+    this.#dependencies.world.send(peer.number, self.number, 'http', () => {
+      self.receive(() => {
+        if (self.life === incarnationAtSend) onResponse(beacon);
       });
     });
   }
 
-  /** Answers the long polls that were waiting for the root to change. */
-  wake(root: Digest): void {
-    if (this.#held.length === 0) return;
-    const over = this.#held.filter((held) => held.root !== root);
-    if (over.length === 0) return;
-    this.#held = this.#held.filter((held) => held.root === root);
-    for (const { answer, end } of over) {
-      end.cancel();
-      answer();
-    }
-  }
-
-  #serve(root: Digest, waitMs: number, answer: () => void): void {
-    if (waitMs <= 0 || this.#modules.root() !== root) return answer();
-    const end = this.#self.later(waitMs, () => {
-      this.#held = this.#held.filter((one) => one !== held);
-      answer();
-    });
-    const held: HeldPoll = { root, answer, end };
-    this.#held.push(held);
-  }
-
-  /** The peer is down, so its machine refuses the connection. The refusal may be lost too. */
-  #refused(peer: HttpMachine, silent: () => void): void {
+  /** Sends back the "connection refused" of a peer whose process is down. The network may lose that packet too. */
+  #deliverRefusal(peer: HttpMachine, onRefusal: () => void): void {
     const self = this.#self;
-    const { life } = self;
-    this.#modules.world.send(peer.number, self.number, 'http', () => {
-      if (self.life === life) self.receive(silent);
+    const incarnationAtSend = self.life;
+
+    this.#dependencies.world.send(peer.number, self.number, 'http', () => {
+      if (self.life === incarnationAtSend) self.receive(onRefusal);
     });
   }
 }

@@ -1,6 +1,8 @@
 /**
- * A lattice with bounded views, as real nodes form above 16 members (ADR 67). Every host knows the whole list of
- * members and all URLs. It chooses its links itself.
+ * Starts and drives large simulated clusters, for tests and for the measurements in scale-views.ts.
+ *
+ * In a cluster of more than 16 members, each node keeps links to only a few neighbours, which are called its active
+ * view (ADR 67). Every simulated host knows all members and their URLs, and selects its own links as a real node does.
  */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS, type Policy } from '../node/protocol/defaults.ts';
@@ -11,89 +13,127 @@ import { World, WORLD_DEFAULTS } from './world.ts';
 
 export interface Lattice {
   readonly world: World;
+  /** All hosts that have been started so far. The list grows when a spare host joins. */
   readonly hosts: readonly Host[];
-  /** Starts one of the spare hosts. It finds the running ones over HTTP, and they find it. */
+  /** Starts the next spare host. The new host and the running hosts discover each other over HTTP. */
   readonly join: () => Host;
 }
 
-/** The default of AETHEL_FULL_MESH_MAX. */
-const FULL_MESH_MAX = 16;
-/** Surplus links are closed after 5 s, and a node rests 5 s after the last change. */
-export const CALM_AFTER_MS = 13_000;
-const LOOK_MS = 50;
+/** The largest cluster in which all members link with each other. This is the default of AETHEL_FULL_MESH_MAX. */
+const MAX_FULL_MESH_NODES = 16;
 
 /**
- * @param policy admission is open unless this says otherwise, because certificates would be most of the work
- * @param spare hosts that do not start yet, and that nobody knows
+ * The time after which a new cluster has settled. A node closes its surplus links after 5 s, and slows down its
+ * heartbeats 5 s after the last change.
  */
-export function startLattice(seed: number, nodes: number, policy: Partial<Policy> = {}, spare = 0): Lattice {
+export const CALM_AFTER_MS = 13_000;
+
+const DEFAULT_CHECK_INTERVAL_MS = 50;
+
+/**
+ * Creates a simulated world, and starts `nodeCount` hosts in it.
+ *
+ * @param policy Overrides options of the protocol. By default, every node counts as a member without a certificate,
+ *   because handling certificates would be most of the simulation's work.
+ * @param spareCount The number of additional hosts that can join later. Until then, no other host knows them.
+ */
+export function startLattice(
+  seed: number,
+  nodeCount: number,
+  policy: Partial<Policy> = {},
+  spareCount = 0,
+): Lattice {
   const world = new World({ ...WORLD_DEFAULTS, seed });
-  const http = [...topologyOf(seed, nodes, null).http];
-  const all = makeHosts(world, {
+  const totalCount = nodeCount + spareCount;
+  // The spare hosts get their entries in this list when they join.
+  const httpPeersByHost = [...topologyOf(seed, nodeCount, null).http];
+  const p2pPeersByHost = topologyOf(seed, totalCount, null).p2p;
+  const allHosts = makeHosts(world, {
     seed,
-    hosts: Array.from({ length: nodes + spare }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: { p2p: topologyOf(seed, nodes + spare, null).p2p, http },
+    hosts: Array.from({ length: totalCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: { p2p: p2pPeersByHost, http: httpPeersByHost },
     wire: false,
     core: {
       ...CORE_DEFAULTS,
-      policy: { ...CORE_DEFAULTS.policy, fullMeshMax: FULL_MESH_MAX, ...policy },
+      policy: { ...CORE_DEFAULTS.policy, fullMeshMax: MAX_FULL_MESH_NODES, ...policy },
     },
     sabotage: {},
     watch: null,
     keepsEvents: false,
   });
-  const hosts = all.slice(0, nodes);
-  for (const host of hosts) host.start();
+
+  const startedHosts = allHosts.slice(0, nodeCount);
+  for (const host of startedHosts) host.start();
+
   const join = (): Host => {
-    const host = all[hosts.length];
-    if (host === undefined) throw new RangeError(`all ${spare} spare hosts have joined`);
-    const running = hosts.filter(({ isUp }) => isUp);
-    http[host.number] = running.map(({ number }) => number);
-    hosts.push(host);
-    host.start();
-    for (const other of running)
-      other.step({ type: 'link', peer: host.id, lung: 'http', state: 'up', reason: 'simulated' });
-    return host;
+    const newHost = allHosts[startedHosts.length];
+    if (newHost === undefined) throw new RangeError(`all ${spareCount} spare hosts have joined`);
+
+    const runningHosts = startedHosts.filter((host) => host.isUp);
+    httpPeersByHost[newHost.number] = runningHosts.map((host) => host.number);
+    startedHosts.push(newHost);
+    newHost.start();
+
+    for (const host of runningHosts) {
+      host.step({ type: 'link', peer: newHost.id, lung: 'http', state: 'up', reason: 'simulated' });
+    }
+    return newHost;
   };
-  return { world, hosts, join };
+
+  return { world, hosts: startedHosts, join };
 }
 
-/** @returns virtual ms until the condition held; null: it did not within the limit */
+/**
+ * Runs the world until `isDone` returns true.
+ *
+ * @returns The elapsed virtual time in ms, or null if `isDone` was still false after `timeoutMs`.
+ */
 export function msUntil(
   world: World,
   isDone: () => boolean,
-  limitMs: number,
-  lookMs = LOOK_MS,
+  timeoutMs: number,
+  checkIntervalMs = DEFAULT_CHECK_INTERVAL_MS,
 ): number | null {
   const startedAt = world.now;
-  return world.pollUntil(isDone, startedAt + limitMs, lookMs) ? world.now - startedAt : null;
+  const isDoneInTime = world.pollUntil(isDone, startedAt + timeoutMs, checkIntervalMs);
+  return isDoneInTime ? world.now - startedAt : null;
 }
 
-/** Whether these hosts have one root, and each counts exactly `hosts.length` members as reachable. */
+/** Returns whether the hosts have the same Merkle root, and each counts exactly `hosts.length` members as reachable. */
 export function areUnited(hosts: readonly Host[]): boolean {
   return haveEqualRoots(hosts) && hosts.every(({ core }) => core.members().reachable === hosts.length);
 }
 
-/** Writes with `w=`, and runs the world until the answer. @returns the answer, and the virtual ms that it took */
+/**
+ * Writes a new key on the host, and runs the world until the write succeeds or fails.
+ *
+ * @param requiredAcks How many members must have stored the write.
+ * @returns The outcome and the elapsed virtual time. The outcome is undefined if the host has not responded within
+ *   twice the timeout.
+ */
 export function writeAndWait(
   world: World,
   host: Host,
-  need: number | 'majority' | 'all',
+  requiredAcks: number | 'majority' | 'all',
   timeoutMs = 5_000,
 ): { readonly outcome: WriteOutcome | undefined; readonly tookMs: number } {
   const startedAt = world.now;
+  const entry = { key: `waits/${host.number}/${startedAt}`, value: '1' };
   const outcomes: WriteOutcome[] = [];
-  host.write([{ key: `waits/${host.number}/${startedAt}`, value: '1' }], (one) => outcomes.push(one), {
-    need,
-    timeoutMs,
-  });
+  host.write([entry], (outcome) => outcomes.push(outcome), { need: requiredAcks, timeoutMs });
+
   world.runUntil(() => outcomes.length > 0, startedAt + 2 * timeoutMs);
   return { outcome: outcomes[0], tookMs: world.now - startedAt };
 }
 
-/** Drops all packets between hosts with different sides. @returns a function that heals the cut */
-export function split(world: World, sideOf: (host: number) => number): () => void {
-  world.rule = (from, to) => (sideOf(from) === sideOf(to) ? 'pass' : 'drop');
+/**
+ * Partitions the network, so that all packets between hosts on different sides are dropped.
+ *
+ * @returns A function that heals the partition.
+ */
+export function split(world: World, getSide: (hostNumber: number) => number): () => void {
+  world.rule = (from, to) => (getSide(from) === getSide(to) ? 'pass' : 'drop');
+
   return () => {
     world.rule = () => 'pass';
   };

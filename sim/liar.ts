@@ -1,7 +1,9 @@
 /**
- * A member that lies. It holds a valid identity and takes part in everything, but its messages may be false. It cannot
- * sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones
- * (gate/byzantine).
+ * Falsifies the outgoing messages of a malicious member. Such a member has a valid identity and takes part in the whole
+ * protocol, but its messages may be false. It cannot sign with the keys of other members.
+ *
+ * A lie is one named kind of misbehaviour, which is implemented as a set of `Falsifications`. lies/table.ts lists all
+ * lies. The same code runs on simulated nodes (host.ts) and on real nodes (gate/byzantine).
  */
 import type { Beacon, Effect, Input } from '../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';
@@ -10,93 +12,133 @@ import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record
 import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
 import type { Rng } from './rng.ts';
 
-/** What a liar knows and can do. */
+/** What a malicious member knows about a member of the cluster. */
+export interface KnownMemberState {
+  readonly id: NodeId;
+  /** The Merkle root of that member's records. */
+  readonly root: Digest;
+  /** The last sequence number that the member has used for a write. */
+  readonly seen: number;
+}
+
+/** The knowledge and the abilities that a lie can use. */
 export interface LiarModules {
+  /** The id of the malicious member. */
   readonly self: NodeId;
+  /** Signs with the malicious member's own key. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   readonly rng: Rng;
-  /** all members, each with its root and the last sequence that it used */
-  readonly members: () => readonly { readonly id: NodeId; readonly root: Digest; readonly seen: number }[];
-  /** its own clock, ms since the epoch */
+  readonly members: () => readonly KnownMemberState[];
+  /** Returns the time on the malicious member's clock, in ms since the epoch. */
   readonly wallMs: () => number;
-  /** key prefix of its own records */
+  /** The prefix of all keys that the malicious member writes. */
   readonly keys: string;
 }
 
-/** Functions that falsify messages. If one is missing, the liar sends that kind of message unchanged. */
+/** The functions that implement one lie. If a function is absent, that kind of message is sent unchanged. */
 export interface Lies {
-  /** @param to who hears it; null: anybody */
-  readonly beacon?: (truth: Beacon, to: NodeId | null) => Beacon;
-  readonly question?: (truth: SyncRequest) => SyncRequest;
-  readonly answer?: (truth: Answer, question: SyncRequest, to: NodeId) => Answer;
-  /** falsifies the acknowledgement of a gossiped batch */
-  readonly acknowledgement?: (truth: BatchAcknowledgement) => BatchAcknowledgement;
-  /** whether it leaves this record out of its gossip, questions and answers; the other lies apply afterwards */
+  /**
+   * Falsifies a beacon, which is the summary of its state that a node sends with each heartbeat and poll.
+   *
+   * @param receiver The member that gets the beacon, or null if any member may get it.
+   */
+  readonly beacon?: (realBeacon: Beacon, receiver: NodeId | null) => Beacon;
+  readonly question?: (realRequest: SyncRequest) => SyncRequest;
+  readonly answer?: (realResponse: Answer, request: SyncRequest, requester: NodeId) => Answer;
+  /** Falsifies the acknowledgement of a batch of records that has arrived by gossip. */
+  readonly acknowledgement?: (realAcknowledgement: BatchAcknowledgement) => BatchAcknowledgement;
+  /**
+   * Returns whether to leave the record out of gossip, requests and responses. Hidden records are removed before the
+   * other functions see the message.
+   */
   readonly hides?: (record: SignedRecord) => boolean;
   /**
-   * Records to spread by gossip, on each call. They may be forged.
+   * Returns the next records to spread by gossip. It is called repeatedly, and the records may have invalid signatures.
    *
-   * @param known all live records on its node
+   * @param knownRecords All current records on the malicious member's node.
    */
-  readonly records?: (known: Iterable<VerifiedRecord>) => readonly SignedRecord[];
+  readonly records?: (knownRecords: Iterable<VerifiedRecord>) => readonly SignedRecord[];
 }
 
+/** Any response except a refusal. Refusals are never falsified. */
 export type Answer = Exclude<SyncReply, { readonly type: 'refused' }>;
 
-type Asked = Input & { readonly type: 'request-received' };
+type ReceivedRequest = Input & { readonly type: 'request-received' };
+type SendResponseEffect = Effect & { readonly type: 'send-response' };
 
-const QUESTIONS_KEPT = 1_000;
+interface MessageWithOptionalRecords {
+  readonly type: string;
+  readonly records?: readonly SignedRecord[];
+}
 
-/** Rewrites a member's outgoing messages with a set of lies. */
+const MAX_REMEMBERED_REQUESTS = 1_000;
+
+/** Applies the falsifications of one lie to a member's outgoing messages. */
 export class Liar {
-  readonly #lies: Lies;
-  readonly #questions = new Map<number, Asked>();
+  readonly #falsifications: Lies;
+  /** The requests that have no response yet. The key is the exchange number, which the response also carries. */
+  readonly #pendingRequests = new Map<number, ReceivedRequest>();
 
-  constructor(lies: Lies) {
-    this.#lies = lies;
+  constructor(falsifications: Lies) {
+    this.#falsifications = falsifications;
   }
 
-  /** Remembers a request, so that the reply to it can be falsified later. */
-  asked(question: Asked): void {
-    this.#questions.set(question.exchange, question);
-    const [oldest] = this.#questions.keys();
-    if (oldest !== undefined && this.#questions.size > QUESTIONS_KEPT) this.#questions.delete(oldest);
-  }
+  /** Remembers a request, so that the response to it can be falsified later. */
+  asked(request: ReceivedRequest): void {
+    this.#pendingRequests.set(request.exchange, request);
 
-  /** Returns the effect to perform in place of the true one. */
-  told(truth: Effect): Effect {
-    if (truth.type === 'beat') return { ...truth, beacon: this.beacon(truth.beacon, truth.peer) };
-    if (truth.type === 'publish') return this.#shown(truth);
-    if (truth.type === 'send-request') {
-      const message = this.#shown(truth.message);
-      return { ...truth, message: this.#lies.question?.(message) ?? message };
+    const [oldestExchange] = this.#pendingRequests.keys();
+    if (oldestExchange !== undefined && this.#pendingRequests.size > MAX_REMEMBERED_REQUESTS) {
+      this.#pendingRequests.delete(oldestExchange);
     }
-    if (truth.type === 'send-response') return { ...truth, message: this.#answer(truth) };
-    if (truth.type === 'acknowledge') return { ...truth, ...this.#lies.acknowledgement?.(truth) };
-    return truth;
   }
 
-  /** @param to who hears it; null: anybody */
-  beacon(truth: Beacon, to: NodeId | null): Beacon {
-    return this.#lies.beacon?.(truth, to) ?? truth;
+  /** Takes an effect (an action that the protocol core has requested), and returns the effect to perform instead. */
+  told(effect: Effect): Effect {
+    if (effect.type === 'beat') return { ...effect, beacon: this.beacon(effect.beacon, effect.peer) };
+    if (effect.type === 'publish') return this.#removeHiddenRecords(effect);
+    if (effect.type === 'send-request') return { ...effect, message: this.#falsifyRequest(effect.message) };
+    if (effect.type === 'send-response') return { ...effect, message: this.#falsifyResponse(effect) };
+    if (effect.type === 'acknowledge') {
+      const falsifiedFields = this.#falsifications.acknowledgement?.(effect);
+      return { ...effect, ...falsifiedFields };
+    }
+    return effect;
   }
 
-  records(known: Iterable<VerifiedRecord>): readonly SignedRecord[] {
-    return this.#lies.records?.(known) ?? [];
+  /**
+   * Returns the beacon to send in place of the real beacon.
+   *
+   * @param receiver The member that gets the beacon, or null if any member may get it.
+   */
+  beacon(realBeacon: Beacon, receiver: NodeId | null): Beacon {
+    return this.#falsifications.beacon?.(realBeacon, receiver) ?? realBeacon;
   }
 
-  #answer({ exchange, message }: Effect & { readonly type: 'send-response' }): SyncReply {
-    const question = this.#questions.get(exchange);
-    this.#questions.delete(exchange);
-    if (message.type === 'refused' || question === undefined) return message;
-    const shown = this.#shown(message);
-    return this.#lies.answer?.(shown, question.message, question.peer) ?? shown;
+  /** Returns the next records to spread by gossip. The list is empty if the lie forges no records. */
+  records(knownRecords: Iterable<VerifiedRecord>): readonly SignedRecord[] {
+    return this.#falsifications.records?.(knownRecords) ?? [];
   }
 
-  /** The message without the records that the liar hides. */
-  #shown<M extends { readonly type: string; readonly records?: readonly SignedRecord[] }>(message: M): M {
-    const { hides } = this.#lies;
+  #falsifyRequest(realRequest: SyncRequest): SyncRequest {
+    const filteredRequest = this.#removeHiddenRecords(realRequest);
+    return this.#falsifications.question?.(filteredRequest) ?? filteredRequest;
+  }
+
+  #falsifyResponse({ exchange, message: realResponse }: SendResponseEffect): SyncReply {
+    const request = this.#pendingRequests.get(exchange);
+    this.#pendingRequests.delete(exchange);
+    if (realResponse.type === 'refused' || request === undefined) return realResponse;
+
+    const filteredResponse = this.#removeHiddenRecords(realResponse);
+    return this.#falsifications.answer?.(filteredResponse, request.message, request.peer) ?? filteredResponse;
+  }
+
+  #removeHiddenRecords<Message extends MessageWithOptionalRecords>(message: Message): Message {
+    const { hides } = this.#falsifications;
     if (hides === undefined || message.records === undefined) return message;
-    return { ...message, records: message.records.filter((record) => !hides(record)) };
+
+    const visibleRecords = message.records.filter((record) => !hides(record));
+    return { ...message, records: visibleRecords };
   }
 }

@@ -1,12 +1,18 @@
 /**
- * A cluster with liars in it (liar.ts): clients write, overwrite and delete on honest members, while links are cut, and
- * members die or go back to a backup. Nothing that an honest member acknowledged may be lost, no deleted value may come
- * back, and `w=` may count no honest member whose disk lacks the write. In the end the honest members must have equal
- * roots, and take writes that wait for as many members as are honest.
+ * Runs one trial of a simulated cluster that has malicious members (message-falsifier.ts), for the command in liars.ts.
+ *
+ * Clients write, overwrite and delete keys on the honest members. Meanwhile, links are cut, and honest members are
+ * killed or restored from backups. The trial checks that:
+ * - No write that an honest member has acknowledged is lost, and no deleted value comes back.
+ * - The acknowledgements of a write never count an honest member whose disk lacks the write.
+ * - In the end, all honest members have the same Merkle root.
+ * - In the end, every honest member accepts a write that requires as many acknowledgements as there are honest members.
+ *
+ * All times in this file are virtual.
  */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import { verifyRecord } from '../node/protocol/state/record.ts';
+import { verifyRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { DiskImage } from './disk.ts';
 import type { Host, HostWatch } from './host.ts';
@@ -18,28 +24,87 @@ import { World, WORLD_DEFAULTS } from './world.ts';
 
 export interface LiarsTrial {
   readonly seed: number;
+  /** The size of the cluster, including the malicious members. */
   readonly nodes: number;
+  /** The number of malicious members. They are the first hosts of the cluster. */
   readonly liars: number;
+  /** The misbehaviour of the malicious members, from lies/table.ts. */
   readonly lie: LieName;
 }
 
-/** Virtual ms. A session that the liars spoil is repeated after up to half a minute. */
-const START_MS = 3_000;
-const ROUND_MS_MAX = 300;
-const CONVERGE_MS = 90_000;
-/** The liars continue this long after the last write, so that an honest node cannot simply outwait them. */
-const AFTER_MS = 70_000;
-const WRITE_MS = 2_000;
-const ROUNDS = 80;
-/** Share of rounds in which a liar spreads records */
-const PLANTED_SHARE = 0.3;
-/** What a write waits for; most wait for nobody. */
-const NEEDS = [1, 1, 1, 2, 'majority', 'all'] as const;
+const STARTUP_MS = 3_000;
+const ROUND_COUNT = 80;
+const MAX_ROUND_MS = 300;
+/**
+ * How long the trial continues after the last write, before it checks the result. The malicious members stay active,
+ * so an honest node cannot pass by simply waiting for them to stop.
+ */
+const AFTER_LAST_WRITE_MS = 70_000;
+/** This timeout is long, because a repair that a malicious member has spoilt is retried after up to half a minute. */
+const CONVERGENCE_TIMEOUT_MS = 90_000;
+const CONVERGENCE_CHECK_INTERVAL_MS = 500;
+const WRITE_TIMEOUT_MS = 2_000;
+/** The probability that a malicious member spreads forged records in a given round. */
+const FORGERY_PROBABILITY = 0.3;
+/** The probability that a change of an existing key is a delete, and not an overwrite. */
+const DELETE_PROBABILITY = 0.6;
+/** Each write picks its required number of acknowledgements from this list. With 1, it waits for no other member. */
+const REQUIRED_ACKS_CHOICES = [1, 1, 1, 2, 'majority', 'all'] as const;
 
-/** @returns what is wrong in the end; empty: every promise was kept */
-export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly string[] {
-  const world = new World({ ...WORLD_DEFAULTS, seed });
-  const disks = new HonestDisks(liars);
+/** Runs the trial, and returns a description of each violation. The list is empty if the trial has passed. */
+export function playTrial(trial: LiarsTrial): readonly string[] {
+  const world = new World({ ...WORLD_DEFAULTS, seed: trial.seed });
+  const ackChecker = new AcknowledgementChecker(trial.liars);
+  const hosts = startCluster(world, trial, ackChecker);
+  const maliciousHosts = hosts.slice(0, trial.liars);
+  const honestHosts = hosts.slice(trial.liars);
+  world.runTo(STARTUP_MS);
+
+  const clients = new Clients(honestHosts, ackChecker, world.rng);
+  const backups = new Map<Host, DiskImage>();
+  for (let round = 0; round < ROUND_COUNT; round += 1) {
+    clients.sendWrites(round);
+    injectOrHealFault(world, honestHosts, backups);
+    maybeSpreadForgedRecords(world.rng, maliciousHosts, honestHosts);
+    world.runTo(world.now + MAX_ROUND_MS * world.rng());
+  }
+
+  // Heal all faults, and wait for the honest members to converge.
+  world.rule = () => 'pass';
+  for (const host of honestHosts) {
+    if (!host.isUp) host.start();
+  }
+  world.runTo(world.now + AFTER_LAST_WRITE_MS);
+  const isConverged = (): boolean => haveEqualRoots(honestHosts) && clients.listWrongValues().length === 0;
+  world.pollUntil(isConverged, world.now + CONVERGENCE_TIMEOUT_MS, CONVERGENCE_CHECK_INTERVAL_MS);
+
+  const violations = [...clients.listWrongValues(), ...ackChecker.violations];
+  if (!haveEqualRoots(honestHosts)) violations.push('honest members have unlike roots');
+  for (const host of honestHosts) {
+    const isWriteAccepted = tryFinalWrite(world, host, honestHosts.length);
+    if (!isWriteAccepted) violations.push(`host ${host.number} takes no writes`);
+  }
+  return violations;
+}
+
+/** Creates the falsifier that applies the named lie to the host's messages. It can read the state of all hosts. */
+export function liarOn(host: Host, allHosts: readonly Host[], lie: LieName, rng: Rng): Liar {
+  const dependencies: LiarModules = {
+    self: host.id,
+    sign: (bytes) => host.signAs(bytes),
+    rng,
+    members: () =>
+      allHosts.map(({ id, core }) => ({ id, root: core.state.root(), seen: core.state.vector.last(id) })),
+    wallMs: () => host.wallMs(),
+    keys: 'liar/',
+  };
+  const createFalsifications = LIES[lie];
+  return new Liar(createFalsifications(dependencies));
+}
+
+/** Creates the hosts, makes the first few of them malicious, and starts all of them. */
+function startCluster(world: World, trial: LiarsTrial, observer: HostWatch): readonly Host[] {
+  const { seed, nodes, liars, lie } = trial;
   const hosts = makeHosts(world, {
     seed,
     hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
@@ -47,158 +112,201 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
     wire: false,
     core: { ...CORE_DEFAULTS, policy: { ...CORE_DEFAULTS.policy, admission: 'key' } },
     sabotage: {},
-    watch: disks,
+    watch: observer,
     keepsEvents: false,
   });
-  const honest = hosts.slice(liars);
-  for (const host of hosts.slice(0, liars))
-    host.liar = liarOn(host, hosts, lie, rngOf(seed * 1_000 + host.number));
+
+  for (const host of hosts.slice(0, liars)) {
+    const hostRng = rngOf(seed * 1_000 + host.number);
+    host.liar = liarOn(host, hosts, lie, hostRng);
+  }
+
   for (const host of hosts) host.start();
-  world.runTo(START_MS);
-  const clients = new Clients(honest, disks, world.rng);
-  const backups = new Map<Host, DiskImage>();
-  for (let round = 0; round < ROUNDS; round += 1) {
-    clients.act(round);
-    disturb(world, honest, backups);
-    const liar = hosts[below(world.rng, liars)];
-    if (world.rng() < PLANTED_SHARE) {
-      const spread = liar?.liar?.records(liar.disk.records()) ?? [];
-      pick(world.rng, honest).plant(spread.flatMap((record) => verifyRecord(record) ?? []));
+  return hosts;
+}
+
+/** Checks the acknowledgement count of each write against the honest disks that have stored its record. */
+class AcknowledgementChecker implements HostWatch {
+  readonly violations: string[] = [];
+  readonly #maliciousCount: number;
+  /** For each record id, the honest hosts that have ever had the record on disk. */
+  readonly #hostsByRecordId = new Map<string, Set<Host>>();
+
+  constructor(maliciousCount: number) {
+    this.#maliciousCount = maliciousCount;
+  }
+
+  /** Is called whenever a host has flushed records to its disk. */
+  durable(host: Host, storedRecords: readonly VerifiedRecord[]): void {
+    const isMalicious = host.number < this.#maliciousCount;
+    if (isMalicious) return;
+
+    for (const { id } of storedRecords) {
+      const hostsWithRecord = this.#hostsByRecordId.get(id) ?? new Set<Host>();
+      hostsWithRecord.add(host);
+      this.#hostsByRecordId.set(id, hostsWithRecord);
     }
-    world.runTo(world.now + ROUND_MS_MAX * world.rng());
-  }
-  world.rule = () => 'pass';
-  for (const host of honest) if (!host.isUp) host.start();
-  world.runTo(world.now + AFTER_MS);
-  const isOver = (): boolean => haveEqualRoots(honest) && clients.mistakes().length === 0;
-  world.pollUntil(isOver, world.now + CONVERGE_MS, 500);
-  const wrong = [...clients.mistakes(), ...disks.overcounted];
-  if (!haveEqualRoots(honest)) wrong.push('honest members have unlike roots');
-  for (const host of honest)
-    if (!acceptsWrites(world, host, honest.length)) wrong.push(`host ${host.number} takes no writes`);
-  return wrong;
-}
-
-export function liarOn(host: Host, hosts: readonly Host[], lie: LieName, rng: Rng): Liar {
-  const members = (): ReturnType<LiarModules['members']> =>
-    hosts.map(({ id, core }) => ({ id, root: core.state.root(), seen: core.state.vector.last(id) }));
-  const sign = (bytes: Uint8Array): Uint8Array => host.signAs(bytes);
-  const wallMs = (): number => host.wallMs();
-  return new Liar(LIES[lie]({ self: host.id, sign, rng, members, wallMs, keys: 'liar/' }));
-}
-
-/** Which honest members have had each record on their disks. */
-class HonestDisks implements HostWatch {
-  readonly overcounted: string[] = [];
-  readonly #liars: number;
-  readonly #holders = new Map<string, Set<Host>>();
-
-  /** @param liars the number of liars; they are the first hosts */
-  constructor(liars: number) {
-    this.#liars = liars;
   }
 
-  durable(host: Host, put: Parameters<HostWatch['durable']>[1]): void {
-    if (host.number < this.#liars) return;
-    for (const { id } of put) this.#holders.set(id, (this.#holders.get(id) ?? new Set<Host>()).add(host));
+  /** Records a violation if fewer honest disks have the write than its acknowledgements imply. */
+  checkWrite(key: string, recordId: string, ackCount: number): void {
+    const honestCopies = this.#hostsByRecordId.get(recordId)?.size ?? 0;
+    // Each malicious member may contribute one acknowledgement, whether or not it has stored the write.
+    const minHonestCopies = ackCount - this.#maliciousCount;
+    if (honestCopies < minHonestCopies) {
+      this.violations.push(
+        `${key} was acknowledged by ${ackCount} members, and was on ${honestCopies} honest disks`,
+      );
+    }
   }
 
-  /** Each liar may add one acknowledgement, whether it has the write or not. */
-  judge(key: string, version: string, acks: number): void {
-    const held = this.#holders.get(version)?.size ?? 0;
-    if (held < acks - this.#liars)
-      this.overcounted.push(`${key} was acknowledged by ${acks} members, and was on ${held} honest disks`);
-  }
-
+  // The interface requires the following two methods, but this checker needs neither steps nor events.
   stepped(): void {}
 
   emitted(): void {}
 }
 
 /**
- * Each key has one client, which waits for its answer. A key must hold the last accepted value, or one sent after it.
+ * Simulates the clients, and tracks which values each key may have. Each key has one client, which waits for the
+ * response to its write before it writes again. A key must have the last accepted value, or a value sent after that.
  */
 class Clients {
-  readonly #honest: readonly Host[];
-  readonly #disks: HonestDisks;
+  readonly #honestHosts: readonly Host[];
+  readonly #ackChecker: AcknowledgementChecker;
   readonly #rng: Rng;
-  readonly #right = new Map<string, ReadonlySet<string | null>>();
+  /** The values that each key may have. The value null means that the key does not exist. */
+  readonly #allowedValuesByKey = new Map<string, ReadonlySet<string | null>>();
 
-  constructor(honest: readonly Host[], disks: HonestDisks, rng: Rng) {
-    this.#disks = disks;
-    this.#honest = honest;
+  constructor(honestHosts: readonly Host[], ackChecker: AcknowledgementChecker, rng: Rng) {
+    this.#ackChecker = ackChecker;
+    this.#honestHosts = honestHosts;
     this.#rng = rng;
   }
 
-  act(round: number): void {
-    const host = pick(this.#rng, this.#honest);
+  /** Writes a new key on a random honest host. It may then overwrite or delete an existing key on the same host. */
+  sendWrites(round: number): void {
+    const host = pick(this.#rng, this.#honestHosts);
     if (!host.isUp) return;
-    this.#send(host, `k${round}`, `${round}`);
-    const key = pick(this.#rng, [...this.#right.keys()]);
-    const right = this.#right.get(key);
-    const value = valueOf(host, key);
-    // The host must have the value that it replaces. Otherwise there is a conflict, and both values are valid.
-    if (right?.size === 1 && value !== null && right.has(value))
-      this.#send(host, key, this.#rng() < 0.6 ? null : `${round}`);
+    this.#write(host, `k${round}`, `${round}`);
+
+    const existingKey = pick(this.#rng, [...this.#allowedValuesByKey.keys()]);
+    const allowedValues = this.#allowedValuesByKey.get(existingKey);
+    const valueOnHost = findValue(host, existingKey);
+
+    // The host must have the value that it replaces. Otherwise the writes would conflict, and both would be valid.
+    const hasLatestValue =
+      allowedValues?.size === 1 && valueOnHost !== null && allowedValues.has(valueOnHost);
+    if (!hasLatestValue) return;
+
+    const shouldDelete = this.#rng() < DELETE_PROBABILITY;
+    this.#write(host, existingKey, shouldDelete ? null : `${round}`);
   }
 
-  mistakes(): readonly string[] {
-    return [...this.#right].flatMap(([key, right]) =>
-      this.#honest
-        .filter((host) => !right.has(valueOf(host, key)))
-        .map(
-          (host) =>
-            `host ${host.number} shows ${valueOf(host, key)} of ${key}, not ${[...right].join(' or ')}`,
-        ),
-    );
+  /** Returns a description of each value on an honest host that its key must not have. */
+  listWrongValues(): readonly string[] {
+    const descriptions: string[] = [];
+    for (const [key, allowedValues] of this.#allowedValuesByKey) {
+      for (const host of this.#honestHosts) {
+        const value = findValue(host, key);
+        if (allowedValues.has(value)) continue;
+
+        const allowedText = [...allowedValues].join(' or ');
+        descriptions.push(`host ${host.number} shows ${value} of ${key}, not ${allowedText}`);
+      }
+    }
+    return descriptions;
   }
 
-  #send(host: Host, key: string, value: string | null): void {
-    this.#right.set(key, new Set([...(this.#right.get(key) ?? [null]), value]));
-    const need = pick(this.#rng, NEEDS);
-    const answered = (outcome: WriteOutcome): void => {
-      if (outcome.ok) this.#disks.judge(key, outcome.written[0]?.version ?? '', outcome.acks);
-      // A write with too few acknowledgements is still stored.
-      if (outcome.ok || outcome.reason === 'acks') this.#right.set(key, new Set([value]));
+  /** Writes the key, or deletes it if the value is null. */
+  #write(host: Host, key: string, value: string | null): void {
+    // Until the response arrives, both the new value and the earlier values are allowed.
+    const earlierValues = this.#allowedValuesByKey.get(key) ?? [null];
+    this.#allowedValuesByKey.set(key, new Set([...earlierValues, value]));
+
+    const handleOutcome = (outcome: WriteOutcome): void => {
+      if (outcome.ok) {
+        const recordId = outcome.written[0]?.version ?? '';
+        this.#ackChecker.checkWrite(key, recordId, outcome.acks);
+      }
+
+      // A write that has failed for lack of acknowledgements is still stored.
+      const isStored = outcome.ok || outcome.reason === 'acks';
+      if (isStored) this.#allowedValuesByKey.set(key, new Set([value]));
     };
-    host.write([{ key, value }], answered, need === 1 ? null : { need, timeoutMs: WRITE_MS });
+
+    const requiredAcks = pick(this.#rng, REQUIRED_ACKS_CHOICES);
+    const ackRequirement = requiredAcks === 1 ? null : { need: requiredAcks, timeoutMs: WRITE_TIMEOUT_MS };
+    host.write([{ key, value }], handleOutcome, ackRequirement);
   }
 }
 
-function disturb(world: World, honest: readonly Host[], backups: Map<Host, DiskImage>): void {
-  const host = pick(world.rng, honest);
-  const { number } = host;
-  const chance = world.rng();
-  if (chance < 0.1) world.rule = () => 'pass';
-  else if (chance < 0.17) world.rule = (from, to) => (from === number || to === number ? 'drop' : 'pass');
-  else if (chance < 0.2) world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
-  else if (chance < 0.25 && host.isUp) host.kill();
-  else if (chance < 0.4 && !host.isUp) host.start();
-  else if (chance > 0.8 && !backups.has(host)) backups.set(host, host.backup());
-  else if (chance > 0.8 && haveAllOnDisk(honest)) restore(host, backups);
+/** Performs at most one random action: it changes the network, or kills, starts, backs up or restores a host. */
+function injectOrHealFault(world: World, honestHosts: readonly Host[], backups: Map<Host, DiskImage>): void {
+  const host = pick(world.rng, honestHosts);
+
+  // Each action has its own range of this number, which lies between 0 and 1. Some ranges have no action.
+  const roll = world.rng();
+  if (roll < 0.1) {
+    // Heal the network.
+    world.rule = () => 'pass';
+  } else if (roll < 0.17) {
+    // Isolate the host.
+    world.rule = (from, to) => (from === host.number || to === host.number ? 'drop' : 'pass');
+  } else if (roll < 0.2) {
+    // Cut the P2P transport between all hosts, so that only HTTP works.
+    world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
+  } else if (roll < 0.25 && host.isUp) {
+    host.kill();
+  } else if (roll < 0.4 && !host.isUp) {
+    host.start();
+  } else if (roll > 0.8 && !backups.has(host)) {
+    backups.set(host, host.backup());
+  } else if (roll > 0.8 && isEveryRecordOnEveryDisk(honestHosts)) {
+    restartFromBackup(host, backups);
+  }
 }
 
-/** If this holds, restoring one member from its backup loses no data. */
-function haveAllOnDisk(honest: readonly Host[]): boolean {
-  return honest.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(honest);
+/** Occasionally lets a random malicious member forge records, and hands them to a random honest host as gossip. */
+function maybeSpreadForgedRecords(
+  rng: Rng,
+  maliciousHosts: readonly Host[],
+  honestHosts: readonly Host[],
+): void {
+  const sender = maliciousHosts[below(rng, maliciousHosts.length)];
+  if (rng() >= FORGERY_PROBABILITY) return;
+
+  const forgedRecords = sender?.liar?.records(sender.disk.records()) ?? [];
+  // Like a real node, the receiver drops the records whose signatures are invalid.
+  const verifiedRecords = forgedRecords.flatMap((record) => verifyRecord(record) ?? []);
+  const receiver = pick(rng, honestHosts);
+  receiver.plant(verifiedRecords);
 }
 
-function restore(host: Host, backups: Map<Host, DiskImage>): void {
+/** If this returns true, restoring one of the hosts from an old backup loses no data. */
+function isEveryRecordOnEveryDisk(hosts: readonly Host[]): boolean {
+  return hosts.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(hosts);
+}
+
+function restartFromBackup(host: Host, backups: Map<Host, DiskImage>): void {
   host.kill();
   host.restore(backups.get(host) ?? host.backup());
   backups.delete(host);
   host.start();
 }
 
-function valueOf(host: Host, key: string): string | null {
+/** Returns the key's value on the host, or null if the key does not exist or has been deleted. */
+function findValue(host: Host, key: string): string | null {
   return host.core.state.get(key)?.winner.value ?? null;
 }
 
-function acceptsWrites(world: World, host: Host, need: number): boolean {
-  let isOk = false;
-  host.write([{ key: `last of ${host.number}`, value: '1' }], ({ ok }) => (isOk = ok), {
-    need,
-    timeoutMs: WRITE_MS,
-  });
-  return world.runUntil(() => isOk, world.now + WRITE_MS);
+/** Writes a new key on the host, and returns whether enough members have acknowledged the write in time. */
+function tryFinalWrite(world: World, host: Host, requiredAcks: number): boolean {
+  let hasSucceeded = false;
+  const handleOutcome = (outcome: WriteOutcome): void => {
+    hasSucceeded = outcome.ok;
+  };
+
+  const entry = { key: `last of ${host.number}`, value: '1' };
+  host.write([entry], handleOutcome, { need: requiredAcks, timeoutMs: WRITE_TIMEOUT_MS });
+  return world.runUntil(() => hasSucceeded, world.now + WRITE_TIMEOUT_MS);
 }

@@ -1,40 +1,67 @@
 /**
- * `npm run sim -- liars`: seeds of clusters in which members lie. Odd seeds have one liar among five members, even ones
- * two among seven. In most seeds the liars lie in every message. In every fifth seed they repeat one lie from
- * lies/table.ts.
+ * Implements `npm run sim -- liars`, which simulates clusters with malicious members. Each seed is one trial
+ * (malicious-member-trial.ts).
+ *
+ * An odd seed has one malicious member among five, and an even seed has two among seven. In most seeds, the malicious
+ * members falsify all kinds of message at random. In every fifth seed, they use a single lie, which is one of the named
+ * kinds of misbehaviour in lies/table.ts.
  */
-import { LIE_NAMES } from './lies/table.ts';
+import { LIE_NAMES, type LieName } from './lies/table.ts';
 import { playTrial, type LiarsTrial } from './liars-trial.ts';
 import type { SimVerdict } from './run.ts';
 
-const TOLD_PER_SEED = 3;
-/** About a minute. */
-const PROGRESS_EVERY = 100;
+const MAX_PRINTED_VIOLATIONS_PER_SEED = 3;
+/** This many seeds take about a minute. */
+const SEEDS_PER_PROGRESS_MESSAGE = 100;
 
-/** Plays `seeds` seeds, and prints those that fail. */
+/**
+ * Runs the trials of consecutive seeds, and prints the trials that fail.
+ *
+ * @param options `from` is the first seed, and `seeds` is the number of seeds.
+ */
 export function liars(options: { readonly from: number; readonly seeds: number }): SimVerdict {
+  const { from: firstSeed, seeds: seedCount } = options;
   const startedAt = performance.now();
-  let failed = 0;
-  for (let seed = options.from; seed < options.from + options.seeds; seed += 1) {
-    const done = seed - options.from;
-    if (done > 0 && done % PROGRESS_EVERY === 0)
-      console.error(`${done} of ${options.seeds} seeds, ${failed} failed`);
-    const trial = trialOf(seed);
-    const wrong = playTrial(trial);
-    if (wrong.length === 0) continue;
-    failed += 1;
-    const { liars: count, nodes, lie } = trial;
-    const told = wrong.slice(0, TOLD_PER_SEED).join('; ');
-    console.log(`seed ${seed}: FAIL, ${count} of ${nodes} lie (${lie}): ${told}`);
-    console.log(`  replay: npm run sim -- liars --seeds 1 --from ${seed}`);
+  let failedCount = 0;
+
+  for (let seed = firstSeed; seed < firstSeed + seedCount; seed += 1) {
+    const finishedCount = seed - firstSeed;
+    if (finishedCount > 0 && finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0) {
+      console.error(`${finishedCount} of ${seedCount} seeds, ${failedCount} failed`);
+    }
+
+    const trial = createTrial(seed);
+    const violations = playTrial(trial);
+    if (violations.length > 0) {
+      failedCount += 1;
+      printFailure(trial, violations);
+    }
   }
-  const tookS = (performance.now() - startedAt) / 1_000;
-  console.log(`${options.seeds - failed} passed, ${failed} failed; ${tookS.toFixed(1)} s`);
-  return failed > 0 ? 'safety' : 'pass';
+
+  const elapsedSeconds = (performance.now() - startedAt) / 1_000;
+  console.log(`${seedCount - failedCount} passed, ${failedCount} failed; ${elapsedSeconds.toFixed(1)} s`);
+  return failedCount > 0 ? 'safety' : 'pass';
 }
 
-/** Seeds 10 and 15 have the same lie, so each lie meets both kinds of cluster. */
-function trialOf(seed: number): LiarsTrial {
-  const lie = (seed % 5 === 0 && LIE_NAMES[Math.floor(seed / 10) % LIE_NAMES.length]) || 'anything';
-  return seed % 2 === 1 ? { seed, nodes: 5, liars: 1, lie } : { seed, nodes: 7, liars: 2, lie };
+function createTrial(seed: number): LiarsTrial {
+  const lie = selectLie(seed);
+  const isOddSeed = seed % 2 === 1;
+  return isOddSeed ? { seed, nodes: 5, liars: 1, lie } : { seed, nodes: 7, liars: 2, lie };
+}
+
+/**
+ * Every fifth seed takes a lie from the table, and all other seeds use the random lie `anything`. The position in the
+ * table advances every ten seeds, so each lie runs with one even and one odd seed, such as 10 and 15. It is therefore
+ * tested with both cluster sizes.
+ */
+function selectLie(seed: number): LieName {
+  const tableIndex = Math.floor(seed / 10) % LIE_NAMES.length;
+  const lieFromTable = seed % 5 === 0 ? LIE_NAMES[tableIndex] : undefined;
+  return lieFromTable ?? 'anything';
+}
+
+function printFailure(trial: LiarsTrial, violations: readonly string[]): void {
+  const summary = violations.slice(0, MAX_PRINTED_VIOLATIONS_PER_SEED).join('; ');
+  console.log(`seed ${trial.seed}: FAIL, ${trial.liars} of ${trial.nodes} lie (${trial.lie}): ${summary}`);
+  console.log(`  replay: npm run sim -- liars --seeds 1 --from ${trial.seed}`);
 }

@@ -1,18 +1,33 @@
-/** What a lung needs of the simulated machine that it is in. */
+/**
+ * The interface through which the simulated transports (p2p.ts, http.ts and exchanges.ts) use the machine that they run
+ * on. The class `Host` in host.ts implements it.
+ */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { Planned } from './heap.ts';
 
 export interface Machine {
   readonly id: NodeId;
-  /** its place in the world, from 0 */
+  /** The machine's index among all simulated machines, starting at 0. It also serves as its network address. */
   readonly number: number;
+  /** Whether the node's process is running. */
   readonly isUp: boolean;
-  /** increases with every start and kill, so that events scheduled before a restart do not run after it */
+  /**
+   * A counter that increases with every start and every kill. A scheduled event compares it with its earlier value, so
+   * that the event does not run after a restart.
+   */
   readonly life: number;
+
+  /** Passes one input to the node's protocol state machine, and performs the resulting effects. */
   step(input: Input): void;
-  /** Handles an arrival: at once, or when a stalled machine resumes. A machine that is down drops it. */
-  receive(run: () => void): void;
-  /** Schedules a callback by this machine's drifting clock. It does not run if the machine is killed first. */
-  later(ms: number, run: () => void): Planned;
+  /**
+   * Runs the handler of a packet that has arrived. A stalled machine runs the handler when it resumes, and a machine
+   * that is down never runs it.
+   */
+  receive(handler: () => void): void;
+  /**
+   * Schedules a callback. The delay is measured on this machine's own clock, which may drift. The callback does not run
+   * if the machine is killed first.
+   */
+  later(delayMs: number, callback: () => void): Planned;
 }

@@ -1,4 +1,13 @@
-/** `npm run sim`: runs seeds in virtual time, reports which fail and how to replay them. */
+/**
+ * The entry point of `npm run sim`. The simulator runs the node's real protocol code on simulated machines in virtual
+ * time. A seed determines a schedule of writes and faults, so every failure can be replayed. This file runs the
+ * commands, prints their results, and sets the exit code.
+ *
+ * To learn how the simulator works, read these files next:
+ * - schedule.ts defines the schedule, and run.ts runs it.
+ * - world.ts simulates time and the network, and host.ts simulates one machine.
+ * - checks.ts checks the system's guarantees, which are called promises and numbered in docs/DESIGN.md.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,146 +19,172 @@ import { liars } from './liars.ts';
 import { readSchedule, writeSchedule } from './schedule-file.ts';
 import { scale } from './scale.ts';
 import { shrink } from './shrink.ts';
-import { swarm, type SeedResult } from './swarm.ts';
+import { swarm, type SeedResult, type SwarmReport } from './swarm.ts';
 
-const EXIT: Readonly<Record<SimVerdict, number>> = { pass: 0, liveness: 1, safety: 2, broken: 4 };
-const USAGE = 3;
-const INTERRUPTED = 130;
-const PROGRESS_EVERY_MS = 5_000;
+type RunCommand = Command & { readonly do: 'run' };
+type ShrinkCommand = Command & { readonly do: 'shrink' };
+type SwarmCommand = Command & { readonly do: 'swarm' };
 
+const EXIT_CODE_BY_VERDICT: Readonly<Record<SimVerdict, number>> = {
+  pass: 0,
+  liveness: 1,
+  safety: 2,
+  broken: 4,
+};
+const USAGE_EXIT_CODE = 3;
+const INTERRUPTED_EXIT_CODE = 130;
+
+const PROGRESS_INTERVAL_MS = 5_000;
+/** A single run prints its progress only if it has at least this many nodes. Smaller runs take only seconds. */
+const MIN_NODES_FOR_PROGRESS = 100;
+const MAX_PRINTED_FAILURE_LINES = 3;
+
+/** Runs the command from the command line, and returns the exit code. */
 async function main(): Promise<number> {
   const command = parseCommand(process.argv.slice(2));
-  if (typeof command === 'string') return usage(command);
+  if (typeof command === 'string') return reportUsageError(command);
+
   switch (command.do) {
     case 'help':
       process.stdout.write(command.text);
       return 0;
     case 'run':
-      return runOne(command);
+      return handleRunCommand(command);
     case 'shrink':
-      return shrinkOne(command);
+      return handleShrinkCommand(command);
     case 'swarm':
-      return runMany(command);
+      return handleSwarmCommand(command);
     case 'liars':
-      return EXIT[liars(command)];
+      return EXIT_CODE_BY_VERDICT[liars(command)];
     case 'scale':
-      return EXIT[scale(command)];
+      return EXIT_CODE_BY_VERDICT[scale(command)];
   }
 }
 
-/** Progress is printed from this many nodes on; smaller worlds take only seconds. */
-const TOLD_FROM_NODES = 100;
+/** Runs one schedule, prints its report, and returns the exit code. */
+function handleRunCommand(command: RunCommand): number {
+  const schedule = loadOrGenerateSchedule(command);
+  if (typeof schedule === 'string') return reportUsageError(schedule);
 
-function runOne(command: Command & { readonly do: 'run' }): number {
-  const schedule = scheduleOf(command);
-  if (typeof schedule === 'string') return usage(schedule);
-  if (command.save !== undefined && !save(command.save, schedule)) return USAGE;
+  if (command.save !== undefined) {
+    const isSaved = trySaveSchedule(command.save, schedule);
+    if (!isSaved) return USAGE_EXIT_CODE;
+  }
   if (command.print) printSchedule(schedule);
-  const { nodes, faultsMs } = schedule.options;
-  const seconds = (ms: number): number => Math.round(ms / 1_000);
-  const tell = (doneMs: number): void =>
-    console.error(`… ${seconds(doneMs)} of ${seconds(faultsMs)} virtual seconds`);
-  const report = run(schedule, nodes >= TOLD_FROM_NODES ? { onProgress: tell } : {});
-  if (command.json) console.log(JSON.stringify(report, null, 2));
-  else printReport(report, schedule);
-  if (report.verdict !== 'pass' && !command.json) {
-    const what =
-      command.schedule === undefined
-        ? `--seed ${schedule.seed}${flagsOf(command)}`
-        : `--schedule ${command.schedule}`;
-    console.log(`  replay: npm run sim -- ${what}`);
-    const which =
-      command.schedule === undefined
-        ? `${schedule.seed}${flagsOf(command)}`
-        : `--schedule ${command.schedule}`;
-    console.log(`  shrink: npm run sim -- shrink ${which}`);
+
+  const { nodes: nodeCount, faultsMs } = schedule.options;
+  const printProgress = (elapsedMs: number): void => {
+    console.error(`… ${toWholeSeconds(elapsedMs)} of ${toWholeSeconds(faultsMs)} virtual seconds`);
+  };
+  const runOptions = nodeCount >= MIN_NODES_FOR_PROGRESS ? { onProgress: printProgress } : {};
+  const report = run(schedule, runOptions);
+
+  if (command.json) {
+    console.log(JSON.stringify(report, null, 2));
+  } else {
+    printReport(report, schedule);
+    if (report.verdict !== 'pass') printReplayAndShrinkCommands(command, schedule.seed);
   }
-  return EXIT[report.verdict];
+  return EXIT_CODE_BY_VERDICT[report.verdict];
 }
 
-function shrinkOne(command: Command & { readonly do: 'shrink' }): number {
-  const schedule = scheduleOf(command);
-  if (typeof schedule === 'string') return usage(schedule);
-  let saidAt = performance.now();
-  const shrunk = shrink(schedule, run, { runsMax: command.runs }, (smallest, runs) => {
-    if (performance.now() - saidAt < PROGRESS_EVERY_MS) return;
-    saidAt = performance.now();
-    console.log(`${runs} runs, ${smallest.steps.length} steps and ${smallest.options.nodes} nodes left`);
-  });
-  if (shrunk === null) {
+/** Reduces a failing schedule to a smaller one that still fails, saves the result, and returns the exit code. */
+function handleShrinkCommand(command: ShrinkCommand): number {
+  const schedule = loadOrGenerateSchedule(command);
+  if (typeof schedule === 'string') return reportUsageError(schedule);
+
+  let lastProgressAt = performance.now();
+  const printProgress = ({ steps, options }: Schedule, runCount: number): void => {
+    if (performance.now() - lastProgressAt < PROGRESS_INTERVAL_MS) return;
+    lastProgressAt = performance.now();
+    console.log(`${runCount} runs, ${steps.length} steps and ${options.nodes} nodes left`);
+  };
+
+  const result = shrink(schedule, run, { runsMax: command.runs }, printProgress);
+  if (result === null) {
     console.log(`seed ${schedule.seed} passes: there is nothing to shrink`);
     return 0;
   }
+
   const file = command.save ?? join(tmpdir(), `sim-${schedule.seed}.json`);
-  if (!save(file, shrunk.schedule)) return USAGE;
-  printSchedule(shrunk.schedule);
-  printReport(shrunk.report, shrunk.schedule);
+  const isSaved = trySaveSchedule(file, result.schedule);
+  if (!isSaved) return USAGE_EXIT_CODE;
+
+  printSchedule(result.schedule);
+  printReport(result.report, result.schedule);
   console.log(
-    `  from ${schedule.steps.length} to ${shrunk.schedule.steps.length} steps in ${shrunk.runs} runs`,
+    `  from ${schedule.steps.length} to ${result.schedule.steps.length} steps in ${result.runs} runs`,
   );
   console.log(`  replay: npm run sim -- --schedule ${file}`);
-  return EXIT[shrunk.report.verdict];
+  return EXIT_CODE_BY_VERDICT[result.report.verdict];
 }
 
-async function runMany(command: Command & { readonly do: 'swarm' }): Promise<number> {
+/** Runs many seeds in worker threads, prints the failures, and returns the highest exit code of all seeds. */
+async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
   const startedAt = performance.now();
-  let saidAt = startedAt;
-  let failed = 0;
-  let ran = 0;
-  // A single run blocks this thread, so it keeps the default Ctrl-C. A swarm prints a summary before it exits.
+  let lastProgressAt = startedAt;
+  let failedCount = 0;
+  let finishedCount = 0;
+
+  // Only this command handles Ctrl-C. The other commands block the main thread, so a handler could not run.
   process.once('SIGINT', () => {
-    console.log(`interrupted: ${ran} of ${command.seeds} seeds, ${failed} failed`);
-    process.exit(INTERRUPTED);
+    console.log(`interrupted: ${finishedCount} of ${command.seeds} seeds, ${failedCount} failed`);
+    process.exit(INTERRUPTED_EXIT_CODE);
   });
-  const {
-    tookS,
-    results,
-    failed: failures,
-  } = await swarm(
+
+  const handleResult = (result: SeedResult, resultCount: number): void => {
+    finishedCount = resultCount;
+    if (result.verdict !== 'pass') {
+      failedCount += 1;
+      printFailure(result, flagsOf(command));
+    }
+
+    const now = performance.now();
+    if (now - lastProgressAt < PROGRESS_INTERVAL_MS) return;
+    lastProgressAt = now;
+    const seedsPerMinute = Math.round((finishedCount * 60_000) / (now - startedAt));
+    console.log(
+      `${finishedCount}/${command.seeds} seeds, ${failedCount} failed, ${seedsPerMinute} seeds/min`,
+    );
+  };
+
+  const report = await swarm(
     { ...command, wishes: wishesOf(command), failuresMax: command.failures },
-    (result, done) => {
-      ran = done;
-      if (result.verdict !== 'pass') {
-        failed += 1;
-        printFailure(result, flagsOf(command));
-      }
-      const now = performance.now();
-      if (now - saidAt < PROGRESS_EVERY_MS) return;
-      saidAt = now;
-      const perMinute = Math.round((done * 60_000) / (now - startedAt));
-      console.log(`${done}/${command.seeds} seeds, ${failed} failed, ${perMinute} seeds/min`);
-    },
+    handleResult,
   );
-  const { user, system } = process.cpuUsage();
-  const cpuS = (user + system) / 1e6;
-  const passed = results.length - failures.length;
-  const perMinute = Math.round((results.length * 60) / tookS);
-  const events = results.reduce((sum, one) => sum + one.events, 0);
-  console.log(
-    `${passed} passed, ${failures.length} failed; ${tookS.toFixed(1)} s, ${perMinute} seeds/min, ` +
-      `${cpuS.toFixed(1)} s of CPU, ${Math.round(events / 1_000)} thousand events, ${command.jobs} threads`,
-  );
-  return Math.max(0, ...failures.map(({ verdict }) => EXIT[verdict]));
+  printSwarmSummary(report, command.jobs);
+
+  const exitCodes = report.failed.map(({ verdict }) => EXIT_CODE_BY_VERDICT[verdict]);
+  return Math.max(0, ...exitCodes);
 }
 
-function scheduleOf(command: Command & { readonly do: 'run' | 'shrink' }): Schedule | string {
-  if (command.schedule === undefined) return draw(command.seed, wishesOf(command));
+/**
+ * Reads the schedule from the file that the command names, or generates it from the seed if there is no such file.
+ *
+ * @returns The schedule, or an error message.
+ */
+function loadOrGenerateSchedule(command: RunCommand | ShrinkCommand): Schedule | string {
+  const file = command.schedule;
+  if (file === undefined) return draw(command.seed, wishesOf(command));
+
   let text: string;
   try {
-    text = readFileSync(command.schedule, 'utf8');
+    text = readFileSync(file, 'utf8');
   } catch (error) {
-    return `${command.schedule} cannot be read: ${error instanceof Error ? error.message : String(error)}`;
+    return `${file} cannot be read: ${getErrorMessage(error)}`;
   }
-  const schedule = readSchedule(text);
-  return typeof schedule === 'string' ? `${command.schedule} is invalid: ${schedule}` : schedule;
+
+  const scheduleOrError = readSchedule(text);
+  return typeof scheduleOrError === 'string' ? `${file} is invalid: ${scheduleOrError}` : scheduleOrError;
 }
 
-function save(file: string, schedule: Schedule): boolean {
+/** Writes the schedule to the file. If that fails, it prints the error and returns false. */
+function trySaveSchedule(file: string, schedule: Schedule): boolean {
   try {
     writeFileSync(file, writeSchedule(schedule));
     return true;
   } catch (error) {
-    usage(`${file} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
+    reportUsageError(`${file} cannot be written: ${getErrorMessage(error)}`);
     return false;
   }
 }
@@ -163,20 +198,26 @@ function printSchedule({ seed, options, steps }: Schedule): void {
 }
 
 function printReport(report: RunReport, { options, steps }: Schedule): void {
-  const { stats } = report;
-  console.log(`seed ${report.seed}: ${report.verdict === 'pass' ? 'pass' : `FAIL (${report.verdict})`}`);
-  for (const { promise, at, text } of report.violations)
+  const verdictText = report.verdict === 'pass' ? 'pass' : `FAIL (${report.verdict})`;
+  console.log(`seed ${report.seed}: ${verdictText}`);
+  for (const { promise, at, text } of report.violations) {
     console.log(`  ${promise ?? 'broken'} at ${Math.round(at)} ms: ${text}`);
+  }
+
+  const { stats } = report;
   console.log(
-    `  ${options.nodes} nodes, ${Math.round(report.tookMs / 1_000)} virtual s, ${steps.length} steps, ` +
+    `  ${options.nodes} nodes, ${toWholeSeconds(report.tookMs)} virtual s, ${steps.length} steps, ` +
       `${stats.writes} writes, ${report.acknowledged} facts acknowledged`,
   );
-  const core = report.coreConvergedMs === null ? 'never' : `${report.coreConvergedMs} ms`;
-  const all = report.convergedMs === null ? 'never' : `${report.convergedMs} ms`;
+
+  // The "core" in this message is the group of hosts that is healed before all others.
+  const firstGroupTime = report.coreConvergedMs === null ? 'never' : `${report.coreConvergedMs} ms`;
+  const allHostsTime = report.convergedMs === null ? 'never' : `${report.convergedMs} ms`;
   console.log(
-    `  converged after the heal: the core ${core}, all ${all} ` +
+    `  converged after the heal: the core ${firstGroupTime}, all ${allHostsTime} ` +
       `(${stats.healSessions} sessions, ${stats.healBytes} bytes)`,
   );
+
   const { batches, messagesPerWrite, lastHop, lastDeliveryMs } = stats;
   console.log(
     `  gossip: ${batches} batches, ${messagesPerWrite.toFixed(1)} messages per write, ` +
@@ -184,23 +225,58 @@ function printReport(report: RunReport, { options, steps }: Schedule): void {
       `last delivery p50 ${lastDeliveryMs.p50.toFixed(1)} p99 ${lastDeliveryMs.p99.toFixed(1)} ms`,
   );
   console.log(`  anti-entropy: ${stats.sessions} sessions, ${stats.roundTrips} round trips`);
-  const kinds = Object.entries(stats.messages).map(
-    ([kind, { messages, bytes }]) => `${kind} ${messages} (${bytes} B)`,
+
+  const trafficByKind = Object.entries(stats.messages).map(
+    ([kind, totals]) => `${kind} ${totals.messages} (${totals.bytes} B)`,
   );
-  console.log(`  carried: ${kinds.join(', ')}`);
+  console.log(`  carried: ${trafficByKind.join(', ')}`);
   console.log(`  ${report.events} events, trace ${report.traceHash}`);
 }
 
-function printFailure({ seed, verdict, promise, text }: SeedResult, again: string): void {
-  console.log(
-    `seed ${seed}: FAIL (${verdict}) ${promise ?? ''} ${(text ?? '').split('\n').slice(0, 3).join(' | ')}`,
-  );
-  console.log(`  replay: npm run sim -- --seed ${seed}${again}`);
+function printReplayAndShrinkCommands(command: RunCommand, seed: number): void {
+  const file = command.schedule;
+
+  const replayArguments = file === undefined ? `--seed ${seed}${flagsOf(command)}` : `--schedule ${file}`;
+  console.log(`  replay: npm run sim -- ${replayArguments}`);
+
+  const shrinkArguments = file === undefined ? `${seed}${flagsOf(command)}` : `--schedule ${file}`;
+  console.log(`  shrink: npm run sim -- shrink ${shrinkArguments}`);
 }
 
-function usage(problem: string): number {
-  console.error(`sim: ${problem}`);
-  return USAGE;
+/** Prints one failed seed of a swarm. `replayFlags` is either empty or starts with a space. */
+function printFailure({ seed, verdict, promise, text }: SeedResult, replayFlags: string): void {
+  const lines = (text ?? '').split('\n');
+  const summary = lines.slice(0, MAX_PRINTED_FAILURE_LINES).join(' | ');
+  console.log(`seed ${seed}: FAIL (${verdict}) ${promise ?? ''} ${summary}`);
+  console.log(`  replay: npm run sim -- --seed ${seed}${replayFlags}`);
+}
+
+function printSwarmSummary({ results, failed, tookS }: SwarmReport, threadCount: number): void {
+  const cpuMicroseconds = process.cpuUsage();
+  const cpuSeconds = (cpuMicroseconds.user + cpuMicroseconds.system) / 1e6;
+  const passedCount = results.length - failed.length;
+  const seedsPerMinute = Math.round((results.length * 60) / tookS);
+  const eventCount = results.reduce((sum, result) => sum + result.events, 0);
+  const thousandsOfEvents = Math.round(eventCount / 1_000);
+
+  console.log(
+    `${passedCount} passed, ${failed.length} failed; ${tookS.toFixed(1)} s, ${seedsPerMinute} seeds/min, ` +
+      `${cpuSeconds.toFixed(1)} s of CPU, ${thousandsOfEvents} thousand events, ${threadCount} threads`,
+  );
+}
+
+/** Prints the message, and returns the exit code for bad arguments. */
+function reportUsageError(message: string): number {
+  console.error(`sim: ${message}`);
+  return USAGE_EXIT_CODE;
+}
+
+function getErrorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function toWholeSeconds(durationMs: number): number {
+  return Math.round(durationMs / 1_000);
 }
 
 process.exitCode = await main();

@@ -1,6 +1,18 @@
 /**
- * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. A host's own
- * stalls do not count as silence. After a stall, its local health multiplier may delay a verdict, but not bring it on.
+ * Checks that each simulated host reports the right mode (promise P3 in docs/DESIGN.md). The mode names the lung that
+ * carries data now, and a lung is one of the node's two transports, P2P or HTTP. The checker records when each host has
+ * received messages over each lung, and compares those times with the mode. checks.ts calls it for every input.
+ *
+ * The checker measures time in three ways:
+ * - Virtual time is the time of the simulation.
+ * - Running time leaves out the host's own stalls, which do not count as the silence of its peers.
+ * - Scaled time is running time divided by the host's health multiplier. That multiplier is the factor by which an
+ *   overloaded or recently stalled node lengthens its timeouts.
+ *
+ * The latest time by which a host must notice a failure is measured in scaled time, and the earliest time at which it
+ * may declare a peer dead is measured in running time. So the multiplier may delay a decision, but never advance it.
+ *
+ * The checker also records the clock readings that each host receives, which checks.ts needs for its check of clocks.
  */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -9,183 +21,272 @@ import type { NodeId } from '../node/protocol/ids.ts';
 import { JUMP_BACKLOG_MS } from '../node/protocol/upkeep/options.ts';
 import type { Host } from './host.ts';
 
-interface Ear {
-  life: number;
+/** What one host has received since its last start. */
+interface HostObservations {
+  /** Identifies the start of the host to which these observations belong. */
+  incarnation: number;
+  /** The virtual time at which the host processed its last input. */
   lastStepAt: number;
-  /** the time without the host's stalls */
-  awakeMs: number;
-  /** the same, divided by its multiplier */
+  /** The host's current running time. */
+  runningMs: number;
+  /** The host's current scaled time. */
   scaledMs: number;
-  /** `scaledMs` of the last thing heard; null if nothing was heard since the host started */
-  heard: Record<LungName, number | null>;
-  /** `awakeMs` of the last thing heard over P2P, by peer: a host may call a peer silent only if this is old */
-  readonly p2pFrom: Map<NodeId, number>;
-  /** by peer: virtual time of its last clock reading, and of its first since this host's clock was moved */
-  readonly clockFrom: Map<NodeId, number>;
-  readonly clockFirst: Map<NodeId, number>;
-  /** virtual ms; null: no reading has arrived since the clock was moved */
-  readingsCountFrom: number | null;
-  /** since when P2P has been steady: no gap longer than `suspectMs`, and no connection opened or closed */
-  p2pSince: number;
-  /** since when the mode has been HTTP; null in any other mode */
-  httpSince: number | null;
+  /** For each lung, the scaled time of the last received message, or null if no message has arrived. */
+  lastMessageScaledMs: Record<LungName, number | null>;
+  /** For each peer, the running time of the last message that the host has received from it over P2P. */
+  readonly lastP2pMessageRunningMs: Map<NodeId, number>;
+  /** For each peer, the virtual time at which its latest clock reading arrived. */
+  readonly lastClockReadingAt: Map<NodeId, number>;
+  /** For each peer, the virtual time of its first trustworthy clock reading since the host's clock was changed. */
+  readonly firstClockReadingAt: Map<NodeId, number>;
+  /**
+   * The virtual time from which clock readings are trustworthy. It is null if no reading has arrived since the host's
+   * clock was changed.
+   */
+  trustClockReadingsFrom: number | null;
+  /**
+   * The scaled time since which P2P has been steady. Steady means that no connection has opened or closed, and that no
+   * gap between messages was longer than the failure detector's `suspectMs`.
+   */
+  p2pSteadySinceScaledMs: number;
+  /** The scaled time since which the mode has been HTTP, or null in any other mode. */
+  httpModeSinceScaledMs: number | null;
 }
 
-/** After a failover the standby lung is polled again; the answer may be held for this long, in ms. */
-const ASKED_ANEW_MS = 1_500;
-/**
- * How long a peer's clock reading stays valid (upkeep/options.ts), with a margin, in ms; and how many peers it takes
- * for a certain verdict.
- */
-const CLOCK_FRESH_MS = 35_000;
-const WITNESSES = 3;
-/** Time for a host to judge its clock (at its next tick) after it has heard from all peers, in ms. */
-const VERDICT_MS = 1_000;
-/** A longer gap between two steps, in heartbeats, is a stall. */
-const STEP_GAP_BEATS = 1.6;
-/** How many ticks a verdict may lag behind the evidence, on top of the detector's own windows. */
-const SLACK_TICKS = 2;
-/** Margin on top of the longest failback delay, in ms. Once P2P has been steady for that long, the mode must be P2P. */
-const RETURN_MARGIN_MS = 1_000;
+/** After a switch to HTTP, the host polls its peers again. The first response may be delayed for this long. */
+const FIRST_POLL_GRACE_MS = 1_500;
+/** How long a peer's clock reading stays valid (node/protocol/upkeep/options.ts), plus a margin. */
+const MAX_CLOCK_READING_AGE_MS = 35_000;
+/** A host can be certain that its own clock is wrong only if it has readings from this many peers. */
+const MIN_CLOCK_READINGS = 3;
+/** The time that a host needs to check its clock, which it does at the next tick after the readings have arrived. */
+const CLOCK_CHECK_DELAY_MS = 1_000;
+/** A gap between two inputs is a stall if it is longer than both of the following limits. */
+const STALL_THRESHOLD_HEARTBEATS = 1.6;
+const STALL_THRESHOLD_TICKS = 4;
+/** The mode may lag behind by this many ticks, in addition to the failure detector's own timeouts. */
+const TOLERANCE_TICKS = 2;
+/** The mode must be P2P once P2P has been steady for the longest failback delay plus this margin. */
+const FAILBACK_MARGIN_MS = 1_000;
+/** A host's timeouts may expire up to 2 % early, because its clock drifts. */
+const CLOCK_DRIFT_FACTOR = 0.98;
 
-/** Reports a host whose mode does not match what it heard. */
 export class ModeChecker {
   readonly #options: CoreOptions;
-  readonly #ears: Ear[] = [];
+  readonly #observationsByHost: HostObservations[] = [];
 
   constructor(options: CoreOptions) {
     this.#options = options;
   }
 
   /**
-   * @param now virtual ms
-   * @returns what is dishonest, or null
+   * Records an input that the host has processed. If the input is the periodic tick, this also checks the host's mode.
+   *
+   * @param now The virtual time in ms.
+   * @returns A description of the violation, or null if there is none.
    */
   stepped(host: Host, input: Input, now: number): string | null {
-    const ear = this.#ear(host, now);
-    const { detector } = this.#options;
-    const awakeMs = this.#awakeSinceStepMs(ear, now);
-    ear.awakeMs += awakeMs;
-    ear.scaledMs += awakeMs / host.health;
-    ear.lastStepAt = now;
-    // A link change restarts the steady period of P2P.
-    if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.scaledMs;
-    if (input.type === 'peer-seen' && (input.beacon?.wallMs ?? null) !== null) {
-      ear.clockFrom.set(input.peer, now);
-      // Readings right after a move may have waited in a socket during a sleep, and prove nothing (ADR 8).
-      ear.readingsCountFrom ??= now + JUMP_BACKLOG_MS;
-      if (now >= ear.readingsCountFrom && !ear.clockFirst.has(input.peer))
-        ear.clockFirst.set(input.peer, now);
-    }
-    const lung = lungHeard(input);
-    if (lung !== null) {
-      if (lung === 'p2p' && 'peer' in input) ear.p2pFrom.set(input.peer, ear.awakeMs);
-      const before = ear.heard[lung];
-      ear.heard[lung] = ear.scaledMs;
-      if (lung === 'p2p' && (before === null || ear.scaledMs - before > detector.suspectMs))
-        ear.p2pSince = ear.scaledMs;
-    }
-    return input.type === 'timer' && input.timer === 'tick' ? this.#judge(host, ear) : null;
-  }
+    const observations = this.#getObservations(host, now);
+    const elapsedRunningMs = this.#computeRunningMsSinceLastStep(observations, now);
+    observations.runningMs += elapsedRunningMs;
+    observations.scaledMs += elapsedRunningMs / host.health;
+    observations.lastStepAt = now;
 
-  /** @returns what is wrong about an accusation: a host must not take its own slowness for a peer's silence */
-  accused(host: Host, event: LatticeEvent, now: number): string | null {
-    if (event.type !== 'peer' || event.to !== 'dead' || event.lung !== 'p2p') return null;
-    if (!event.reason.startsWith('silent')) return null;
-    const ear = this.#ear(host, now);
-    const { detector, policy } = this.#options;
-    const silentMs = ear.awakeMs + this.#awakeSinceStepMs(ear, now) - (ear.p2pFrom.get(event.peer) ?? 0);
-    // Allow 2 % for clock drift.
-    if (silentMs >= 0.98 * detector.suspicionMs - policy.tickMs) return null;
-    return `host ${host.number} calls a peer dead after ${Math.round(silentMs)} ms of listening`;
+    const isP2pLinkChange = input.type === 'link' && input.lung === 'p2p';
+    if (isP2pLinkChange) observations.p2pSteadySinceScaledMs = observations.scaledMs;
+
+    if (input.type === 'peer-seen') {
+      const peerClockMs = input.beacon?.wallMs ?? null;
+      if (peerClockMs !== null) recordClockReading(observations, input.peer, now);
+    }
+    this.#recordMessage(observations, input);
+
+    const isTick = input.type === 'timer' && input.timer === 'tick';
+    return isTick ? this.#checkMode(host, observations) : null;
   }
 
   /**
-   * Whether the host has had time to check its clock: enough peers have a valid clock reading, and each has sent one
-   * since the clock was moved, more than `VERDICT_MS` ago.
+   * If the event declares a peer dead because its P2P link was silent, checks that the silence was long enough. A host
+   * must not mistake its own stall for a peer's silence.
+   *
+   * @returns A description of the violation, or null if there is none.
+   */
+  accused(host: Host, event: LatticeEvent, now: number): string | null {
+    const isP2pDeath = event.type === 'peer' && event.to === 'dead' && event.lung === 'p2p';
+    if (!isP2pDeath || !event.reason.startsWith('silent')) return null;
+
+    const observations = this.#getObservations(host, now);
+    const currentRunningMs = observations.runningMs + this.#computeRunningMsSinceLastStep(observations, now);
+    const lastMessageRunningMs = observations.lastP2pMessageRunningMs.get(event.peer) ?? 0;
+    const silenceMs = currentRunningMs - lastMessageRunningMs;
+
+    const { detector, policy } = this.#options;
+    const minSilenceMs = CLOCK_DRIFT_FACTOR * detector.suspicionMs - policy.tickMs;
+    if (silenceMs >= minSilenceMs) return null;
+    return `host ${host.number} calls a peer dead after ${Math.round(silenceMs)} ms of listening`;
+  }
+
+  /**
+   * Returns whether the host has had the chance to notice that its clock is wrong. For that, it needs valid clock
+   * readings from enough peers. Each of those peers must also have sent a reading after the last change of the host's
+   * clock, and long enough ago for the host to have evaluated it.
    */
   hasAskedTheTime(host: Host, now: number): boolean {
-    const { clockFrom, clockFirst } = this.#ear(host, now);
-    const fresh = [...clockFrom].filter(([, at]) => now - at < CLOCK_FRESH_MS);
-    const areTold = fresh.every(([peer]) => now - (clockFirst.get(peer) ?? now) > VERDICT_MS);
-    return fresh.length >= WITNESSES && areTold;
+    const { lastClockReadingAt, firstClockReadingAt } = this.#getObservations(host, now);
+
+    let validReadingCount = 0;
+    for (const [peer, lastReadingAt] of lastClockReadingAt) {
+      if (now - lastReadingAt >= MAX_CLOCK_READING_AGE_MS) continue;
+
+      const firstReadingAt = firstClockReadingAt.get(peer) ?? now;
+      if (now - firstReadingAt <= CLOCK_CHECK_DELAY_MS) return false;
+      validReadingCount += 1;
+    }
+    return validReadingCount >= MIN_CLOCK_READINGS;
   }
 
+  /** Must be called when the host's wall clock is changed, after which the host needs new clock readings. */
   clockMoved(host: Host, now: number): void {
-    const ear = this.#ear(host, now);
-    ear.clockFirst.clear();
-    ear.readingsCountFrom = null;
+    const observations = this.#getObservations(host, now);
+    observations.firstClockReadingAt.clear();
+    observations.trustClockReadingsFrom = null;
   }
 
-  #awakeSinceStepMs({ lastStepAt }: Ear, now: number): number {
+  /** Returns the time since the host's last input. Any time beyond the stall threshold is left out. */
+  #computeRunningMsSinceLastStep({ lastStepAt }: HostObservations, now: number): number {
     const { beatMs, tickMs } = this.#options.policy;
-    return Math.min(now - lastStepAt, Math.max(STEP_GAP_BEATS * beatMs, 4 * tickMs));
+    const stallThresholdMs = Math.max(STALL_THRESHOLD_HEARTBEATS * beatMs, STALL_THRESHOLD_TICKS * tickMs);
+    return Math.min(now - lastStepAt, stallThresholdMs);
   }
 
-  #judge(host: Host, ear: Ear): string | null {
-    const { mode, forced } = host.core.mode();
-    const { detector, policy } = this.#options;
-    const slackMs = SLACK_TICKS * policy.tickMs;
-    const p2pMs = silence(ear, 'p2p');
-    ear.httpSince = mode === 'HTTP' ? (ear.httpSince ?? ear.scaledMs) : null;
-    switch (mode) {
-      case 'P2P':
-        if (p2pMs <= detector.suspicionMs + slackMs) return null;
-        return `host ${host.number} says P2P after ${Math.round(p2pMs)} ms without a word over it`;
-      case 'HTTP': {
-        const httpMs = silence(ear, 'http');
-        const isNew = ear.scaledMs - (ear.httpSince ?? 0) <= ASKED_ANEW_MS;
-        if (httpMs > (isNew ? detector.httpWarmMs : detector.httpFreshMs + policy.eagerWaitMs) + slackMs)
-          return (
-            `host ${host.number} says HTTP after ${Math.round(httpMs)} ms without a word over it, ` +
-            `${Math.round(p2pMs)} ms after one over P2P`
-          );
-        if (
-          forced === null &&
-          p2pMs <= policy.tickMs &&
-          ear.scaledMs - ear.p2pSince > this.#options.mode.returnMaxMs + RETURN_MARGIN_MS
-        )
-          return (
-            `host ${host.number} says HTTP although it has heard P2P for ` +
-            `${Math.round(ear.scaledMs - ear.p2pSince)} ms`
-          );
-        return null;
-      }
-      case 'NONE':
-        if (forced !== 'HTTP' && p2pMs <= policy.tickMs && ear.scaledMs - p2pMs > ear.p2pSince)
-          return `host ${host.number} says NONE ${Math.round(p2pMs)} ms after a word over P2P`;
-        return null;
+  /** Records the arrival time if the input is a message from a peer. */
+  #recordMessage(observations: HostObservations, input: Input): void {
+    const lung = findDeliveringLung(input);
+    if (lung === null) return;
+
+    const silenceMs = computeSilenceMs(observations, lung);
+    observations.lastMessageScaledMs[lung] = observations.scaledMs;
+    if (lung !== 'p2p') return;
+
+    if ('peer' in input) observations.lastP2pMessageRunningMs.set(input.peer, observations.runningMs);
+    if (silenceMs > this.#options.detector.suspectMs) {
+      observations.p2pSteadySinceScaledMs = observations.scaledMs;
     }
   }
 
-  #ear(host: Host, now: number): Ear {
-    const known = this.#ears[host.number];
-    if (known !== undefined && known.life === host.life) return known;
-    const ear: Ear = {
-      life: host.life,
+  /** Returns a description of the violation, or null if the host's mode is consistent with the received messages. */
+  #checkMode(host: Host, observations: HostObservations): string | null {
+    // The operator can force a mode. If `forcedMode` is null, the host selects its mode automatically.
+    const { mode, forced: forcedMode } = host.core.mode();
+    if (mode === 'HTTP') observations.httpModeSinceScaledMs ??= observations.scaledMs;
+    else observations.httpModeSinceScaledMs = null;
+
+    switch (mode) {
+      case 'P2P':
+        return this.#checkP2pIsAlive(host, observations);
+      case 'HTTP': {
+        const violation = this.#checkHttpIsAlive(host, observations);
+        if (violation !== null) return violation;
+        return forcedMode === null ? this.#checkFailbackIsNotOverdue(host, observations) : null;
+      }
+      case 'NONE':
+        return forcedMode === 'HTTP' ? null : this.#checkP2pIsDown(host, observations);
+    }
+  }
+
+  /** In the mode P2P, a message must have arrived over P2P recently. */
+  #checkP2pIsAlive(host: Host, observations: HostObservations): string | null {
+    const { detector, policy } = this.#options;
+    const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
+    if (p2pSilenceMs <= detector.suspicionMs + TOLERANCE_TICKS * policy.tickMs) return null;
+
+    return `host ${host.number} says P2P after ${Math.round(p2pSilenceMs)} ms without a word over it`;
+  }
+
+  /** In the mode HTTP, a message must have arrived over HTTP recently. */
+  #checkHttpIsAlive(host: Host, observations: HostObservations): string | null {
+    const { detector, policy } = this.#options;
+    const timeInModeMs = observations.scaledMs - (observations.httpModeSinceScaledMs ?? 0);
+
+    // Until the switch, the host sent only infrequent keep-alive polls. After the switch, it polls continuously.
+    const keepAliveLimitMs = detector.httpWarmMs;
+    const continuousLimitMs = detector.httpFreshMs + policy.eagerWaitMs;
+    const maxSilenceMs = timeInModeMs <= FIRST_POLL_GRACE_MS ? keepAliveLimitMs : continuousLimitMs;
+
+    const httpSilenceMs = computeSilenceMs(observations, 'http');
+    if (httpSilenceMs <= maxSilenceMs + TOLERANCE_TICKS * policy.tickMs) return null;
+
+    const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
+    return (
+      `host ${host.number} says HTTP after ${Math.round(httpSilenceMs)} ms without a word over it, ` +
+      `${Math.round(p2pSilenceMs)} ms after one over P2P`
+    );
+  }
+
+  /** A host must not stay in the mode HTTP once P2P has been steady for long enough. */
+  #checkFailbackIsNotOverdue(host: Host, observations: HostObservations): string | null {
+    const hasRecentP2pMessage = computeSilenceMs(observations, 'p2p') <= this.#options.policy.tickMs;
+    const p2pSteadyMs = observations.scaledMs - observations.p2pSteadySinceScaledMs;
+    const maxFailbackDelayMs = this.#options.mode.returnMaxMs + FAILBACK_MARGIN_MS;
+    if (!hasRecentP2pMessage || p2pSteadyMs <= maxFailbackDelayMs) return null;
+
+    return `host ${host.number} says HTTP although it has heard P2P for ${Math.round(p2pSteadyMs)} ms`;
+  }
+
+  /** The mode NONE means that neither lung works, so it is wrong while messages arrive steadily over P2P. */
+  #checkP2pIsDown(host: Host, observations: HostObservations): string | null {
+    const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
+    const hasRecentP2pMessage = p2pSilenceMs <= this.#options.policy.tickMs;
+    const lastP2pMessageScaledMs = observations.scaledMs - p2pSilenceMs;
+    const wasP2pAlreadySteady = lastP2pMessageScaledMs > observations.p2pSteadySinceScaledMs;
+    if (!hasRecentP2pMessage || !wasP2pAlreadySteady) return null;
+
+    return `host ${host.number} says NONE ${Math.round(p2pSilenceMs)} ms after a word over P2P`;
+  }
+
+  /** Returns the observations of the host. They start afresh whenever the host has restarted. */
+  #getObservations(host: Host, now: number): HostObservations {
+    const existing = this.#observationsByHost[host.number];
+    if (existing !== undefined && existing.incarnation === host.life) return existing;
+
+    const observations: HostObservations = {
+      incarnation: host.life,
       lastStepAt: now,
-      awakeMs: 0,
+      runningMs: 0,
       scaledMs: 0,
-      heard: { p2p: null, http: null },
-      p2pFrom: new Map(),
-      clockFrom: new Map(),
-      clockFirst: new Map(),
-      readingsCountFrom: 0,
-      p2pSince: 0,
-      httpSince: null,
+      lastMessageScaledMs: { p2p: null, http: null },
+      lastP2pMessageRunningMs: new Map(),
+      lastClockReadingAt: new Map(),
+      firstClockReadingAt: new Map(),
+      trustClockReadingsFrom: 0,
+      p2pSteadySinceScaledMs: 0,
+      httpModeSinceScaledMs: null,
     };
-    this.#ears[host.number] = ear;
-    return ear;
+    this.#observationsByHost[host.number] = observations;
+    return observations;
   }
 }
 
-function silence({ scaledMs, heard }: Ear, lung: LungName): number {
-  const at = heard[lung];
-  return at === null ? Infinity : scaledMs - at;
+function recordClockReading(observations: HostObservations, peer: NodeId, now: number): void {
+  observations.lastClockReadingAt.set(peer, now);
+
+  // The first readings after a clock change may be outdated, because they may have waited in a socket while the machine
+  // was asleep (ADR 8).
+  observations.trustClockReadingsFrom ??= now + JUMP_BACKLOG_MS;
+  const isTrustworthy = now >= observations.trustClockReadingsFrom;
+  if (isTrustworthy && !observations.firstClockReadingAt.has(peer)) {
+    observations.firstClockReadingAt.set(peer, now);
+  }
 }
 
-/** The lung over which this input shows that a peer is alive, or null. */
-function lungHeard(input: Input): LungName | null {
+/** Returns the scaled time since the last message over the lung, or Infinity if no message has arrived. */
+function computeSilenceMs(observations: HostObservations, lung: LungName): number {
+  const lastMessageMs = observations.lastMessageScaledMs[lung];
+  return lastMessageMs === null ? Infinity : observations.scaledMs - lastMessageMs;
+}
+
+/** Returns the lung over which the input has arrived, or null if the input is not a sign of life from a peer. */
+function findDeliveringLung(input: Input): LungName | null {
   switch (input.type) {
     case 'gossip':
     case 'acknowledged':

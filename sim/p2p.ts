@@ -1,8 +1,13 @@
 /**
- * The P2P lung of a simulated machine: links that are dialled again while they are down, heartbeats on each, and gossip
- * that every machine relays once. Each end tracks a link on its own, so the two ends disagree if a reset is lost. With
- * a bounded view it dials the wanted machines only, and hangs up on others that it dialled (like the real
- * lung).
+ * Simulates the P2P lung of a machine. A lung is one of the node's two transports, and the real P2P lung
+ * (node/lungs/p2p) uses libp2p. Each simulated machine (host.ts) owns one `P2pLung`.
+ *
+ * The lung keeps links to its peers, and dials again while a link is down. The links carry heartbeats and gossip. Each
+ * machine forwards a batch of gossip only the first time that it sees the batch. Each end of a link has its own state,
+ * so the two ends disagree if the packet that closes the link is lost.
+ *
+ * In a large cluster, the protocol selects a few peers as the machine's active view. Like the real lung, this lung then
+ * dials only those peers, and closes the links that it has opened to other peers.
  */
 import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import {
@@ -27,42 +32,55 @@ export interface P2pModules {
   readonly world: World;
   readonly batches: Batches;
   readonly wire: Wire;
-  readonly machine: (number: number) => P2pMachine;
-  /** called when a connection has definitely closed */
+  readonly machine: (machineNumber: number) => P2pMachine;
+  /** Is called when the link to a peer has definitely closed. */
   readonly onDown: (peer: NodeId) => void;
 }
 
 export interface P2pOptions {
-  /** the hosts that it dials */
+  /** The numbers of the machines that this lung may dial. */
   readonly neighbours: readonly number[];
-  /** pause between two dials of one machine, in ms */
+  /** The pause between two attempts to dial the same peer. */
   readonly redialMs: number;
 }
 
-/** A heartbeat on its direct stream, and a batch's frame, in bytes (lungs/p2p). */
-const BEAT_BYTES = 77;
+/** The size of a heartbeat without a version vector, as the real lung sends it. */
+const HEARTBEAT_BYTES = 77;
+/** The framing that the real lung adds to a batch or an acknowledgement. */
 const FRAME_BYTES = 4;
-/** As in lungs/p2p/peers/active-view.ts. */
-const LINGER_MS = 5_000;
-const LINKS_ENOUGH = 3;
+/** How long a link outside the active view stays open. This matches node/lungs/p2p/peers/active-view.ts. */
+const SURPLUS_LINK_LINGER_MS = 5_000;
+/** Surplus links are closed only if there are at least this many links to the active view, as in the real lung. */
+const MIN_WANTED_LINKS = 3;
+/**
+ * The encoded size of a version vector's entry for one author with one range of sequence numbers. It has 32 bytes for
+ * the author's key, and varints for the range (node/protocol/state/version-vector.ts).
+ */
+const VECTOR_RANGE_BYTES = 45;
+/**
+ * A version vector with up to this many ranges is sent whole. Once the receiver has a longer vector, each heartbeat
+ * carries at most one range per author (node/lungs/p2p/streams/vector-parts.ts).
+ */
+const MAX_WHOLE_VECTOR_RANGES = 64;
 
-/** One host's simulated links, heartbeats and gossip. */
+/** Simulates one machine's links, heartbeats and gossip. All sets in this class contain machine numbers. */
 export class P2pLung {
-  readonly #modules: P2pModules;
+  readonly #dependencies: P2pModules;
   readonly #options: P2pOptions;
   readonly #self: P2pMachine;
-  readonly #links = new Set<number>();
-  readonly #dialling = new Set<number>();
-  /** links that this end opened */
-  readonly #dialled = new Set<number>();
-  /** links whose other end gets gossip from others */
-  readonly #lazy = new Set<number>();
-  /** null: all are wanted */
-  #view: ReadonlySet<number> | null = null;
+  /** The peers whose link is open, as far as this machine knows. */
+  readonly #linkedPeers = new Set<number>();
+  readonly #peersWithScheduledDial = new Set<number>();
+  /** The peers whose link this machine has opened, as opposed to accepted. */
+  readonly #outboundPeers = new Set<number>();
+  /** The peers that get their gossip from other machines, and therefore want no forwarded gossip from this machine. */
+  readonly #lazyPeers = new Set<number>();
+  /** The peers with which this machine wants links, or null if it wants links with all peers. */
+  #activeView: ReadonlySet<number> | null = null;
   #isUp = false;
 
-  constructor(modules: P2pModules, options: P2pOptions, self: P2pMachine) {
-    this.#modules = modules;
+  constructor(dependencies: P2pModules, options: P2pOptions, self: P2pMachine) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#self = self;
   }
@@ -71,207 +89,255 @@ export class P2pLung {
     return this.#isUp;
   }
 
-  isLinked(number: number): boolean {
-    return this.#links.has(number);
+  isLinked(peerNumber: number): boolean {
+    return this.#linkedPeers.has(peerNumber);
   }
 
   get linkCount(): number {
-    return this.#links.size;
+    return this.#linkedPeers.size;
   }
 
   start(): void {
     this.#isUp = true;
-    this.#dialling.clear();
-    this.#dialAll();
+    this.#peersWithScheduledDial.clear();
+    this.#dialWantedPeers();
   }
 
-  /** @param numbers null: all */
-  want(numbers: readonly number[] | null): void {
-    this.#view = numbers && new Set(numbers);
-    if (this.#isUp) this.#dialAll();
-    this.#trimLater();
+  /** Sets the peers with which this machine wants links. With null, it wants links with all peers. */
+  want(peerNumbers: readonly number[] | null): void {
+    this.#activeView = peerNumbers === null ? null : new Set(peerNumbers);
+    if (this.#isUp) this.#dialWantedPeers();
+    this.#scheduleClosingOfSurplusLinks();
   }
 
-  /** The process is gone: peers see their connections reset where packets pass. */
+  /** Simulates the end of the process. Each peer sees a connection reset, unless the network drops that packet. */
   stop(): void {
     this.#isUp = false;
-    for (const number of this.#links) this.#hangUp(number);
-    this.#links.clear();
-    this.#view = null;
-    this.#dialling.clear();
+    for (const peerNumber of this.#linkedPeers) this.#sendReset(peerNumber);
+    this.#linkedPeers.clear();
+    this.#activeView = null;
+    this.#peersWithScheduledDial.clear();
   }
 
+  /** Sends a heartbeat with the beacon, which is a summary of this machine's state. */
   beat(peer: P2pMachine, beacon: Beacon): void {
-    this.#modules.world.traffic.sent(
-      'beat',
-      BEAT_BYTES + vectorBytes(beacon),
-      this.#self.number,
-      peer.number,
-    );
+    const messageBytes = HEARTBEAT_BYTES + estimateVectorBytes(beacon);
+    this.#dependencies.world.traffic.sent('beat', messageBytes, this.#self.number, peer.number);
+
+    // The callback runs on the peer, when the heartbeat arrives.
     this.send(peer, () => {
-      if (beacon.isLazy === true) peer.p2p.#lazy.add(this.#self.number);
-      else peer.p2p.#lazy.delete(this.#self.number);
+      if (beacon.isLazy === true) peer.p2p.#lazyPeers.add(this.#self.number);
+      else peer.p2p.#lazyPeers.delete(this.#self.number);
       peer.step({ type: 'peer-seen', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon });
     });
   }
 
+  /**
+   * Starts to spread the records by gossip, unless this machine has seen an identical batch before.
+   *
+   * @param awaited Identifies the batch if its author waits for acknowledgements, and is null otherwise.
+   */
   publish(records: readonly SignedRecord[], awaited: Awaited | null): void {
-    const batch = this.#modules.batches.of(records, awaited);
-    if (see(batch, this.#self)) this.#relay(batch, null, 1);
+    const batch = this.#dependencies.batches.of(records, awaited);
+    const isNewBatch = see(batch, this.#self);
+    if (isNewBatch) this.#sendBatchToPeers(batch, null, 1);
   }
 
+  /** Sends the peer a signed statement that one of its batches is on this machine's disk. */
   acknowledge(peer: P2pMachine, { number, signature }: BatchAcknowledgement): void {
-    this.#modules.world.traffic.sent(
-      'ack',
-      FRAME_BYTES + ACKNOWLEDGEMENT_BYTES_MAX,
-      this.#self.number,
-      peer.number,
-    );
+    const messageBytes = FRAME_BYTES + ACKNOWLEDGEMENT_BYTES_MAX;
+    this.#dependencies.world.traffic.sent('ack', messageBytes, this.#self.number, peer.number);
     this.send(peer, () => peer.step({ type: 'acknowledged', peer: this.#self.id, number, signature }));
   }
 
+  /** Forwards the acknowledgements of several members towards the author of a batch. */
   relay(peer: P2pMachine, { by, number, signatures }: Relayed): void {
-    const relayed = { by, number, signatures };
-    this.#modules.world.traffic.sent(
-      'ack',
-      FRAME_BYTES + encodeRelayed(relayed).length,
-      this.#self.number,
-      peer.number,
-    );
-    this.send(peer, () => peer.step({ type: 'relayed', peer: this.#self.id, ...relayed }));
+    // The fields are copied because the caller's object has further fields, which must not be sent.
+    const message = { by, number, signatures };
+    const messageBytes = FRAME_BYTES + encodeRelayed(message).length;
+    this.#dependencies.world.traffic.sent('ack', messageBytes, this.#self.number, peer.number);
+    this.send(peer, () => peer.step({ type: 'relayed', peer: this.#self.id, ...message }));
   }
 
-  reset(number: number): void {
-    this.#links.delete(number);
-    this.#hangUp(number);
-    const { id } = this.#modules.machine(number);
-    // The effects of the current step are still running, so report the closed link after them.
-    this.#self.later(0, () => this.#modules.onDown(id));
-    this.#dialLater(number, this.#modules.world.rng() * this.#options.redialMs);
+  /** Closes the link to a peer, and dials the peer again soon. */
+  reset(peerNumber: number): void {
+    this.#linkedPeers.delete(peerNumber);
+    this.#sendReset(peerNumber);
+
+    // The machine is still performing the effects of its current step, so the closed link is reported after them.
+    const peerId = this.#dependencies.machine(peerNumber).id;
+    this.#self.later(0, () => this.#dependencies.onDown(peerId));
+    this.#scheduleDialAtRandomTime(peerNumber);
   }
 
-  /** Delivers over the link, if both ends still consider it open. */
-  send(peer: P2pMachine, deliver: () => void): void {
-    if (!this.#links.has(peer.number)) return;
-    this.#modules.world.send(this.#self.number, peer.number, 'p2p', () => {
-      if (peer.p2p.isLinked(this.#self.number)) peer.receive(deliver);
+  /** Sends a message over a link. `onArrival` runs on the peer, but only if both ends consider the link open. */
+  send(peer: P2pMachine, onArrival: () => void): void {
+    if (!this.#linkedPeers.has(peer.number)) return;
+
+    this.#dependencies.world.send(this.#self.number, peer.number, 'p2p', () => {
+      if (peer.p2p.isLinked(this.#self.number)) peer.receive(onArrival);
     });
   }
 
-  /** The other end has accepted, or has dialled. */
+  /** Registers a new link. It is called on both ends, whichever end has dialled. */
   linked(peer: P2pMachine): void {
-    this.#links.add(peer.number);
-    this.#dialled.delete(peer.number);
-    this.#lazy.delete(peer.number);
+    this.#linkedPeers.add(peer.number);
+    this.#outboundPeers.delete(peer.number);
+    this.#lazyPeers.delete(peer.number);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'up', reason: 'simulated' });
   }
 
-  #relay(batch: Batch, source: number | null, hops: number): void {
-    const { world } = this.#modules;
-    const size = batch.bytes.length + FRAME_BYTES;
-    for (const number of this.#links) {
-      if (number === source || (source !== null && this.#view !== null && this.#lazy.has(number))) continue;
-      // Real nodes that are all linked forward nothing.
-      if (source === null) world.traffic.sent('batch', size, this.#self.number, number);
-      else world.traffic.count('batch', size);
+  /**
+   * Publishes or forwards a batch over this machine's links.
+   *
+   * @param sourceNumber The peer from which the batch came, or null if this machine publishes the batch.
+   * @param hopCount How many links the batch will have crossed when it arrives at the peers.
+   */
+  #sendBatchToPeers(batch: Batch, sourceNumber: number | null, hopCount: number): void {
+    const { world } = this.#dependencies;
+    const messageBytes = batch.bytes.length + FRAME_BYTES;
+    const isForwarding = sourceNumber !== null;
+
+    for (const peerNumber of this.#linkedPeers) {
+      if (peerNumber === sourceNumber) continue;
+      const shouldSkipLazyPeers = isForwarding && this.#activeView !== null;
+      if (shouldSkipLazyPeers && this.#lazyPeers.has(peerNumber)) continue;
+
+      // Real nodes forward nothing if all of them are linked with each other. A forwarded copy is therefore only added
+      // to the totals, and is not reported to the observer of individual messages.
+      if (isForwarding) world.traffic.count('batch', messageBytes);
+      else world.traffic.sent('batch', messageBytes, this.#self.number, peerNumber);
       batch.spread.carried += 1;
-      const peer = this.#modules.machine(number);
-      // If the peer has seen the batch, its filter would drop it: count the bytes, but skip the delivery.
-      if (!hasSeen(batch, peer)) this.send(peer, () => peer.p2p.#take(batch, this.#self, hops));
+
+      // A peer that has seen the batch would drop it as a duplicate, so the simulator saves the work of delivering it.
+      const peer = this.#dependencies.machine(peerNumber);
+      if (!hasSeen(batch, peer)) this.send(peer, () => peer.p2p.#handleBatch(batch, this.#self, hopCount));
     }
   }
 
-  #take(batch: Batch, from: P2pMachine, hops: number): void {
-    if (!see(batch, this.#self)) return;
+  /** Verifies and forwards a received batch, and passes its records to the protocol. A duplicate is ignored. */
+  #handleBatch(batch: Batch, sender: P2pMachine, hopCount: number): void {
+    const isNewBatch = see(batch, this.#self);
+    if (!isNewBatch) return;
+
     const { spread } = batch;
     spread.reached += 1;
-    spread.hops = Math.max(spread.hops, hops);
-    spread.lastAt = this.#modules.world.now;
-    const records = this.#modules.wire.batch(batch);
-    if (records === null) return;
-    this.#relay(batch, from.number, hops + 1);
-    this.#self.step({ type: 'gossip', peer: from.id, records, awaited: batch.awaited });
+    spread.hops = Math.max(spread.hops, hopCount);
+    spread.lastAt = this.#dependencies.world.now;
+
+    const verifiedRecords = this.#dependencies.wire.batch(batch);
+    if (verifiedRecords === null) return;
+
+    this.#sendBatchToPeers(batch, sender.number, hopCount + 1);
+    this.#self.step({ type: 'gossip', peer: sender.id, records: verifiedRecords, awaited: batch.awaited });
   }
 
-  #wants(number: number): boolean {
-    return this.#view?.has(number) ?? true;
+  #isWanted(peerNumber: number): boolean {
+    return this.#activeView === null || this.#activeView.has(peerNumber);
   }
 
-  #dialAll(): void {
-    const { neighbours, redialMs } = this.#options;
-    for (const number of this.#view ?? neighbours)
-      if (neighbours.includes(number)) this.#dialLater(number, this.#modules.world.rng() * redialMs);
+  /** Returns whether this machine has opened a link to the peer that it no longer wants. */
+  #hasSurplusLink(peerNumber: number): boolean {
+    return this.isLinked(peerNumber) && this.#outboundPeers.has(peerNumber) && !this.#isWanted(peerNumber);
   }
 
-  #trimLater(): void {
-    const surplus = [...this.#links].filter((number) => this.#dialled.has(number) && !this.#wants(number));
-    if (surplus.length === 0) return;
-    this.#self.later(LINGER_MS, () => {
-      if ([...this.#links].filter((number) => this.#wants(number)).length < LINKS_ENOUGH)
-        return this.#trimLater();
-      for (const number of surplus) {
-        if (this.#wants(number) || !this.#links.has(number) || !this.#dialled.has(number)) continue;
-        this.#hangUp(number);
-        this.#hungUp(this.#modules.machine(number));
-      }
+  #dialWantedPeers(): void {
+    const { neighbours } = this.#options;
+    const wantedPeers = this.#activeView ?? neighbours;
+    for (const peerNumber of wantedPeers) {
+      if (neighbours.includes(peerNumber)) this.#scheduleDialAtRandomTime(peerNumber);
+    }
+  }
+
+  #scheduleClosingOfSurplusLinks(): void {
+    const surplusPeers = [...this.#linkedPeers].filter((peerNumber) => this.#hasSurplusLink(peerNumber));
+    if (surplusPeers.length === 0) return;
+
+    this.#self.later(SURPLUS_LINK_LINGER_MS, () => this.#closeSurplusLinks(surplusPeers));
+  }
+
+  /** Closes the given links if they are still surplus. If the machine has too few wanted links, it retries later. */
+  #closeSurplusLinks(peerNumbers: readonly number[]): void {
+    const wantedLinks = [...this.#linkedPeers].filter((peerNumber) => this.#isWanted(peerNumber));
+    if (wantedLinks.length < MIN_WANTED_LINKS) {
+      this.#scheduleClosingOfSurplusLinks();
+      return;
+    }
+
+    for (const peerNumber of peerNumbers) {
+      if (!this.#hasSurplusLink(peerNumber)) continue;
+      this.#sendReset(peerNumber);
+      this.#handleLinkClosed(this.#dependencies.machine(peerNumber));
+    }
+  }
+
+  /** Schedules a dial at a random time within one redial interval. */
+  #scheduleDialAtRandomTime(peerNumber: number): void {
+    const delayMs = this.#dependencies.world.rng() * this.#options.redialMs;
+    this.#scheduleDial(peerNumber, delayMs);
+  }
+
+  #scheduleDial(peerNumber: number, delayMs: number): void {
+    if (!this.#isUp || this.#peersWithScheduledDial.has(peerNumber)) return;
+
+    this.#peersWithScheduledDial.add(peerNumber);
+    this.#self.later(delayMs, () => {
+      this.#peersWithScheduledDial.delete(peerNumber);
+      const isLinkStillNeeded = this.#isUp && !this.isLinked(peerNumber) && this.#isWanted(peerNumber);
+      if (isLinkStillNeeded) this.#dial(peerNumber);
     });
   }
 
-  #dialLater(number: number, ms: number): void {
-    if (!this.#isUp || this.#dialling.has(number)) return;
-    this.#dialling.add(number);
-    this.#self.later(ms, () => {
-      this.#dialling.delete(number);
-      if (this.#isUp && !this.#links.has(number) && this.#wants(number)) this.#dial(number);
-    });
-  }
-
-  /** A handshake needs both directions and a peer that is up. */
-  #dial(number: number): void {
-    const { world } = this.#modules;
-    const peer = this.#modules.machine(number);
-    const works =
+  /** Opens a link at once if a handshake is possible, and otherwise schedules another attempt. */
+  #dial(peerNumber: number): void {
+    const { world } = this.#dependencies;
+    const peer = this.#dependencies.machine(peerNumber);
+    const canHandshake =
       peer.isUp &&
       peer.p2p.isUp &&
-      !world.isDeaf(number) &&
-      world.passes(this.#self.number, number, 'p2p') &&
-      world.passes(number, this.#self.number, 'p2p');
-    if (!works) return this.#dialLater(number, this.#options.redialMs * (0.8 + 0.4 * world.rng()));
+      !world.isDeaf(peerNumber) &&
+      world.passes(this.#self.number, peerNumber, 'p2p') &&
+      world.passes(peerNumber, this.#self.number, 'p2p');
+    if (!canHandshake) {
+      // The jitter varies the redial interval by up to 20 % in either direction.
+      const jitterFactor = 0.8 + 0.4 * world.rng();
+      this.#scheduleDial(peerNumber, this.#options.redialMs * jitterFactor);
+      return;
+    }
+
     this.linked(peer);
-    this.#dialled.add(number);
-    // The link itself may have changed the view.
-    if (!this.#wants(number)) this.#trimLater();
+    this.#outboundPeers.add(peerNumber);
+    // The protocol may have reacted to the new link by changing the active view.
+    if (!this.#isWanted(peerNumber)) this.#scheduleClosingOfSurplusLinks();
     peer.receive(() => peer.p2p.linked(this.#self));
   }
 
-  /** Sends a reset. If it arrives, it closes the peer's end of the link too. */
-  #hangUp(number: number): void {
-    const { world, machine } = this.#modules;
-    const peer = machine(number);
-    world.send(this.#self.number, number, 'p2p', () => {
-      peer.receive(() => peer.p2p.#hungUp(this.#self));
+  /** Sends a connection reset. If the reset arrives, it closes the peer's end of the link. */
+  #sendReset(peerNumber: number): void {
+    const peer = this.#dependencies.machine(peerNumber);
+    this.#dependencies.world.send(this.#self.number, peerNumber, 'p2p', () => {
+      peer.receive(() => peer.p2p.#handleLinkClosed(this.#self));
     });
   }
 
-  #hungUp(peer: P2pMachine): void {
-    if (!this.#links.delete(peer.number)) return;
-    this.#modules.onDown(peer.id);
+  #handleLinkClosed(peer: P2pMachine): void {
+    const wasLinked = this.#linkedPeers.delete(peer.number);
+    if (!wasLinked) return;
+
+    this.#dependencies.onDown(peer.id);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'down', reason: 'reset' });
-    this.#dialLater(peer.number, this.#modules.world.rng() * this.#options.redialMs);
+    this.#scheduleDialAtRandomTime(peer.number);
   }
 }
 
-/** Bytes for one author without gaps: 32 for its key, plus its sequences as varints (state/version-vector.ts). */
-const VECTOR_RANGE_BYTES = 45;
-
 /**
- * A longer vector costs at most one range for each author, once the receiver has it
- * (lungs/p2p/streams/vector-parts.ts).
+ * Estimates the encoded size of the beacon's version vector, which lists the writes that the sender has seen. Encoding
+ * the vector would be too slow, because most messages in a simulation are heartbeats.
  */
-const WHOLE_RANGES_MAX = 64;
-
-/** Most messages are heartbeats, so estimate their size from the number of ranges instead of encoding them. */
-function vectorBytes({ vector }: Beacon): number {
+function estimateVectorBytes({ vector }: Beacon): number {
   if (vector === null) return 0;
-  return 1 + VECTOR_RANGE_BYTES * (vector.size <= WHOLE_RANGES_MAX ? vector.size : vector.authorCount);
+
+  const sentRangeCount = vector.size <= MAX_WHOLE_VECTOR_RANGES ? vector.size : vector.authorCount;
+  // The extra byte holds the number of authors.
+  return 1 + VECTOR_RANGE_BYTES * sentRangeCount;
 }

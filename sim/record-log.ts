@@ -1,145 +1,194 @@
 /**
- * Every record that was ever on a disk, and which of them must live: the oracle of P1 and P5. It is deliberately simple
- * and shares no code with the merge that it judges.
+ * Logs every record that was ever on a simulated disk, and computes which of those records the nodes must still have.
+ * checks.ts uses the log as its test oracle, to check that no acknowledged write and no conflicting write is lost
+ * (promises P1 and P5 in docs/DESIGN.md). The log is deliberately simple, and shares no code with the node's merging.
  *
- * A record lives until another one covers it: one whose context has the record's dot and whose stamp is greater. Three
- * kinds of record need not live: those that only a replaced disk had, those whose dot was signed twice, and those with
- * a future stamp.
+ * A record is a signed write of one key. Its dot is its author and sequence number, and its context lists the dots of
+ * the records that it replaces. A tombstone is the record of a delete or an expiry.
+ *
+ * A record must survive until it is covered, which means that another record has its dot in the context and has a
+ * greater timestamp. Three kinds of record are allowed to disappear earlier:
+ * - Records that existed only on disks that were then restored from older backups.
+ * - Records whose author has signed two different records with the same dot.
+ * - Records with a timestamp far in the future.
  */
 import type { RecordId } from '../node/protocol/ids.ts';
 import { ANYBODY } from '../node/protocol/state/context.ts';
 import { isExpiry } from '../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
+/** A reason why a record is allowed to disappear. */
+type Exemption = 'signed-twice' | 'from-the-future';
+
 export interface Logged {
   readonly record: SignedRecord;
-  /** hosts that have had it on disk, and have not lost it in a restore */
+  /** The numbers of the hosts that have had the record on disk, and have not lost it in a restore. */
   readonly hosts: Set<number>;
-  /** every disk that had it was restored from an older backup */
+  /** Whether every disk that had the record was restored from an older backup. */
   isWiped: boolean;
-  /** any other reason why it need not live, or null */
-  excuse: 'signed-twice' | 'from-the-future' | null;
+  /** Any other reason why the record is allowed to disappear, or null if there is none. */
+  excuse: Exemption | null;
 }
 
-/** Every record that was written in a run, as an oracle for the checks. */
+/** A timestamp further than this ahead of the true time may be accepted by some hosts and refused by others. */
+const MAX_TIMESTAMP_LEAD_MS = 40_000;
+
 export class RecordLog {
-  readonly #byId = new Map<RecordId, Logged>();
-  readonly #byKey = new Map<string, Logged[]>();
-  readonly #byDot = new Map<string, Logged>();
+  readonly #entryById = new Map<RecordId, Logged>();
+  readonly #entriesByKey = new Map<string, Logged[]>();
+  readonly #latestEntryByDot = new Map<string, Logged>();
 
   get keys(): Iterable<string> {
-    return this.#byKey.keys();
+    return this.#entriesByKey.keys();
   }
 
   of(key: string): readonly Logged[] {
-    return this.#byKey.get(key) ?? [];
+    return this.#entriesByKey.get(key) ?? [];
   }
 
   find(id: RecordId): Logged | null {
-    return this.#byId.get(id) ?? null;
+    return this.#entryById.get(id) ?? null;
   }
 
   /**
-   * Notes that a record is on a host's disk.
+   * Logs that a record is on a host's disk, and detects whether its dot has been used before.
    *
-   * @param trueMs the true time, ms since the epoch
-   * @returns an earlier record with the same dot, unless it was wiped. This includes the same record with another
-   *   signature.
+   * @param trueTimeMs The time of the simulation without any host's clock error, in ms since the epoch.
+   * @returns An earlier, different record with the same dot, or null if there is none. The same content with another
+   *   signature also counts as a different record.
    */
-  add(record: SignedRecord, host: number, trueMs: number): SignedRecord | null {
-    const known = this.#byId.get(record.id);
-    if (known !== undefined) {
-      known.hosts.add(host);
-      known.isWiped = false;
-      return Buffer.compare(known.record.bytes, record.bytes) === 0 ? null : known.record;
+  add(record: SignedRecord, hostNumber: number, trueTimeMs: number): SignedRecord | null {
+    const existingEntry = this.#entryById.get(record.id);
+    if (existingEntry !== undefined) {
+      existingEntry.hosts.add(hostNumber);
+      existingEntry.isWiped = false;
+      const hasSameBytes = Buffer.compare(existingEntry.record.bytes, record.bytes) === 0;
+      return hasSameBytes ? null : existingEntry.record;
     }
-    const excuse = record.stamp.wallMs > trueMs + FUTURE_MS ? 'from-the-future' : null;
-    const logged: Logged = { record, hosts: new Set([host]), isWiped: false, excuse };
-    this.#byId.set(record.id, logged);
-    const ofKey = this.#byKey.get(record.key);
-    if (ofKey === undefined) this.#byKey.set(record.key, [logged]);
-    else ofKey.push(logged);
+
+    const isFromFuture = record.stamp.wallMs > trueTimeMs + MAX_TIMESTAMP_LEAD_MS;
+    const entry: Logged = {
+      record,
+      hosts: new Set([hostNumber]),
+      isWiped: false,
+      excuse: isFromFuture ? 'from-the-future' : null,
+    };
+    this.#entryById.set(record.id, entry);
+
+    const entriesOfKey = this.#entriesByKey.get(record.key);
+    if (entriesOfKey === undefined) this.#entriesByKey.set(record.key, [entry]);
+    else entriesOfKey.push(entry);
+
     const dot = `${record.dot.author} ${record.dot.sequence}`;
-    const other = this.#byDot.get(dot);
-    this.#byDot.set(dot, logged);
-    // A dot that nobody has any more may be used again.
-    if (other === undefined || other.isWiped) return null;
-    return other.record;
-  }
+    const earlierEntry = this.#latestEntryByDot.get(dot);
+    this.#latestEntryByDot.set(dot, entry);
 
-  /** Notes a restore. Records that only this host had and that the backup lacks are lost, which is not a violation. */
-  wipe(host: number, kept: ReadonlySet<RecordId>): void {
-    for (const [id, logged] of this.#byId) {
-      if (kept.has(id) || !logged.hosts.delete(host)) continue;
-      if (logged.hosts.size === 0) logged.isWiped = true;
-    }
-  }
-
-  excuse(id: RecordId, excuse: Logged['excuse']): void {
-    const logged = this.#byId.get(id);
-    if (logged !== undefined) logged.excuse = excuse;
-  }
-
-  /** Whether a record that was not wiped covers it, or its author rewrote it to correct its stamp. */
-  isCovered(record: SignedRecord): boolean {
-    return this.of(record.key).some(
-      ({ record: other, isWiped }) =>
-        !isWiped && other.id !== record.id && (covers(other, record) || isWrittenAnew(record, other)),
-    );
+    // A dot may be used again if restores have removed its earlier record from all disks.
+    if (earlierEntry === undefined || earlierEntry.isWiped) return null;
+    return earlierEntry.record;
   }
 
   /**
-   * Records of this key that must live on every node; tombstones among them may be collected if the key has no live
-   * value. The tombstone of an expiry may be collected beside a value too, so it is left out (ADR 59).
+   * Logs that a host's disk is restored from a backup. If the backup lacks a record that only this host had, the record
+   * is lost. Such a loss is not a violation.
+   */
+  wipe(hostNumber: number, idsInBackup: ReadonlySet<RecordId>): void {
+    for (const [id, entry] of this.#entryById) {
+      if (idsInBackup.has(id)) continue;
+
+      const wasOnHost = entry.hosts.delete(hostNumber);
+      if (wasOnHost && entry.hosts.size === 0) entry.isWiped = true;
+    }
+  }
+
+  /** Allows the record to disappear for the given reason. */
+  excuse(id: RecordId, exemption: Exemption | null): void {
+    const entry = this.#entryById.get(id);
+    if (entry !== undefined) entry.excuse = exemption;
+  }
+
+  /**
+   * Returns whether another record replaces this record, either by covering it or by correcting its timestamp. Records
+   * that were lost in a restore replace nothing.
+   */
+  isCovered(record: SignedRecord): boolean {
+    return this.of(record.key).some((entry) => {
+      if (entry.isWiped || entry.record.id === record.id) return false;
+      return covers(entry.record, record) || isWrittenAnew(record, entry.record);
+    });
+  }
+
+  /**
+   * Lists the records of the key that every node must have. If the key has no current value, a node may have
+   * garbage-collected the tombstones in the list. The tombstone of an expiry is never listed, because it may be
+   * collected even while the key has a value (ADR 59).
    */
   expected(key: string): readonly SignedRecord[] {
-    return this.of(key)
-      .filter((logged) => mustLive(logged) && !isExpiry(logged.record) && !this.isCovered(logged.record))
-      .map(({ record }) => record);
+    const requiredEntries = this.of(key).filter(
+      (entry) => mustLive(entry) && !isExpiry(entry.record) && !this.isCovered(entry.record),
+    );
+    return requiredEntries.map((entry) => entry.record);
   }
 }
 
-/** A stamp this far ahead of true time may be refused by some hosts and accepted by those with fast clocks, in ms. */
-const FUTURE_MS = 40_000;
-
-/** Whether it must live somewhere until it is covered. */
-export function mustLive({ isWiped, excuse }: Logged): boolean {
-  return !isWiped && excuse === null;
+/** Returns whether the record must survive until another record covers it. */
+export function mustLive(entry: Logged): boolean {
+  return !entry.isWiped && entry.excuse === null;
 }
 
-/** Whether `by` replaces `record`. */
-export function covers(by: SignedRecord, record: SignedRecord): boolean {
-  return compareStamps(by, record) > 0 && knows(by, record);
+/** Returns whether `successor` replaces `record`, by having it in its context and having a greater timestamp. */
+export function covers(successor: SignedRecord, record: SignedRecord): boolean {
+  return compareTimestamps(successor, record) > 0 && knows(successor, record);
 }
 
 /**
- * An author rewrites a record that has a wrong stamp, with the old one in its context. In that case an earlier stamp
- * replaces a later one.
+ * Returns whether `successor` is a rewrite of `record`. An author that finds a wrong timestamp on its own record writes
+ * the value again, with the old record in the context. In this case an earlier timestamp can replace a later timestamp.
  */
-export function isWrittenAnew(record: SignedRecord, by: SignedRecord): boolean {
-  return by.dot.author === record.dot.author && by.value === record.value && knows(by, record);
+export function isWrittenAnew(record: SignedRecord, successor: SignedRecord): boolean {
+  const hasSameAuthor = successor.dot.author === record.dot.author;
+  return hasSameAuthor && successor.value === record.value && knows(successor, record);
 }
 
-export function knows(by: SignedRecord, record: SignedRecord): boolean {
-  return by.context.some(({ author, sequence, after = 0 }) =>
-    author === ANYBODY
-      ? sequence >= record.stamp.wallMs
-      : author === record.dot.author && after < record.dot.sequence && sequence >= record.dot.sequence,
-  );
+/** Returns whether the context of `successor` includes `record`. */
+export function knows(successor: SignedRecord, record: SignedRecord): boolean {
+  return successor.context.some((range) => {
+    // The wildcard author matches the records of all authors up to a time, which is stored in the field `sequence`.
+    if (range.author === ANYBODY) return range.sequence >= record.stamp.wallMs;
+
+    const { author, sequence } = record.dot;
+    const exclusiveStart = range.after ?? 0;
+    return range.author === author && exclusiveStart < sequence && sequence <= range.sequence;
+  });
 }
 
-/** The greater record wins: by stamp, then author, then id. The tombstone of an expiry loses against all others. */
-export function compareShown(a: SignedRecord, b: SignedRecord): number {
-  const byExpiry = Number(isExpiry(b)) - Number(isExpiry(a));
-  return (
-    byExpiry || compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id)
-  );
+/**
+ * Compares two conflicting records of one key. The result is positive if `first` wins, and negative if `second` wins.
+ * The tombstone of an expiry loses against all other records. Otherwise the greater timestamp wins, then the greater
+ * author, and then the greater id.
+ */
+export function compareShown(first: SignedRecord, second: SignedRecord): number {
+  const isFirstExpiry = isExpiry(first);
+  if (isFirstExpiry !== isExpiry(second)) return isFirstExpiry ? -1 : 1;
+
+  const timestampOrder = compareTimestamps(first, second);
+  if (timestampOrder !== 0) return timestampOrder;
+
+  const authorOrder = compareStrings(first.dot.author, second.dot.author);
+  if (authorOrder !== 0) return authorOrder;
+
+  return compareStrings(first.id, second.id);
 }
 
-function compareStamps(a: SignedRecord, b: SignedRecord): number {
-  return a.stamp.wallMs - b.stamp.wallMs || a.stamp.counter - b.stamp.counter;
+function compareTimestamps(first: SignedRecord, second: SignedRecord): number {
+  const wallClockOrder = first.stamp.wallMs - second.stamp.wallMs;
+  if (wallClockOrder !== 0) return wallClockOrder;
+
+  return first.stamp.counter - second.stamp.counter;
 }
 
-function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+function compareStrings(first: string, second: string): number {
+  if (first < second) return -1;
+  if (first > second) return 1;
+  return 0;
 }

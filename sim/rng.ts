@@ -1,36 +1,57 @@
 /**
- * A small seeded generator (sfc32), so that a seed names a whole run on every machine. @see PractRand, Chris
- * Doty-Humphrey
+ * A small seeded random number generator, and helpers that use it. The simulator and the fuzz tests take their
+ * randomness from here, so that a seed reproduces a whole run on every machine.
  */
+
+/** Returns a uniformly distributed number that is at least 0 and less than 1, like `Math.random`. */
 export type Rng = () => number;
 
-/** @returns uniform numbers in [0, 1) */
+/** The first outputs are discarded, because they are similar for similar seeds. */
+const WARM_UP_ROUNDS = 15;
+
+/**
+ * Creates a generator that uses the algorithm sfc32 ("Small Fast Counting").
+ *
+ * @see PractRand, by Chris Doty-Humphrey
+ */
 export function rngOf(seed: number): Rng {
+  const seedLowBits = seed >>> 0;
+  const seedHighBits = Math.floor(seed / 2 ** 32) >>> 0;
+
+  // The state is four 32-bit words, which are named as in the reference implementation. The first two words start with
+  // arbitrary constants.
   let a = 0x9e37_79b9;
   let b = 0x243f_6a88;
-  let c = seed >>> 0;
-  let d = Math.floor(seed / 2 ** 32) >>> 0 || 1;
-  const next = (): number => {
-    const t = (((a + b) | 0) + d) | 0;
-    d = (d + 1) | 0;
+  let c = seedLowBits;
+  let counter = seedHighBits === 0 ? 1 : seedHighBits;
+
+  // The operation `| 0` truncates a sum to 32 bits.
+  const generateNext = (): number => {
+    const output = (((a + b) | 0) + counter) | 0;
+    counter = (counter + 1) | 0;
     a = b ^ (b >>> 9);
     b = (c + (c << 3)) | 0;
     c = (c << 21) | (c >>> 11);
-    c = (c + t) | 0;
-    return (t >>> 0) / 2 ** 32;
+    c = (c + output) | 0;
+    return (output >>> 0) / 2 ** 32;
   };
-  for (let i = 0; i < 15; i += 1) next();
-  return next;
+
+  for (let round = 0; round < WARM_UP_ROUNDS; round += 1) generateNext();
+  return generateNext;
 }
 
-/** @returns an integer from 0 to below `count` */
-export function below(rng: Rng, count: number): number {
-  return Math.floor(rng() * count);
+/** Returns a random integer that is at least 0 and less than `limit`. */
+export function below(rng: Rng, limit: number): number {
+  return Math.floor(rng() * limit);
 }
 
-/** @throws RangeError if the list is empty */
-export function pick<T>(rng: Rng, from: readonly T[]): T {
-  const chosen = from[below(rng, from.length)];
-  if (chosen === undefined) throw new RangeError('nothing to pick from');
-  return chosen;
+/**
+ * Returns a random item of the list.
+ *
+ * @throws RangeError if the list is empty.
+ */
+export function pick<T>(rng: Rng, items: readonly T[]): T {
+  const item = items[below(rng, items.length)];
+  if (item === undefined) throw new RangeError('nothing to pick from');
+  return item;
 }

@@ -1,7 +1,14 @@
 /**
- * One run of a schedule: a safety phase with its faults; then only a core of hosts is healed, which must converge while
- * the others stay away; then all are healed and all must converge; then some may be revoked. The promises are checked
- * all along (checks.ts).
+ * Runs one schedule (schedule.ts) on a simulated cluster, and returns a report with the verdict. A run has four phases:
+ *
+ * 1. The writes and faults of the schedule are performed.
+ * 2. A first group of hosts is healed. That group must converge while the other hosts stay disconnected or dead.
+ * 3. All hosts are healed, and all must converge.
+ * 4. If the schedule requires it, some hosts are revoked, which means that they are expelled from the cluster.
+ *
+ * Throughout the run, checks.ts checks the system's promises, which docs/DESIGN.md numbers P1, P2 and so on. The first
+ * violation halts the simulated world. A host's root is the Merkle root of its records, so hosts with equal roots have
+ * the same records. All times in this file are virtual.
  */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { Checks, type Violation } from './checks.ts';
@@ -17,254 +24,381 @@ import { World } from './world.ts';
 
 export type SimVerdict = 'pass' | Violation['kind'];
 
+/** The result of a run. `npm run sim -- --json` prints this object. */
 export interface RunReport {
   readonly seed: number;
   readonly verdict: SimVerdict;
   readonly violations: readonly Violation[];
-  /** unique facts */
+  /** The number of acknowledged writes to unique keys. */
   readonly acknowledged: number;
-  /** virtual ms from the heal of the core, and of all, to one root with a fresh write; null when it never came */
+  /**
+   * The time from healing the first group of hosts until that group had converged and had replicated a new write. It is
+   * null if that never happened.
+   */
   readonly coreConvergedMs: number | null;
+  /** The same measurement for the phase in which all hosts are healed. */
   readonly convergedMs: number | null;
+  /** A hash of everything that happened. Two runs with equal hashes behaved identically. */
   readonly traceHash: string;
-  /** events of the world */
+  /** The number of simulated events. */
   readonly events: number;
-  /** virtual ms */
+  /** The duration of the run in virtual time. */
   readonly tookMs: number;
   readonly stats: RunStats;
 }
 
 export interface RunExtras {
-  /** planted bugs of the machine, so that the checks can be seen failing */
+  /** Deliberate bugs in the simulated machines, with which tests show that the checks can fail. */
   readonly sabotage?: PlantedBugs;
-  /** called now and then while there are faults: a large world takes minutes. @param doneMs virtual */
-  readonly onProgress?: (doneMs: number) => void;
+  /** Is called periodically during the first phase, because a large cluster takes minutes to simulate. */
+  readonly onProgress?: (elapsedVirtualMs: number) => void;
 }
 
-/** Plays a schedule through all phases, and returns the verdict and the trace hash. */
-export function run(schedule: Schedule, extras: RunExtras = {}): RunReport {
-  return new Run(schedule, extras).report();
+/** Runs a schedule through all phases, and returns the report. */
+export function run(schedule: Schedule, runOptions: RunExtras = {}): RunReport {
+  return new Simulation(schedule, runOptions).execute();
 }
 
-/** Delay before retrying a fresh write that a node refused because its clock is still wrong, in ms. */
-const RETRY_MS = 500;
-/** Interval between two comparisons of all roots, in ms. */
-const LOOK_MS = 10;
-const LOOK_LARGE_MS = 50;
-/** Time after convergence for the slowest disk to sync and for heartbeats to report it, in ms. */
+/** The interval at which a refused write, an incomplete revocation or the check for expired values is repeated. */
+const RETRY_INTERVAL_MS = 500;
+/** The interval between two comparisons of all roots. */
+const ROOT_CHECK_INTERVAL_MS = 10;
+const LARGE_CLUSTER_ROOT_CHECK_INTERVAL_MS = 50;
+const MAX_SMALL_CLUSTER_NODES = 64;
+/** The time after convergence that the slowest disk needs to flush, and that heartbeats need to report the flush. */
 const SETTLE_MS = 500;
-/** Time for a revocation to spread, and then for a write to show that it has not, in ms. */
-const REVOKED_MS = 3_000;
-const LARGE = 64;
-/** Interval between two progress reports, in virtual ms. */
-const PROGRESS_MS = 10_000;
+/** The time that is allowed for a revocation to spread, and afterwards for a write to spread. */
+const REVOCATION_WAIT_MS = 3_000;
+const PROGRESS_INTERVAL_MS = 10_000;
 
-class Run {
+/** The cost of repairing the differences between hosts. */
+interface RepairCost {
+  /** The number of sessions in which two hosts compared and repaired their states. */
+  readonly sessions: number;
+  /** The size of all messages of any kind. */
+  readonly bytes: number;
+}
+
+class Simulation {
   readonly #schedule: Schedule;
   readonly #world: World;
   readonly #hosts: readonly Host[];
   readonly #checks: Checks;
   readonly #faults: Faults;
   readonly #runner: ScheduleRunner;
-  readonly #lookMs: number;
-  readonly #onProgress: (doneMs: number) => void;
-  #coreConvergedMs: number | null = null;
-  #convergedMs: number | null = null;
-  #healing: { readonly sessions: number; readonly bytes: number } = { sessions: 0, bytes: 0 };
+  readonly #rootCheckIntervalMs: number;
+  readonly #onProgress: (elapsedVirtualMs: number) => void;
+  #firstGroupConvergenceMs: number | null = null;
+  #fullConvergenceMs: number | null = null;
+  #lastHealCost: RepairCost = { sessions: 0, bytes: 0 };
 
   constructor(schedule: Schedule, { sabotage = {}, onProgress = () => {} }: RunExtras) {
     this.#schedule = schedule;
     this.#onProgress = onProgress;
     const { seed, options } = schedule;
-    const core = coreOptions(options.overrides);
+    const coreOptions = createCoreOptions(options.overrides);
+
     this.#world = new World({ seed, quality: options.quality });
-    this.#checks = new Checks(this.#world, () => this.#hosts, { core, isFullMesh: options.degree === null });
-    const { hosts, degree, wire, nodes } = options;
+    this.#checks = new Checks(this.#world, () => this.#hosts, {
+      core: coreOptions,
+      isFullMesh: options.degree === null,
+    });
     this.#hosts = makeHosts(this.#world, {
       seed,
-      hosts,
-      topology: topologyOf(seed, nodes, degree),
-      wire,
-      core,
+      hosts: options.hosts,
+      topology: topologyOf(seed, options.nodes, options.degree),
+      wire: options.wire,
+      core: coreOptions,
       sabotage,
       watch: this.#checks,
       keepsEvents: false,
     });
-    this.#faults = new Faults(nodes);
+
+    this.#faults = new Faults(options.nodes);
     this.#world.rule = this.#faults.rule;
     this.#world.isDeaf = this.#faults.isDeaf;
-    this.#lookMs = nodes > LARGE ? LOOK_LARGE_MS : LOOK_MS;
-    const [world, checks, faults] = [this.#world, this.#checks, this.#faults];
-    this.#runner = new ScheduleRunner({ world, hosts: this.#hosts, faults, checks }, schedule);
+
+    const isLargeCluster = options.nodes > MAX_SMALL_CLUSTER_NODES;
+    this.#rootCheckIntervalMs = isLargeCluster
+      ? LARGE_CLUSTER_ROOT_CHECK_INTERVAL_MS
+      : ROOT_CHECK_INTERVAL_MS;
+    this.#runner = new ScheduleRunner(
+      { world: this.#world, hosts: this.#hosts, faults: this.#faults, checks: this.#checks },
+      schedule,
+    );
   }
 
-  report(): RunReport {
+  /** Runs all phases, and returns the report. An exception is reported as a violation of the kind `broken`. */
+  execute(): RunReport {
     try {
-      this.#go();
+      this.#runPhases();
     } catch (error) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      this.#checks.fail('broken', null, text);
+      const description = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      this.#checks.fail('broken', null, description);
     }
-    const { violations, acknowledged } = this.#checks;
-    const [world, hosts] = [this.#world, this.#hosts];
-    for (const host of hosts) world.note(host.core.state.root());
+
+    // The trace hash must also depend on the final state of every host.
+    const world = this.#world;
+    for (const host of this.#hosts) world.note(host.core.state.root());
+
+    const { violations } = this.#checks;
+    const { sessions: healSessions, bytes: healBytes } = this.#lastHealCost;
     return {
       seed: this.#schedule.seed,
       verdict: violations[0]?.kind ?? 'pass',
       violations,
-      acknowledged,
-      coreConvergedMs: this.#coreConvergedMs,
-      convergedMs: this.#convergedMs,
+      acknowledged: this.#checks.acknowledged,
+      coreConvergedMs: this.#firstGroupConvergenceMs,
+      convergedMs: this.#fullConvergenceMs,
       traceHash: world.traceHash,
       events: world.steps,
       tookMs: world.now,
-      stats: statsOf(world, hosts, this.#runner.written, this.#healing.sessions, this.#healing.bytes),
+      stats: statsOf(world, this.#hosts, this.#runner.written, healSessions, healBytes),
     };
   }
 
-  #go(): void {
-    const { faultsMs, core } = this.#schedule.options;
-    for (const host of this.#hosts) host.start();
-    this.#runner.begin();
-    for (let at = PROGRESS_MS; at < faultsMs && !this.#world.isHalted; at += PROGRESS_MS) {
-      this.#world.runTo(at);
-      this.#onProgress(at);
-    }
-    this.#world.runTo(faultsMs);
+  #runPhases(): void {
+    this.#runFaultPhase();
     if (this.#world.isHalted) return;
 
     this.#runner.finish();
-    const members = this.#hosts.filter(({ number }) => core.includes(number));
-    const rest = this.#hosts.filter(({ number }) => !core.includes(number));
-    const rejoin = this.#sendAway(rest);
-    this.#coreConvergedMs = this.#converge(members, 'core');
-    rejoin();
+    this.#convergeFirstGroup();
     if (this.#world.isHalted) return;
 
-    this.#convergedMs = this.#converge(this.#hosts, 'all');
+    this.#fullConvergenceMs = this.#waitForConvergence(this.#hosts, 'all');
     if (this.#world.isHalted) return;
-    this.#awaitExpiries();
+
+    this.#waitForExpiries();
     if (this.#world.isHalted) return;
-    this.#world.runTo(this.#world.now + SETTLE_MS);
-    // Hosts collect tombstones at slightly different times, so the roots may differ briefly.
-    const isSettled = (): boolean =>
-      haveEqualRoots(this.#hosts) && this.#hosts.every(({ disk }) => disk.isIdle);
-    if (this.#world.pollUntil(isSettled, this.#world.now + this.#schedule.options.budgetMs, this.#lookMs))
-      this.#checks.settled(this.#hosts);
-    else if (!this.#world.isHalted)
-      this.#checks.fail('liveness', 'P2', 'the roots were equal, and are not any more');
-    for (let i = 1; i <= (this.#schedule.options.revocations ?? 0) && !this.#world.isHalted; i += 1)
-      this.#revoke(this.#hosts.slice(0, -i), this.#hosts.at(-i));
+
+    this.#checkFinalState();
+    this.#runRevocations();
   }
 
-  /** P2: once all hosts are connected, every value ends whose time has passed on all clocks. */
-  #awaitExpiries(): void {
+  #runFaultPhase(): void {
     const world = this.#world;
-    const [first] = this.#hosts;
-    if (first === undefined) return;
+    const endAt = this.#schedule.options.faultsMs;
+    for (const host of this.#hosts) host.start();
+    this.#runner.begin();
 
-    const dueAtMs = Math.min(...this.#hosts.map((host) => host.wallMs()));
-    const findViolation = (): string | null => checkOverdueValues(first, dueAtMs);
-    world.pollUntil(() => findViolation() === null, world.now + this.#schedule.options.budgetMs, RETRY_MS);
+    let nextProgressAt = PROGRESS_INTERVAL_MS;
+    while (nextProgressAt < endAt && !world.isHalted) {
+      world.runTo(nextProgressAt);
+      this.#onProgress(nextProgressAt);
+      nextProgressAt += PROGRESS_INTERVAL_MS;
+    }
+    world.runTo(endAt);
+  }
+
+  /** Lets the first group converge without the other hosts. The schedule and the messages call that group the core. */
+  #convergeFirstGroup(): void {
+    const firstGroupNumbers = this.#schedule.options.core;
+    const firstGroup = this.#hosts.filter((host) => firstGroupNumbers.includes(host.number));
+    const otherHosts = this.#hosts.filter((host) => !firstGroupNumbers.includes(host.number));
+
+    const reconnectOtherHosts = this.#isolateHosts(otherHosts);
+    this.#firstGroupConvergenceMs = this.#waitForConvergence(firstGroup, 'core');
+    reconnectOtherHosts();
+  }
+
+  /** Checks that each value expires once its expiry time has passed on the clocks of all hosts (promise P2). */
+  #waitForExpiries(): void {
+    const world = this.#world;
+    const [firstHost] = this.#hosts;
+    if (firstHost === undefined) return;
+
+    const slowestClockMs = Math.min(...this.#hosts.map((host) => host.wallMs()));
+    const findViolation = (): string | null => checkOverdueValues(firstHost, slowestClockMs);
+    const deadline = world.now + this.#schedule.options.budgetMs;
+    world.pollUntil(() => findViolation() === null, deadline, RETRY_INTERVAL_MS);
+
     const violation = findViolation();
     if (violation !== null && !world.isHalted) this.#checks.fail('liveness', 'P2', violation);
   }
 
-  /** P6: after the members have revoked a host, no new write passes between them in either direction. */
-  #revoke(members: readonly Host[], revoked: Host | undefined): void {
-    const [world, [member]] = [this.#world, members];
-    if (revoked === undefined || member === undefined) return;
-    const { budgetMs } = this.#schedule.options;
-    this.#checks.revoking(revoked);
-    const countsIt = ({ core }: Host): boolean => core.members().counted > members.length;
-    const told = (): boolean => {
-      for (const host of members.filter(countsIt)) host.judge({ word: 'revoke', about: [revoked.id] });
-      return !members.some(countsIt);
-    };
-    if (!world.pollUntil(told, world.now + budgetMs, RETRY_MS) && !world.isHalted)
-      return this.#checks.fail('liveness', 'P6', `host ${revoked.number} still counts after its revocation`);
-    world.runTo(world.now + REVOKED_MS);
-    const keyOf = ({ number }: Host): string => `revoked/${revoked.number}/${number}`;
-    for (const host of [member, revoked]) this.#runner.write(host, [keyOf(host)], '1', null);
-    world.runTo(world.now + REVOKED_MS);
-    const has = (reader: Host, writer: Host): boolean => reader.core.state.get(keyOf(writer)) !== null;
-    if (has(revoked, member) || members.some((host) => has(host, revoked)))
-      this.#checks.fail('safety', 'P6', `host ${revoked.number} is revoked, and still replicates`);
+  /** Waits until the roots are equal and all disks are idle, and then checks the records of every host. */
+  #checkFinalState(): void {
+    const world = this.#world;
+    world.runTo(world.now + SETTLE_MS);
+
+    // Hosts garbage-collect deleted records at slightly different times, so the roots may differ briefly.
+    const isSettled = (): boolean =>
+      haveEqualRoots(this.#hosts) && this.#hosts.every(({ disk }) => disk.isIdle);
+    const deadline = world.now + this.#schedule.options.budgetMs;
+    const hasSettled = world.pollUntil(isSettled, deadline, this.#rootCheckIntervalMs);
+
+    if (hasSettled) {
+      this.#checks.settled(this.#hosts);
+    } else if (!world.isHalted) {
+      this.#checks.fail('liveness', 'P2', 'the roots were equal, and are not any more');
+    }
   }
 
-  /** @returns a function that reconnects these hosts */
-  #sendAway(rest: readonly Host[]): () => void {
-    this.#world.note(`healing ${rest.length === 0 ? 'all' : 'a core'}`);
-    const { nodes, others } = this.#schedule.options;
-    const away = rest.map(({ number }) => number);
-    const all = Array.from({ length: nodes }, (_, number) => number);
-    const heal = this.#faults.cut({ from: away, to: all, lungs: ['p2p', 'http'], oneWay: false });
-    if (others === 'dead') for (const host of rest) if (host.isUp) host.kill();
-    return heal;
+  /** Revokes hosts one after another, starting with the last host. */
+  #runRevocations(): void {
+    const revocationCount = this.#schedule.options.revocations ?? 0;
+    for (let revokedCount = 1; revokedCount <= revocationCount; revokedCount += 1) {
+      if (this.#world.isHalted) return;
+
+      const remainingMembers = this.#hosts.slice(0, -revokedCount);
+      const hostToRevoke = this.#hosts.at(-revokedCount);
+      this.#revokeAndCheck(remainingMembers, hostToRevoke);
+    }
+  }
+
+  /** Revokes a host, and checks that new writes then pass neither from it nor to it (promise P6). */
+  #revokeAndCheck(members: readonly Host[], revokedHost: Host | undefined): void {
+    const world = this.#world;
+    const [firstMember] = members;
+    if (revokedHost === undefined || firstMember === undefined) return;
+
+    const isRevokedEverywhere = this.#revokeOnAllMembers(members, revokedHost);
+    if (!isRevokedEverywhere && !world.isHalted) {
+      this.#checks.fail('liveness', 'P6', `host ${revokedHost.number} still counts after its revocation`);
+      return;
+    }
+    world.runTo(world.now + REVOCATION_WAIT_MS);
+
+    const getTestKey = (writer: Host): string => `revoked/${revokedHost.number}/${writer.number}`;
+    for (const writer of [firstMember, revokedHost]) {
+      this.#runner.write(writer, [getTestKey(writer)], '1', null);
+    }
+    world.runTo(world.now + REVOCATION_WAIT_MS);
+
+    const hasReachedRevokedHost = hasKey(revokedHost, getTestKey(firstMember));
+    const hasReachedMembers = members.some((member) => hasKey(member, getTestKey(revokedHost)));
+    if (hasReachedRevokedHost || hasReachedMembers) {
+      this.#checks.fail('safety', 'P6', `host ${revokedHost.number} is revoked, and still replicates`);
+    }
+  }
+
+  /** Repeats the revocation until no member counts the host any more. Returns whether that happened in time. */
+  #revokeOnAllMembers(members: readonly Host[], revokedHost: Host): boolean {
+    this.#checks.revoking(revokedHost);
+
+    const isCountingRevokedHost = (member: Host): boolean => member.core.members().counted > members.length;
+    const tryRevocation = (): boolean => {
+      for (const member of members.filter(isCountingRevokedHost)) {
+        member.judge({ word: 'revoke', about: [revokedHost.id] });
+      }
+      return !members.some(isCountingRevokedHost);
+    };
+
+    const deadline = this.#world.now + this.#schedule.options.budgetMs;
+    return this.#world.pollUntil(tryRevocation, deadline, RETRY_INTERVAL_MS);
   }
 
   /**
-   * @returns virtual ms until these hosts had one root with a fresh write in it, and all were in P2P; null: not in time
+   * Disconnects the hosts from all hosts. If the schedule requires it, it also kills them.
+   *
+   * @returns A function that reconnects the hosts.
    */
-  #converge(hosts: readonly Host[], name: string): number | null {
-    const { budgetMs } = this.#schedule.options;
-    const [world, checks] = [this.#world, this.#checks];
-    const begunAt = world.now;
-    for (const host of hosts) if (!host.isUp) host.start();
-    const held = checks.held(hosts);
-    const before = statsOf(world, this.#hosts, 0, 0, 0);
-    const key = `fresh/${name}`;
-    this.#writeFresh(hosts, key);
-    const isDone = (): boolean =>
-      hosts.every((host) => host.core.state.get(key) !== null) &&
-      haveEqualRoots(hosts) &&
-      allIn(hosts, 'P2P');
-    const isConverged = world.pollUntil(isDone, begunAt + budgetMs, this.#lookMs);
+  #isolateHosts(hosts: readonly Host[]): () => void {
+    this.#world.note(`healing ${hosts.length === 0 ? 'all' : 'a core'}`);
+
+    const { options } = this.#schedule;
+    const reconnect = this.#faults.cut({
+      from: hosts.map((host) => host.number),
+      to: Array.from({ length: options.nodes }, (_, hostNumber) => hostNumber),
+      lungs: ['p2p', 'http'],
+      oneWay: false,
+    });
+
+    if (options.others === 'dead') {
+      for (const host of hosts) {
+        if (host.isUp) host.kill();
+      }
+    }
+    return reconnect;
+  }
+
+  /**
+   * Starts the given hosts if they are down, and writes a new key. It then waits until all of them have that key, have
+   * equal roots, and replicate over P2P.
+   *
+   * @returns The time that this took, or null if the time limit was exceeded or another check has failed.
+   */
+  #waitForConvergence(hosts: readonly Host[], groupName: string): number | null {
+    const world = this.#world;
+    const startedAt = world.now;
+    for (const host of hosts) {
+      if (!host.isUp) host.start();
+    }
+    const recordIdsBeforeHeal = this.#checks.held(hosts);
+    const costBefore = this.#computeCostSoFar();
+
+    const newKey = `fresh/${groupName}`;
+    this.#writeUntilAccepted(hosts, newKey);
+    const isConverged = (): boolean =>
+      hosts.every((host) => hasKey(host, newKey)) && haveEqualRoots(hosts) && allIn(hosts, 'P2P');
+    const deadline = startedAt + this.#schedule.options.budgetMs;
+    const hasConverged = world.pollUntil(isConverged, deadline, this.#rootCheckIntervalMs);
     if (world.isHalted) return null;
-    if (!isConverged) {
-      checks.fail('liveness', 'P2', this.#unconverged(hosts, name, key));
+    if (!hasConverged) {
+      this.#checks.fail('liveness', 'P2', this.#describeDivergence(hosts, groupName, newKey));
       return null;
     }
-    const after = statsOf(world, this.#hosts, 0, 0, 0);
-    this.#healing = { sessions: after.sessions - before.sessions, bytes: after.bytes - before.bytes };
-    checks.settledCore(hosts, held);
-    return world.now - begunAt;
-  }
 
-  #writeFresh(hosts: readonly Host[], key: string): void {
-    const [first] = hosts;
-    if (first === undefined) return;
-    const again = (): void => {
-      if (first.core.state.get(key) !== null) return;
-      this.#runner.write(first, [key], '"fresh"', null);
-      this.#world.after(RETRY_MS, again);
+    const costAfter = this.#computeCostSoFar();
+    this.#lastHealCost = {
+      sessions: costAfter.sessions - costBefore.sessions,
+      bytes: costAfter.bytes - costBefore.bytes,
     };
-    again();
+    this.#checks.settledCore(hosts, recordIdsBeforeHeal);
+    return world.now - startedAt;
   }
 
-  #unconverged(hosts: readonly Host[], name: string, key: string): string {
-    const roots = new Set(hosts.map((host) => host.core.state.root()));
-    const lacking = hosts.filter((host) => host.core.state.get(key) === null);
+  #computeCostSoFar(): RepairCost {
+    // The last three arguments have no effect on the two totals that are needed here.
+    const { sessions, bytes } = statsOf(this.#world, this.#hosts, 0, 0, 0);
+    return { sessions, bytes };
+  }
+
+  /** Writes the key on the first of the hosts. It retries, because a host refuses writes while its clock is wrong. */
+  #writeUntilAccepted(hosts: readonly Host[], key: string): void {
+    const [writer] = hosts;
+    if (writer === undefined) return;
+
+    const attemptWrite = (): void => {
+      if (hasKey(writer, key)) return;
+      this.#runner.write(writer, [key], '"fresh"', null);
+      this.#world.after(RETRY_INTERVAL_MS, attemptWrite);
+    };
+    attemptWrite();
+  }
+
+  #describeDivergence(hosts: readonly Host[], groupName: string, newKey: string): string {
+    const distinctRoots = new Set(hosts.map((host) => host.core.state.root()));
+    const hostsWithoutKey = hosts.filter((host) => !hasKey(host, newKey));
     const modes = hosts.map((host) => host.core.mode().mode).join(' ');
     return (
-      `${name}: ${roots.size} roots ${this.#schedule.options.budgetMs} ms after the heal, ` +
-      `${lacking.length} of ${hosts.length} lack the fresh write, modes ${modes}`
+      `${groupName}: ${distinctRoots.size} roots ${this.#schedule.options.budgetMs} ms after the heal, ` +
+      `${hostsWithoutKey.length} of ${hosts.length} lack the fresh write, modes ${modes}`
     );
   }
 }
 
-/** The failure detector's time limits scale with the heartbeat interval. */
-function coreOptions(overrides: Overrides): CoreOptions {
+function hasKey(host: Host, key: string): boolean {
+  return host.core.state.get(key) !== null;
+}
+
+/**
+ * Applies a schedule's overrides to the protocol's default options. If the heartbeat interval is overridden, the idle
+ * heartbeat interval and the failure detector's timeouts are scaled by the same factor.
+ */
+function createCoreOptions(overrides: Overrides): CoreOptions {
   const { policy, detector } = CORE_DEFAULTS;
-  const pace = (overrides.beatMs ?? policy.beatMs) / policy.beatMs;
+  const heartbeatMs = overrides.beatMs ?? policy.beatMs;
+  const scaleFactor = heartbeatMs / policy.beatMs;
+
   return {
     ...CORE_DEFAULTS,
-    policy: { ...policy, restBeatMs: policy.restBeatMs * pace, ...overrides },
+    policy: { ...policy, restBeatMs: policy.restBeatMs * scaleFactor, ...overrides },
     detector: {
       ...detector,
-      suspicionMs: detector.suspicionMs * pace,
-      suspectMs: detector.suspectMs * pace,
-      restingSuspectMs: detector.restingSuspectMs * pace,
+      suspicionMs: detector.suspicionMs * scaleFactor,
+      suspectMs: detector.suspectMs * scaleFactor,
+      restingSuspectMs: detector.restingSuspectMs * scaleFactor,
     },
   };
 }

@@ -1,6 +1,10 @@
 /**
- * Theoretical costs of a lattice: formulas to compare with the simulator's measurements, and sizes that depend only on
- * the number of members, computed with the real codecs.
+ * Computes the theoretical costs of a cluster. scale.slow.test.ts compares these formulas with the simulator's
+ * measurements. The file also computes two encoded sizes that depend only on the number of members, by running the
+ * node's real encoders. scale-rings.ts prints those sizes.
+ *
+ * In this file, the degree of a cluster is the number of P2P links per node. A node's neighbours are the members that
+ * it monitors closely.
  */
 import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
@@ -11,96 +15,124 @@ import { VersionVector } from '../node/protocol/state/version-vector.ts';
 import { mean } from './scale-measure.ts';
 import { EVERYBODY_MAX } from '../node/protocol/contact/options.ts';
 
+const MAX_ENCODED_VECTOR_BYTES = 16_777_216;
+const PUBLIC_KEY_BYTES = 32;
+const HASH_BYTES = 32;
+/** A node's sequence numbers begin at its start time in microseconds. This is the value for 1 January 2026. */
+const TYPICAL_SEQUENCE = 1_767_225_600_000_000;
+
 /**
- * A lower bound on the hops to the last node: successive hops reach at most 1 + d + d(d−1) + d(d−1)² + … nodes. A
- * random mesh needs slightly more, and a path with more hops is sometimes the faster one.
+ * Returns a lower bound on the number of hops that gossip needs to reach all nodes. With degree d, successive hops
+ * reach at most 1 + d + d(d−1) + d(d−1)² + … nodes. Measurements are slightly higher, because a random mesh has
+ * redundant paths, and because a path with more hops is sometimes faster.
  */
-export function leastRounds(nodes: number, degree: number): number {
-  let reached = 1;
-  let shell = degree;
-  let rounds = 0;
-  while (reached < nodes) {
-    reached += shell;
-    shell *= degree - 1;
-    rounds += 1;
+export function leastRounds(nodeCount: number, degree: number): number {
+  let reachedCount = 1;
+  let nodesAtNextHop = degree;
+  let hopCount = 0;
+  while (reachedCount < nodeCount) {
+    reachedCount += nodesAtNextHop;
+    nodesAtNextHop *= degree - 1;
+    hopCount += 1;
   }
-  return rounds;
-}
-
-/** Copies of one batch. Each node forwards it over all links but the incoming one, and the writer uses all links. */
-export function copiesOfBatch(nodes: number, degree: number): number {
-  return nodes * (degree - 1) + 1;
-}
-
-/** How many of `others` members a node watches. */
-function neighboursOf(others: number): number {
-  return others <= EVERYBODY_MAX ? others : NEIGHBOURS_MAX;
-}
-
-/** Heartbeats that a node sends in a second at most: to its neighbours, and to one of the others in turn. */
-export function beatsPerSecond(links: number, isResting: boolean): number {
-  const { restBeatMs, beatMs } = POLICY_DEFAULTS;
-  return (Math.min(links, neighboursOf(links) + 1) * 1_000) / (isResting ? restBeatMs : beatMs);
+  return hopCount;
 }
 
 /**
- * Polls that a node sends per second. It polls its neighbours slowly, and at most as many other members. A neighbour
- * known only over HTTP is assumed to be cut off from gossip, and gets back-to-back long polls instead. Such members are
- * as frequent among the neighbours as among all members.
+ * Returns how many times one batch of gossip is sent in the whole cluster. The writer sends the batch over all its
+ * links, and every other node forwards it over all links except the link on which it arrived.
  */
-export function pollsPerSecond(linked: number, strangers: number): number {
-  const { warmPollMs, eagerWaitMs, eagerGapMs } = POLICY_DEFAULTS;
-  const known = linked + strangers;
-  const neighbours = neighboursOf(known);
-  const cutOff = (neighbours * strangers) / known;
-  const slow = neighbours - cutOff + Math.min(known - neighbours, NEIGHBOURS_MAX);
-  return (slow * 1_000) / warmPollMs + (cutOff * 1_000) / (eagerWaitMs + eagerGapMs);
+export function copiesOfBatch(nodeCount: number, degree: number): number {
+  return nodeCount * (degree - 1) + 1;
 }
 
-const BYTES_MAX = 16_777_216;
-
-/** Bytes of a version vector in a message, when every member has written without a gap. */
-export function vectorBytes(members: number): number {
-  return vectorOf(members).write(new ByteWriter(BYTES_MAX)).finish().length;
+/**
+ * Returns the maximum number of heartbeats that a node sends per second. In each interval, the node sends a heartbeat
+ * to every neighbour, and to one of its other linked peers in rotation.
+ */
+export function beatsPerSecond(linkCount: number, isIdle: boolean): number {
+  const receiverCount = Math.min(linkCount, countNeighbours(linkCount) + 1);
+  const intervalMs = isIdle ? POLICY_DEFAULTS.restBeatMs : POLICY_DEFAULTS.beatMs;
+  return (receiverCount * 1_000) / intervalMs;
 }
 
-/** Bytes that a flush with one record stores beside it, on average (metadata-log.ts). */
-export function metadataBytes(members: number): number {
-  const vector = vectorOf(members);
-  const names = vector.authors();
+/**
+ * Returns the expected number of HTTP polls that a node sends per second.
+ *
+ * A node polls its neighbours at a slow rate, and also up to as many other members as it can have neighbours. However,
+ * it assumes that gossip does not reach a neighbour without a P2P link, and polls such a neighbour continuously. The
+ * formula assumes that peers without a P2P link are as common among the neighbours as among all peers.
+ */
+export function pollsPerSecond(linkedPeerCount: number, httpOnlyPeerCount: number): number {
+  const peerCount = linkedPeerCount + httpOnlyPeerCount;
+  const neighbourCount = countNeighbours(peerCount);
+  const continuouslyPolledCount = (neighbourCount * httpOnlyPeerCount) / peerCount;
+  const polledNonNeighbourCount = Math.min(peerCount - neighbourCount, NEIGHBOURS_MAX);
+  const slowlyPolledCount = neighbourCount - continuouslyPolledCount + polledNonNeighbourCount;
+
+  const slowIntervalMs = POLICY_DEFAULTS.warmPollMs;
+  const continuousIntervalMs = POLICY_DEFAULTS.eagerWaitMs + POLICY_DEFAULTS.eagerGapMs;
+  const slowPollRate = (slowlyPolledCount * 1_000) / slowIntervalMs;
+  const continuousPollRate = (continuouslyPolledCount * 1_000) / continuousIntervalMs;
+  return slowPollRate + continuousPollRate;
+}
+
+/**
+ * Returns the encoded size of a version vector, which lists the sequence numbers that a node has seen from each member.
+ * The size is for the case in which every member has written, and no member's sequence numbers have a gap.
+ */
+export function vectorBytes(memberCount: number): number {
+  const vector = createSampleVector(memberCount);
+  const writer = vector.write(new ByteWriter(MAX_ENCODED_VECTOR_BYTES));
+  return writer.finish().length;
+}
+
+/**
+ * Returns the average size of the metadata that a node stores when it flushes one record to disk. A flush stores either
+ * a full copy of the metadata or a small addendum (node/protocol/state/metadata-log.ts).
+ */
+export function metadataBytes(memberCount: number): number {
+  const vector = createSampleVector(memberCount);
+  const memberIds = vector.authors();
+  const members = memberIds.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
   const log = new MetadataLog();
-  const known = names.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
-  const flush = (): MetadataUpdate => {
-    const seen = vector.clone();
+  const simulateFlush = (): MetadataUpdate => {
+    const vectorSnapshot = vector.clone();
     return log.next({
-      head: new Uint8Array(32),
+      head: new Uint8Array(HASH_BYTES),
       forgottenMs: 0,
-      vector: seen,
-      needed: seen,
-      members: known,
+      vector: vectorSnapshot,
+      needed: vectorSnapshot,
+      members,
       membersEdition: 0,
     });
   };
-  // Average from one full copy of the metadata to the next.
-  const sizes = [flush().metadata.length];
-  for (const author of [...names, ...names]) {
+
+  // The average covers one full copy, and the addenda up to the next full copy. Each member writes at most twice.
+  const fullCopy = simulateFlush();
+  const flushSizes = [fullCopy.metadata.length];
+  for (const author of [...memberIds, ...memberIds]) {
     vector.add({ author, sequence: vector.last(author) + 1 });
-    const { metadata, follows } = flush();
-    if (follows === undefined) break;
-    sizes.push(metadata.length);
+    const update = simulateFlush();
+    const isFullCopy = update.follows === undefined;
+    if (isFullCopy) break;
+    flushSizes.push(update.metadata.length);
   }
-  return Math.round(mean(sizes));
+  return Math.round(mean(flushSizes));
 }
 
-function vectorOf(members: number): VersionVector {
+/** Returns how many of its peers a node monitors. A node with few peers monitors all of them. */
+function countNeighbours(peerCount: number): number {
+  return peerCount <= EVERYBODY_MAX ? peerCount : NEIGHBOURS_MAX;
+}
+
+/** Creates a version vector with one write from each member. */
+function createSampleVector(memberCount: number): VersionVector {
   const vector = new VersionVector();
-  for (let n = 1; n <= members; n += 1) {
-    const key = Buffer.alloc(32);
-    key.writeUInt32BE(n);
-    vector.add({ author: nodeIdOf(key), sequence: SEQUENCE });
+  for (let memberNumber = 1; memberNumber <= memberCount; memberNumber += 1) {
+    const publicKey = Buffer.alloc(PUBLIC_KEY_BYTES);
+    publicKey.writeUInt32BE(memberNumber);
+    vector.add({ author: nodeIdOf(publicKey), sequence: TYPICAL_SEQUENCE });
   }
   return vector;
 }
-
-/** A sequence of 2026: the time in µs of the author's start. */
-const SEQUENCE = 1_767_225_600_000_000;

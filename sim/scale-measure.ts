@@ -1,136 +1,168 @@
 /**
- * Measures one lattice of a given size in virtual time: its idle traffic, what a write costs, how far it travels and
- * how soon it is everywhere. Messages are counted at the sender, at their encoded size.
+ * Measures one simulated cluster with a fixed topology: its traffic while idle, the traffic that a write causes, and
+ * the hops and the time that a write needs to reach all nodes. Messages are counted at the sender, with their encoded
+ * size. scale.slow.test.ts compares the results with the formulas in scale-formulas.ts.
+ *
+ * The other scale-*.ts files use the helpers at the end of this file. Times are virtual unless stated otherwise.
  */
+import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { below, rngOf } from './rng.ts';
 import { partialMesh, topologyOf, type Topology } from './topology.ts';
+import type { Count, MessageKind } from './traffic.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 /**
- * `all`: everyone is linked with everyone, as nodes do up to AETHEL_FULL_MESH_MAX;
- * `mesh`: everyone knows its few neighbours only, over both lungs;
- * `strangers`: the same mesh, and over HTTP a few others that gossip reaches through relays only
+ * Determines which nodes know each other.
+ * - `all`: Every node is linked with every other node, as in a real cluster of up to AETHEL_FULL_MESH_MAX nodes.
+ * - `mesh`: Every node knows only a few other nodes, and knows the same nodes over P2P and over HTTP.
+ * - `strangers`: Every node has a few P2P links, and knows a different set of nodes over HTTP. Its gossip reaches those
+ *   nodes only by being forwarded.
  */
-type Shape = 'all' | 'mesh' | 'strangers';
+type TopologyKind = 'all' | 'mesh' | 'strangers';
 
 export interface Trial {
-  readonly shape: Shape;
+  readonly shape: TopologyKind;
   readonly nodes: number;
-  /** links per node where not all are linked */
+  /** The number of links per node. The topology `all` ignores it. */
   readonly degree: number;
   readonly seed: number;
   /**
-   * startup time: links come up within a redial, P2P is found within a heartbeat, and nodes rest after 5 idle seconds
+   * How long the cluster runs before the measurement begins. Links open within one redial interval, the nodes select
+   * P2P within one heartbeat, and they slow down their heartbeats after 5 idle seconds.
    */
   readonly warmUpMs: number;
-  /** how long it idles, and how long it is written to, in ms of virtual time */
+  /** The duration of the phase without writes. */
   readonly idleMs: number;
+  /** The duration of the phase with writes. */
   readonly busyMs: number;
   readonly writes: number;
 }
 
 export interface Findings {
   readonly trial: Trial;
-  /** P2P links of a node, on average */
+  /** The mean number of P2P links per node. */
   readonly links: number;
-  /** members that a node knows over HTTP only, on average */
+  /** The mean number of members that a node knows only over HTTP. */
   readonly strangers: number;
-  /** per node and second, when nothing happens */
+  /** The traffic of one node in one second of the idle phase. */
   readonly idle: { readonly beats: number; readonly polls: number; readonly bytes: number };
-  /** per write, over all nodes */
+  /** The traffic of the whole cluster for one write. An exchange is a request with its response. */
   readonly write: { readonly batches: number; readonly bytes: number; readonly exchanges: number };
-  /** acknowledgements reported for one write with `w=majority` */
+  /** The number of acknowledgements reported for one write that waited for a majority, or 0 if that write failed. */
   readonly majorityAcks: number;
-  /** hops to the last node: the mean over the writes, and the most */
+  /** The number of hops that a write needed to reach the farthest node, as the mean and the maximum of all writes. */
   readonly rounds: { readonly mean: number; readonly most: number };
-  /** ms until the last node first received the write, for the slowest write */
+  /** The longest time that any write needed to reach all nodes. */
   readonly lastMs: number;
-  /** whether all writes were acknowledged, and all nodes have them and equal roots at the end */
+  /** Whether all writes were acknowledged, and all nodes ended up with all of them. */
   readonly isEverywhere: boolean;
+  /** The real time that the measurement took. */
   readonly tookMs: number;
 }
 
-/** How long a write waits for a majority. */
-const MAJORITY_MS = 1_000;
-const FLUSH_MS = 1;
+type TrafficTotals = Readonly<Record<MessageKind, Count>>;
 
-export function measure(trial: Trial): Findings {
-  const { nodes, warmUpMs, idleMs, busyMs, writes } = trial;
+const MAJORITY_WRITE_TIMEOUT_MS = 1_000;
+const DISK_FLUSH_MS = 1;
+/** The value of every write. With its two quotation marks, it has 100 bytes. */
+const SAMPLE_VALUE = JSON.stringify('v'.repeat(98));
+
+/** Starts a cluster, lets it idle, writes to it, and returns the measurements. */
+export function measure(options: Trial): Findings {
+  const { nodes, warmUpMs, idleMs, writes } = options;
   const startedAt = performance.now();
-  const world = new World({ ...WORLD_DEFAULTS, seed: trial.seed });
-  const topology = topologyFor(trial);
-  const hosts = start(world, topology, trial.seed);
+  const world = new World({ ...WORLD_DEFAULTS, seed: options.seed });
+  const topology = createMeasuredTopology(options);
+  const hosts = startCluster(world, topology, options.seed);
   world.runTo(warmUpMs);
 
-  const atRest = totals(world);
+  const trafficBeforeIdle = totals(world);
   world.runTo(world.now + idleMs);
-  const idle = difference(totals(world), atRest);
+  const idleTraffic = difference(totals(world), trafficBeforeIdle);
+  const idleSeconds = idleMs / 1_000;
 
-  const batchesBefore = world.traffic.spreads.length;
-  const beforeWrites = totals(world);
-  let acknowledged = 0;
-  for (let i = 0; i < writes; i += 1) {
-    world.after((i * busyMs) / (writes + 1), () => {
-      const host = hosts[below(world.rng, nodes)];
-      host?.write([{ key: `key/${i}`, value: VALUE }], ({ ok }) => {
-        if (ok) acknowledged += 1;
-      });
-    });
-  }
-  world.runTo(world.now + busyMs);
-  const busy = difference(totals(world), beforeWrites);
-  const spreads = world.traffic.spreads.slice(batchesBefore);
-  const hops = spreads.map((spread) => spread.hops);
-  const isEverywhere =
-    acknowledged === writes && hosts[0]?.core.state.size() === writes && haveEqualRoots(hosts);
-  const seconds = idleMs / 1_000;
+  const earlierBatchCount = world.traffic.spreads.length;
+  const trafficBeforeWrites = totals(world);
+  const acknowledgedCount = runWritePhase(world, hosts, options);
+  const writeTraffic = difference(totals(world), trafficBeforeWrites);
+  const hasFirstHostAllKeys = hosts[0]?.core.state.size() === writes;
+  const isEverywhere = acknowledgedCount === writes && hasFirstHostAllKeys && haveEqualRoots(hosts);
+
+  // A spread records how far and how fast one batch of gossip has travelled.
+  const spreads = world.traffic.spreads.slice(earlierBatchCount);
+  const hopCounts = spreads.map((spread) => spread.hops);
+  const deliveryTimesMs = spreads.map((spread) => spread.lastAt - spread.publishedAt);
+
+  // This runs the world further, so it must come after all other measurements.
+  const majorityAcks = measureMajorityAcks(world, hosts);
+
+  // The traffic counters call a heartbeat `beat`, a request `ask`, and a response `answer`.
   return {
-    trial,
-    links: mean(topology.p2p.map((links) => links.length)),
-    strangers: mean(
-      topology.http.map(
-        (known, host) => known.filter((one) => topology.p2p[host]?.includes(one) !== true).length,
-      ),
-    ),
+    trial: options,
+    links: mean(topology.p2p.map((peers) => peers.length)),
+    strangers: computeMeanHttpOnlyPeers(topology),
     idle: {
-      beats: idle.beat.messages / nodes / seconds,
-      polls: idle.poll.messages / nodes / seconds,
-      bytes: (idle.beat.bytes + idle.poll.bytes) / nodes / seconds,
+      beats: idleTraffic.beat.messages / nodes / idleSeconds,
+      polls: idleTraffic.poll.messages / nodes / idleSeconds,
+      bytes: (idleTraffic.beat.bytes + idleTraffic.poll.bytes) / nodes / idleSeconds,
     },
     write: {
-      batches: busy.batch.messages / writes,
-      bytes: (busy.batch.bytes + busy.ask.bytes + busy.answer.bytes) / writes,
-      exchanges: busy.ask.messages / writes,
+      batches: writeTraffic.batch.messages / writes,
+      bytes: (writeTraffic.batch.bytes + writeTraffic.ask.bytes + writeTraffic.answer.bytes) / writes,
+      exchanges: writeTraffic.ask.messages / writes,
     },
-    rounds: { mean: mean(hops), most: Math.max(...hops) },
-    lastMs: Math.max(...spreads.map((spread) => spread.lastAt - spread.publishedAt)),
-    majorityAcks: majorityAcks(world, hosts),
+    rounds: { mean: mean(hopCounts), most: Math.max(...hopCounts) },
+    lastMs: Math.max(...deliveryTimesMs),
+    majorityAcks,
     isEverywhere,
     tookMs: performance.now() - startedAt,
   };
 }
 
-function majorityAcks(world: World, hosts: readonly Host[]): number {
-  let acks = 0;
-  const timeoutMs = MAJORITY_MS;
-  hosts[0]?.write(
-    [{ key: 'majority', value: VALUE }],
-    (outcome) => {
-      if (outcome.ok) acks = outcome.acks;
-    },
-    { need: 'majority', timeoutMs },
-  );
-  world.runUntil(() => acks > 0, world.now + timeoutMs);
-  return acks;
+/** Performs evenly spaced writes on random hosts, and returns how many of them were acknowledged. */
+function runWritePhase(world: World, hosts: readonly Host[], { nodes, writes, busyMs }: Trial): number {
+  let acknowledgedCount = 0;
+  const handleOutcome = (outcome: WriteOutcome): void => {
+    if (outcome.ok) acknowledgedCount += 1;
+  };
+
+  for (let writeIndex = 0; writeIndex < writes; writeIndex += 1) {
+    const delayMs = (writeIndex * busyMs) / (writes + 1);
+    world.after(delayMs, () => {
+      const host = hosts[below(world.rng, nodes)];
+      host?.write([{ key: `key/${writeIndex}`, value: SAMPLE_VALUE }], handleOutcome);
+    });
+  }
+
+  world.runTo(world.now + busyMs);
+  return acknowledgedCount;
 }
 
-/** 100 bytes as JSON. */
-const VALUE = JSON.stringify('v'.repeat(98));
+/** Performs one write that waits for a majority. Returns its number of acknowledgements, or 0 if it fails. */
+function measureMajorityAcks(world: World, hosts: readonly Host[]): number {
+  let ackCount = 0;
+  const handleOutcome = (outcome: WriteOutcome): void => {
+    if (outcome.ok) ackCount = outcome.acks;
+  };
 
-function topologyFor({ shape, nodes, degree, seed }: Trial): Topology {
+  const entry = { key: 'majority', value: SAMPLE_VALUE };
+  hosts[0]?.write([entry], handleOutcome, { need: 'majority', timeoutMs: MAJORITY_WRITE_TIMEOUT_MS });
+  world.runUntil(() => ackCount > 0, world.now + MAJORITY_WRITE_TIMEOUT_MS);
+  return ackCount;
+}
+
+function computeMeanHttpOnlyPeers(topology: Topology): number {
+  const countsByHost = topology.http.map((httpPeers, hostNumber) => {
+    const p2pPeers = topology.p2p[hostNumber] ?? [];
+    return httpPeers.filter((peer) => !p2pPeers.includes(peer)).length;
+  });
+  return mean(countsByHost);
+}
+
+function createMeasuredTopology({ shape, nodes, degree, seed }: Trial): Topology {
   switch (shape) {
     case 'all':
       return topologyOf(seed, nodes, null);
@@ -141,10 +173,10 @@ function topologyFor({ shape, nodes, degree, seed }: Trial): Topology {
   }
 }
 
-function start(world: World, topology: Topology, seed: number): readonly Host[] {
+function startCluster(world: World, topology: Topology, seed: number): readonly Host[] {
   const hosts = makeHosts(world, {
     seed,
-    hosts: topology.p2p.map(() => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
+    hosts: topology.p2p.map(() => ({ flushMs: DISK_FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
     topology,
     wire: false,
     core: CORE_DEFAULTS,
@@ -152,28 +184,30 @@ function start(world: World, topology: Topology, seed: number): readonly Host[] 
     watch: null,
     keepsEvents: false,
   });
+
   for (const host of hosts) host.start();
   return hosts;
 }
 
-type Counts = Readonly<Record<keyof World['traffic']['counts'], { messages: number; bytes: number }>>;
-
-export function totals(world: World): Counts {
+/** Returns a copy of the world's traffic counters. */
+export function totals(world: World): TrafficTotals {
   return structuredClone(world.traffic.counts);
 }
 
-export function difference(later: Counts, earlier: Counts): Counts {
-  const since = (kind: keyof Counts) => ({
+/** Returns the traffic between two snapshots of the counters. */
+export function difference(later: TrafficTotals, earlier: TrafficTotals): TrafficTotals {
+  const computeIncrease = (kind: MessageKind): Count => ({
     messages: later[kind].messages - earlier[kind].messages,
     bytes: later[kind].bytes - earlier[kind].bytes,
   });
+
   return {
-    beat: since('beat'),
-    batch: since('batch'),
-    ack: since('ack'),
-    ask: since('ask'),
-    answer: since('answer'),
-    poll: since('poll'),
+    beat: computeIncrease('beat'),
+    batch: computeIncrease('batch'),
+    ack: computeIncrease('ack'),
+    ask: computeIncrease('ask'),
+    answer: computeIncrease('answer'),
+    poll: computeIncrease('poll'),
   };
 }
 

@@ -1,24 +1,31 @@
-/** One part of `npm run sim -- scale`: what it found, and how its numbers are written. */
+/**
+ * The types and formatting helpers that the benchmarks of `npm run sim -- scale` share. scale.ts runs the benchmarks,
+ * and each of them produces one table.
+ */
 
-/** Reports the progress of a long part. */
-export type ReportProgress = (progress: string) => void;
+/** Receives a short progress message from a long-running benchmark. */
+export type ReportProgress = (message: string) => void;
 
 export interface Part {
-  /** Markdown */
+  /** The measurements, as a Markdown table. */
   readonly text: string;
-  /** promises that did not hold */
+  /** A description of each check that failed during the benchmark. */
   readonly failures: readonly string[];
 }
 
-export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return [line(head), line(head.map(() => '---:')), ...rows.map(line)].join('\n');
+/** Formats a Markdown table whose columns are right-aligned. */
+export function table(headers: readonly string[], rows: readonly (readonly string[])[]): string {
+  const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+  const separators = headers.map(() => '---:');
+  return [headers, separators, ...rows].map(formatRow).join('\n');
 }
 
+/** Rounds to an integer and adds thousands separators, as in "12,345". */
 export function whole(value: number): string {
   return Math.round(value).toLocaleString('en');
 }
 
+/** Rounds to at most one decimal place and adds thousands separators, as in "1,234.5". */
 export function one(value: number): string {
   return value.toLocaleString('en', { maximumFractionDigits: 1 });
 }

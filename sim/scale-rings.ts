@@ -1,6 +1,9 @@
 /**
- * The graph that bounded views choose, without the nodes. One process cannot hold 10,000 cores that each know all the
- * others, but it can ask the product's own functions for each node's neighbours and feeders.
+ * The benchmark `rings` of `npm run sim -- scale`. It computes the graph of links in a large cluster without simulating
+ * any node, because one process cannot hold 10,000 nodes that all know each other.
+ *
+ * Each node selects its neighbours, and the few neighbours that forward gossip to it, by its position on several hash
+ * rings. The benchmark calls the node's real functions for that selection.
  */
 import { hash } from 'node:crypto';
 import { neighboursOf, placesOf } from '../node/protocol/contact/neighbours.ts';
@@ -10,64 +13,108 @@ import { mean } from './scale-measure.ts';
 import { metadataBytes, vectorBytes } from './scale-formulas.ts';
 import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
 
-const SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
-const WRITERS = 10;
+const CLUSTER_SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
+/** The number of hops is averaged over the writes of this many nodes. */
+const SAMPLED_WRITER_COUNT = 10;
+
+/** The label of each row of the table, and the field that the row shows. */
+const TABLE_ROWS = [
+  ['links of a node', 'links'],
+  ['copies per node', 'copies'],
+  ['hops of a write', 'hops'],
+  ['bytes per commit', 'metadata'],
+  ['bytes of a version vector', 'vector'],
+] as const;
 
 export interface RingCosts {
-  /** the most that any node has */
+  /** The largest number of links that any node has. */
   readonly links: number;
-  /** of a write, per node */
+  /** The mean number of copies of a write that a node forwards. */
   readonly copies: number;
-  /** on the shortest paths to the last node, mean over some writers; Infinity: a node is not reached */
+  /**
+   * The length of the shortest path from a writer to the farthest node, averaged over several writers. It is Infinity
+   * if gossip does not reach some node.
+   */
   readonly hops: number;
 }
 
-export function rings(most: number, tell: ReportProgress): Part {
-  const costs = SIZES.filter((nodes) => nodes <= most).map((nodes) => {
-    tell(`${nodes} nodes`);
-    return { nodes, ...ringCosts(nodes), metadata: metadataBytes(nodes), vector: vectorBytes(nodes) };
-  });
-  const rows = [
-    ['links of a node', 'links'],
-    ['copies per node', 'copies'],
-    ['hops of a write', 'hops'],
-    ['bytes per commit', 'metadata'],
-    ['bytes of a version vector', 'vector'],
-  ] as const;
-  return {
-    text: table(
-      ['nodes', ...costs.map(({ nodes }) => whole(nodes))],
-      rows.map(([name, field]) => [name, ...costs.map((found) => one(found[field]))]),
-    ),
-    failures: costs.flatMap(({ nodes, hops }) => (hops < Infinity ? [] : `${nodes} nodes: one is unreached`)),
-  };
+interface GossipGraph {
+  /** The neighbours of each node. */
+  readonly neighbours: ReadonlyMap<NodeId, ReadonlySet<NodeId>>;
+  /** For each node, the nodes to which it forwards gossip. */
+  readonly forwardingTargets: ReadonlyMap<NodeId, ReadonlySet<NodeId>>;
 }
 
-export function ringCosts(nodes: number): RingCosts {
-  const all = Array.from({ length: nodes }, (_, n) => {
-    const id = nodeIdOf(hash('sha256', `${n}`, 'buffer'));
-    return { id, places: placesOf(id), zone: null };
+/** Computes the costs of each cluster size up to `maxNodes`. The table has one column per size. */
+export function rings(maxNodes: number, reportProgress: ReportProgress): Part {
+  const sizes = CLUSTER_SIZES.filter((nodeCount) => nodeCount <= maxNodes);
+  const columns = sizes.map((nodeCount) => {
+    reportProgress(`${nodeCount} nodes`);
+    return {
+      nodeCount,
+      ...ringCosts(nodeCount),
+      metadata: metadataBytes(nodeCount),
+      vector: vectorBytes(nodeCount),
+    };
   });
-  const links = new Map<NodeId, ReadonlySet<NodeId>>();
-  const fed = new Map(all.map(({ id }) => [id, new Set<NodeId>()]));
-  for (const self of all) {
-    const others = all.filter((other) => other !== self);
-    links.set(self.id, neighboursOf(self.places, others));
-    for (const feeder of feedersOf(self, others)) fed.get(feeder)?.add(self.id);
-  }
-  // The author sends its write over all its links.
-  const hopsFrom = (author: NodeId): number => {
-    const reached = new Set([author]);
-    let hops = 0;
-    for (let next = [...(links.get(author) ?? [])]; next.length > 0; hops += 1) {
-      for (const id of next) reached.add(id);
-      next = [...new Set(next.flatMap((id) => [...(fed.get(id) ?? [])]))].filter((id) => !reached.has(id));
+
+  const headers = ['nodes', ...sizes.map(whole)];
+  const rows = TABLE_ROWS.map(([label, field]) => {
+    const cells = columns.map((column) => one(column[field]));
+    return [label, ...cells];
+  });
+
+  const disconnectedClusters = columns.filter(({ hops }) => !Number.isFinite(hops));
+  const failures = disconnectedClusters.map(({ nodeCount }) => `${nodeCount} nodes: one is unreached`);
+  return { text: table(headers, rows), failures };
+}
+
+export function ringCosts(nodeCount: number): RingCosts {
+  const nodeIds = Array.from({ length: nodeCount }, (_, index) => {
+    const publicKey = hash('sha256', `${index}`, 'buffer');
+    return nodeIdOf(publicKey);
+  });
+  const graph = buildGossipGraph(nodeIds);
+
+  const linkCounts = Array.from(graph.neighbours.values(), (neighbours) => neighbours.size);
+  const copyCounts = Array.from(graph.forwardingTargets.values(), (targets) => targets.size);
+  const writers = nodeIds.slice(0, SAMPLED_WRITER_COUNT);
+  const hopCounts = writers.map((writer) => countHopsToAllNodes(graph, writer, nodeCount));
+  return { links: Math.max(...linkCounts), copies: mean(copyCounts), hops: mean(hopCounts) };
+}
+
+function buildGossipGraph(nodeIds: readonly NodeId[]): GossipGraph {
+  const nodes = nodeIds.map((id) => ({ id, places: placesOf(id), zone: null }));
+  const neighbours = new Map<NodeId, ReadonlySet<NodeId>>();
+  const forwardingTargets = new Map(nodeIds.map((id) => [id, new Set<NodeId>()]));
+
+  for (const node of nodes) {
+    const otherNodes = nodes.filter((other) => other !== node);
+    neighbours.set(node.id, neighboursOf(node.places, otherNodes));
+    for (const gossipSource of feedersOf(node, otherNodes)) {
+      forwardingTargets.get(gossipSource)?.add(node.id);
     }
-    return reached.size === nodes ? hops : Infinity;
-  };
-  return {
-    links: Math.max(...Array.from(links.values(), ({ size }) => size)),
-    copies: mean(Array.from(fed.values(), ({ size }) => size)),
-    hops: mean(all.slice(0, WRITERS).map(({ id }) => hopsFrom(id))),
-  };
+  }
+  return { neighbours, forwardingTargets };
+}
+
+/** Follows a write with a breadth-first search. Returns Infinity if the write does not reach all nodes. */
+function countHopsToAllNodes(graph: GossipGraph, writer: NodeId, nodeCount: number): number {
+  const reachedNodes = new Set([writer]);
+  // The writer sends to all its neighbours, whereas the other nodes send only to their forwarding targets.
+  let frontier = [...(graph.neighbours.get(writer) ?? [])];
+  let hopCount = 0;
+
+  while (frontier.length > 0) {
+    for (const id of frontier) reachedNodes.add(id);
+    hopCount += 1;
+
+    const receivers = new Set<NodeId>();
+    for (const sender of frontier) {
+      const targets = graph.forwardingTargets.get(sender) ?? [];
+      for (const target of targets) receivers.add(target);
+    }
+    frontier = [...receivers].filter((id) => !reachedNodes.has(id));
+  }
+  return reachedNodes.size === nodeCount ? hopCount : Infinity;
 }

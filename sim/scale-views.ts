@@ -1,205 +1,316 @@
-/** The parts of `npm run sim -- scale` that measure bounded views (ADR 67): their cost, churn, and a partition. */
+/**
+ * Three benchmarks of `npm run sim -- scale`. They simulate large clusters, in which each node keeps links to only a
+ * few neighbours, called its active view (ADR 67).
+ * - `views` measures the traffic and the latency at several cluster sizes.
+ * - `churn` measures writes while members keep leaving and joining.
+ * - `partition` measures a network partition and the recovery from it.
+ *
+ * All times are virtual. The traffic counters call a heartbeat `beat`, and a request `ask`.
+ */
 import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
 import { areUnited, CALM_AFTER_MS, msUntil, split, startLattice, writeAndWait } from './large.ts';
-import { below } from './rng.ts';
+import { below, type Rng } from './rng.ts';
 import { difference, mean, totals } from './scale-measure.ts';
 import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
+import type { World } from './world.ts';
 
 const SEED = 1;
-const SIZES = [30, 100, 300, 1_000];
-const IDLE_MS = 10_000;
-const WRITES = 10;
-const WRITE_GAP_MS = 200;
-const LIMIT_MS = 120_000;
-/** Asking all hosts whom they reach takes n² steps. */
-const LOOK_MS = 500;
+const CONVERGENCE_TIMEOUT_MS = 120_000;
+/** This interval is long, because checking which members each of n hosts can reach takes n² steps. */
+const CONVERGENCE_CHECK_INTERVAL_MS = 500;
+
+// ── The benchmark `views` ────────────────────────────────────────────────────────────────────────────────────────────
+
+const CLUSTER_SIZES = [30, 100, 300, 1_000];
+const IDLE_PHASE_MS = 10_000;
+const WRITE_COUNT = 10;
+const WRITE_INTERVAL_MS = 200;
+
+/** The costs of one write that waits for the acknowledgements of a majority. */
+interface MajorityWriteCosts {
+  /** The number of acknowledgements, or 0 if the write failed. */
+  readonly acks: number;
+  readonly ms: number;
+  /** The number of messages with acknowledgements that were sent to the writer. */
+  readonly toWriter: number;
+  /** The number of requests that were sent in the cluster during the write. */
+  readonly asks: number;
+}
 
 export interface ViewCosts {
   readonly nodes: number;
-  /** the most that any node has */
+  /** The largest number of P2P links that any node has. */
   readonly links: number;
+  /** The largest number of peers that any node keeps track of. */
   readonly contacts: number;
-  /** per node and second */
+  /** The number of heartbeats that an idle node sends per second. */
   readonly beats: number;
+  /** The number of HTTP polls that an idle node sends per second. */
   readonly polls: number;
-  /** per write: means of the hops to the last node, and of the messages per node */
+  /** The mean number of hops that a write needs to reach the farthest node. */
   readonly hops: number;
+  /** The mean number of gossip messages per write, divided by the number of nodes. */
   readonly copies: number;
-  /** of one write with w=majority; `toWriter`: messages with acknowledgements that its node got */
-  readonly majority: {
-    readonly acks: number;
-    readonly ms: number;
-    readonly toWriter: number;
-    readonly asks: number;
-  };
-  /** ms from a kill until all nodes consider that member down; null: they never did */
+  readonly majority: MajorityWriteCosts;
+  /** The time from killing a member until all nodes consider it down, or null if that never happened. */
   readonly deathMs: number | null;
+  /** Whether all writes have reached all nodes. */
   readonly isEverywhere: boolean;
 }
 
-export function viewCosts(nodes: number): ViewCosts {
-  const { world, hosts } = startLattice(SEED, nodes);
+/** The label of a row of the table, and a function that returns the row's value for one cluster size. */
+type TableRow = readonly [label: string, getValue: (costs: ViewCosts) => number];
+
+const VIEWS_TABLE_ROWS: readonly TableRow[] = [
+  ['P2P links of a node, at most', (costs) => costs.links],
+  ['members that a tick looks at, at most', (costs) => costs.contacts],
+  ['idle: heartbeats per node and second', (costs) => costs.beats],
+  ['idle: HTTP polls per node and second', (costs) => costs.polls],
+  ['a write: hops to the last node', (costs) => costs.hops],
+  ['a write: copies per node', (costs) => costs.copies],
+  ['`w=majority`: acknowledgements', (costs) => costs.majority.acks],
+  ['`w=majority`: messages to the writer', (costs) => costs.majority.toWriter],
+  ['`w=majority`: questions by the writer', (costs) => costs.majority.asks],
+  ['`w=majority`: time, ms', (costs) => Math.round(costs.majority.ms)],
+  ['a kill → all take it for down, s', (costs) => toSeconds(costs.deathMs)],
+];
+
+/** Measures the costs of each cluster size up to `maxNodes`. The table has one column per size. */
+export function views(maxNodes: number, reportProgress: ReportProgress): Part {
+  const sizes = CLUSTER_SIZES.filter((nodeCount) => nodeCount <= maxNodes);
+  const columns = sizes.map((nodeCount) => {
+    reportProgress(`${nodeCount} nodes`);
+    return viewCosts(nodeCount);
+  });
+
+  const headers = ['nodes', ...sizes.map(whole)];
+  const rows = VIEWS_TABLE_ROWS.map(([label, getValue]) => {
+    const cells = columns.map((costs) => one(getValue(costs)));
+    return [label, ...cells];
+  });
+
+  const failures: string[] = [];
+  for (const costs of columns) {
+    const hasReachedMajority = costs.majority.acks > costs.nodes / 2;
+    const hasPassed = costs.isEverywhere && hasReachedMajority && costs.deathMs !== null;
+    if (!hasPassed) failures.push(`${costs.nodes} nodes: a write or a death was missed`);
+  }
+  return { text: table(headers, rows), failures };
+}
+
+/** Starts a cluster of the given size. Measures it while idle, during writes, and after one member is killed. */
+export function viewCosts(nodeCount: number): ViewCosts {
+  const { world, hosts } = startLattice(SEED, nodeCount);
   const [victim, writer] = hosts;
   if (victim === undefined || writer === undefined) throw new RangeError('too few nodes');
   world.runTo(CALM_AFTER_MS);
-  const atRest = totals(world);
-  world.runTo(world.now + IDLE_MS);
-  const idle = difference(totals(world), atRest);
-  const links = Math.max(...hosts.map(({ p2p }) => p2p.linkCount));
+
+  const trafficBeforeIdle = totals(world);
+  world.runTo(world.now + IDLE_PHASE_MS);
+  const idleTraffic = difference(totals(world), trafficBeforeIdle);
+  const links = computeMaxLinkCount(hosts);
   const contacts = Math.max(...hosts.map(({ core }) => core.peers().length));
 
-  for (let i = 0; i < WRITES; i += 1) {
-    hosts[below(world.rng, nodes)]?.write([{ key: `key/${i}`, value: '1' }], () => undefined);
-    world.runTo(world.now + WRITE_GAP_MS);
+  for (let writeIndex = 0; writeIndex < WRITE_COUNT; writeIndex += 1) {
+    const host = hosts[below(world.rng, nodeCount)];
+    host?.write([{ key: `key/${writeIndex}`, value: '1' }], () => undefined);
+    world.runTo(world.now + WRITE_INTERVAL_MS);
   }
+  // A spread records how far one batch of gossip has travelled. The copy excludes the batches of the later phases.
   const spreads = [...world.traffic.spreads];
-  const isEverywhere = haveEqualRoots(hosts) && writer.core.state.size() === WRITES;
+  const isEverywhere = haveEqualRoots(hosts) && writer.core.state.size() === WRITE_COUNT;
 
-  let toWriter = 0;
-  const asked = world.traffic.counts.ask.messages;
-  world.traffic.tap = (kind, _bytes, _from, to) =>
-    void (toWriter += Number(kind === 'ack' && to === writer.number));
-  const { outcome, tookMs } = writeAndWait(world, writer, 'majority');
-  const asks = world.traffic.counts.ask.messages - asked;
-  const majority = { acks: outcome?.ok === true ? outcome.acks : 0, ms: tookMs, toWriter, asks };
-
-  victim.kill();
+  const majority = measureMajorityWrite(world, writer);
+  const hops = mean(spreads.map((spread) => spread.hops));
+  const copies = mean(spreads.map((spread) => spread.carried)) / nodeCount;
   return {
-    nodes,
+    nodes: nodeCount,
     links,
     contacts,
-    beats: (1_000 * idle.beat.messages) / nodes / IDLE_MS,
-    polls: (1_000 * idle.poll.messages) / nodes / IDLE_MS,
-    hops: mean(spreads.map(({ hops }) => hops)),
-    copies: mean(spreads.map(({ carried }) => carried)) / nodes,
+    beats: (1_000 * idleTraffic.beat.messages) / nodeCount / IDLE_PHASE_MS,
+    polls: (1_000 * idleTraffic.poll.messages) / nodeCount / IDLE_PHASE_MS,
+    hops,
+    copies,
     majority,
-    deathMs: msUntil(world, () => areUnited(hosts.slice(1)), LIMIT_MS, LOOK_MS),
+    deathMs: measureFailureDetection(world, victim, hosts.slice(1)),
     isEverywhere,
   };
 }
 
-export function views(most: number, tell: ReportProgress): Part {
-  const costs = SIZES.filter((nodes) => nodes <= most).map((nodes) => {
-    tell(`${nodes} nodes`);
-    return viewCosts(nodes);
-  });
-  const rows: readonly (readonly [string, (found: ViewCosts) => number])[] = [
-    ['P2P links of a node, at most', ({ links }) => links],
-    ['members that a tick looks at, at most', ({ contacts }) => contacts],
-    ['idle: heartbeats per node and second', ({ beats }) => beats],
-    ['idle: HTTP polls per node and second', ({ polls }) => polls],
-    ['a write: hops to the last node', ({ hops }) => hops],
-    ['a write: copies per node', ({ copies }) => copies],
-    ['`w=majority`: acknowledgements', ({ majority }) => majority.acks],
-    ['`w=majority`: messages to the writer', ({ majority }) => majority.toWriter],
-    ['`w=majority`: questions by the writer', ({ majority }) => majority.asks],
-    ['`w=majority`: time, ms', ({ majority }) => Math.round(majority.ms)],
-    ['a kill → all take it for down, s', ({ deathMs }) => (deathMs ?? NaN) / 1_000],
-  ];
+function measureMajorityWrite(world: World, writer: Host): MajorityWriteCosts {
+  let ackMessageCount = 0;
+  world.traffic.tap = (kind, _bytes, _from, to) => {
+    if (kind === 'ack' && to === writer.number) ackMessageCount += 1;
+  };
+  const earlierRequestCount = world.traffic.counts.ask.messages;
+
+  const { outcome, tookMs } = writeAndWait(world, writer, 'majority');
   return {
-    text: table(
-      ['nodes', ...costs.map(({ nodes }) => whole(nodes))],
-      rows.map(([name, of]) => [name, ...costs.map((found) => one(of(found)))]),
-    ),
-    failures: costs.flatMap(({ nodes, isEverywhere, majority, deathMs }) =>
-      isEverywhere && majority.acks > nodes / 2 && deathMs !== null
-        ? []
-        : `${nodes} nodes: a write or a death was missed`,
-    ),
+    acks: outcome?.ok === true ? outcome.acks : 0,
+    ms: tookMs,
+    toWriter: ackMessageCount,
+    asks: world.traffic.counts.ask.messages - earlierRequestCount,
   };
 }
 
-const CHURN_NODES = 100;
-const CHURN_WRITE_EVERY_MS = 10_000;
+/** Kills the victim. Returns the time until all survivors consider it down, or null if they never do. */
+function measureFailureDetection(world: World, victim: Host, survivors: readonly Host[]): number | null {
+  victim.kill();
+  return measureConvergence(world, () => areUnited(survivors));
+}
 
-/** Every minute one member is replaced by a new one. Graceful leaves alternate with kills. */
-export function churn(most: number, tell: ReportProgress, minutes = 60): Part {
-  const nodes = Math.min(most, CHURN_NODES);
-  const { world, hosts, join } = startLattice(SEED, nodes, { admission: 'key' }, minutes);
-  const running = (): readonly Host[] => hosts.filter(({ isUp }) => isUp);
-  const anyOf = (some: readonly Host[]): Host => {
-    const host = some[below(world.rng, some.length)];
-    if (host === undefined) throw new RangeError('nobody runs');
-    return host;
-  };
+// ── The benchmark `churn` ────────────────────────────────────────────────────────────────────────────────────────────
+
+const MAX_CHURN_NODES = 100;
+const CHURN_WRITE_INTERVAL_MS = 10_000;
+const MINUTE_MS = 60_000;
+const MINUTES_PER_PROGRESS_MESSAGE = 10;
+
+const CHURN_TABLE_HEADERS = [
+  'nodes',
+  'minutes',
+  'writes with `w=majority`',
+  'failed',
+  'lost',
+  'mean, ms',
+  'slowest, ms',
+  'links, at most',
+];
+
+/**
+ * Replaces one member with a new member every minute, while the remaining members perform writes that wait for a
+ * majority. The replaced members alternately leave gracefully and are killed.
+ */
+export function churn(maxNodes: number, reportProgress: ReportProgress, durationMinutes = 60): Part {
+  const nodeCount = Math.min(maxNodes, MAX_CHURN_NODES);
+  const spareHostCount = durationMinutes;
+  const { world, hosts, join } = startLattice(SEED, nodeCount, { admission: 'key' }, spareHostCount);
+  const listRunningHosts = (): readonly Host[] => hosts.filter((host) => host.isUp);
   world.runTo(CALM_AFTER_MS);
-  const times: number[] = [];
-  let [failed, links] = [0, 0];
-  for (let minute = 0; minute < minutes; minute += 1) {
-    if (minute % 10 === 0) tell(`minute ${minute}`);
-    const leaver = anyOf(running());
-    const stayers = running().filter((host) => host !== leaver);
-    if (minute % 2 === 0) leaver.stop('left');
-    else leaver.kill();
+
+  const successfulLatenciesMs: number[] = [];
+  let failedCount = 0;
+  let maxLinkCount = 0;
+  for (let minute = 0; minute < durationMinutes; minute += 1) {
+    if (minute % MINUTES_PER_PROGRESS_MESSAGE === 0) reportProgress(`minute ${minute}`);
+
+    const leavingHost = pickHost(world.rng, listRunningHosts());
+    const remainingHosts = listRunningHosts().filter((host) => host !== leavingHost);
+    if (minute % 2 === 0) leavingHost.stop('left');
+    else leavingHost.kill();
     join();
-    for (const endsAt = world.now + 60_000; world.now < endsAt;) {
-      const { outcome, tookMs } = writeAndWait(world, anyOf(stayers), 'majority');
-      if (outcome?.ok === true) times.push(tookMs);
-      else failed += 1;
-      world.runTo(Math.min(endsAt, world.now + CHURN_WRITE_EVERY_MS));
-      links = Math.max(links, ...running().map(({ p2p }) => p2p.linkCount));
+
+    const minuteEndsAt = world.now + MINUTE_MS;
+    while (world.now < minuteEndsAt) {
+      const writer = pickHost(world.rng, remainingHosts);
+      const { outcome, tookMs } = writeAndWait(world, writer, 'majority');
+      if (outcome?.ok === true) successfulLatenciesMs.push(tookMs);
+      else failedCount += 1;
+
+      world.runTo(Math.min(minuteEndsAt, world.now + CHURN_WRITE_INTERVAL_MS));
+      maxLinkCount = Math.max(maxLinkCount, computeMaxLinkCount(listRunningHosts()));
     }
   }
-  const isUnited = msUntil(world, () => areUnited(running()), LIMIT_MS, LOOK_MS) !== null;
-  const lost = Math.max(0, ...running().map(({ core }) => times.length - core.state.size()));
-  const text = table(
-    [
-      'nodes',
-      'minutes',
-      'writes with `w=majority`',
-      'failed',
-      'lost',
-      'mean, ms',
-      'slowest, ms',
-      'links, at most',
-    ],
-    [
-      [nodes, minutes, times.length + failed, failed, lost, mean(times), Math.max(...times), links].map(
-        whole,
-      ),
-    ],
-  );
+
+  const hasConverged = measureConvergence(world, () => areUnited(listRunningHosts())) !== null;
+  // Each write creates a new key, so a host with fewer keys than there were successful writes has lost some writes.
+  const successfulCount = successfulLatenciesMs.length;
+  const missingKeyCounts = listRunningHosts().map(({ core }) => successfulCount - core.state.size());
+  const lostCount = Math.max(0, ...missingKeyCounts);
+
+  const values = [
+    nodeCount,
+    durationMinutes,
+    successfulCount + failedCount,
+    failedCount,
+    lostCount,
+    mean(successfulLatenciesMs),
+    Math.max(...successfulLatenciesMs),
+    maxLinkCount,
+  ];
+  const hasPassed = hasConverged && failedCount === 0 && lostCount === 0;
   return {
-    text,
-    failures: isUnited && failed + lost === 0 ? [] : ['churn: a write failed, or the nodes disagree'],
+    text: table(CHURN_TABLE_HEADERS, [values.map(whole)]),
+    failures: hasPassed ? [] : ['churn: a write failed, or the nodes disagree'],
   };
 }
 
-const PARTITION_NODES = 1_000;
-const SIDES = [0, 1, 2];
+function pickHost(rng: Rng, hosts: readonly Host[]): Host {
+  const host = hosts[below(rng, hosts.length)];
+  if (host === undefined) throw new RangeError('nobody runs');
+  return host;
+}
 
-export function partition(most: number, tell: ReportProgress): Part {
-  const nodes = Math.min(most, PARTITION_NODES);
-  const { world, hosts } = startLattice(SEED, nodes);
-  const sides = SIDES.map((side) => hosts.filter(({ number }) => number % SIDES.length === side));
+// ── The benchmark `partition` ────────────────────────────────────────────────────────────────────────────────────────
+
+const MAX_PARTITION_NODES = 1_000;
+const SIDE_NUMBERS = [0, 1, 2];
+
+/**
+ * Splits a cluster into three sides, writes one key on each side, and heals the partition. The table has the time and
+ * the traffic of each stage.
+ */
+export function partition(maxNodes: number, reportProgress: ReportProgress): Part {
+  const nodeCount = Math.min(maxNodes, MAX_PARTITION_NODES);
+  const { world, hosts } = startLattice(SEED, nodeCount);
+  const getSideNumber = (hostNumber: number): number => hostNumber % SIDE_NUMBERS.length;
+  const sides = SIDE_NUMBERS.map((sideNumber) =>
+    hosts.filter((host) => getSideNumber(host.number) === sideNumber),
+  );
   world.runTo(CALM_AFTER_MS);
+
   const rows: string[][] = [];
   const failures: string[] = [];
-  const stage = (name: string, isDone: () => boolean): void => {
-    const before = totals(world);
-    const tookMs = msUntil(world, isDone, LIMIT_MS, LOOK_MS);
-    const { batch, ask } = difference(totals(world), before);
-    if (tookMs === null) failures.push(`partition: not reached: ${name}`);
-    rows.push([name, ...[(tookMs ?? NaN) / 1_000, batch.messages / nodes, ask.messages / nodes].map(one)]);
-    tell(name);
-  };
-  const haveKeys = (some: readonly Host[], keys: number): boolean =>
-    some.every(({ core }) => core.state.size() === keys);
+  const measureStage = (stageName: string, isStageDone: () => boolean): void => {
+    const trafficBefore = totals(world);
+    const durationMs = measureConvergence(world, isStageDone);
+    const stageTraffic = difference(totals(world), trafficBefore);
+    if (durationMs === null) failures.push(`partition: not reached: ${stageName}`);
 
-  const heal = split(world, (host) => host % SIDES.length);
-  for (const [side, [first]] of sides.entries())
-    first?.write([{ key: `side/${side}`, value: '1' }], () => undefined);
-  stage('cut → every side has its write', () => sides.every((side) => haveKeys(side, 1)));
-  stage('→ every side has one root, and knows who is down', () => sides.every(areUnited));
-  heal();
-  stage('heal → all have the three writes', () => haveKeys(hosts, SIDES.length));
-  stage('→ one root, and all are up', () => areUnited(hosts));
-  return {
-    text: table(
-      [`${whole(nodes)} nodes, three sides`, 's', 'gossip messages per node', 'questions per node'],
-      rows,
-    ),
-    failures,
+    const gossipPerNode = stageTraffic.batch.messages / nodeCount;
+    const requestsPerNode = stageTraffic.ask.messages / nodeCount;
+    rows.push([stageName, one(toSeconds(durationMs)), one(gossipPerNode), one(requestsPerNode)]);
+    reportProgress(stageName);
   };
+
+  const healPartition = split(world, getSideNumber);
+  for (const [sideNumber, sideHosts] of sides.entries()) {
+    sideHosts[0]?.write([{ key: `side/${sideNumber}`, value: '1' }], () => undefined);
+  }
+  measureStage('cut → every side has its write', () => sides.every((side) => haveKeyCount(side, 1)));
+  measureStage('→ every side has one root, and knows who is down', () => sides.every(areUnited));
+
+  healPartition();
+  measureStage('heal → all have the three writes', () => haveKeyCount(hosts, SIDE_NUMBERS.length));
+  measureStage('→ one root, and all are up', () => areUnited(hosts));
+
+  const headers = [
+    `${whole(nodeCount)} nodes, three sides`,
+    's',
+    'gossip messages per node',
+    'questions per node',
+  ];
+  return { text: table(headers, rows), failures };
+}
+
+/** Returns whether each of the hosts has exactly this many keys. */
+function haveKeyCount(hosts: readonly Host[], keyCount: number): boolean {
+  return hosts.every(({ core }) => core.state.size() === keyCount);
+}
+
+// ── Shared helpers ───────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Runs the world until `isConverged` returns true. Returns the elapsed time, or null after a timeout. */
+function measureConvergence(world: World, isConverged: () => boolean): number | null {
+  return msUntil(world, isConverged, CONVERGENCE_TIMEOUT_MS, CONVERGENCE_CHECK_INTERVAL_MS);
+}
+
+function computeMaxLinkCount(hosts: readonly Host[]): number {
+  return Math.max(...hosts.map((host) => host.p2p.linkCount));
+}
+
+/** Converts a measured duration to seconds. A missing measurement becomes NaN. */
+function toSeconds(durationMs: number | null): number {
+  return durationMs === null ? NaN : durationMs / 1_000;
 }

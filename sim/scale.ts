@@ -1,34 +1,47 @@
-/** `npm run sim -- scale`: what a lattice costs at 30 to 10,000 nodes, measured in virtual time. */
+/**
+ * Implements `npm run sim -- scale`, which measures the traffic and the latency of clusters with 30 to 10,000 nodes in
+ * virtual time. The benchmarks themselves are in scale-views.ts and scale-rings.ts.
+ */
 import type { SimVerdict } from './run.ts';
 import type { Part, ReportProgress } from './scale-part.ts';
 import { rings } from './scale-rings.ts';
 import { churn, partition, views } from './scale-views.ts';
 
-/** Each part measures lattices of at most so many nodes. */
-const PARTS: Readonly<Record<string, (most: number, tell: ReportProgress) => Part>> = {
+type Benchmark = (maxNodes: number, reportProgress: ReportProgress) => Part;
+
+/** The command-line options of `scale`. */
+interface ScaleOptions {
+  /** The names of the benchmarks to run. */
+  readonly only: readonly string[];
+  /** The largest number of nodes that a benchmark may use. */
+  readonly most: number;
+}
+
+/** The keys are the names that the option `--only` accepts. */
+const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   views,
   rings,
   churn,
   partition,
 };
 
-export const PART_NAMES = Object.keys(PARTS);
+export const PART_NAMES = Object.keys(BENCHMARKS);
 
-/** Prints a table for each part in `only`. It fails if a write was lost, or the roots differed. */
-export function scale({
-  only,
-  most,
-}: {
-  readonly only: readonly string[];
-  readonly most: number;
-}): SimVerdict {
-  let isSound = true;
-  for (const [name, measure] of Object.entries(PARTS)) {
-    if (!only.includes(name)) continue;
-    const { text, failures } = measure(most, (progress) => console.error(`… ${name}: ${progress}`));
-    console.log(`${text}\n`);
-    for (const failure of failures) console.error(failure);
-    isSound &&= failures.length === 0;
+/**
+ * Runs the selected benchmarks, and prints a table for each.
+ *
+ * @returns The verdict `safety` if a check has failed, for example because a write was lost or the nodes diverged.
+ */
+export function scale({ only: selectedNames, most: maxNodes }: ScaleOptions): SimVerdict {
+  let hasFailed = false;
+
+  for (const [name, runBenchmark] of Object.entries(BENCHMARKS)) {
+    if (!selectedNames.includes(name)) continue;
+
+    const result = runBenchmark(maxNodes, (message) => console.error(`… ${name}: ${message}`));
+    console.log(`${result.text}\n`);
+    for (const failure of result.failures) console.error(failure);
+    if (result.failures.length > 0) hasFailed = true;
   }
-  return isSound ? 'pass' : 'safety';
+  return hasFailed ? 'safety' : 'pass';
 }

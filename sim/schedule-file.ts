@@ -1,39 +1,50 @@
-/** A schedule in a file: JSON, checked as strictly as anything that comes from outside. */
+/**
+ * Converts a simulation schedule to and from the JSON files of the options `--save` and `--schedule`. A file is
+ * validated as strictly as any other external input. The schemas mirror the types in schedule.ts, which document each
+ * field.
+ */
 import { z } from 'zod';
 import { TTL_MAX_MS } from './generated-values.ts';
-import { FORGERIES, KEY_TEXT_BYTES_MAX, LIES, type Schedule } from './schedule.ts';
+import { FORGERIES, KEY_TEXT_BYTES_MAX, LIES, type Schedule, type Step } from './schedule.ts';
 
-const HOSTS_MAX = 20_000;
-const STEPS_MAX = 1_000_000;
-const MS_MAX = 86_400_000;
+const MAX_HOSTS = 20_000;
+const MAX_STEPS = 1_000_000;
+/** No time, duration or clock offset in a schedule may exceed one day. */
+const MAX_TIME_MS = 86_400_000;
 
-const host = z
+/** Matches a JSON number with a limited number of digits in each of its parts. */
+const JSON_NUMBER_PATTERN = /^-?(0|[1-9]\d{0,30})(\.\d{1,30})?(e[+-]?\d{1,3})?$/;
+
+const hostNumberSchema = z
   .int()
   .min(0)
-  .max(HOSTS_MAX - 1);
-const hosts = z.array(host).max(HOSTS_MAX);
-const ms = z.number().min(0).max(MS_MAX);
-const share = z.number().min(0).max(1);
-const lung = z.enum(['p2p', 'http']);
-const paths = z.strictObject({
-  from: hosts,
-  to: hosts,
-  lungs: z.array(lung).max(2),
+  .max(MAX_HOSTS - 1);
+const hostListSchema = z.array(hostNumberSchema).max(MAX_HOSTS);
+const millisecondsSchema = z.number().min(0).max(MAX_TIME_MS);
+const probabilitySchema = z.number().min(0).max(1);
+const transportSchema = z.enum(['p2p', 'http']);
+const pathsSchema = z.strictObject({
+  from: hostListSchema,
+  to: hostListSchema,
+  lungs: z.array(transportSchema).max(2),
   oneWay: z.boolean(),
 });
-const quality = z.strictObject({
-  latencyMs: z.tuple([ms, ms]),
-  loss: share,
-  duplicate: share,
-  reorder: share,
-});
-const wait = z.strictObject({
-  need: z.union([z.int().min(1).max(HOSTS_MAX), z.enum(['majority', 'all'])]),
-  timeoutMs: ms,
+
+const linkQualitySchema = z.strictObject({
+  latencyMs: z.tuple([millisecondsSchema, millisecondsSchema]),
+  loss: probabilitySchema,
+  duplicate: probabilitySchema,
+  reorder: probabilitySchema,
 });
 
-const base = { id: z.int().min(0), at: ms };
-const writeValues = {
+const acknowledgementWaitSchema = z.strictObject({
+  need: z.union([z.int().min(1).max(MAX_HOSTS), z.enum(['majority', 'all'])]),
+  timeoutMs: millisecondsSchema,
+});
+
+const commonStepFields = { id: z.int().min(0), at: millisecondsSchema };
+
+const writeContentFields = {
   keyText: z
     .string()
     .refine(
@@ -41,98 +52,150 @@ const writeValues = {
       'is no part of a key',
     )
     .optional(),
-  numberText: z
-    .string()
-    .regex(/^-?(0|[1-9]\d{0,30})(\.\d{1,30})?(e[+-]?\d{1,3})?$/)
-    .optional(),
+  numberText: z.string().regex(JSON_NUMBER_PATTERN).optional(),
   ttlMs: z.int().min(1).max(TTL_MAX_MS).optional(),
 };
-const lasting = { ...base, forMs: ms };
-const step = z.discriminatedUnion('do', [
+
+const timedFaultFields = { ...commonStepFields, forMs: millisecondsSchema };
+
+const stepSchema = z.discriminatedUnion('do', [
   z.strictObject({
-    ...base,
-    ...writeValues,
+    ...commonStepFields,
+    ...writeContentFields,
     do: z.literal('facts'),
-    host,
+    host: hostNumberSchema,
     count: z.int().min(1).max(100_000),
-    gapMs: ms,
+    gapMs: millisecondsSchema,
     bytes: z.int().min(0).max(60_000),
-    wait: wait.nullable(),
+    wait: acknowledgementWaitSchema.nullable(),
   }),
-  z.strictObject({ ...base, ...writeValues, do: z.literal('share'), hosts, key: z.int().min(0) }),
-  z.strictObject({ ...base, do: z.literal('delete'), host, fact: z.int().min(0) }),
-  z.strictObject({ ...lasting, do: z.literal('cut'), paths }),
-  z.strictObject({ ...lasting, do: z.literal('delay'), paths, byMs: ms }),
   z.strictObject({
-    ...lasting,
+    ...commonStepFields,
+    ...writeContentFields,
+    do: z.literal('share'),
+    hosts: hostListSchema,
+    key: z.int().min(0),
+  }),
+  z.strictObject({
+    ...commonStepFields,
+    do: z.literal('delete'),
+    host: hostNumberSchema,
+    fact: z.int().min(0),
+  }),
+  z.strictObject({ ...timedFaultFields, do: z.literal('cut'), paths: pathsSchema }),
+  z.strictObject({
+    ...timedFaultFields,
+    do: z.literal('delay'),
+    paths: pathsSchema,
+    byMs: millisecondsSchema,
+  }),
+  z.strictObject({
+    ...timedFaultFields,
     do: z.literal('kill'),
-    host,
+    host: hostNumberSchema,
     keepsSyncing: z.boolean(),
     backup: z.int().min(0).nullable(),
   }),
-  z.strictObject({ ...base, do: z.literal('backup'), host }),
-  z.strictObject({ ...lasting, do: z.literal('full'), host, room: z.int().min(0) }),
-  z.strictObject({ ...lasting, do: z.literal('stall'), host }),
-  z.strictObject({ ...lasting, do: z.literal('clock'), host, byMs: z.number().min(-MS_MAX).max(MS_MAX) }),
-  z.strictObject({ ...lasting, do: z.literal('force'), host, mode: z.enum(['P2P', 'HTTP']) }),
-  z.strictObject({ ...base, do: z.literal('forge'), host, how: z.enum(FORGERIES) }),
-  z.strictObject({ ...lasting, do: z.literal('impersonate'), host, how: z.enum(LIES) }),
-  z.strictObject({ ...base, do: z.literal('equivocate'), host, to: host }),
+  z.strictObject({ ...commonStepFields, do: z.literal('backup'), host: hostNumberSchema }),
   z.strictObject({
-    ...lasting,
+    ...timedFaultFields,
+    do: z.literal('full'),
+    host: hostNumberSchema,
+    room: z.int().min(0),
+  }),
+  z.strictObject({ ...timedFaultFields, do: z.literal('stall'), host: hostNumberSchema }),
+  z.strictObject({
+    ...timedFaultFields,
+    do: z.literal('clock'),
+    host: hostNumberSchema,
+    byMs: z.number().min(-MAX_TIME_MS).max(MAX_TIME_MS),
+  }),
+  z.strictObject({
+    ...timedFaultFields,
+    do: z.literal('force'),
+    host: hostNumberSchema,
+    mode: z.enum(['P2P', 'HTTP']),
+  }),
+  z.strictObject({
+    ...commonStepFields,
+    do: z.literal('forge'),
+    host: hostNumberSchema,
+    how: z.enum(FORGERIES),
+  }),
+  z.strictObject({
+    ...timedFaultFields,
+    do: z.literal('impersonate'),
+    host: hostNumberSchema,
+    how: z.enum(LIES),
+  }),
+  z.strictObject({
+    ...commonStepFields,
+    do: z.literal('equivocate'),
+    host: hostNumberSchema,
+    to: hostNumberSchema,
+  }),
+  z.strictObject({
+    ...timedFaultFields,
     do: z.literal('one-lung'),
-    lung,
-    host,
-    deaf: host.nullable(),
+    lung: transportSchema,
+    host: hostNumberSchema,
+    deaf: hostNumberSchema.nullable(),
     perSecond: z.int().min(1).max(10_000).optional(),
   }),
 ]);
 
-const schedule = z.strictObject({
+const scheduleSchema = z.strictObject({
   version: z.literal(1),
   seed: z
     .int()
     .min(0)
     .max(2 ** 48),
   options: z.strictObject({
-    nodes: z.int().min(2).max(HOSTS_MAX),
-    faultsMs: ms,
-    budgetMs: ms,
-    quality: z.strictObject({ p2p: quality, http: quality }),
+    nodes: z.int().min(2).max(MAX_HOSTS),
+    faultsMs: millisecondsSchema,
+    budgetMs: millisecondsSchema,
+    quality: z.strictObject({ p2p: linkQualitySchema, http: linkQualitySchema }),
     degree: z.int().min(2).max(64).nullable(),
     wire: z.boolean(),
     hosts: z
       .array(
         z.strictObject({
-          flushMs: ms,
+          flushMs: millisecondsSchema,
           driftPpm: z.number().min(-500_000).max(500_000),
-          offsetMs: z.number().min(-MS_MAX).max(MS_MAX),
+          offsetMs: z.number().min(-MAX_TIME_MS).max(MAX_TIME_MS),
         }),
       )
-      .max(HOSTS_MAX),
+      .max(MAX_HOSTS),
     overrides: z.strictObject({
-      beatMs: ms.optional(),
-      tickMs: ms.optional(),
-      forgetMs: ms.optional(),
-      graceMs: ms.optional(),
-      collectAfterMs: ms.optional(),
+      beatMs: millisecondsSchema.optional(),
+      tickMs: millisecondsSchema.optional(),
+      forgetMs: millisecondsSchema.optional(),
+      graceMs: millisecondsSchema.optional(),
+      collectAfterMs: millisecondsSchema.optional(),
       admission: z.enum(['key', 'open']).optional(),
       fullMeshMax: z.int().min(2).optional(),
     }),
-    core: hosts.min(2),
+    core: hostListSchema.min(2),
     others: z.enum(['cut', 'dead']),
-    revocations: z.int().min(0).max(HOSTS_MAX).optional(),
+    revocations: z.int().min(0).max(MAX_HOSTS).optional(),
   }),
-  steps: z.array(step).max(STEPS_MAX),
+  steps: z.array(stepSchema).max(MAX_STEPS),
 });
 
-export function writeSchedule(value: Schedule): string {
-  const { steps, ...rest } = value;
-  const lines = steps.map((one) => `    ${JSON.stringify(one)}`).join(',\n');
-  return `${JSON.stringify(rest, null, 2).slice(0, -2)},\n  "steps": [\n${lines}\n  ]\n}\n`;
+/** Formats a schedule as JSON. The options are indented as usual, but each step takes only one line. */
+export function writeSchedule(schedule: Schedule): string {
+  const { steps, ...header } = schedule;
+  // The final newline and closing brace are removed, so that the steps can be appended as another field.
+  const unclosedHeader = JSON.stringify(header, null, 2).slice(0, -2);
+  const stepLines = steps.map((step) => `    ${JSON.stringify(step)}`).join(',\n');
+  return `${unclosedHeader},\n  "steps": [\n${stepLines}\n  ]\n}\n`;
 }
 
-/** @returns the schedule, or in one line what is wrong with it */
+/**
+ * Parses and validates the content of a schedule file.
+ *
+ * @returns The schedule, or a one-line error message.
+ */
 export function readSchedule(text: string): Schedule | string {
   let json: unknown;
   try {
@@ -140,25 +203,32 @@ export function readSchedule(text: string): Schedule | string {
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
-  const parsed = schedule.safeParse(json);
-  if (!parsed.success) {
-    const [issue] = parsed.error.issues;
-    return `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'not a schedule'}`;
+
+  const result = scheduleSchema.safeParse(json);
+  if (!result.success) {
+    const [firstIssue] = result.error.issues;
+    const fieldPath = firstIssue?.path.join('.') ?? '';
+    const message = firstIssue?.message ?? 'not a schedule';
+    return `${fieldPath}: ${message}`;
   }
-  // The schema matches the type except for `exactOptionalPropertyTypes`: an override that is absent is not undefined.
-  const read = parsed.data as Schedule;
-  const numbered = [...read.options.core, ...read.steps.flatMap(hostsIn)];
-  if (read.options.hosts.length !== read.options.nodes) return 'options.hosts: not one for each node';
-  if (numbered.some((number) => number >= read.options.nodes)) return 'a step names an unknown host';
-  return read;
+
+  // The cast is needed because zod's optional fields allow `undefined`, which `exactOptionalPropertyTypes` rejects.
+  const schedule = result.data as Schedule;
+  const { options, steps } = schedule;
+  if (options.hosts.length !== options.nodes) return 'options.hosts: not one for each node';
+
+  const hostNumbers = [...options.core, ...steps.flatMap(listHostNumbers)];
+  if (hostNumbers.some((hostNumber) => hostNumber >= options.nodes)) return 'a step names an unknown host';
+  return schedule;
 }
 
-function hostsIn(one: Schedule['steps'][number]): readonly number[] {
-  const numbers: number[] = [];
-  if ('host' in one) numbers.push(one.host);
-  if ('hosts' in one) numbers.push(...one.hosts);
-  if ('to' in one) numbers.push(one.to);
-  if ('deaf' in one && one.deaf !== null) numbers.push(one.deaf);
-  if ('paths' in one) numbers.push(...one.paths.from, ...one.paths.to);
-  return numbers;
+/** Lists the numbers of all hosts that the step refers to. */
+function listHostNumbers(step: Step): readonly number[] {
+  const hostNumbers: number[] = [];
+  if ('host' in step) hostNumbers.push(step.host);
+  if ('hosts' in step) hostNumbers.push(...step.hosts);
+  if ('to' in step) hostNumbers.push(step.to);
+  if ('deaf' in step && step.deaf !== null) hostNumbers.push(step.deaf);
+  if ('paths' in step) hostNumbers.push(...step.paths.from, ...step.paths.to);
+  return hostNumbers;
 }

@@ -1,10 +1,17 @@
-/** Performs the steps of a schedule, each at its time, on the hosts of a world. */
+/**
+ * Performs the steps of a schedule (schedule.ts) on the simulated hosts, each at its virtual time. The steps are writes
+ * and faults. The runner reports what it does to checks.ts, which needs that information to detect violations. run.ts
+ * creates one runner per run.
+ *
+ * A fact is a write to a unique key, which no other write overwrites. A lung is one of the node's two transports, P2P
+ * or HTTP.
+ */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CodecError } from '../node/protocol/codec.ts';
 import type { LungName } from '../node/protocol/events.ts';
 import { decodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
-import { signRecord, type SignedRecord } from '../node/protocol/state/record.ts';
+import { signRecord, type SignedRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import type { Checks } from './checks.ts';
 import type { DiskImage } from './disk.ts';
 import type { Faults } from './faults.ts';
@@ -22,294 +29,443 @@ export interface ScheduleRunnerModules {
   readonly checks: Checks;
 }
 
+type StepOfKind<Kind extends Step['do']> = Step & { readonly do: Kind };
+
 /** What a write stores under its key. */
-interface Content {
-  /** JSON text */
+interface WriteContent {
+  /** The value as JSON text. */
   readonly value: string;
+  /** The time after which the value expires. By default, it never expires. */
   readonly ttlMs?: number;
 }
 
-/** Delay between cutting a lung and the test write. It covers the failover (budget 1.5 s) and backed-off polls. */
-const ONE_LUNG_AFTER_MS = 3_500;
+/**
+ * The delay between cutting a lung and the first test write. It allows for the switch to the other lung, which may take
+ * 1.5 s, and for polls that have backed off.
+ */
+const TEST_WRITE_DELAY_MS = 3_500;
 /** A test write must reach every host within this time, plus an allowance for bad links. */
-const ONE_LUNG_BUDGET_MS = { p2p: 100, http: 2_000 };
-/** For how long a host writes steadily. */
-const STEADY_MS = 1_000;
+const DELIVERY_LIMIT_MS_BY_LUNG = { p2p: 100, http: 2_000 };
+/** The longest period during which test writes are made. */
+const MAX_TEST_WRITE_PERIOD_MS = 1_000;
+/** The allowance for bad links includes this many one-way trips. */
+const ALLOWED_TRIP_COUNT = 20;
+/** If the links reorder packets, each trip may take this many times as long. */
+const REORDERING_SLOWDOWN = 3;
+/** If the links lose packets, the allowance also includes the timeouts of two requests. */
+const PACKET_LOSS_ALLOWANCE_MS = 2_000;
 
-/** Injects a schedule's faults and writes into a world. */
 export class ScheduleRunner {
-  readonly #modules: ScheduleRunnerModules;
+  readonly #dependencies: ScheduleRunnerModules;
   readonly #schedule: Schedule;
-  readonly #backups = new Map<number, DiskImage>();
-  /** a wire that always decodes and verifies: forged records go through it */
-  readonly #wire = new Wire(true);
-  /** functions that end the active faults */
-  readonly #ends = new Set<() => void>();
-  #written = 0;
+  readonly #backupsByStepId = new Map<number, DiskImage>();
+  /** Verifies forged records. It does so even in runs that skip the verification of ordinary messages. */
+  readonly #verifyingWire = new Wire(true);
+  /** For each active fault, the function that ends the fault. */
+  readonly #pendingHeals = new Set<() => void>();
+  #attemptedWriteCount = 0;
 
-  constructor(modules: ScheduleRunnerModules, schedule: Schedule) {
-    this.#modules = modules;
+  constructor(dependencies: ScheduleRunnerModules, schedule: Schedule) {
+    this.#dependencies = dependencies;
     this.#schedule = schedule;
   }
 
-  /** Number of writes attempted. */
   get written(): number {
-    return this.#written;
+    return this.#attemptedWriteCount;
   }
 
-  /** Plans every step. */
+  /** Schedules every step for its time. The steps are performed while the world runs. */
   begin(): void {
-    const { world } = this.#modules;
+    const { world } = this.#dependencies;
     for (const step of this.#schedule.steps) {
       world.after(step.at - world.now, () => {
         world.note(`#${step.id} ${step.do}`);
-        this.#perform(step);
+        this.#performStep(step);
       });
     }
   }
 
-  /** Ends every fault that is not over. */
+  /** Ends every fault that is still active. */
   finish(): void {
-    for (const end of this.#ends) end();
+    for (const heal of this.#pendingHeals) heal();
   }
 
-  /** Writes unique facts in one batch; `done` is called if it is acknowledged. */
-  write(host: Host, keys: readonly string[], value: string, wait: Wait | null, done?: () => void): void {
-    this.#writeFacts(host, keys, { value }, wait, done);
+  /**
+   * Writes the value to each of the unique keys, in one batch.
+   *
+   * @param wait The acknowledgements that the write requires, or null if storing it on this host is enough.
+   * @param onAcknowledged Is called if the write succeeds.
+   */
+  write(
+    host: Host,
+    keys: readonly string[],
+    value: string,
+    wait: Wait | null,
+    onAcknowledged?: () => void,
+  ): void {
+    this.#writeFacts(host, keys, { value }, wait, onAcknowledged);
   }
 
-  #perform(step: Step): void {
-    const { faults, hosts } = this.#modules;
+  #performStep(step: Step): void {
+    const { faults } = this.#dependencies;
     switch (step.do) {
       case 'facts':
-        return this.#facts(step);
+        this.#performFactsStep(step);
+        break;
       case 'share':
-        for (const number of step.hosts) this.#share(this.#host(number), step);
-        return;
-      case 'delete': {
-        const fact = this.#schedule.steps.find(({ id }) => id === step.fact);
-        if (fact?.do === 'facts') this.#delete(this.#host(step.host), factKey(fact, 0));
-        return;
+        for (const hostNumber of step.hosts) this.#writeSharedKey(this.#getHost(hostNumber), step);
+        break;
+      case 'delete':
+        this.#deleteFact(step);
+        break;
+      case 'cut': {
+        const endCut = faults.cut(step.paths);
+        this.#scheduleHeal(step.forMs, endCut);
+        break;
       }
-      case 'cut':
-        return this.#until(step.forMs, faults.cut(step.paths));
-      case 'delay':
-        return this.#until(step.forMs, faults.delay(step.paths, step.byMs));
+      case 'delay': {
+        const endDelay = faults.delay(step.paths, step.byMs);
+        this.#scheduleHeal(step.forMs, endDelay);
+        break;
+      }
       case 'kill':
-        return this.#kill(step);
+        this.#killHost(step);
+        break;
       case 'backup':
-        this.#backups.set(step.id, this.#host(step.host).backup());
-        return;
-      case 'full': {
-        const host = this.#host(step.host);
-        host.room = step.room;
-        return this.#until(step.forMs, () => void (host.room = Infinity));
-      }
+        this.#backupsByStepId.set(step.id, this.#getHost(step.host).backup());
+        break;
+      case 'full':
+        this.#limitDiskSpace(step);
+        break;
       case 'stall':
-        return this.#host(step.host).stall(step.forMs);
-      case 'clock': {
-        const host = this.#host(step.host);
-        const { checks } = this.#modules;
-        host.clockOffsetMs += step.byMs;
-        checks.clockMoved(host);
-        return this.#until(step.forMs, () => {
-          host.clockOffsetMs -= step.byMs;
-          checks.clockMoved(host);
-        });
-      }
-      case 'force': {
-        const host = this.#host(step.host);
-        host.force(step.mode);
-        return this.#until(step.forMs, () => host.force(null));
-      }
+        this.#getHost(step.host).stall(step.forMs);
+        break;
+      case 'clock':
+        this.#shiftClock(step);
+        break;
+      case 'force':
+        this.#forceMode(step);
+        break;
       case 'forge':
-        return this.#forge(this.#host(step.host), step.how, `forged/${step.id}`);
-      case 'impersonate': {
-        const [host, liar] = [this.#host(step.host), this.#host((step.host + 1) % hosts.length)];
-        host.exchanges.impostor = impostorOf(host, liar, step.how);
-        return this.#until(step.forMs, () => {
-          host.exchanges.impostor = null;
-        });
-      }
+        this.#deliverForgedRecord(this.#getHost(step.host), step.how, `forged/${step.id}`);
+        break;
+      case 'impersonate':
+        this.#impersonateHost(step);
+        break;
       case 'equivocate':
-        return this.#equivocate(this.#host(step.host), this.#host(step.to));
+        this.#signSequenceNumberTwice(this.#getHost(step.host), this.#getHost(step.to));
+        break;
       case 'one-lung':
-        return this.#oneLung(step);
+        this.#testSingleLung(step);
+        break;
     }
   }
 
-  // ── writes ───────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Writes ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #facts(step: Step & { readonly do: 'facts' }): void {
-    const { count, gapMs, bytes, wait } = step;
-    const host = this.#host(step.host);
-    const keys = Array.from({ length: count }, (_, i) => factKey(step, i));
-    const write = (batch: readonly string[]): void => {
-      const content = createContent(`${batch[0]} ${'x'.repeat(bytes)}`, step);
-      if (host.isUp) this.#writeFacts(host, batch, content, wait);
+  #performFactsStep(step: StepOfKind<'facts'>): void {
+    const host = this.#getHost(step.host);
+    const keys = Array.from({ length: step.count }, (_, index) => formatFactKey(step, index));
+    const writeBatch = (batchKeys: readonly string[]): void => {
+      const padding = 'x'.repeat(step.bytes);
+      const content = createContent(`${batchKeys[0]} ${padding}`, step);
+      if (host.isUp) this.#writeFacts(host, batchKeys, content, step.wait);
     };
-    if (gapMs === 0) return write(keys);
-    keys.forEach((key, i) =>
-      i === 0 ? write([key]) : this.#modules.world.after(i * gapMs, () => write([key])),
-    );
+
+    if (step.gapMs === 0) {
+      writeBatch(keys);
+      return;
+    }
+
+    for (const [index, key] of keys.entries()) {
+      if (index === 0) writeBatch([key]);
+      else this.#dependencies.world.after(index * step.gapMs, () => writeBatch([key]));
+    }
   }
 
   #writeFacts(
     host: Host,
     keys: readonly string[],
-    content: Content,
+    content: WriteContent,
     wait: Wait | null,
-    done?: () => void,
+    onAcknowledged?: () => void,
   ): void {
-    const { checks } = this.#modules;
-    const { restores } = checks;
-    const checkLifetimes = checks.expectLifetime(host, content.ttlMs);
-    this.#written += keys.length;
-    const entries = keys.map((key) => ({ key, ...content }));
-    const answered = (outcome: WriteOutcome): void => {
+    const { checks } = this.#dependencies;
+    // The checks need to know whether any disk is restored from a backup while the write is in progress.
+    const restoreCountAtStart = checks.restores;
+    const checkExpiryTimes = checks.expectLifetime(host, content.ttlMs);
+    this.#attemptedWriteCount += keys.length;
+
+    const handleOutcome = (outcome: WriteOutcome): void => {
       if (!outcome.ok) return;
-      checks.acknowledge(host, outcome, restores, wait);
-      checkLifetimes(outcome);
+
+      checks.acknowledge(host, outcome, restoreCountAtStart, wait);
+      checkExpiryTimes(outcome);
       for (const { key, version } of outcome.written) checks.fact(key, content.value, version as RecordId);
-      done?.();
+      onAcknowledged?.();
     };
-    host.write(entries, answered, wait);
+    const entries = keys.map((key) => ({ key, ...content }));
+    host.write(entries, handleOutcome, wait);
   }
 
-  #share(host: Host, step: Step & { readonly do: 'share' }): void {
+  /** Writes a key that other hosts write at the same time, which creates a conflict. */
+  #writeSharedKey(host: Host, step: StepOfKind<'share'>): void {
     if (!host.isUp) return;
-    this.#written += 1;
-    const { checks } = this.#modules;
-    const { restores } = checks;
-    const checkLifetimes = checks.expectLifetime(host, step.ttlMs);
+
+    const { checks } = this.#dependencies;
+    const restoreCountAtStart = checks.restores;
+    const checkExpiryTimes = checks.expectLifetime(host, step.ttlMs);
+    this.#attemptedWriteCount += 1;
+
     const key = `${step.keyText ?? ''}shared/${step.key}`;
-    host.write([{ key, ...createContent(`${step.id} of ${host.number}`, step) }], (outcome: WriteOutcome) => {
+    const content = createContent(`${step.id} of ${host.number}`, step);
+    host.write([{ key, ...content }], (outcome: WriteOutcome) => {
       if (!outcome.ok) return;
-      checks.acknowledge(host, outcome, restores, null);
-      checkLifetimes(outcome);
+      checks.acknowledge(host, outcome, restoreCountAtStart, null);
+      checkExpiryTimes(outcome);
     });
   }
 
-  #delete(host: Host, key: string): void {
-    const { checks } = this.#modules;
-    const isKnown = host.isUp && (host.core.state.get(key)?.winner.value ?? null) !== null;
-    if (!isKnown) return;
-    this.#written += 1;
-    checks.deleting(key);
-    const { restores } = checks;
-    host.write([{ key, value: null }], (outcome) => {
-      if (outcome.ok) checks.acknowledge(host, outcome, restores, null);
-    });
-  }
+  /** Deletes the first key of an earlier `facts` step, provided that the host has a value for that key. */
+  #deleteFact(step: StepOfKind<'delete'>): void {
+    // The earlier step may be missing, because shrinking a schedule removes steps.
+    const factsStep = this.#schedule.steps.find(({ id }) => id === step.fact);
+    if (factsStep?.do !== 'facts') return;
 
-  // ── faults ───────────────────────────────────────────────────────────────────────────────────────────────────────
-
-  #kill({ host: number, forMs, keepsSyncing, backup }: Step & { readonly do: 'kill' }): void {
-    const host = this.#host(number);
+    const host = this.#getHost(step.host);
     if (!host.isUp) return;
-    host.kill(keepsSyncing);
-    const image = backup === null ? undefined : this.#backups.get(backup);
-    if (image !== undefined) {
-      this.#modules.checks.restoring(host, image);
-      host.restore(image);
-    }
-    const { life } = host;
-    this.#until(forMs, () => {
-      if (!host.isUp && host.life === life) host.start();
+
+    const key = formatFactKey(factsStep, 0);
+    const currentValue = host.core.state.get(key)?.winner.value ?? null;
+    if (currentValue === null) return;
+
+    const { checks } = this.#dependencies;
+    this.#attemptedWriteCount += 1;
+    checks.deleting(key);
+    const restoreCountAtStart = checks.restores;
+    host.write([{ key, value: null }], (outcome) => {
+      if (outcome.ok) checks.acknowledge(host, outcome, restoreCountAtStart, null);
     });
   }
 
-  /** Sends a forged record through the real decoder and the real verification. */
-  #forge(host: Host, how: Forgery, key: string): void {
-    const { checks, hosts } = this.#modules;
-    const [peer] = host.core.peers();
-    if (!host.isUp || peer === undefined) return;
-    const liar = hosts[(host.number + 1) % hosts.length] ?? host;
-    const author = how === 'author' ? host : liar;
-    const sign = (bytes: Uint8Array): Uint8Array => liar.signAs(bytes);
-    const records = this.#opened(forgedBatch(how, { author: author.id, sign, key, wallMs: host.wallMs() }));
-    if (records !== null) host.receive(() => host.step({ type: 'gossip', peer: peer.id, records }));
-    checks.forged(host, key, records !== null);
+  // ── Faults ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Kills the host, optionally replaces its disk with a backup, and schedules its restart. */
+  #killHost(step: StepOfKind<'kill'>): void {
+    const host = this.#getHost(step.host);
+    if (!host.isUp) return;
+    host.kill(step.keepsSyncing);
+
+    const backup = step.backup === null ? undefined : this.#backupsByStepId.get(step.backup);
+    if (backup !== undefined) {
+      this.#dependencies.checks.restoring(host, backup);
+      host.restore(backup);
+    }
+
+    const incarnationAfterKill = host.life;
+    this.#scheduleHeal(step.forMs, () => {
+      const isStillDownFromThisKill = !host.isUp && host.life === incarnationAfterKill;
+      if (isStillDownFromThisKill) host.start();
+    });
   }
 
-  #opened(batch: Uint8Array) {
+  #limitDiskSpace(step: StepOfKind<'full'>): void {
+    const host = this.#getHost(step.host);
+    host.room = step.room;
+
+    this.#scheduleHeal(step.forMs, () => {
+      host.room = Infinity;
+    });
+  }
+
+  #shiftClock(step: StepOfKind<'clock'>): void {
+    const host = this.#getHost(step.host);
+    const { checks } = this.#dependencies;
+    host.clockOffsetMs += step.byMs;
+    checks.clockMoved(host);
+
+    this.#scheduleHeal(step.forMs, () => {
+      host.clockOffsetMs -= step.byMs;
+      checks.clockMoved(host);
+    });
+  }
+
+  /** Forces the host to use one lung. Afterwards, the host selects its lung automatically again. */
+  #forceMode(step: StepOfKind<'force'>): void {
+    const host = this.#getHost(step.host);
+    host.force(step.mode);
+    this.#scheduleHeal(step.forMs, () => host.force(null));
+  }
+
+  /** Lets the host with the next number respond in the name of the step's host. */
+  #impersonateHost(step: StepOfKind<'impersonate'>): void {
+    const victim = this.#getHost(step.host);
+    const attacker = this.#getHost((step.host + 1) % this.#dependencies.hosts.length);
+    victim.exchanges.impostor = impostorOf(victim, attacker, step.how);
+
+    this.#scheduleHeal(step.forMs, () => {
+      victim.exchanges.impostor = null;
+    });
+  }
+
+  /** Sends the host a forged record through the real decoder and verification, and checks that it is rejected. */
+  #deliverForgedRecord(host: Host, forgeryKind: Forgery, key: string): void {
+    const { checks, hosts } = this.#dependencies;
+    const [sender] = host.core.peers();
+    if (!host.isUp || sender === undefined) return;
+
+    const attacker = hosts[(host.number + 1) % hosts.length] ?? host;
+    const claimedAuthor = forgeryKind === 'author' ? host : attacker;
+    const sign = (bytes: Uint8Array): Uint8Array => attacker.signAs(bytes);
+    const batchBytes = forgedBatch(forgeryKind, {
+      author: claimedAuthor.id,
+      sign,
+      key,
+      wallMs: host.wallMs(),
+    });
+
+    const records = this.#decodeAndVerify(batchBytes);
+    const hasPassedVerification = records !== null;
+    if (hasPassedVerification) host.receive(() => host.step({ type: 'gossip', peer: sender.id, records }));
+    checks.forged(host, key, hasPassedVerification);
+  }
+
+  /** Returns the records of the batch, or null if the batch is malformed or one of its records fails verification. */
+  #decodeAndVerify(batchBytes: Uint8Array): readonly VerifiedRecord[] | null {
     try {
-      return this.#wire.verifyAll(decodeBatch(batch).records);
+      return this.#verifyingWire.verifyAll(decodeBatch(batchBytes).records);
     } catch (error) {
       if (error instanceof CodecError) return null;
       throw error;
     }
   }
 
-  #equivocate(author: Host, to: Host): void {
-    if (!author.isUp || !to.isUp) return;
-    let newest: SignedRecord | null = null;
-    for (const record of author.disk.image.records.values()) {
-      if (record.dot.author === author.id && record.dot.sequence > (newest?.dot.sequence ?? 0))
-        newest = record;
+  /** Makes the author sign a second record with the sequence number of its newest record, and delivers that record. */
+  #signSequenceNumberTwice(author: Host, receiver: Host): void {
+    if (!author.isUp || !receiver.isUp) return;
+
+    const original = findNewestOwnRecord(author);
+    if (original === null) return;
+    this.#dependencies.checks.willSignTwice(original);
+
+    const laterTimestamp = { wallMs: original.stamp.wallMs + 1, counter: 0 };
+    const changedFields = { ...original, value: '"signed twice"', stamp: laterTimestamp };
+    const secondRecord = signRecord(changedFields, (bytes) => author.signAs(bytes));
+    receiver.receive(() => receiver.plant([secondRecord]));
+  }
+
+  /** Leaves only one lung working, and checks that writes still reach all hosts in time (P4 in docs/DESIGN.md). */
+  #testSingleLung(step: StepOfKind<'one-lung'>): void {
+    const { hosts, faults } = this.#dependencies;
+    const { lung: workingLung, deaf: firewalledHostNumber, forMs: durationMs } = step;
+
+    const allHostNumbers = hosts.map((host) => host.number);
+    const lungToCut: LungName = workingLung === 'p2p' ? 'http' : 'p2p';
+    const endCut = faults.cut({ from: allHostNumbers, to: allHostNumbers, lungs: [lungToCut], oneWay: true });
+    this.#scheduleHeal(durationMs, endCut);
+    if (firewalledHostNumber !== null) {
+      const removeFirewall = faults.deafen(firewalledHostNumber);
+      this.#scheduleHeal(durationMs, removeFirewall);
     }
-    if (newest === null) return;
-    this.#modules.checks.willSignTwice(newest);
-    const stamp = { wallMs: newest.stamp.wallMs + 1, counter: 0 };
-    const other = signRecord({ ...newest, value: '"signed twice"', stamp }, (bytes) => author.signAs(bytes));
-    to.receive(() => to.plant([other]));
+
+    // The time limit applies only if all hosts are linked directly, and if the fault outlasts a test write.
+    const { quality, degree } = this.#schedule.options;
+    const deliveryLimitMs = DELIVERY_LIMIT_MS_BY_LUNG[workingLung] + computeAllowanceMs(quality[workingLung]);
+    const isFullMesh = degree === null;
+    const isLongEnough = durationMs >= TEST_WRITE_DELAY_MS + deliveryLimitMs;
+    if (isFullMesh && isLongEnough) this.#scheduleTestWrites(step, deliveryLimitMs);
   }
 
-  #oneLung({ id, forMs, lung, host, deaf, perSecond = 1 }: Step & { readonly do: 'one-lung' }): void {
-    const { world, hosts, faults, checks } = this.#modules;
-    const all = hosts.map(({ number }) => number);
-    const cut: LungName = lung === 'p2p' ? 'http' : 'p2p';
-    this.#until(forMs, faults.cut({ from: all, to: all, lungs: [cut], oneWay: true }));
-    if (deaf !== null) this.#until(forMs, faults.deafen(deaf));
-    const budgetMs = ONE_LUNG_BUDGET_MS[lung] + patience(this.#schedule.options.quality[lung]);
-    if (this.#schedule.options.degree !== null || forMs < ONE_LUNG_AFTER_MS + budgetMs) return;
-    const write = (writer: Host, key: string): void => {
-      const isCalm = hosts.every((one) => one.isUp && !one.isStalled && one.core.mode().forced === null);
-      if (!isCalm || !writer.core.clock().isSane) return;
-      const look = (): void => {
-        const without = hosts.filter((one) => one.core.state.get(key) === null).map((one) => one.number);
-        if (without.length === 0) return;
-        const what = `${budgetMs} ms after a write on host ${writer.number}, host ${without.join(', ')} lacks it`;
-        checks.fail('liveness', 'P4', `over ${lung} alone${deaf === null ? '' : `, ${deaf} deaf`}, ${what}`);
-      };
-      this.write(writer, [key], '"fresh"', null, () => world.after(budgetMs, look));
+  #scheduleTestWrites(step: StepOfKind<'one-lung'>, deliveryLimitMs: number): void {
+    const { world, hosts } = this.#dependencies;
+    const { host: mainWriterNumber, deaf: firewalledHostNumber, perSecond: mainWritesPerSecond = 1 } = step;
+
+    // Writes must travel both from and to a firewalled host, so that host and the host after it write as well.
+    const writerNumbers = new Set([mainWriterNumber]);
+    if (firewalledHostNumber !== null) {
+      writerNumbers.add(firewalledHostNumber);
+      writerNumbers.add((firewalledHostNumber + 1) % hosts.length);
+    }
+
+    const availableMs = step.forMs - TEST_WRITE_DELAY_MS - deliveryLimitMs;
+    const periodMs = Math.min(MAX_TEST_WRITE_PERIOD_MS, availableMs);
+    for (const writerNumber of writerNumbers) {
+      const writesPerSecond = writerNumber === mainWriterNumber ? mainWritesPerSecond : 1;
+      for (let offsetMs = 0; offsetMs < periodMs; offsetMs += 1_000 / writesPerSecond) {
+        const key = `one-lung/${step.id}/${writerNumber}/${offsetMs}`;
+        world.after(TEST_WRITE_DELAY_MS + offsetMs, () => {
+          this.#performTestWrite(step, this.#getHost(writerNumber), key, deliveryLimitMs);
+        });
+      }
+    }
+  }
+
+  /** Writes the key, and later checks that all hosts have it. It does nothing while another fault affects a host. */
+  #performTestWrite(step: StepOfKind<'one-lung'>, writer: Host, key: string, deliveryLimitMs: number): void {
+    const { world, hosts, checks } = this.#dependencies;
+    const areHostsUndisturbed = hosts.every(
+      (host) => host.isUp && !host.isStalled && host.core.mode().forced === null,
+    );
+    if (!areHostsUndisturbed || !writer.core.clock().isSane) return;
+
+    const checkDelivery = (): void => {
+      const hostsWithoutKey = hosts.filter((host) => host.core.state.get(key) === null);
+      if (hostsWithoutKey.length === 0) return;
+
+      const hostList = hostsWithoutKey.map((host) => host.number).join(', ');
+      const problem = `${deliveryLimitMs} ms after a write on host ${writer.number}, host ${hostList} lacks it`;
+      const firewallNote = step.deaf === null ? '' : `, ${step.deaf} deaf`;
+      checks.fail('liveness', 'P4', `over ${step.lung} alone${firewallNote}, ${problem}`);
     };
-    const steadyMs = Math.min(STEADY_MS, forMs - ONE_LUNG_AFTER_MS - budgetMs);
-    // A deaf host's writes must reach the others, and their writes must reach it.
-    for (const number of new Set(deaf === null ? [host] : [host, deaf, (deaf + 1) % hosts.length]))
-      for (let at = 0; at < steadyMs; at += 1_000 / (number === host ? perSecond : 1))
-        world.after(ONE_LUNG_AFTER_MS + at, () =>
-          write(this.#host(number), `one-lung/${id}/${number}/${at}`),
-        );
+    this.write(writer, [key], '"fresh"', null, () => world.after(deliveryLimitMs, checkDelivery));
   }
 
-  #until(forMs: number, end: () => void): void {
-    const once = (): void => {
-      if (this.#ends.delete(once)) end();
+  /** Arranges for `heal` to be called once: after the delay, or earlier if `healAllFaults` is called. */
+  #scheduleHeal(delayMs: number, heal: () => void): void {
+    const healOnce = (): void => {
+      const wasPending = this.#pendingHeals.delete(healOnce);
+      if (wasPending) heal();
     };
-    this.#ends.add(once);
-    this.#modules.world.after(forMs, once);
+    this.#pendingHeals.add(healOnce);
+    this.#dependencies.world.after(delayMs, healOnce);
   }
 
-  #host(number: number): Host {
-    const host = this.#modules.hosts[number];
-    if (host === undefined) throw new RangeError(`no host ${number}`);
+  #getHost(hostNumber: number): Host {
+    const host = this.#dependencies.hosts[hostNumber];
+    if (host === undefined) throw new RangeError(`no host ${hostNumber}`);
     return host;
   }
 }
 
-/** The allowance for bad links: twenty one-way trips, plus two exchange timeouts if the links lose packets. */
-function patience({ latencyMs, loss, reorder }: Quality): number {
-  return Math.round(20 * latencyMs[1] * (reorder > 0 ? 3 : 1)) + (loss > 0 ? 2_000 : 0);
+/** Returns the host's own record with the highest sequence number on its disk, or null if it has written none. */
+function findNewestOwnRecord(host: Host): SignedRecord | null {
+  let newestRecord: SignedRecord | null = null;
+  let highestSequence = 0;
+  for (const record of host.disk.image.records.values()) {
+    if (record.dot.author === host.id && record.dot.sequence > highestSequence) {
+      newestRecord = record;
+      highestSequence = record.dot.sequence;
+    }
+  }
+  return newestRecord;
 }
 
-function factKey({ id, keyText = '' }: Step & { readonly do: 'facts' }, i: number): string {
-  return `${keyText}fact/${id}/${i}`;
+/** Returns the extra time that a write may need over links of the given quality. */
+function computeAllowanceMs(quality: Quality): number {
+  const [, maxLatencyMs] = quality.latencyMs;
+  const slowdown = quality.reorder > 0 ? REORDERING_SLOWDOWN : 1;
+  const latencyAllowanceMs = Math.round(ALLOWED_TRIP_COUNT * maxLatencyMs * slowdown);
+  const lossAllowanceMs = quality.loss > 0 ? PACKET_LOSS_ALLOWANCE_MS : 0;
+  return latencyAllowanceMs + lossAllowanceMs;
 }
 
-/** @param label makes the value unique */
-function createContent(label: string, { numberText, ttlMs }: WriteValues): Content {
-  const labelText = JSON.stringify(label);
-  const value = numberText === undefined ? labelText : `[${labelText},${numberText}]`;
+function formatFactKey(step: StepOfKind<'facts'>, index: number): string {
+  return `${step.keyText ?? ''}fact/${step.id}/${index}`;
+}
+
+/** Creates a write's content. The value is the label as a JSON string, or a JSON array of the label and the number. */
+function createContent(uniqueLabel: string, { numberText, ttlMs }: WriteValues): WriteContent {
+  const labelJson = JSON.stringify(uniqueLabel);
+  const value = numberText === undefined ? labelJson : `[${labelJson},${numberText}]`;
   return ttlMs === undefined ? { value } : { value, ttlMs };
 }

@@ -1,152 +1,193 @@
 /**
- * A run as plain data: what cluster, over what links, and what happens to it when. A seed draws one (draw.ts); it can
- * be printed, saved, replayed and shrunk. Times are virtual ms; a step's `at` counts from the start of the world.
+ * Defines a schedule, which describes one simulation as plain data: the cluster, its links, and the writes and faults
+ * that happen to it. A schedule is generated from a seed. It can be printed, saved as JSON (schedule-file.ts), run
+ * (run.ts), and reduced to a smaller schedule that still fails (shrinker.ts).
  *
- * Each fault includes its duration. Removing the step also removes the fault's end, and shortening it changes one
- * number.
+ * Each fault step includes its own duration. Removing the step therefore also removes the end of the fault, and
+ * shortening the fault changes only one number.
+ *
+ * All times are in virtual ms. A host is one simulated machine, and is identified by its number, starting at 0. A lung
+ * is one of the node's two transports, P2P or HTTP.
  */
 import type { LungName } from '../node/protocol/events.ts';
 import type { Paths } from './faults.ts';
 import type { Quality } from './world.ts';
 
 export interface Schedule {
+  /** The version of the file format. */
   readonly version: 1;
   readonly seed: number;
   readonly options: ScheduleOptions;
-  /** by time */
+  /** The steps, ordered by time. */
   readonly steps: readonly Step[];
 }
 
 export interface ScheduleOptions {
+  /** The number of hosts. */
   readonly nodes: number;
-  /** how long the safety phase takes, in ms, the start included: faults end with it at the latest */
+  /** The duration of the fault phase, including the startup of the hosts. All faults end with this phase. */
   readonly faultsMs: number;
-  /** time limit for the healed core, and then for the whole cluster, to converge, in ms */
+  /** The time limit for convergence. It applies first to the hosts in `core`, and then again to all hosts. */
   readonly budgetMs: number;
   readonly quality: Readonly<Record<LungName, Quality>>;
-  /** links per host; null: every two hosts are linked */
+  /** The mean number of links per host, or null if every host is linked with every other host. */
   readonly degree: number | null;
-  /** every message as its real bytes, decoded and verified at the other end */
+  /** Whether messages are really encoded, decoded and verified. Otherwise they are passed as objects, for speed. */
   readonly wire: boolean;
-  /** by host: a disk sync in ms, the drift of its clock in millionths, how far the clock is off in ms */
+  /** The hardware of each host, indexed by host number. */
   readonly hosts: readonly {
+    /** How long a flush to disk takes. */
     readonly flushMs: number;
+    /** How much faster than the true time the host's clock runs, in parts per million. */
     readonly driftPpm: number;
+    /** How far the host's clock is ahead of the true time at the start. */
     readonly offsetMs: number;
   }[];
-  /** options of the core that this run changes */
   readonly overrides: Overrides;
-  /** the hosts that are healed first, and must converge while the others stay away */
+  /** The hosts that are healed first after the fault phase. They must converge while the other hosts stay offline. */
   readonly core: readonly number[];
-  /** how the others stay away */
+  /** Whether the hosts outside `core` are only disconnected during that time (`cut`), or also killed (`dead`). */
   readonly others: 'cut' | 'dead';
-  /** how many of the last hosts are revoked in the end, one after the other; default none */
+  /** How many hosts are expelled from the cluster at the end, one at a time, last host first. The default is 0. */
   readonly revocations?: number;
 }
 
+/** The options of the protocol that a schedule may change. */
 export interface Overrides {
+  /** The interval between heartbeats. */
   readonly beatMs?: number;
+  /** The interval between a node's periodic checks. */
   readonly tickMs?: number;
+  /** A node forgets a peer that has been silent for this long. */
   readonly forgetMs?: number;
+  /** A member that has been silent for this long no longer delays the garbage collection of deleted keys. */
   readonly graceMs?: number;
+  /** The minimum age at which the record of a delete is garbage-collected. */
   readonly collectAfterMs?: number;
-  /** whether members admit each other, as nodes do; else whoever is met counts */
+  /** With `key`, members admit each other as real nodes do. With `open`, every node that makes contact is a member. */
   readonly admission?: 'key' | 'open';
-  /** larger clusters keep bounded views */
+  /** In a cluster with more nodes than this, each node links with only a few neighbours. */
   readonly fullMeshMax?: number;
 }
 
-/** How many members a write waits for, and for how long. */
+/** How many members must acknowledge a write, and how long the write waits for them. */
 export interface Wait {
   readonly need: number | 'majority' | 'all';
   readonly timeoutMs: number;
 }
 
-/** A key has at most 512 bytes, and the numbers that make it unique need the rest. */
+/** The limit for `keyText`. A key has at most 512 bytes, and needs the rest for the suffix that makes it unique. */
 export const KEY_TEXT_BYTES_MAX = 490;
 
-/** What a write step writes. Without these fields, a step has a plain key and a plain value that never expires. */
+/** Variations of what a step writes. Without these fields, a step writes plain keys and values that never expire. */
 export interface WriteValues {
-  /** Any Unicode text. The keys of the step begin with it. */
+  /** A prefix for the keys of the step. It may be any Unicode text. */
   readonly keyText?: string;
-  /** The JSON text of a number that is a part of each value. */
+  /** The JSON text of a number, which is included in each value. */
   readonly numberText?: string;
+  /** The time after which the values expire. */
   readonly ttlMs?: number;
 }
 
-/** A step keeps its `id` when other steps are removed. */
-export type Step = { readonly id: number; readonly at: number } &
-  /** `count` unique facts, one every `gapMs`; with 0, in one batch */
-  (
-    | (WriteValues & {
-        readonly do: 'facts';
-        readonly host: number;
-        readonly count: number;
-        readonly gapMs: number;
-        readonly bytes: number;
-        readonly wait: Wait | null;
-      })
-    /** each of the hosts writes the same key in the same moment */
-    | (WriteValues & { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number })
-    /** deletes the first fact of that step, if this host knows it */
-    | { readonly do: 'delete'; readonly host: number; readonly fact: number }
-    | { readonly do: 'cut'; readonly forMs: number; readonly paths: Paths }
-    | { readonly do: 'delay'; readonly forMs: number; readonly paths: Paths; readonly byMs: number }
-    /** `backup`: the step whose backup it comes back with; null: with its own disk */
-    | {
-        readonly do: 'kill';
-        readonly forMs: number;
-        readonly host: number;
-        readonly keepsSyncing: boolean;
-        readonly backup: number | null;
-      }
-    | { readonly do: 'backup'; readonly host: number }
-    /** the disk has room for only so many more records of other members */
-    | { readonly do: 'full'; readonly forMs: number; readonly host: number; readonly room: number }
-    | { readonly do: 'stall'; readonly forMs: number; readonly host: number }
-    | { readonly do: 'clock'; readonly forMs: number; readonly host: number; readonly byMs: number }
-    | { readonly do: 'force'; readonly forMs: number; readonly host: number; readonly mode: 'P2P' | 'HTTP' }
-    /** a forged record arrives as gossip */
-    | { readonly do: 'forge'; readonly host: number; readonly how: Forgery }
-    /** an impostor answers HTTP pushes to this host, and claims that the records are on the host's disk */
-    | { readonly do: 'impersonate'; readonly forMs: number; readonly host: number; readonly how: Lie }
-    /** this host signs another record under the dot of its newest one, and `to` hears of it */
-    | { readonly do: 'equivocate'; readonly host: number; readonly to: number }
-    /**
-     * the other lung is cut everywhere; after a while a fresh write must still reach every host
-     * `deaf`: a host that can ask over HTTP and cannot be asked, as behind a firewall; null: there is none
-     */
-    | {
-        readonly do: 'one-lung';
-        readonly forMs: number;
-        readonly lung: LungName;
-        readonly host: number;
-        readonly deaf: number | null;
-        /** the host writes at this rate for a second, and each write has the lung's budget; default: one write */
-        readonly perSecond?: number;
-      }
-  );
+interface StepHeader {
+  /** Identifies the step. The id stays the same when other steps are removed. */
+  readonly id: number;
+  /** When the step is performed, counted from the start of the simulation. */
+  readonly at: number;
+}
 
+/** What a step does. The field `do` is the kind of step, and `forMs` is the duration of a fault. */
+type StepAction =
+  /** Writes facts, which are values under unique keys that no other write overwrites. */
+  | (WriteValues & {
+      readonly do: 'facts';
+      readonly host: number;
+      /** The number of keys. */
+      readonly count: number;
+      /** The time between two writes. With 0, all keys are written in one batch. */
+      readonly gapMs: number;
+      /** The number of padding bytes in each value. */
+      readonly bytes: number;
+      /** The required acknowledgements, or null if storing the write on this host is enough. */
+      readonly wait: Wait | null;
+    })
+  /** Makes all the hosts write the same key at the same moment. `key` is a number that becomes part of that key. */
+  | (WriteValues & { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number })
+  /** Deletes the first key of the `facts` step whose id is `fact`, provided that the host has that key. */
+  | { readonly do: 'delete'; readonly host: number; readonly fact: number }
+  /** Drops all packets on the given network paths. */
+  | { readonly do: 'cut'; readonly forMs: number; readonly paths: Paths }
+  /** Delays all packets on the given network paths by `byMs`. */
+  | { readonly do: 'delay'; readonly forMs: number; readonly paths: Paths; readonly byMs: number }
+  /** Kills the host, and restarts it after `forMs`. */
+  | {
+      readonly do: 'kill';
+      readonly forMs: number;
+      readonly host: number;
+      /** Whether a flush that is in progress at the time of the kill still reaches the disk. */
+      readonly keepsSyncing: boolean;
+      /** The id of the `backup` step whose copy replaces the host's disk, or null if the host keeps its disk. */
+      readonly backup: number | null;
+    }
+  /** Copies the host's disk, for use by a later `kill` step. */
+  | { readonly do: 'backup'; readonly host: number }
+  /** Limits the host's disk, so that it accepts only `room` more records from other members. */
+  | { readonly do: 'full'; readonly forMs: number; readonly host: number; readonly room: number }
+  /** Pauses the host's process. */
+  | { readonly do: 'stall'; readonly forMs: number; readonly host: number }
+  /** Shifts the host's wall clock by `byMs`. */
+  | { readonly do: 'clock'; readonly forMs: number; readonly host: number; readonly byMs: number }
+  /** Forces the host to replicate over the given lung. */
+  | { readonly do: 'force'; readonly forMs: number; readonly host: number; readonly mode: 'P2P' | 'HTTP' }
+  /** Sends the host a forged record by gossip. */
+  | { readonly do: 'forge'; readonly host: number; readonly how: Forgery }
+  /** Lets an impostor intercept the records that are pushed to the host over HTTP, and falsely acknowledge them. */
+  | { readonly do: 'impersonate'; readonly forMs: number; readonly host: number; readonly how: Lie }
+  /** Makes the host reuse the sequence number of its newest record for another record, which the host `to` receives. */
+  | { readonly do: 'equivocate'; readonly host: number; readonly to: number }
+  /** Cuts one lung between all hosts. After a while, new writes must still reach every host over the other lung. */
+  | {
+      readonly do: 'one-lung';
+      readonly forMs: number;
+      /** The lung that keeps working. */
+      readonly lung: LungName;
+      /** The host that makes the new writes. */
+      readonly host: number;
+      /** A host that can send HTTP requests but cannot receive any, as behind a firewall, or null if there is none. */
+      readonly deaf: number | null;
+      /** The host writes at this rate for one second, and each write has the same time limit. The default is 1. */
+      readonly perSecond?: number;
+    };
+
+export type Step = StepHeader & StepAction;
+
+/**
+ * The kinds of forged record that forgery.ts creates. `cut-short` truncates the message, and each other kind names the
+ * part of the record or of its proof that is falsified.
+ */
 export const FORGERIES = ['signature', 'value', 'author', 'cut-short', 'path', 'chain', 'count'] as const;
 export type Forgery = (typeof FORGERIES)[number];
 
-/** An acknowledgement that the liar signed, or an earlier one of the host itself. */
+/**
+ * The kinds of false acknowledgement that an impostor sends. A `forged` acknowledgement is signed with the impostor's
+ * own key. A `stale` acknowledgement is a genuine, earlier acknowledgement by the impersonated host.
+ */
 export const LIES = ['forged', 'stale'] as const;
 export type Lie = (typeof LIES)[number];
 
-/** One human-readable line for a step. */
+/** Formats a step as one human-readable line. */
 export function describeStep(step: Step): string {
-  const { id, at, do: name, ...rest } = step;
-  const facts = Object.entries(rest)
-    .map(([key, value]) => {
-      const needsQuotes = typeof value === 'object' || key === 'keyText';
-      return `${key}=${needsQuotes ? JSON.stringify(value) : String(value)}`;
-    })
-    .join(' ');
-  return `${String(Math.round(at)).padStart(7)} ms  #${id} ${name} ${facts}`;
+  const { id, at: startMs, do: kind, ...otherFields } = step;
+  const fieldTexts = Object.entries(otherFields).map(([name, value]) => {
+    const shouldUseJson = typeof value === 'object' || name === 'keyText';
+    return `${name}=${shouldUseJson ? JSON.stringify(value) : String(value)}`;
+  });
+
+  const alignedTime = String(Math.round(startMs)).padStart(7);
+  return `${alignedTime} ms  #${id} ${kind} ${fieldTexts.join(' ')}`;
 }
 
-/** The time at which a step ends. */
+/** Returns the time at which the step ends, counted from the start of the simulation. */
 export function endOf(step: Step): number {
   switch (step.do) {
     case 'facts':

@@ -1,22 +1,33 @@
 /**
- * One shared object for each record on any simulated disk. Hosts that store the record packed return this object
- * instead of each creating their own. A host whose bytes differ creates its own (packed-records.ts).
+ * Saves memory in a simulation by letting all hosts share one object for each record.
+ *
+ * A node keeps its records as packed bytes, and normally creates an object whenever it reads a record. A simulated host
+ * first looks for that object in this index. It creates its own object only if the index has none with the same bytes
+ * (node/protocol/state/memory/packed-records.ts).
  */
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { FindShared } from '../node/protocol/state/memory/packed-records.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
-/** An index by dot of the records on all simulated disks. */
+/** Indexes the records of all simulated disks by their dot, which is a record's author and sequence number. */
 export class SharedRecords {
-  readonly #byAuthor = new Map<NodeId, Map<number, SignedRecord>>();
+  readonly #recordsByAuthor = new Map<NodeId, Map<number, SignedRecord>>();
 
-  /** If two records have the same dot, the first one is kept. */
+  /** Adds a record to the index. If two records have the same dot, the first record is kept. */
   add(record: SignedRecord): void {
     const { author, sequence } = record.dot;
-    let own = this.#byAuthor.get(author);
-    if (own === undefined) this.#byAuthor.set(author, (own = new Map()));
-    if (!own.has(sequence)) own.set(sequence, record);
+    let recordsBySequence = this.#recordsByAuthor.get(author);
+    if (recordsBySequence === undefined) {
+      recordsBySequence = new Map();
+      this.#recordsByAuthor.set(author, recordsBySequence);
+    }
+
+    if (!recordsBySequence.has(sequence)) recordsBySequence.set(sequence, record);
   }
 
-  readonly find: FindShared = ({ author, sequence }) => this.#byAuthor.get(author)?.get(sequence) ?? null;
+  /** Returns the record with the given dot, or null. It is an arrow function so that it can be passed as a callback. */
+  readonly find: FindShared = ({ author, sequence }) => {
+    const recordsBySequence = this.#recordsByAuthor.get(author);
+    return recordsBySequence?.get(sequence) ?? null;
+  };
 }

@@ -1,116 +1,151 @@
 /**
- * Shrinks a failing schedule as long as it fails in the same way. It removes steps (delta debugging), shortens them,
- * removes hosts, and resets links, disks and clocks to normal. It runs every candidate, and returns the smallest that
- * failed.
+ * Reduces a failing schedule to a smaller schedule that fails in the same way, for `npm run sim -- shrink`.
+ *
+ * The shrinker removes steps (delta debugging), removes hosts, shortens steps, and resets links, disks and clocks to
+ * ordinary settings. It runs the simulation after each change, and keeps the change only if the failure remains.
  *
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
 import { generateShrinkCandidates } from '../chaos/core/util/ddmin.ts';
 import type { Paths } from './faults.ts';
 import type { RunReport } from './run.ts';
-import { endOf, type Schedule, type Step } from './schedule.ts';
+import { endOf, type Schedule, type ScheduleOptions, type Step } from './schedule.ts';
 import { WORLD_DEFAULTS } from './world.ts';
 
 export interface Shrunk {
+  /** The smallest failing schedule that was found. */
   readonly schedule: Schedule;
+  /** The report of the run of that schedule. */
   readonly report: RunReport;
+  /** The number of simulations that the search has run. */
   readonly runs: number;
 }
 
 export interface ShrinkOptions {
-  /** Runs at most; default 2000: two minutes of small seeds. */
+  /** The maximum number of simulations. The command's default of 2000 takes two minutes for a small cluster. */
   readonly runsMax: number;
 }
 
-/** Faults are not shortened below this, in ms. */
-const SHORT_MS = 50;
-const HOSTS_MIN = 2;
-/** A shortened fault phase still lasts this long after the last step, in ms. */
-const AFTERMATH_MS = 1_000;
-
-/** @returns null when the schedule does not fail */
-export function shrink(
-  schedule: Schedule,
-  runIt: (schedule: Schedule) => RunReport,
-  { runsMax }: ShrinkOptions,
-  onProgress: (smallest: Schedule, runs: number) => void = () => {},
-): Shrunk | null {
-  const first = runIt(schedule);
-  if (first.verdict === 'pass') return null;
-  const wanted = signatureOf(first);
-  let best = { schedule, report: first };
-  let runs = 1;
-  /** Takes the candidate if it still fails in the same way. */
-  const accept = (candidate: Schedule): boolean => {
-    if (runs >= runsMax) return false;
-    runs += 1;
-    const report = runIt(candidate);
-    if (signatureOf(report) !== wanted) return false;
-    best = { schedule: candidate, report };
-    onProgress(candidate, runs);
-    return true;
-  };
-  const current = (): Schedule => best.schedule;
-  for (let before = ''; before !== JSON.stringify(current()) && runs < runsMax;) {
-    before = JSON.stringify(current());
-    dropSteps(current, accept);
-    dropHosts(current, accept);
-    shorten(current, accept);
-    simplify(current, accept);
-  }
-  return { ...best, runs };
+/** The search that each of the shrinking strategies works on. */
+interface ShrinkSearch {
+  /** Returns the smallest failing schedule so far. */
+  readonly getBest: () => Schedule;
+  /** Runs the candidate, and returns whether it fails in the same way. If it does, it becomes the best schedule. */
+  readonly tryCandidate: (candidate: Schedule) => boolean;
 }
 
-type Accept = (candidate: Schedule) => boolean;
+const MIN_FAULT_DURATION_MS = 50;
+const MIN_HOSTS = 2;
+/** A shortened fault phase still continues for this long after the end of its last step. */
+const TIME_AFTER_LAST_STEP_MS = 1_000;
 
-/** What makes two failures the same: the kind, and which promise. */
-function signatureOf({ verdict, violations }: RunReport): string {
+/**
+ * Searches for the smallest schedule that fails like the given schedule.
+ *
+ * @param onProgress Is called whenever a smaller failing schedule has been found.
+ * @returns The result, or null if the given schedule does not fail.
+ */
+export function shrink(
+  schedule: Schedule,
+  runSchedule: (schedule: Schedule) => RunReport,
+  { runsMax }: ShrinkOptions,
+  onProgress: (smallestSchedule: Schedule, runCount: number) => void = () => {},
+): Shrunk | null {
+  const originalReport = runSchedule(schedule);
+  if (originalReport.verdict === 'pass') return null;
+
+  const originalSignature = getFailureSignature(originalReport);
+  let best = { schedule, report: originalReport };
+  let runCount = 1;
+  const tryCandidate = (candidate: Schedule): boolean => {
+    if (runCount >= runsMax) return false;
+
+    runCount += 1;
+    const report = runSchedule(candidate);
+    if (getFailureSignature(report) !== originalSignature) return false;
+
+    best = { schedule: candidate, report };
+    onProgress(candidate, runCount);
+    return true;
+  };
+  const search: ShrinkSearch = { getBest: () => best.schedule, tryCandidate };
+
+  // One strategy may create opportunities for another, so all are repeated until a whole pass changes nothing.
+  while (runCount < runsMax) {
+    const scheduleBeforePass = best.schedule;
+    removeSteps(search);
+    removeHosts(search);
+    shortenSteps(search);
+    shortenFaultPhase(search);
+    simplifyOptions(search);
+    if (areSchedulesEqual(best.schedule, scheduleBeforePass)) break;
+  }
+  return { ...best, runs: runCount };
+}
+
+/** Two failures count as the same if they have the same verdict and violate the same promise of docs/DESIGN.md. */
+function getFailureSignature({ verdict, violations }: RunReport): string {
   return `${verdict} ${violations[0]?.promise ?? ''}`;
 }
 
-function dropSteps(current: () => Schedule, accept: Accept): void {
-  const candidates = generateShrinkCandidates(() => current().steps);
-  let next = candidates.next();
-  while (next.done !== true) next = candidates.next(accept({ ...current(), steps: next.value }));
+function areSchedulesEqual(first: Schedule, second: Schedule): boolean {
+  return JSON.stringify(first) === JSON.stringify(second);
 }
 
-function dropHosts(current: () => Schedule, accept: Accept): void {
-  for (let host = current().options.nodes - 1; host >= 0; host -= 1) {
-    if (current().options.nodes <= HOSTS_MIN) return;
-    const without = withoutHost(current(), host);
-    if (without !== null) accept(without);
+function removeSteps({ getBest, tryCandidate }: ShrinkSearch): void {
+  const candidates = generateShrinkCandidates(() => getBest().steps);
+  let candidate = candidates.next();
+  while (candidate.done !== true) {
+    const wasAccepted = tryCandidate({ ...getBest(), steps: candidate.value });
+    candidate = candidates.next(wasAccepted);
   }
 }
 
-/** @returns null when the core would have too few hosts left */
-function withoutHost({ options, steps, ...rest }: Schedule, gone: number): Schedule | null {
-  const core = renumbered(options.core, gone);
-  if (core.length < HOSTS_MIN) return null;
-  const hosts = options.hosts.filter((_, host) => host !== gone);
+function removeHosts({ getBest, tryCandidate }: ShrinkSearch): void {
+  for (let hostNumber = getBest().options.nodes - 1; hostNumber >= 0; hostNumber -= 1) {
+    if (getBest().options.nodes <= MIN_HOSTS) return;
+
+    const candidate = removeHostFromSchedule(getBest(), hostNumber);
+    if (candidate !== null) tryCandidate(candidate);
+  }
+}
+
+/**
+ * Returns a copy of the schedule without the host. The hosts with higher numbers move down by one.
+ *
+ * @returns The copy, or null if too few hosts would remain in the group that is healed first (`options.core`).
+ */
+function removeHostFromSchedule(schedule: Schedule, removedHost: number): Schedule | null {
+  const { options, steps, ...otherFields } = schedule;
+  const core = removeHostFromList(options.core, removedHost);
+  if (core.length < MIN_HOSTS) return null;
+
+  const hosts = options.hosts.filter((_, hostNumber) => hostNumber !== removedHost);
+  const adjustedSteps = steps.map((step) => removeHostFromStep(step, removedHost));
   return {
-    ...rest,
+    ...otherFields,
     options: { ...options, nodes: options.nodes - 1, hosts, core },
-    steps: steps.flatMap((step) => stepWithout(step, gone)),
+    steps: adjustedSteps.filter((step) => step !== null),
   };
 }
 
-function stepWithout(step: Step, gone: number): readonly Step[] {
+/** Returns the step with its host numbers adjusted, or null if the step cannot do without the removed host. */
+function removeHostFromStep(step: Step, removedHost: number): Step | null {
   switch (step.do) {
     case 'share': {
-      const hosts = renumbered(step.hosts, gone);
-      return hosts.length === 0 ? [] : [{ ...step, hosts }];
+      const hosts = removeHostFromList(step.hosts, removedHost);
+      return hosts.length === 0 ? null : { ...step, hosts };
     }
     case 'cut':
     case 'delay':
-      return [{ ...step, paths: pathsWithout(step.paths, gone) }];
-    case 'equivocate': {
-      const [host, to] = [renumbered([step.host], gone)[0], renumbered([step.to], gone)[0]];
-      return host === undefined || to === undefined ? [] : [{ ...step, host, to }];
-    }
+      return { ...step, paths: removeHostFromPaths(step.paths, removedHost) };
+    case 'equivocate':
+      if (step.host === removedHost || step.to === removedHost) return null;
+      return { ...step, host: renumberHost(step.host, removedHost), to: renumberHost(step.to, removedHost) };
     case 'one-lung': {
-      const [host] = renumbered([step.host], gone);
-      const [deaf = null] = step.deaf === null ? [] : renumbered([step.deaf], gone);
-      return host === undefined || (deaf === null && step.deaf !== null) ? [] : [{ ...step, host, deaf }];
+      if (step.host === removedHost || step.deaf === removedHost) return null;
+      const firewalledHost = step.deaf === null ? null : renumberHost(step.deaf, removedHost);
+      return { ...step, host: renumberHost(step.host, removedHost), deaf: firewalledHost };
     }
     case 'facts':
     case 'delete':
@@ -121,36 +156,49 @@ function stepWithout(step: Step, gone: number): readonly Step[] {
     case 'clock':
     case 'force':
     case 'forge':
-    case 'impersonate': {
-      const [host] = renumbered([step.host], gone);
-      return host === undefined ? [] : [{ ...step, host }];
-    }
+    case 'impersonate':
+      if (step.host === removedHost) return null;
+      return { ...step, host: renumberHost(step.host, removedHost) };
   }
 }
 
-function pathsWithout(paths: Paths, gone: number): Paths {
-  return { ...paths, from: renumbered(paths.from, gone), to: renumbered(paths.to, gone) };
+function removeHostFromPaths(paths: Paths, removedHost: number): Paths {
+  return {
+    ...paths,
+    from: removeHostFromList(paths.from, removedHost),
+    to: removeHostFromList(paths.to, removedHost),
+  };
 }
 
-function renumbered(hosts: readonly number[], gone: number): readonly number[] {
-  return hosts.filter((host) => host !== gone).map((host) => (host > gone ? host - 1 : host));
+/** Removes the host from the list, and renumbers the remaining hosts. */
+function removeHostFromList(hostNumbers: readonly number[], removedHost: number): readonly number[] {
+  const remainingHosts = hostNumbers.filter((hostNumber) => hostNumber !== removedHost);
+  return remainingHosts.map((hostNumber) => renumberHost(hostNumber, removedHost));
 }
 
-function shorten(current: () => Schedule, accept: Accept): void {
-  for (let at = 0; at < current().steps.length; at += 1) {
-    for (;;) {
-      const step = current().steps[at];
-      const shorter = step === undefined ? null : shorterStep(step);
-      if (shorter === null || !accept({ ...current(), steps: current().steps.with(at, shorter) })) break;
-    }
+function renumberHost(hostNumber: number, removedHost: number): number {
+  return hostNumber > removedHost ? hostNumber - 1 : hostNumber;
+}
+
+function shortenSteps(search: ShrinkSearch): void {
+  for (let stepIndex = 0; stepIndex < search.getBest().steps.length; stepIndex += 1) {
+    let wasShortened = true;
+    while (wasShortened) wasShortened = tryShorteningStep(search, stepIndex);
   }
-  const { options, steps } = current();
-  const faultsMs = Math.ceil(Math.max(0, ...steps.map(endOf)) + AFTERMATH_MS);
-  if (faultsMs < options.faultsMs) accept({ ...current(), options: { ...options, faultsMs } });
 }
 
-/** @returns null when it is as short as it gets */
-function shorterStep(step: Step): Step | null {
+/** Shortens one step once, and returns whether the shorter step was accepted. */
+function tryShorteningStep({ getBest, tryCandidate }: ShrinkSearch, stepIndex: number): boolean {
+  const schedule = getBest();
+  const step = schedule.steps[stepIndex];
+  const shorterStep = step === undefined ? null : createShorterStep(step);
+  if (shorterStep === null) return false;
+
+  return tryCandidate({ ...schedule, steps: schedule.steps.with(stepIndex, shorterStep) });
+}
+
+/** Returns a shorter or simpler version of the step, or null if there is none. */
+function createShorterStep(step: Step): Step | null {
   switch (step.do) {
     case 'facts':
       if (step.wait !== null) return { ...step, wait: null };
@@ -163,8 +211,10 @@ function shorterStep(step: Step): Step | null {
     case 'stall':
     case 'clock':
     case 'force':
-    case 'impersonate':
-      return step.forMs >= 2 * SHORT_MS ? { ...step, forMs: Math.round(step.forMs / 2) } : null;
+    case 'impersonate': {
+      const halfDurationMs = step.forMs / 2;
+      return halfDurationMs >= MIN_FAULT_DURATION_MS ? { ...step, forMs: Math.round(halfDurationMs) } : null;
+    }
     case 'share':
       return step.hosts.length > 1 ? { ...step, hosts: step.hosts.slice(1) } : null;
     case 'delete':
@@ -176,22 +226,35 @@ function shorterStep(step: Step): Step | null {
   }
 }
 
-/** Tries to reset links, disks and clocks to plain settings. */
-function simplify(current: () => Schedule, accept: Accept): void {
-  const { options } = current();
-  const plain = options.hosts.map(({ flushMs }) => ({ flushMs, driftPpm: 0, offsetMs: 0 }));
-  const quick = options.hosts.map((host) => ({ ...host, flushMs: 1 }));
-  const changes: readonly Partial<Schedule['options']>[] = [
+/** Tries to end the fault phase soon after its last step. */
+function shortenFaultPhase({ getBest, tryCandidate }: ShrinkSearch): void {
+  const schedule = getBest();
+  const lastStepEndMs = Math.max(0, ...schedule.steps.map(endOf));
+  const faultsMs = Math.ceil(lastStepEndMs + TIME_AFTER_LAST_STEP_MS);
+  if (faultsMs < schedule.options.faultsMs) {
+    tryCandidate({ ...schedule, options: { ...schedule.options, faultsMs } });
+  }
+}
+
+/** Tries to reset links, disks, clocks and other options to ordinary settings, one change at a time. */
+function simplifyOptions({ getBest, tryCandidate }: ShrinkSearch): void {
+  const { hosts } = getBest().options;
+  const hostsWithExactClocks = hosts.map(({ flushMs }) => ({ flushMs, driftPpm: 0, offsetMs: 0 }));
+  const hostsWithFastDisks = hosts.map((host) => ({ ...host, flushMs: 1 }));
+  const allHostNumbers = hosts.map((_, hostNumber) => hostNumber);
+  const changes: readonly Partial<ScheduleOptions>[] = [
     { wire: false },
     { quality: WORLD_DEFAULTS.quality },
     { overrides: {} },
-    { hosts: plain },
-    { hosts: quick },
+    { hosts: hostsWithExactClocks },
+    { hosts: hostsWithFastDisks },
     { others: 'cut' },
-    { core: options.hosts.map((_, host) => host) },
+    { core: allHostNumbers },
   ];
+
   for (const change of changes) {
-    const candidate = { ...current(), options: { ...current().options, ...change } };
-    if (JSON.stringify(candidate) !== JSON.stringify(current())) accept(candidate);
+    const schedule = getBest();
+    const candidate = { ...schedule, options: { ...schedule.options, ...change } };
+    if (!areSchedulesEqual(candidate, schedule)) tryCandidate(candidate);
   }
 }

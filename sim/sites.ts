@@ -1,4 +1,7 @@
-/** A cluster on several sites, with a slow and lossy network between them, and what crosses that network (ADR 58). */
+/**
+ * Simulates a cluster that is spread over several sites with a slow and lossy network between them, and measures the
+ * traffic on that network (ADR 58). zones.slow.test.ts uses it. All times are virtual.
+ */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -6,73 +9,91 @@ import { topologyOf } from './topology.ts';
 import type { MessageKind } from './traffic.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
 
-/** Between two sites: ms one way, and the share of messages that are lost. */
+/** The link between two sites. `afterMs` is its one-way delay, and `loss` is the fraction of messages that it loses. */
 export const FAR = { afterMs: 80, loss: 0.01 } as const;
 
 export interface SitesPlan {
   readonly seed: number;
   readonly sites: number;
   readonly nodesPerSite: number;
-  /** each node has the name of its site as its zone; false: no node has a zone */
+  /** Whether each node is configured with its site as its zone. Otherwise, the nodes do not know about the sites. */
   readonly hasZones: boolean;
 }
 
 export interface Sites {
   readonly world: World;
   readonly hosts: readonly Host[];
-  readonly siteOf: (host: number) => number;
-  /** the network while nothing is cut */
+  readonly siteOf: (hostNumber: number) => number;
+  /** The network's behaviour without faults. A test that cuts some links can apply it to all other links. */
   readonly whole: Rule;
 }
 
-const START_MS = 30_000;
-const LOOK_EVERY_MS = 50;
-/** Longer than a node takes to rest. */
-const SETTLE_MS = 10_000;
-const MEASURE_MS = 60_000;
+/** The traffic between sites in bytes per second, for each kind of message. */
+export type Crossing = Readonly<Record<MessageKind, number>>;
 
-/** Starts the hosts, and runs until they are one cluster. @throws when they do not become one */
+const STARTUP_TIMEOUT_MS = 30_000;
+const STARTUP_CHECK_INTERVAL_MS = 50;
+/** This is longer than an idle node takes to slow down its heartbeats. */
+const SETTLE_MS = 10_000;
+const MEASUREMENT_MS = 60_000;
+
+/**
+ * Starts the hosts, and runs the world until they have formed one cluster.
+ *
+ * @throws Error if the hosts do not form one cluster in time.
+ */
 export function startSites({ seed, sites, nodesPerSite, hasZones }: SitesPlan): Sites {
-  const nodes = sites * nodesPerSite;
+  const nodeCount = sites * nodesPerSite;
+  const siteOf = (hostNumber: number): number => Math.floor(hostNumber / nodesPerSite);
+
   const world = new World({ ...WORLD_DEFAULTS, seed });
-  const siteOf = (host: number): number => Math.floor(host / nodesPerSite);
   const whole: Rule = (from, to) => {
     if (siteOf(from) === siteOf(to)) return 'pass';
-    return world.rng() < FAR.loss ? 'drop' : FAR;
+
+    const isLost = world.rng() < FAR.loss;
+    // The world reads only `afterMs` from the returned link, and delays the packet by that time.
+    return isLost ? 'drop' : FAR;
   };
   world.rule = whole;
+
+  const siteNames = Array.from({ length: nodeCount }, (_, hostNumber) => `site-${siteOf(hostNumber)}`);
   const hosts = makeHosts(world, {
     seed,
-    hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, nodes, null),
+    hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    topology: topologyOf(seed, nodeCount, null),
     wire: false,
     core: CORE_DEFAULTS,
-    zones: hasZones ? Array.from({ length: nodes }, (_, host) => `site-${siteOf(host)}`) : [],
+    zones: hasZones ? siteNames : [],
     sabotage: {},
     watch: null,
     keepsEvents: false,
   });
   for (const host of hosts) host.start();
-  if (!world.pollUntil(() => allIn(hosts, 'P2P') && haveEqualRoots(hosts), START_MS, LOOK_EVERY_MS))
-    throw new Error(`the sites of seed ${seed} did not become one cluster`);
+
+  const isOneCluster = (): boolean => allIn(hosts, 'P2P') && haveEqualRoots(hosts);
+  const hasFormed = world.pollUntil(isOneCluster, STARTUP_TIMEOUT_MS, STARTUP_CHECK_INTERVAL_MS);
+  if (!hasFormed) throw new Error(`the sites of seed ${seed} did not become one cluster`);
   return { world, hosts, siteOf, whole };
 }
 
-/** Bytes per second. */
-export type Crossing = Readonly<Record<MessageKind, number>>;
-
-/** What all nodes together send to other sites in a minute, while they take turns to write. */
-export function measureCrossing(plan: SitesPlan, writesPerSecond: number): Crossing {
-  const { world, hosts, siteOf } = startSites(plan);
+/** Starts a cluster, and measures its total traffic between sites for one minute while the hosts write in turn. */
+export function measureCrossing(options: SitesPlan, writesPerSecond: number): Crossing {
+  const { world, hosts, siteOf } = startSites(options);
   world.runTo(world.now + SETTLE_MS);
-  const crossing = { beat: 0, batch: 0, ack: 0, ask: 0, answer: 0, poll: 0 };
+
+  const bytesPerSecond = { beat: 0, batch: 0, ack: 0, ask: 0, answer: 0, poll: 0 };
   world.traffic.tap = (kind, bytes, from, to) => {
-    if (siteOf(from) !== siteOf(to)) crossing[kind] += (bytes * 1_000) / MEASURE_MS;
+    if (siteOf(from) !== siteOf(to)) bytesPerSecond[kind] += (bytes * 1_000) / MEASUREMENT_MS;
   };
-  for (let i = 0; i < (writesPerSecond * MEASURE_MS) / 1_000; i += 1) {
-    const write = (): void => hosts[i % hosts.length]?.write([{ key: `k/${i}`, value: `${i}` }], () => {});
-    world.after((i * 1_000) / writesPerSecond, write);
+
+  const writeCount = (writesPerSecond * MEASUREMENT_MS) / 1_000;
+  for (let writeIndex = 0; writeIndex < writeCount; writeIndex += 1) {
+    const writer = hosts[writeIndex % hosts.length];
+    const entry = { key: `k/${writeIndex}`, value: `${writeIndex}` };
+    const delayMs = (writeIndex * 1_000) / writesPerSecond;
+    world.after(delayMs, () => writer?.write([entry], () => {}));
   }
-  world.runTo(world.now + MEASURE_MS);
-  return crossing;
+
+  world.runTo(world.now + MEASUREMENT_MS);
+  return bytesPerSecond;
 }

@@ -1,10 +1,14 @@
-/** What a run cost: messages, bytes, hops, rounds. */
+/**
+ * Computes the statistics in the report of a simulation (run.ts): the traffic, how quickly gossip spread, and how much
+ * anti-entropy was needed. Anti-entropy is the process in which two nodes compare their states and repair the
+ * difference, and one such comparison is a session.
+ */
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Host } from './host.ts';
 import type { Count, MessageKind } from './traffic.ts';
 import type { World } from './world.ts';
 
-/** Percentiles of a repeated measurement; all 0 without samples. */
+/** The percentiles of a repeated measurement. All fields are 0 if there are no samples. */
 interface Distribution {
   readonly count: number;
   readonly p50: number;
@@ -12,70 +16,87 @@ interface Distribution {
   readonly max: number;
 }
 
+/** The statistics of one run. They are part of the output of `npm run sim -- --json`. */
 export interface RunStats {
   readonly nodes: number;
+  /** The number of attempted writes. */
   readonly writes: number;
   readonly messages: Readonly<Record<MessageKind, Count>>;
-  /** of all kinds */
+  /** The total size of all messages. */
   readonly bytes: number;
-  /** batches of gossip, and links that carried one, duplicates included */
+  /** The number of distinct batches of records that were published by gossip. */
   readonly batches: number;
+  /** How many times any batch was sent over a link, including duplicates. */
   readonly batchMessages: number;
-  /** gossip messages of the whole cluster per write; 0 without writes */
+  /** The number of gossip messages in the whole cluster per write, or 0 if there were no writes. */
   readonly messagesPerWrite: number;
   /**
-   * hops from the publisher to the last host that got a batch by gossip; only batches that reached at least half of the
-   * hosts count
+   * The number of hops from the publisher of a batch to the farthest host that received it by gossip. Only batches that
+   * reached at least half of the other hosts are included.
    */
   readonly lastHop: Distribution;
-  /** virtual ms until that last host got it */
+  /** For the same batches, the virtual time until the last host received the batch. */
   readonly lastDeliveryMs: Distribution;
-  /** anti-entropy of the whole run, and of the last heal until all had one root */
+  /** The number of anti-entropy sessions in the whole run. */
   readonly sessions: number;
+  /** The number of round trips in those sessions. */
   readonly roundTrips: number;
+  /** The number of anti-entropy sessions between the last heal and the convergence that followed it. */
   readonly healSessions: number;
+  /** The total size of all messages in the same period. */
   readonly healBytes: number;
+  /** How many events of each type the nodes have emitted. */
   readonly events: Readonly<Partial<Record<LatticeEvent['type'], number>>>;
 }
 
+/** Collects the statistics of the world and its hosts. The caller supplies the three figures that only it can know. */
 export function statsOf(
   world: World,
   hosts: readonly Host[],
-  writes: number,
+  writeCount: number,
   healSessions: number,
   healBytes: number,
 ): RunStats {
-  const { counts, spreads, batches } = world.traffic;
-  const whole = spreads.filter(({ reached }) => 2 * reached >= hosts.length - 1);
-  const events: Partial<Record<LatticeEvent['type'], number>> = {};
+  const eventCounts: Partial<Record<LatticeEvent['type'], number>> = {};
   let sessions = 0;
   let roundTrips = 0;
   for (const { counters } of hosts) {
     sessions += counters.sessions;
     roundTrips += counters.roundTrips;
-    for (const [type, count] of counters.events) events[type] = (events[type] ?? 0) + count;
+    for (const [type, count] of counters.events) eventCounts[type] = (eventCounts[type] ?? 0) + count;
   }
+
+  const { counts, spreads, batches } = world.traffic;
+  const otherHostCount = hosts.length - 1;
+  const widespreadBatches = spreads.filter((spread) => spread.reached >= otherHostCount / 2);
+  const hopCounts = widespreadBatches.map((spread) => spread.hops);
+  const deliveryTimesMs = widespreadBatches.map((spread) => spread.lastAt - spread.publishedAt);
+
   return {
     nodes: hosts.length,
-    writes,
+    writes: writeCount,
     messages: { ...counts },
     bytes: Object.values(counts).reduce((sum, { bytes }) => sum + bytes, 0),
     batches,
     batchMessages: counts.batch.messages,
-    messagesPerWrite: writes === 0 ? 0 : counts.batch.messages / writes,
-    lastHop: distributionOf(whole.map(({ hops }) => hops)),
-    lastDeliveryMs: distributionOf(whole.map(({ lastAt, publishedAt }) => lastAt - publishedAt)),
+    messagesPerWrite: writeCount === 0 ? 0 : counts.batch.messages / writeCount,
+    lastHop: computeDistribution(hopCounts),
+    lastDeliveryMs: computeDistribution(deliveryTimesMs),
     sessions,
     roundTrips,
     healSessions,
     healBytes,
-    events,
+    events: eventCounts,
   };
 }
 
-function distributionOf(values: readonly number[]): Distribution {
-  const sorted = Float64Array.from(values).sort();
-  const at = (share: number): number =>
-    sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;
-  return { count: sorted.length, p50: at(0.5), p99: at(0.99), max: at(1) };
+function computeDistribution(samples: readonly number[]): Distribution {
+  // A typed array sorts numerically, without a comparison function.
+  const sortedSamples = Float64Array.from(samples).sort();
+  const getQuantile = (fraction: number): number => {
+    const index = Math.min(sortedSamples.length - 1, Math.floor(fraction * sortedSamples.length));
+    return sortedSamples[index] ?? 0;
+  };
+
+  return { count: sortedSamples.length, p50: getQuantile(0.5), p99: getQuantile(0.99), max: getQuantile(1) };
 }

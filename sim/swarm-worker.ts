@@ -1,23 +1,30 @@
-/** A thread of the swarm: runs the seeds that it is given, one after the other. */
+/**
+ * The entry point of a worker thread of swarm.ts, which runs many simulations in parallel. The worker receives ranges
+ * of seeds. It simulates the seeds one after another, and posts the result of each seed to the main thread.
+ */
 import { parentPort } from 'node:worker_threads';
 import { draw } from './draw.ts';
 import { run } from './run.ts';
 import type { SeedRange, SeedResult } from './swarm.ts';
 
-parentPort?.on('message', ({ from, count, wishes }: SeedRange) => {
-  for (let seed = from; seed < from + count; seed += 1) {
-    const { verdict, violations, traceHash, events, acknowledged, convergedMs } = run(draw(seed, wishes));
-    const [first] = violations;
+function runSeedRange(range: SeedRange): void {
+  for (let seed = range.from; seed < range.from + range.count; seed += 1) {
+    const schedule = draw(seed, range.wishes);
+    const report = run(schedule);
+
+    const [firstViolation] = report.violations;
     const result: SeedResult = {
       seed,
-      verdict,
-      promise: first?.promise ?? null,
-      text: first?.text ?? null,
-      traceHash,
-      events,
-      acknowledged,
-      convergedMs,
+      verdict: report.verdict,
+      promise: firstViolation?.promise ?? null,
+      text: firstViolation?.text ?? null,
+      traceHash: report.traceHash,
+      events: report.events,
+      acknowledged: report.acknowledged,
+      convergedMs: report.convergedMs,
     };
     parentPort?.postMessage(result);
   }
-});
+}
+
+parentPort?.on('message', runSeedRange);

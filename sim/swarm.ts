@@ -1,6 +1,9 @@
 /**
- * Runs many seeds on all cores: worker threads take a few seeds at a time. A worker that is silent for too long is
- * stuck in an endless step: its seed is reported, and the others go on.
+ * Runs a swarm, which is a large number of simulations with consecutive seeds, in parallel. The command
+ * `npm run sim -- swarm` and gate/swarm.ts use it.
+ *
+ * Each worker thread (swarm-worker.ts) takes a few seeds at a time. A worker that reports nothing for too long is
+ * assumed to be in an endless loop. Its current seed is then reported as failed, and a new worker continues.
  */
 import { Worker } from 'node:worker_threads';
 import type { DrawOptions } from './draw.ts';
@@ -8,124 +11,169 @@ import type { PromiseId } from './checks.ts';
 import type { SimVerdict } from './run.ts';
 
 export interface SwarmOptions {
+  /** The first seed. */
   readonly from: number;
+  /** The number of seeds. */
   readonly seeds: number;
+  /** The number of worker threads. */
   readonly jobs: number;
+  /** The options with which a schedule is generated from each seed. */
   readonly wishes: DrawOptions;
-  /** no new seeds once so many have failed */
+  /** Once this many seeds have failed, the workers get no further seeds. */
   readonly failuresMax: number;
-  /** no new seeds after it */
+  /** Once this signal is aborted, the workers get no further seeds. */
   readonly signal?: AbortSignal;
 }
 
-/** The result of one seed, kept small because a thousand arrive per minute. */
+/** A summary of one seed's `RunReport` (run.ts). It is kept small, because a thousand results arrive per minute. */
 export interface SeedResult {
   readonly seed: number;
   readonly verdict: SimVerdict;
+  /** The promise of docs/DESIGN.md that was violated. It is null if the seed has passed, crashed or hung. */
   readonly promise: PromiseId | null;
+  /** The description of the failure, or null if the seed has passed. */
   readonly text: string | null;
   readonly traceHash: string;
+  /** The number of simulated events. */
   readonly events: number;
+  /** The number of acknowledged writes to unique keys. */
   readonly acknowledged: number;
+  /** The virtual time that all hosts needed to converge after the faults, or null if they did not converge. */
   readonly convergedMs: number | null;
 }
 
 export interface SwarmReport {
+  /** The results of all seeds that were run, ordered by seed. */
   readonly results: readonly SeedResult[];
+  /** The results of the seeds that did not pass, ordered by seed. */
   readonly failed: readonly SeedResult[];
-  /** real seconds */
+  /** The real time that the swarm took. */
   readonly tookS: number;
 }
 
-/** A range of seeds for a worker to run. It reports each seed as it finishes. */
+/** The message that gives a worker some consecutive seeds to run. The worker posts one result per seed. */
 export interface SeedRange {
   readonly from: number;
   readonly count: number;
   readonly wishes: DrawOptions;
 }
 
-const CHUNK = 5;
-/** A small seed takes 50 ms; a machine that is busy with other things may make it a second. */
-const HUNG_MS = 60_000;
+/** The source of work and the destination of results, which all workers share. */
+interface WorkQueue {
+  /** Returns the next seeds to run, or null if no more seeds should be run. */
+  readonly takeNextRange: () => SeedRange | null;
+  readonly addResult: (result: SeedResult) => void;
+}
 
+const SEEDS_PER_RANGE = 5;
+/** A small simulation takes 50 ms, or up to a second on a busy machine. */
+const WORKER_TIMEOUT_MS = 60_000;
+
+/**
+ * Runs the seeds, and returns their results.
+ *
+ * @param onResult Is called for each seed as soon as that seed has finished.
+ */
 export async function swarm(
   options: SwarmOptions,
-  onResult: (result: SeedResult, done: number) => void,
+  onResult: (result: SeedResult, finishedCount: number) => void,
 ): Promise<SwarmReport> {
   const startedAt = performance.now();
   const results: SeedResult[] = [];
   const failed: SeedResult[] = [];
-  const end = options.from + options.seeds;
-  let next = options.from;
-  const take = (result: SeedResult): void => {
+  const endSeed = options.from + options.seeds;
+  let nextSeed = options.from;
+
+  const addResult = (result: SeedResult): void => {
     results.push(result);
     if (result.verdict !== 'pass') failed.push(result);
     onResult(result, results.length);
   };
-  const nextErrand = (): SeedRange | null => {
-    if (next >= end || failed.length >= options.failuresMax || options.signal?.aborted === true) return null;
-    const seedRange = { from: next, count: Math.min(CHUNK, end - next), wishes: options.wishes };
-    next += seedRange.count;
-    return seedRange;
+  const takeNextRange = (): SeedRange | null => {
+    const shouldStopEarly = failed.length >= options.failuresMax || options.signal?.aborted === true;
+    if (nextSeed >= endSeed || shouldStopEarly) return null;
+
+    const count = Math.min(SEEDS_PER_RANGE, endSeed - nextSeed);
+    const range = { from: nextSeed, count, wishes: options.wishes };
+    nextSeed += count;
+    return range;
   };
-  await Promise.all(Array.from({ length: options.jobs }, () => work(nextErrand, take)));
+
+  const queue: WorkQueue = { takeNextRange, addResult };
+  await Promise.all(Array.from({ length: options.jobs }, () => superviseWorker(queue)));
+
   results.sort((a, b) => a.seed - b.seed);
   failed.sort((a, b) => a.seed - b.seed);
   return { results, failed, tookS: (performance.now() - startedAt) / 1_000 };
 }
 
-/** Runs one worker until no seeds are left, and replaces it if it hangs or crashes. */
-async function work(nextErrand: () => SeedRange | null, take: (result: SeedResult) => void): Promise<void> {
-  for (let seedRange = nextErrand(); seedRange !== null;)
-    seedRange = await oneLife(seedRange, nextErrand, take);
+/** Keeps one worker running until no seeds are left, and replaces the worker if it hangs or crashes. */
+async function superviseWorker(queue: WorkQueue): Promise<void> {
+  let range = queue.takeNextRange();
+  while (range !== null) range = await runWorker(range, queue);
 }
 
-/** @returns the seed range for a replacement if the worker hung or crashed; null when there is nothing more to do */
-function oneLife(
-  first: SeedRange,
-  nextErrand: () => SeedRange | null,
-  take: (result: SeedResult) => void,
-): Promise<SeedRange | null> {
+/**
+ * Starts a worker thread, and gives it seeds until the queue is empty or the worker fails.
+ *
+ * @returns The seeds with which a replacement must continue, or null if there is nothing more to do.
+ */
+function runWorker(firstRange: SeedRange, queue: WorkQueue): Promise<SeedRange | null> {
   return new Promise((resolve) => {
     const worker = new Worker(new URL('./swarm-worker.ts', import.meta.url));
-    let seedRange = first;
-    let done = 0;
-    const begin = (): void => {
-      done = 0;
-      worker.postMessage(seedRange);
+    let currentRange = firstRange;
+    let finishedInRange = 0;
+
+    const assignRange = (range: SeedRange): void => {
+      currentRange = range;
+      finishedInRange = 0;
+      worker.postMessage(range);
     };
-    const finish = (left: SeedRange | null): void => {
-      clearTimeout(alarm);
-      void worker.terminate().then(() => resolve(left));
+
+    const stopWorker = (rangeForReplacement: SeedRange | null): void => {
+      clearTimeout(watchdog);
+      void worker.terminate().then(() => resolve(rangeForReplacement));
     };
-    const broken = (text: string): void => {
-      const { from, count, wishes } = seedRange;
-      take(brokenSeed(from + done, text));
-      const left = { from: from + done + 1, count: count - done - 1, wishes };
-      finish(left.count > 0 ? left : nextErrand());
+
+    const handleWorkerFailure = (reason: string): void => {
+      const failedSeed = currentRange.from + finishedInRange;
+      queue.addResult(createWorkerFailureResult(failedSeed, reason));
+
+      const remainingRange = {
+        from: failedSeed + 1,
+        count: currentRange.count - finishedInRange - 1,
+        wishes: currentRange.wishes,
+      };
+      stopWorker(remainingRange.count > 0 ? remainingRange : queue.takeNextRange());
     };
-    const alarm = setTimeout(() => broken(`no progress for ${HUNG_MS / 1_000} s`), HUNG_MS);
-    worker.once('error', (error) => broken(String(error)));
-    worker.on('message', (result: SeedResult) => {
-      alarm.refresh();
-      take(result);
-      done += 1;
-      if (done < seedRange.count) return;
-      const following = nextErrand();
-      if (following === null) return finish(null);
-      seedRange = following;
-      begin();
-    });
-    begin();
+
+    const handleResult = (result: SeedResult): void => {
+      watchdog.refresh();
+      queue.addResult(result);
+      finishedInRange += 1;
+      if (finishedInRange < currentRange.count) return;
+
+      const nextRange = queue.takeNextRange();
+      if (nextRange === null) stopWorker(null);
+      else assignRange(nextRange);
+    };
+
+    const watchdog = setTimeout(() => {
+      handleWorkerFailure(`no progress for ${WORKER_TIMEOUT_MS / 1_000} s`);
+    }, WORKER_TIMEOUT_MS);
+    worker.once('error', (error) => handleWorkerFailure(String(error)));
+    worker.on('message', handleResult);
+    assignRange(firstRange);
   });
 }
 
-function brokenSeed(seed: number, text: string): SeedResult {
+/** Creates the result for a seed whose worker has hung or crashed. */
+function createWorkerFailureResult(seed: number, reason: string): SeedResult {
   return {
     seed,
     verdict: 'broken',
     promise: null,
-    text,
+    text: reason,
     traceHash: '',
     events: 0,
     acknowledged: 0,

@@ -1,80 +1,125 @@
 /**
- * Who is linked with whom. A small cluster is a full mesh on both lungs. In a large one gossip is a partial mesh, as
- * gossipsub's, and over HTTP each host knows a few others: a ring, so that all are connected, and random chords.
+ * Generates the topology of a simulated cluster, which determines the peers that each host knows over P2P and over
+ * HTTP. In a full mesh, every host knows every other host. A partial mesh resembles the mesh of libp2p's gossipsub. It
+ * consists of a ring, which keeps all hosts connected, and of additional random links, which are called chords.
  */
 import { below, rngOf, type Rng } from './rng.ts';
 
+/** For each host number, the numbers of that host's peers in ascending order. Every link appears at both its ends. */
+type PeersByHost = readonly (readonly number[])[];
+
 export interface Topology {
-  /** by host, ascending; symmetric */
-  readonly p2p: readonly (readonly number[])[];
-  readonly http: readonly (readonly number[])[];
+  readonly p2p: PeersByHost;
+  readonly http: PeersByHost;
 }
 
+/** The number of links that each host has in a ring without chords. */
+const RING_DEGREE = 2;
 /**
- * Over HTTP a host knows only those that it is linked with. The core would treat any other member as reachable over
- * HTTP only, and poll it eagerly for ever.
- *
- * @param degree links per host on average, at least 2; null: every two hosts are linked
+ * An attempt to add a random chord fails if its two hosts are already linked. This many attempts per chord are plenty
+ * while less than a quarter of all pairs are linked.
  */
-export function topologyOf(seed: number, nodes: number, degree: number | null): Topology {
-  if (degree === null) return fullMesh(nodes);
-  // A separate random stream, independent of those of the world and the schedule.
-  const { p2p } = partialMesh(nodes, degree, 2, rngOf(seed * 4 + 2));
+const ATTEMPTS_PER_CHORD = 4;
+
+/**
+ * Creates a topology in which each host has the same peers over HTTP as over P2P. If a host knew further members over
+ * HTTP, it would assume that gossip does not reach them, and would poll them continuously forever.
+ *
+ * @param degree The mean number of links per host, which must be at least 2, or null for a full mesh.
+ */
+export function topologyOf(seed: number, nodeCount: number, degree: number | null): Topology {
+  if (degree === null) return createFullMesh(nodeCount);
+
+  // The derived seed makes these random numbers independent of those of the world and of the schedule.
+  const rng = rngOf(seed * 4 + 2);
+  const { p2p } = partialMesh(nodeCount, degree, RING_DEGREE, rng);
   return { p2p, http: p2p };
 }
 
-/** The first hosts that a flood from this one over P2P reaches, ascending: a connected part. */
-export function neighbourhood({ p2p }: Topology, from: number, size: number): readonly number[] {
-  const reached = new Set([from]);
-  for (const host of reached) {
-    for (const other of p2p[host] ?? []) if (reached.size < size) reached.add(other);
-    if (reached.size >= size) break;
+/**
+ * Returns a connected group of up to `size` hosts, in ascending order. They are the first hosts that a breadth-first
+ * search over the P2P links reaches from `startHost`.
+ */
+export function neighbourhood(topology: Topology, startHost: number, size: number): readonly number[] {
+  // The set also serves as the search's queue, because iterating over a set visits the items that are added meanwhile.
+  const reachedHosts = new Set([startHost]);
+  for (const host of reachedHosts) {
+    for (const peer of topology.p2p[host] ?? []) {
+      if (reachedHosts.size < size) reachedHosts.add(peer);
+    }
+    if (reachedHosts.size >= size) break;
   }
-  return [...reached].sort((a, b) => a - b);
+  return sortAscending(reachedHosts);
 }
 
-function fullMesh(nodes: number): Topology {
-  const all = Array.from({ length: nodes }, (_, host) =>
-    Array.from({ length: nodes }, (__, other) => other).filter((other) => other !== host),
-  );
-  return { p2p: all, http: all };
+/** Creates a topology whose P2P links and HTTP links are two independent partial meshes. */
+export function partialMesh(nodeCount: number, p2pDegree: number, httpDegree: number, rng: Rng): Topology {
+  const p2p = createRingWithChords(nodeCount, p2pDegree, rng);
+  const http = createRingWithChords(nodeCount, httpDegree, rng);
+  return { p2p, http };
 }
 
-export function partialMesh(nodes: number, p2pDegree: number, httpDegree: number, rng: Rng): Topology {
-  return { p2p: ringWithChords(nodes, p2pDegree, rng), http: ringWithChords(nodes, httpDegree, rng) };
+function createFullMesh(nodeCount: number): Topology {
+  const allHosts = listHostNumbers(nodeCount);
+  const peersByHost = allHosts.map((host) => allHosts.filter((peer) => peer !== host));
+  return { p2p: peersByHost, http: peersByHost };
 }
 
-/** The ring runs through the hosts in a random order, not by host number. */
-function ringWithChords(nodes: number, degree: number, rng: Rng): readonly (readonly number[])[] {
-  const links = Array.from({ length: nodes }, () => new Set<number>());
-  const join = (a: number, b: number): boolean => {
-    const ofA = links[a];
-    const ofB = links[b];
-    if (a === b || ofA === undefined || ofB === undefined || ofA.has(b)) return false;
-    ofA.add(b);
-    ofB.add(a);
-    return true;
-  };
-  const order = shuffled(nodes, rng);
-  order.forEach((host, i) => join(host, order[(i + 1) % nodes] ?? host));
-  const perHost = Math.min(degree, nodes - 1);
-  let missing = Math.floor((nodes * (perHost - 2)) / 2);
-  // A chord that exists already is drawn again; four tries each are plenty below a quarter of all pairs.
-  for (let tries = 4 * missing; missing > 0 && tries > 0; tries -= 1) {
-    if (join(below(rng, nodes), below(rng, nodes))) missing -= 1;
+function createRingWithChords(nodeCount: number, degree: number, rng: Rng): PeersByHost {
+  const peerSets = Array.from({ length: nodeCount }, () => new Set<number>());
+
+  // The ring runs through the hosts in a random order.
+  const ringOrder = shuffleHostNumbers(nodeCount, rng);
+  for (const [position, host] of ringOrder.entries()) {
+    const nextHost = ringOrder[(position + 1) % nodeCount] ?? host;
+    tryAddLink(peerSets, host, nextHost);
   }
-  return links.map((others) => [...others].sort((a, b) => a - b));
+
+  // The total is halved because each chord adds a link to two hosts.
+  const linksPerHost = Math.min(degree, nodeCount - 1);
+  let missingChords = Math.floor((nodeCount * (linksPerHost - RING_DEGREE)) / 2);
+  const maxAttempts = ATTEMPTS_PER_CHORD * missingChords;
+  for (let attempt = 0; attempt < maxAttempts && missingChords > 0; attempt += 1) {
+    const firstHost = below(rng, nodeCount);
+    const secondHost = below(rng, nodeCount);
+    const wasAdded = tryAddLink(peerSets, firstHost, secondHost);
+    if (wasAdded) missingChords -= 1;
+  }
+
+  return peerSets.map(sortAscending);
 }
 
-function shuffled(count: number, rng: Rng): readonly number[] {
-  const order = Array.from({ length: count }, (_, i) => i);
-  for (let i = count - 1; i > 0; i -= 1) {
-    const j = below(rng, i + 1);
-    const a = order[i];
-    const b = order[j];
-    if (a === undefined || b === undefined) continue;
-    order[i] = b;
-    order[j] = a;
+/** Links two hosts. Returns false if they are the same host or are already linked. */
+function tryAddLink(peerSets: readonly Set<number>[], firstHost: number, secondHost: number): boolean {
+  const firstPeers = peerSets[firstHost];
+  const secondPeers = peerSets[secondHost];
+  if (firstPeers === undefined || secondPeers === undefined) return false;
+  if (firstHost === secondHost || firstPeers.has(secondHost)) return false;
+
+  firstPeers.add(secondHost);
+  secondPeers.add(firstHost);
+  return true;
+}
+
+/** Returns all host numbers in a random order, using the Fisher-Yates shuffle. */
+function shuffleHostNumbers(nodeCount: number, rng: Rng): readonly number[] {
+  const hosts = listHostNumbers(nodeCount);
+  for (let index = nodeCount - 1; index > 0; index -= 1) {
+    const swapIndex = below(rng, index + 1);
+    const host = hosts[index];
+    const swappedHost = hosts[swapIndex];
+    if (host === undefined || swappedHost === undefined) continue;
+
+    hosts[index] = swappedHost;
+    hosts[swapIndex] = host;
   }
-  return order;
+  return hosts;
+}
+
+function listHostNumbers(nodeCount: number): number[] {
+  return Array.from({ length: nodeCount }, (_, hostNumber) => hostNumber);
+}
+
+function sortAscending(hostNumbers: Iterable<number>): readonly number[] {
+  return [...hostNumbers].sort((a, b) => a - b);
 }

@@ -1,24 +1,30 @@
 /**
- * Replays the seeds of trace-hashes.json and compares their trace hashes. A change that claims
- * to leave behaviour alone must leave all of them equal. After an intended change of behaviour, update them with
- * --write and say so in the commit. Exits 1 when a hash differs or a recorded run fails, 3 on a wrong argument.
+ * A script that detects changes in the behaviour of the protocol. It reruns the simulations that trace-hashes.json
+ * lists, and compares their trace hashes with the recorded hashes. A trace hash summarises everything that happened in
+ * a simulation (trace.ts), so a pure refactoring must leave all hashes unchanged.
+ *
+ * After an intended change of behaviour, update the hashes with `--write`, and mention that in the commit message. The
+ * exit code is 1 if a hash differs or if a newly recorded simulation fails, and 3 if an argument is invalid.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { draw, NO_WISHES, type DrawOptions } from './draw.ts';
 import { run } from './run.ts';
 
-interface Trace {
+/** One entry of trace-hashes.json. */
+interface TraceEntry {
   readonly seed: number;
-  /** what is not drawn by the seed; see `npm run sim -- --help` */
+  /** The options of the schedule that are fixed, and not chosen by the seed. See `npm run sim -- --help`. */
   readonly wishes: Partial<DrawOptions>;
   readonly verdict: string;
+  /** The number of simulated events. */
   readonly events: number;
   readonly hash: string;
 }
 
-const FILE = new URL('trace-hashes.json', import.meta.url);
-const USAGE = 3;
+const HASHES_FILE = new URL('trace-hashes.json', import.meta.url);
+const USAGE_EXIT_CODE = 3;
 
+/** Runs the script, and returns the exit code. */
 function main(args: readonly string[]): number {
   if (args.includes('--help')) {
     console.log(
@@ -26,30 +32,45 @@ function main(args: readonly string[]): number {
     );
     return 0;
   }
-  const unknown = args.find((arg) => arg !== '--write');
-  if (unknown !== undefined) {
-    console.error(`trace-hashes: ${unknown} is not an option; see --help`);
-    return USAGE;
+
+  const unknownArgument = args.find((arg) => arg !== '--write');
+  if (unknownArgument !== undefined) {
+    console.error(`trace-hashes: ${unknownArgument} is not an option; see --help`);
+    return USAGE_EXIT_CODE;
   }
-  const recorded: readonly Trace[] = JSON.parse(readFileSync(FILE, 'utf8'));
-  const replayed = recorded.map(replay);
-  if (args.includes('--write')) {
-    writeFileSync(FILE, `${JSON.stringify(replayed, null, 2)}\n`);
-    const failed = replayed.filter(({ verdict }) => verdict !== 'pass');
-    for (const { seed, verdict } of failed) console.error(`seed ${seed} breaks a promise: ${verdict}`);
-    console.log(`${replayed.length} traces written`);
-    return failed.length === 0 ? 0 : 1;
-  }
-  const differing = recorded.filter((trace, i) => trace.hash !== replayed[i]?.hash);
-  for (const { seed, wishes, hash } of differing)
-    console.log(`seed ${seed} ${JSON.stringify(wishes)}: no longer ${hash}`);
-  console.log(`${recorded.length - differing.length} of ${recorded.length} traces are equal`);
-  return differing.length === 0 ? 0 : 1;
+
+  const recordedTraces: readonly TraceEntry[] = JSON.parse(readFileSync(HASHES_FILE, 'utf8'));
+  const currentTraces = recordedTraces.map(rerunSimulation);
+  if (args.includes('--write')) return saveTraces(currentTraces);
+  return compareTraces(recordedTraces, currentTraces);
 }
 
-function replay({ seed, wishes }: Trace): Trace {
-  const { verdict, events, traceHash } = run(draw(seed, { ...NO_WISHES, ...wishes }));
-  return { seed, wishes, verdict, events, hash: traceHash };
+function rerunSimulation({ seed, wishes: fixedOptions }: TraceEntry): TraceEntry {
+  const schedule = draw(seed, { ...NO_WISHES, ...fixedOptions });
+  const { verdict, events, traceHash } = run(schedule);
+  return { seed, wishes: fixedOptions, verdict, events, hash: traceHash };
+}
+
+/** Overwrites the file with the traces, prints the simulations that have failed, and returns the exit code. */
+function saveTraces(traces: readonly TraceEntry[]): number {
+  writeFileSync(HASHES_FILE, `${JSON.stringify(traces, null, 2)}\n`);
+
+  const failedTraces = traces.filter(({ verdict }) => verdict !== 'pass');
+  for (const { seed, verdict } of failedTraces) console.error(`seed ${seed} breaks a promise: ${verdict}`);
+  console.log(`${traces.length} traces written`);
+  return failedTraces.length === 0 ? 0 : 1;
+}
+
+/** Prints the traces whose hash has changed, and returns the exit code. */
+function compareTraces(recordedTraces: readonly TraceEntry[], currentTraces: readonly TraceEntry[]): number {
+  const changedTraces = recordedTraces.filter((trace, index) => trace.hash !== currentTraces[index]?.hash);
+  for (const trace of changedTraces) {
+    console.log(`seed ${trace.seed} ${JSON.stringify(trace.wishes)}: no longer ${trace.hash}`);
+  }
+
+  const unchangedCount = recordedTraces.length - changedTraces.length;
+  console.log(`${unchangedCount} of ${recordedTraces.length} traces are equal`);
+  return changedTraces.length === 0 ? 0 : 1;
 }
 
 process.exitCode = main(process.argv.slice(2));

@@ -1,10 +1,19 @@
 /**
- * What a world's networks carried, by kind: messages and their real size in bytes, and how far each batch of gossip
- * spread.
+ * Records the traffic of a simulated world (world.ts). It counts the messages of each kind and their real encoded size,
+ * and tracks how far each batch of gossip spreads. The simulated transports report to it, and the statistics of a run
+ * and the scale benchmarks read it.
  */
 import type { LungName } from '../node/protocol/events.ts';
 import { below, type Rng } from './rng.ts';
 
+/**
+ * The kinds of message. These names also appear in the simulator's output.
+ * - `beat` is a heartbeat over P2P.
+ * - `batch` is a batch of new records that is sent by gossip.
+ * - `ack` is a message with acknowledgements of a batch.
+ * - `ask` is a request by which two nodes compare or transfer records, and `answer` is its response.
+ * - `poll` is a periodic HTTP request, together with its response.
+ */
 export type MessageKind = 'beat' | 'batch' | 'ack' | 'ask' | 'answer' | 'poll';
 
 export interface Count {
@@ -12,26 +21,26 @@ export interface Count {
   bytes: number;
 }
 
-/** How one batch of fresh records spread. */
+/** Describes how one batch of new records has spread by gossip. */
 export interface Spread {
+  /** The virtual time at which the batch was published. */
   readonly publishedAt: number;
-  /** hosts that it reached over gossip, the publisher not counted */
+  /** The number of hosts that have received the batch, not counting its publisher. */
   reached: number;
-  /** links that carried it, duplicates included */
+  /** How many times the batch was sent over a link, including duplicates. */
   carried: number;
-  /** links from the publisher to the host that got it last */
+  /** The largest number of links that the batch has crossed to reach a host for the first time. */
   hops: number;
-  /** virtual time of the last first delivery */
+  /** The latest virtual time at which the batch has reached a new host. */
   lastAt: number;
 }
 
-/**
- * The most spreads that are kept; with more batches, a random sample of this size. 10,000 gives the p99 of a long run
- * within a few percent.
- */
-const SPREADS_MAX = 10_000;
+/** Observes one message. `from` and `to` are host numbers, and `lung` is the transport. */
+type MessageObserver = (kind: MessageKind, bytes: number, from: number, to: number, lung: LungName) => void;
 
-/** Counts a world's messages and bytes. */
+/** A random sample of 10,000 batches gives the 99th percentile of a long run within a few percent. */
+const MAX_SAMPLED_BATCHES = 10_000;
+
 export class Traffic {
   readonly counts: Readonly<Record<MessageKind, Count>> = {
     beat: { messages: 0, bytes: 0 },
@@ -41,29 +50,37 @@ export class Traffic {
     answer: { messages: 0, bytes: 0 },
     poll: { messages: 0, bytes: 0 },
   };
+  /** The spread of every batch, or a random sample if there are more than `MAX_SAMPLED_BATCHES` batches. */
   readonly spreads: Spread[] = [];
+  /** The number of published batches, including those that are not in the sample. */
   batches = 0;
-  /** called for each message that real nodes would send too, with the numbers of its two hosts */
-  tap: ((kind: MessageKind, bytes: number, from: number, to: number, lung: LungName) => void) | null = null;
+  /** If this is set, it is called for each message that real nodes would send too. */
+  tap: MessageObserver | null = null;
 
+  /** Adds a message to the totals, and reports it to `onMessage`. */
   sent(kind: MessageKind, bytes: number, from: number, to: number, lung: LungName = 'p2p'): void {
     this.count(kind, bytes);
     this.tap?.(kind, bytes, from, to, lung);
   }
 
+  /** Adds a message to the totals without reporting it to `onMessage`. */
   count(kind: MessageKind, bytes: number): void {
-    const count = this.counts[kind];
-    count.messages += 1;
-    count.bytes += bytes;
+    const totals = this.counts[kind];
+    totals.messages += 1;
+    totals.bytes += bytes;
   }
 
-  published(at: number, rng: Rng): Spread {
-    const spread: Spread = { publishedAt: at, reached: 0, carried: 0, hops: 0, lastAt: at };
+  /** Registers a newly published batch, and returns the object that the caller updates while the batch spreads. */
+  published(publishedAt: number, rng: Rng): Spread {
+    const spread: Spread = { publishedAt, reached: 0, carried: 0, hops: 0, lastAt: publishedAt };
     this.batches += 1;
-    if (this.spreads.length < SPREADS_MAX) this.spreads.push(spread);
-    else {
-      const place = below(rng, this.batches);
-      if (place < SPREADS_MAX) this.spreads[place] = spread;
+
+    // This is reservoir sampling, which gives every batch the same chance of being in the sample.
+    if (this.spreads.length < MAX_SAMPLED_BATCHES) {
+      this.spreads.push(spread);
+    } else {
+      const replacedIndex = below(rng, this.batches);
+      if (replacedIndex < MAX_SAMPLED_BATCHES) this.spreads[replacedIndex] = spread;
     }
     return spread;
   }

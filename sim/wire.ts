@@ -1,6 +1,7 @@
 /**
- * The transport between two machines. It encodes every message, then decodes and verifies it at the other end. Runs
- * that need speed pass the message object instead, with its encoded size.
+ * Simulates the encoding of the messages between two hosts. In a realistic run, each message is encoded with the node's
+ * real codec, and is decoded and verified by the receiver. A run that needs speed passes the message object instead,
+ * and only computes its encoded size. The simulated transports (p2p.ts and exchanges.ts) use this class.
  */
 import { decodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
@@ -16,66 +17,90 @@ import {
 import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
 import type { Batch } from './batches.ts';
 
-/** A message under way. */
-export interface Packet<T> {
+/** A message in transit. */
+export interface Packet<Message> {
+  /** The size of the encoded message. */
   readonly bytes: number;
-  readonly open: () => T | null;
+  /** Returns the message as the receiver sees it, or null if one of its records fails verification. */
+  readonly open: () => Message | null;
 }
 
-/** Signatures whose verification is remembered; a run of a minute makes some hundreds. */
-const KNOWN_MAX = 100_000;
+/** The size limit of the verification cache. A simulation of one minute creates some hundreds of records. */
+const MAX_CACHED_RECORDS = 100_000;
 
-/** Passes messages between hosts, as objects or through the real codecs. */
 export class Wire {
-  readonly #isReal: boolean;
-  /** the bytes under which a record was once verified: Ed25519 takes 70 µs, and every host gets every record */
-  readonly #verified = new Map<RecordId, Uint8Array>();
+  readonly #usesRealCodecs: boolean;
+  /**
+   * The encoding of each record that has passed verification. This cache saves time, because every host receives every
+   * record, and verifying an Ed25519 signature takes 70 µs.
+   */
+  readonly #verifiedBytesById = new Map<RecordId, Uint8Array>();
 
-  constructor(isReal: boolean) {
-    this.#isReal = isReal;
+  constructor(usesRealCodecs: boolean) {
+    this.#usesRealCodecs = usesRealCodecs;
   }
 
   request(message: SyncRequest): Packet<SyncRequest<VerifiedRecord>> {
-    if (!this.#isReal)
+    if (!this.#usesRealCodecs) {
       return { bytes: requestBytes(message), open: () => message as SyncRequest<VerifiedRecord> };
-    const bytes = encodeRequest(message);
-    return { bytes: bytes.length, open: () => this.#verify(decodeRequest(bytes)) };
+    }
+
+    const encodedMessage = encodeRequest(message);
+    return { bytes: encodedMessage.length, open: () => this.#verifyMessage(decodeRequest(encodedMessage)) };
   }
 
   reply(message: SyncReply): Packet<SyncReply<VerifiedRecord>> {
-    if (!this.#isReal)
+    if (!this.#usesRealCodecs) {
       return { bytes: replyBytes(message), open: () => message as SyncReply<VerifiedRecord> };
-    const bytes = encodeReply(message);
-    return { bytes: bytes.length, open: () => this.#verify(decodeReply(bytes)) };
-  }
-
-  /** @returns null when a record in the batch fails verification */
-  batch({ records, bytes }: Batch): readonly VerifiedRecord[] | null {
-    return this.#isReal ? this.verifyAll(decodeBatch(bytes).records) : (records as readonly VerifiedRecord[]);
-  }
-
-  /** All or none, as in the node's intake. */
-  verifyAll(records: readonly SignedRecord[]): readonly VerifiedRecord[] | null {
-    const verified: VerifiedRecord[] = [];
-    for (const record of records) {
-      const own = this.#verifyOne(record);
-      if (own === null) return null;
-      verified.push(own);
     }
-    return verified;
+
+    const encodedMessage = encodeReply(message);
+    return { bytes: encodedMessage.length, open: () => this.#verifyMessage(decodeReply(encodedMessage)) };
   }
 
-  #verify<T extends object, V extends T>(message: T): V | null {
-    if (!('records' in message)) return message as V;
+  /** Returns the records of a gossip batch as the receiver sees them, or null if a record fails verification. */
+  batch(batch: Batch): readonly VerifiedRecord[] | null {
+    if (!this.#usesRealCodecs) return batch.records as readonly VerifiedRecord[];
+
+    const { records } = decodeBatch(batch.bytes);
+    return this.verifyAll(records);
+  }
+
+  /** Verifies the records. Like a real node, it rejects all of them if any record is invalid, and then returns null. */
+  verifyAll(records: readonly SignedRecord[]): readonly VerifiedRecord[] | null {
+    const verifiedRecords: VerifiedRecord[] = [];
+    for (const record of records) {
+      const verifiedRecord = this.#verifyWithCache(record);
+      if (verifiedRecord === null) return null;
+      verifiedRecords.push(verifiedRecord);
+    }
+    return verifiedRecords;
+  }
+
+  /**
+   * Returns the message with its records verified, or null if a record is invalid. The casts are needed because the
+   * compiler cannot see that `VerifiedMessage` differs from `Message` only in the type of its records.
+   */
+  #verifyMessage<Message extends object, VerifiedMessage extends Message>(
+    message: Message,
+  ): VerifiedMessage | null {
+    if (!('records' in message)) return message as VerifiedMessage;
+
     const records = this.verifyAll(message.records as readonly SignedRecord[]);
-    return records === null ? null : ({ ...message, records } as unknown as V);
+    if (records === null) return null;
+    return { ...message, records } as unknown as VerifiedMessage;
   }
 
-  #verifyOne(record: SignedRecord): VerifiedRecord | null {
-    const known = this.#verified.get(record.id);
-    if (known !== undefined && Buffer.compare(known, record.bytes) === 0) return record as VerifiedRecord;
-    const verified = verifyRecord(record);
-    if (verified !== null && this.#verified.size < KNOWN_MAX) this.#verified.set(record.id, record.bytes);
-    return verified;
+  #verifyWithCache(record: SignedRecord): VerifiedRecord | null {
+    // The bytes must be compared, because a forged record can have a genuine id but a different signature.
+    const cachedBytes = this.#verifiedBytesById.get(record.id);
+    const isAlreadyVerified = cachedBytes !== undefined && Buffer.compare(cachedBytes, record.bytes) === 0;
+    if (isAlreadyVerified) return record as VerifiedRecord;
+
+    const verifiedRecord = verifyRecord(record);
+    if (verifiedRecord !== null && this.#verifiedBytesById.size < MAX_CACHED_RECORDS) {
+      this.#verifiedBytesById.set(record.id, record.bytes);
+    }
+    return verifiedRecord;
   }
 }

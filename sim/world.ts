@@ -1,8 +1,10 @@
 /**
- * A world in virtual time: hosts, two networks between them, and rules that say what each packet's fate is. One thread,
- * one event heap, one seed: the same seed gives the same run.
+ * The simulated world, which provides virtual time and the network between the hosts. Every simulation has one world.
+ * The world runs on one thread, with one queue of events and one seeded random generator, so the same seed always gives
+ * the same run.
  *
- * A cut is a black hole, as with dropped packets: nobody is told, links stay open until somebody gives them up.
+ * The network has a separate quality for each lung, which is one of the node's two transports, P2P or HTTP. A network
+ * cut silently drops packets. Neither end is notified, and a link stays open until one end gives up on it.
  */
 import type { LungName } from '../node/protocol/events.ts';
 import { EventHeap, type Planned } from './heap.ts';
@@ -10,22 +12,21 @@ import { rngOf, type Rng } from './rng.ts';
 import { Traffic } from './traffic.ts';
 import { Trace } from './trace.ts';
 
-/** `afterMs`: delivered so much later than the lung's own latency. */
+/** What happens to a packet. It is delivered normally, dropped, or delayed by `afterMs` on top of the usual latency. */
 export type Delivery = 'pass' | 'drop' | { readonly afterMs: number };
-/** What happens to a packet now. Hosts are numbered from 0. */
+
+/** Decides what happens to a packet that is sent now. `from` and `to` are host numbers, which start at 0. */
 export type Rule = (from: number, to: number, lung: LungName) => Delivery;
 
-/** How good the links of one lung are, each packet on its own. */
+/** The quality of one lung's links. It applies to each packet independently. */
 export interface Quality {
-  /** one way, in ms: minimum and maximum; the jitter between them lets packets overtake one another */
+  /** The minimum and the maximum one-way latency. The jitter between them lets packets overtake each other. */
   readonly latencyMs: readonly [number, number];
-  /** share of packets that never arrive */
+  /** The probability that a packet is lost. */
   readonly loss: number;
-  /** share of packets that arrive twice */
+  /** The probability that a packet arrives twice. */
   readonly duplicate: number;
-  /**
-   * share of packets that are held up by up to ten times the greatest latency, so that later ones arrive before them
-   */
+  /** The probability that a packet is delayed by up to ten times the maximum latency, so that others overtake it. */
   readonly reorder: number;
 }
 
@@ -34,124 +35,150 @@ export interface WorldOptions {
   readonly quality: Readonly<Record<LungName, Quality>>;
 }
 
-const GOOD = { loss: 0, duplicate: 0, reorder: 0 };
+const RELIABLE_DELIVERY = { loss: 0, duplicate: 0, reorder: 0 };
 
 export const WORLD_DEFAULTS: Omit<WorldOptions, 'seed'> = {
-  quality: { p2p: { latencyMs: [0.3, 2], ...GOOD }, http: { latencyMs: [0.5, 4], ...GOOD } },
+  quality: {
+    p2p: { latencyMs: [0.3, 2], ...RELIABLE_DELIVERY },
+    http: { latencyMs: [0.5, 4], ...RELIABLE_DELIVERY },
+  },
 };
 
-const REORDER_FACTOR = 10;
+/** A reordered packet is delayed by up to this multiple of the maximum latency. */
+const REORDER_DELAY_FACTOR = 10;
 
-/** Virtual time and the network between the hosts. */
 export class World {
   readonly rng: Rng;
   readonly traffic = new Traffic();
   readonly trace = new Trace();
-  readonly #quality: Readonly<Record<LungName, Quality>>;
-  readonly #heap = new EventHeap();
+  readonly #qualityByLung: Readonly<Record<LungName, Quality>>;
+  readonly #eventQueue = new EventHeap();
   #now = 0;
-  #steps = 0;
+  #eventCount = 0;
   #isHalted = false;
+  /** Callers replace this function to inject network faults. */
   rule: Rule = () => 'pass';
-  /** whether a host blocks incoming connections; its outgoing connections and their replies still pass */
-  isDeaf: (host: number) => boolean = () => false;
+  /**
+   * Returns whether a host blocks incoming connections. Its outgoing connections and their responses still pass.
+   * Callers replace this function to put hosts behind a firewall.
+   */
+  isDeaf: (hostNumber: number) => boolean = () => false;
 
   constructor(options: WorldOptions) {
-    this.#quality = options.quality;
+    this.#qualityByLung = options.quality;
     this.rng = rngOf(options.seed);
   }
 
-  /** virtual ms since the world began */
+  /** The virtual time, in ms since the world was created. */
   get now(): number {
     return this.#now;
   }
 
-  /** events that have happened */
+  /** The number of events that have run. */
   get steps(): number {
-    return this.#steps;
+    return this.#eventCount;
   }
 
-  /** A hash of everything noted so far. Equal hashes mean equal runs. */
+  /** A hash of everything that has happened so far. Two runs with equal hashes behaved identically. */
   get traceHash(): string {
     return this.trace.hash();
   }
 
-  /** Nothing happens any more: a check has failed, and what follows proves nothing. */
   get isHalted(): boolean {
     return this.#isHalted;
   }
 
+  /** Stops all further events. It is called when a check has failed, because later events would prove nothing. */
   halt(): void {
     this.#isHalted = true;
   }
 
-  note(what: string): void {
-    this.trace.text(this.#now, what);
+  /** Includes the text and the current time in the trace hash. */
+  note(text: string): void {
+    this.trace.text(this.#now, text);
   }
 
-  after(ms: number, run: () => void): Planned {
-    return this.#heap.push(this.#now + (ms > 0 ? ms : 0), run);
+  /** Schedules a callback, and returns an event that can be cancelled. A negative delay counts as 0. */
+  after(delayMs: number, callback: () => void): Planned {
+    const nonNegativeDelayMs = delayMs > 0 ? delayMs : 0;
+    return this.#eventQueue.push(this.#now + nonNegativeDelayMs, callback);
   }
 
+  /** Returns whether the current faults let a packet through. The lung's random packet loss is not considered. */
   passes(from: number, to: number, lung: LungName): boolean {
     return this.rule(from, to, lung) !== 'drop';
   }
 
-  /** Sends a request that opens a connection. Replies use `send`. */
-  request(from: number, to: number, lung: LungName, deliver: () => void): void {
-    if (!this.isDeaf(to)) this.send(from, to, lung, deliver);
+  /** Sends a packet that opens a connection, and which a firewall therefore blocks. Responses use `send`. */
+  request(from: number, to: number, lung: LungName, onArrival: () => void): void {
+    if (!this.isDeaf(to)) this.send(from, to, lung, onArrival);
   }
 
-  /** Delivers after the lung's latency. The rule and the lung's quality may drop or duplicate the packet. */
-  send(from: number, to: number, lung: LungName, deliver: () => void): void {
-    const fate = this.rule(from, to, lung);
-    if (fate === 'drop') return;
-    const quality = this.#quality[lung];
-    if (quality.loss > 0 && this.rng() < quality.loss) return;
-    const extraMs = fate === 'pass' ? 0 : fate.afterMs;
-    this.after(extraMs + this.#latency(quality), deliver);
-    if (quality.duplicate > 0 && this.rng() < quality.duplicate)
-      this.after(extraMs + this.#latency(quality), deliver);
+  /** Sends a packet. `onArrival` is not called if the packet is lost, and is called twice if it is duplicated. */
+  send(from: number, to: number, lung: LungName, onArrival: () => void): void {
+    const delivery = this.rule(from, to, lung);
+    if (delivery === 'drop') return;
+
+    const quality = this.#qualityByLung[lung];
+    if (this.#flipCoin(quality.loss)) return;
+
+    const faultDelayMs = delivery === 'pass' ? 0 : delivery.afterMs;
+    this.after(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
+    if (this.#flipCoin(quality.duplicate))
+      this.after(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
   }
 
-  /** Runs until this virtual time. */
-  runTo(at: number): void {
-    this.runUntil(() => false, at);
+  /** Runs all events up to the given virtual time. */
+  runTo(endTime: number): void {
+    this.runUntil(() => false, endTime);
   }
 
   /**
-   * Runs until the condition holds, checked after every event, or the virtual time is over.
-   * @returns whether it held
+   * Runs events until the condition is true or the virtual time reaches the deadline. The condition is checked after
+   * every event.
+   *
+   * @returns Whether the condition became true.
    */
-  runUntil(condition: () => boolean, at: number): boolean {
+  runUntil(isDone: () => boolean, deadline: number): boolean {
     while (!this.#isHalted) {
-      if (this.#heap.nextAt > at) {
-        this.#now = Math.max(this.#now, at);
-        return condition();
+      if (this.#eventQueue.nextAt > deadline) {
+        this.#now = Math.max(this.#now, deadline);
+        return isDone();
       }
-      const event = this.#heap.pop();
-      if (event === null) return condition();
+
+      const event = this.#eventQueue.pop();
+      if (event === null) return isDone();
+      // A cancelled event stays in the queue, but has no callback.
       if (event.run === null) continue;
+
       this.#now = event.at;
-      this.#steps += 1;
+      this.#eventCount += 1;
       event.run();
-      if (condition()) return true;
+      if (isDone()) return true;
     }
     return false;
   }
 
-  /** Like `runUntil`, for an expensive condition: checks it every `everyMs` of virtual time. */
-  pollUntil(condition: () => boolean, at: number, everyMs: number): boolean {
+  /** Works like `runUntil`, but checks the condition only once per interval. It is meant for expensive conditions. */
+  pollUntil(isDone: () => boolean, deadline: number, intervalMs: number): boolean {
     while (!this.#isHalted) {
-      if (condition()) return true;
-      if (this.#now >= at) return false;
-      this.runTo(Math.min(at, this.#now + everyMs));
+      if (isDone()) return true;
+      if (this.#now >= deadline) return false;
+      this.runTo(Math.min(deadline, this.#now + intervalMs));
     }
     return false;
   }
 
-  #latency({ latencyMs: [least, most], reorder }: Quality): number {
-    const ms = least + (most - least) * this.rng();
-    return reorder > 0 && this.rng() < reorder ? ms + REORDER_FACTOR * most * this.rng() : ms;
+  #sampleLatencyMs(quality: Quality): number {
+    const [minMs, maxMs] = quality.latencyMs;
+    const latencyMs = minMs + (maxMs - minMs) * this.rng();
+
+    const isReordered = this.#flipCoin(quality.reorder);
+    return isReordered ? latencyMs + REORDER_DELAY_FACTOR * maxMs * this.rng() : latencyMs;
+  }
+
+  /** Returns true with the given probability. A probability of 0 consumes no random number. */
+  #flipCoin(probability: number): boolean {
+    return probability > 0 && this.rng() < probability;
   }
 }

@@ -36,6 +36,7 @@ export interface ClusterUnderTest {
  */
 export function getElementAt<T>(elements: readonly T[], index: number): T {
   const element = elements[index];
-  if (element === undefined) throw new RangeError(`no server ${index}`);
+  if (element === undefined)
+    throw new RangeError(`the cluster has no server with the index ${index}. This is a bug in the benchmark`);
   return element;
 }

@@ -153,7 +153,11 @@ async function waitForLeader(etcd: EtcdCluster, signal: AbortSignal): Promise<vo
 
   const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: START_TIMEOUT_MS, signal };
   const pollResult = await poll(checkForLeader, pollOptions);
-  if (pollResult === null) throw new Error('etcd has no leader');
+  if (pollResult === null)
+    throw new Error(
+      `the etcd cluster did not elect a leader within ${START_TIMEOUT_MS / 1_000} s. ` +
+        'Check that the machine is not overloaded, and run the benchmark again',
+    );
 }
 
 function toLoopbackUrl(port: number): string {

@@ -143,7 +143,9 @@ class Connection {
     const head = buffer.toString('latin1', 0, headEnd);
     const contentLength = /\r\ncontent-length: (\d+)/i.exec(head)?.[1];
     if (contentLength === undefined) {
-      this.#socket.destroy(new Error(`a response without a length: ${head}`));
+      this.#socket.destroy(
+        new Error(`the benchmark cannot read a response that has no Content-Length header: ${head}`),
+      );
       return;
     }
 

@@ -153,7 +153,11 @@ export async function waitForConvergence(cluster: ClusterUnderTest): Promise<voi
 
   const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: CONVERGENCE_TIMEOUT_MS };
   const pollResult = await poll(checkConvergence, pollOptions);
-  if (pollResult === null) throw new Error(`${cluster.name}: the servers did not converge`);
+  if (pollResult === null)
+    throw new Error(
+      `${cluster.name}: the servers still had different data after ${CONVERGENCE_TIMEOUT_MS / 1_000} s. Run ` +
+        'the benchmark again on an idle machine. If this recurs, look for a bug in replication',
+    );
 }
 
 /** Reads the total CPU time that the cluster's servers have used since they started. */
@@ -170,7 +174,11 @@ async function waitForKey(
 ): Promise<void> {
   while (!(await cluster.hasKey(serverIndex, key))) {
     const ageMs = performance.now() - sentAt;
-    if (ageMs > CONVERGENCE_TIMEOUT_MS) throw new Error(`${cluster.name}: a write did not reach all servers`);
+    if (ageMs > CONVERGENCE_TIMEOUT_MS)
+      throw new Error(
+        `${cluster.name}: the key ${key} did not reach all servers within ${CONVERGENCE_TIMEOUT_MS / 1_000} s. ` +
+          'Run the benchmark again on an idle machine. If this recurs, look for a bug in replication',
+      );
     await sleep(READ_DELAY_FRACTION * ageMs);
   }
 }

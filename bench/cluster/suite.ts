@@ -50,9 +50,14 @@ interface Options {
 
 export const clusterSuite: Suite<Options> = {
   name: 'cluster',
-  description: 'what a replicated write costs: five nodes beside five members of etcd',
+  description: 'measure the cost of replicated writes on five nodes, compared with five members of etcd',
   options: [
-    createWholeNumberOption('--rounds <n>', 'turns of each cluster; the median counts', 1, 100).default(2),
+    createWholeNumberOption(
+      '--rounds <n>',
+      'how often each cluster is measured; the median is reported',
+      1,
+      100,
+    ).default(2),
     createOnlyOption(MEASUREMENT_NAMES),
   ],
   run,
@@ -61,7 +66,7 @@ export const clusterSuite: Suite<Options> = {
 async function run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]> {
   const installedEtcdVersion = readEtcdVersion();
   const hasEtcd = installedEtcdVersion !== null;
-  console.log(installedEtcdVersion ?? 'etcd is not installed and is left out');
+  console.log(installedEtcdVersion ?? 'etcd is not installed, so the results have no comparison with etcd');
 
   context.reportProgress('building the node');
   const build = await buildNode(context.sandbox);

@@ -33,10 +33,14 @@ export async function warmUp(
 
     const meanRate = (oneNodeRate + spreadRate) / 2;
     writeRates.push(meanRate);
-    reportProgress(`warming up ${cluster.name}, turn ${writeRates.length}: ${Math.round(meanRate)} writes/s`);
+    reportProgress(
+      `warming up ${cluster.name}, round ${writeRates.length}: ${Math.round(meanRate)} writes/s`,
+    );
   }
 
-  console.log(`${cluster.name}: warm-up ${computeWarmUpState(writeRates)} after ${writeRates.length} turns`);
+  console.log(
+    `${cluster.name}: the warm-up ended after ${writeRates.length} rounds (${computeWarmUpState(writeRates)})`,
+  );
   return coldSample ?? {};
 }
 

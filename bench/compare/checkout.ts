@@ -21,7 +21,10 @@ export async function prepareCheckout(directoryOrRevision: string, context: Suit
   if (!isDirectory) return exportRevision(directoryOrRevision, context);
 
   const hasPackages = existsSync(join(directoryOrRevision, 'node_modules'));
-  if (!hasPackages) throw new UsageError(`Run npm ci in ${directoryOrRevision} first.`);
+  if (!hasPackages)
+    throw new UsageError(
+      `The checkout ${directoryOrRevision} has no node_modules. Run npm ci in that directory first.`,
+    );
   return resolve(directoryOrRevision);
 }
 
@@ -37,7 +40,11 @@ async function exportRevision(
 
   const revParseArgs = ['rev-parse', '--verify', '--end-of-options', `${revision}^{commit}`];
   const commit = await runProgram(THIS_CHECKOUT, 'git', revParseArgs).catch((cause: unknown) => {
-    throw new UsageError(`${revision} is neither a checkout nor a git revision.`, { cause });
+    throw new UsageError(
+      `${revision} is neither a checkout nor a git revision. Pass an ` +
+        'existing directory, branch, tag or commit to --against.',
+      { cause },
+    );
   });
 
   reportProgress(`installing the packages of ${commit}`);

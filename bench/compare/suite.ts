@@ -71,20 +71,25 @@ interface Options {
 
 export const compareSuite: Suite<Options> = {
   name: 'compare',
-  description: 'this checkout beside another: write rate, idle memory, failover and failback',
+  description: 'compare this checkout with another version: write rate, idle memory, failover and failback',
   options: [
     new Option(
       '--against <checkout>',
-      'a git revision, or a directory in which npm ci has run',
+      'the version to compare with: a git revision, or a directory in which npm ci has run',
     ).makeOptionMandatory(),
-    createWholeNumberOption('--pairs <n>', 'turns of each build; the median ratio counts', 1, 100).default(5),
+    createWholeNumberOption(
+      '--pairs <n>',
+      'how often each build is measured; the median ratio is reported',
+      1,
+      100,
+    ).default(5),
     createWholeNumberOption(
       '--seconds <n>',
-      'length of a load; warm-up and idle time grow with it',
+      'duration of each write load; the warm-up and the idle time grow in proportion',
       1,
       10,
     ).default(2),
-    createWholeNumberOption('--rounds <n>', 'failovers in one turn', 1, 100).default(10),
+    createWholeNumberOption('--rounds <n>', 'number of failovers in each measurement', 1, 100).default(10),
     createOnlyOption(MEASUREMENT_NAMES),
   ],
   run,
@@ -93,12 +98,12 @@ export const compareSuite: Suite<Options> = {
 async function run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]> {
   const { sandbox, reportProgress } = context;
   const oldCheckout = await prepareCheckout(options.against, context);
-  reportProgress('building both');
+  reportProgress('building both versions');
   const builds = { new: await buildNode(sandbox), old: await buildNode(sandbox, oldCheckout) };
 
   for (const [version, { command, env }] of Object.entries(builds))
     console.log(`${version}: ${command.join(' ')}, NODE_OPTIONS=${env['NODE_OPTIONS'] ?? ''}`);
-  console.log(`old is ${options.against}; medians of ${options.pairs} pairs`);
+  console.log(`the old version is ${options.against}; values are medians of ${options.pairs} pairs of runs`);
 
   const includesWritesOrMemory = options.only.includes('writes') || options.only.includes('memory');
   const clusterRows = includesWritesOrMemory ? await compareWritesAndMemory(builds, options, context) : [];

@@ -48,15 +48,19 @@ const GOSSIP_MEASUREMENT_MS = 10_000;
 
 export const failoverSuite: Suite<Options> = {
   name: 'failover',
-  description: 'times of failover and failback under faults, against the budgets of the design',
+  description:
+    'measure failover and failback times under faults, and compare them with the limits in the design',
   options: [
-    new Option('--cluster <backend>', 'processes need no Docker')
+    new Option('--cluster <backend>', 'where the nodes run; processes do not need Docker')
       .choices(['containers', 'processes'])
       .default('containers'),
-    createWholeNumberOption('--rounds <n>', 'rounds of each fault', 1, 1_000).default(20),
-    createWholeNumberOption('--saturated-seconds <n>', 'how long the cores are kept busy', 1, 600).default(
-      60,
-    ),
+    createWholeNumberOption('--rounds <n>', 'how often each fault is injected', 1, 1_000).default(20),
+    createWholeNumberOption(
+      '--saturated-seconds <n>',
+      'how long all processor cores are kept busy',
+      1,
+      600,
+    ).default(60),
   ],
   run,
 };
@@ -139,7 +143,7 @@ async function countFalseSwitches(
   seconds: number,
   context: SuiteContext,
 ): Promise<ResultRow> {
-  context.reportProgress(`a busy process beside each node for ${seconds} s`);
+  context.reportProgress(`running a CPU-intensive process next to each node for ${seconds} s`);
 
   const lastModeByNode = new Map<string, string>();
   let hasSaturationBegun = false;

@@ -181,5 +181,8 @@ export async function waitForCondition(
 
   const pollResult = await poll(checkCondition, { ...POLL_OPTIONS, signal });
   if (pollResult === null)
-    throw new Error(`not true within ${POLL_OPTIONS.budgetMs / 1_000} s: ${description}`);
+    throw new Error(
+      `timed out after ${POLL_OPTIONS.budgetMs / 1_000} s while waiting until ${description}. ` +
+        'Check that the machine is not overloaded, and run the benchmark again',
+    );
 }

@@ -66,7 +66,8 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
   const sendLargeRequest = async (side: Side, endpoint: string, body: object): Promise<unknown> => {
     const url = `${getElementAt(etcd.urls, memberIndexBySide[side])}/v3/kv/${endpoint}`;
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal });
-    if (!response.ok) throw new Error(`etcd answered ${response.status}: ${await response.text()}`);
+    if (!response.ok)
+      throw new Error(`etcd responded with HTTP ${response.status}: ${await response.text()}`);
     return response.json();
   };
 

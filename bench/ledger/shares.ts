@@ -58,7 +58,11 @@ async function measureRate(
       }));
 
       const isSettledByIndex = await bank.pay('north', batch);
-      if (isSettledByIndex.includes(false)) throw new Error(`a payment of the run "${phase}" did not settle`);
+      if (isSettledByIndex.includes(false))
+        throw new Error(
+          `a payment in the phase "${phase}" was rejected, although every payment of this ` +
+            'benchmark should settle. Look for a bug in the ledger or in the benchmark',
+        );
     }
   };
 

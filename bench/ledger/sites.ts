@@ -129,14 +129,22 @@ async function waitUntilHealthy(
 ): Promise<void> {
   // `poll` repeats this check for as long as it returns null.
   const checkHealth = async (): Promise<true | null> => {
-    if (child.exitCode !== null) throw new Error(`the ledger in the ${side} exited with ${child.exitCode}`);
+    if (child.exitCode !== null)
+      throw new Error(
+        `the ledger process of the ${side} site exited with code ${child.exitCode} while starting`,
+      );
 
     const response = await pool.request('GET', '/health').catch(() => null);
     return response?.status === 200 ? true : null;
   };
 
   const pollResult = await poll(checkHealth, { ...START_POLL_OPTIONS, signal });
-  if (pollResult === null) throw new Error(`the ledger in the ${side} does not serve`);
+  if (pollResult === null)
+    throw new Error(
+      `the ledger process of the ${side} site did not pass its health check within ` +
+        `${START_POLL_OPTIONS.budgetMs / 1_000} s. Check that the machine is not overloaded, and run the ` +
+        'benchmark again',
+    );
 }
 
 /** Sends a batch of transfers to a site, and returns for each transfer whether it has settled. */
@@ -147,7 +155,11 @@ async function sendTransfers(pool: HttpPool, batch: readonly Transfer[]): Promis
   const response = await sendRequest().catch(() => sendRequest());
 
   const { transfers } = JSON.parse(getSuccessBody(response)) as { transfers: { outcome: string }[] };
-  if (transfers.some(({ outcome }) => outcome === 'pending')) throw new Error('a transfer is still pending');
+  if (transfers.some(({ outcome }) => outcome === 'pending'))
+    throw new Error(
+      'the ledger reported a transfer as pending, so the benchmark cannot count it as settled or ' +
+        'rejected. Check that the machine is not overloaded, and run the benchmark again',
+    );
   return transfers.map(({ outcome }) => outcome === 'settled');
 }
 

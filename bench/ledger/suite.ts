@@ -77,17 +77,25 @@ interface RoundResult {
 
 export const ledgerSuite: Suite<Options> = {
   name: 'ledger',
-  description: 'settled transfers beside transactions on etcd, connected and in a partition',
+  description:
+    "compare the ledger's transfers with transactions on etcd, with and without a network partition",
   options: [
-    createWholeNumberOption('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
-    createWholeNumberOption('--seconds <n>', 'of one turn', 1, 600).default(4),
+    createWholeNumberOption(
+      '--rounds <n>',
+      'how often each system is measured; the median is reported',
+      1,
+      100,
+    ).default(3),
+    createWholeNumberOption('--seconds <n>', 'duration of each measurement', 1, 600).default(4),
     createWholeNumberOption(
       '--batch <n>',
-      'transfers in a request of the measures batches and shares',
+      'number of transfers per request in the measurements "batches" and "shares"',
       2,
       1_000,
     ).default(100),
-    createWholeNumberOption('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
+    createWholeNumberOption('--transfers <n>', 'number of transfers before the restart', 1, 1e7).default(
+      100_000,
+    ),
     createOnlyOption(Object.keys(MEASUREMENTS)),
   ],
   run,
@@ -101,7 +109,8 @@ async function run(
   const needsEtcd = options.only.some((name) => !MEASUREMENTS_WITHOUT_ETCD.includes(name));
   if (needsEtcd && installedEtcdVersion === null)
     throw new UsageError(
-      'etcd is not on the PATH: apt-get install etcd-server, or use --only restart shares',
+      'etcd is not on the PATH. Install it (apt-get install etcd-server), or run only ' +
+        'the measurements that do not need etcd (--only restart shares)',
     );
   if (installedEtcdVersion !== null) console.log(installedEtcdVersion);
 
@@ -182,12 +191,12 @@ async function measurePartition(
       const nodeStatuses = await Promise.all(nodeClients.map((client) => client.fetchStatus()));
       return nodeStatuses.every((status) => hasAllP2pLinks(status, SERVER_COUNT));
     };
-    await waitForCondition('the nodes are linked', areNodesLinked, signal);
+    await waitForCondition('all nodes are connected', areNodesLinked, signal);
 
     // Only the partition of etcd needs its own check. For our ledger, `compareBanks` verifies that the balances of
     // each side lack the transfers of the other side.
     const waitForEtcdPartition = (): Promise<void> =>
-      waitForCondition('etcd is cut', () => etcdBank.detectPartition(), signal);
+      waitForCondition('the etcd cluster is partitioned', () => etcdBank.detectPartition(), signal);
     partitionNodes(cluster);
     etcdProxies.startPartition();
     await waitForEtcdPartition();
@@ -243,7 +252,11 @@ async function measureRestart(
   ];
 
   const areBalancesCorrect = await clients.hasExpectedBalances('north', SIDES);
-  if (!areBalancesCorrect) throw new Error('the restarted site serves wrong balances');
+  if (!areBalancesCorrect)
+    throw new Error(
+      'after its restart, the north site reports balances that do not match the settled ' +
+        'transfers. Look for a bug in how the ledger restores its state',
+    );
   return rows;
 }
 
@@ -350,7 +363,7 @@ function measureMemory(
   const largestLedgerProcessMb = Math.max(...sites.pids.map(readResidentMemoryBytes)) / BYTES_PER_MB;
   return [
     createComparisonRow(`${label}: memory of all processes`, 'MB', ourTotalMb, etcdTotalMb),
-    { name: '… of the larger ledger process', unit: 'MB', value: largestLedgerProcessMb },
+    { name: '… of the largest ledger process', unit: 'MB', value: largestLedgerProcessMb },
   ];
 }
 

@@ -41,7 +41,7 @@ interface ProxyCost {
 
 export const proxySuite: Suite<object> = {
   name: 'proxy',
-  description: "the lab's proxy of links, beside a direct connection and HAProxy",
+  description: "compare the lab's fault-injecting TCP proxy with a direct connection and with HAProxy",
   options: [],
   run,
 };
@@ -91,7 +91,7 @@ async function measureConnections(
     connections.push({ socket, timesMs: [] });
   }
 
-  reportProgress(`${ROUND_TRIP_COUNT} round trips each`);
+  reportProgress(`measuring ${ROUND_TRIP_COUNT} round trips on each connection`);
   for (let roundTrip = 0; roundTrip < ROUND_TRIP_COUNT; roundTrip += 1) {
     for (const { socket, timesMs } of connections)
       timesMs.push(await measureRoundTripMs(socket, ROUND_TRIP_BYTES, signal));
@@ -147,7 +147,10 @@ async function connectWithRetries(port: number, signal: AbortSignal): Promise<ne
   };
 
   const connectedSocket = await poll(tryToConnect, { everyMs: 50, budgetMs: 10_000, signal });
-  if (connectedSocket === null) throw new UsageError('a proxy did not start; is haproxy installed?');
+  if (connectedSocket === null)
+    throw new UsageError(
+      'a proxy did not accept connections within 10 s. Check that haproxy is installed and on the PATH',
+    );
   return connectedSocket;
 }
 

@@ -57,7 +57,12 @@ export async function createContainerFleet(options: FleetOptions): Promise<Fleet
     startPartition: () => injectPartition(cluster, minoritySize),
     close: async () => {
       const { leftovers } = await cluster.close();
-      if (leftovers.length > 0) throw new Error(`left behind: ${leftovers.join(', ')}`);
+      if (leftovers.length > 0)
+        throw new Error(
+          'the clean-up after the benchmark failed, and left behind: ' +
+            `${leftovers.join(', ')}. Run \`npm run chaos -- clean\` to remove the remaining ` +
+            'resources',
+        );
     },
   };
 }
@@ -78,12 +83,18 @@ async function injectPartition(
   const fault = await nemesis.inject({ do: 'fault', id: 1, at: 0, holdMs: 0, spec });
   if (fault.begunAt === null) {
     const { failedChecks: problems } = await fault.heal();
-    throw new Error(`the cut failed: ${problems.join('; ')}`);
+    throw new Error(
+      `the network partition could not be injected: ${problems.join('; ')}. ` +
+        'Run `npm run chaos -- doctor` to check this machine',
+    );
   }
 
   return async () => {
     const { activeEvidence: evidence } = await fault.heal();
-    if (evidence === null) throw new Error('the counters of the cut could not be read');
+    if (evidence === null)
+      throw new Error(
+        'could not read how many packets the network partition dropped. Run the benchmark again',
+      );
     return evidence.dropped;
   };
 }

@@ -35,8 +35,8 @@ export async function createProcessFleet(options: FleetOptions): Promise<Fleet> 
   const canUseNftables = spawnSync('nft', ['list', 'tables']).status === 0;
   if (!canUseNftables)
     throw new BackendUnavailableError(
-      'processes cannot be cut apart here',
-      'install nftables and run this as root, or use --cluster containers',
+      'the benchmark cannot partition the node processes, because the command `nft list tables` failed',
+      'install nftables and run the benchmark as root, or use --cluster containers',
     );
 
   const build = await buildNode(sandbox);
@@ -113,7 +113,10 @@ async function injectPartition(
   const pollResult = await poll(checkTableInstalled, { everyMs: 100, budgetMs: 10_000 });
   if (pollResult === null) {
     await healPartition();
-    throw new Error('nftables did not take the rules');
+    throw new Error(
+      'nftables did not install the rules for the network partition within 10 s. ' +
+        'Run the benchmark as root, or use --cluster containers',
+    );
   }
   return healPartition;
 }

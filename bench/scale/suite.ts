@@ -50,21 +50,23 @@ interface Options {
 
 export const scaleSuite: Suite<Options> = {
   name: 'scale',
-  description: 'many real nodes join, take writes, are partitioned and killed, and heal',
+  description:
+    'measure a large cluster of real nodes as it starts, accepts ' +
+    'writes, and recovers from a partition and kills',
   options: [
-    createWholeNumberOption('--nodes <n>', 'size of the cluster', 6, 200).default(20),
-    new Option('--cluster <backend>', 'processes need root and nftables')
+    createWholeNumberOption('--nodes <n>', 'number of nodes in the cluster', 6, 200).default(20),
+    new Option('--cluster <backend>', 'where the nodes run; processes need root and nftables')
       .choices(Object.keys(FLEET_FACTORIES))
       .default('containers'),
     createWholeNumberOption(
       '--wave <n>',
-      'nodes that start together; the next wait until these are linked',
+      'number of nodes that start together; each group waits until the previous group is connected',
       2,
       200,
     ).default(5),
     createWholeNumberOption(
       '--suspicion-ms <n>',
-      'AETHEL_SUSPICION_MS; the heartbeat is a quarter of it',
+      "the nodes' AETHEL_SUSPICION_MS; the heartbeat interval is a quarter of this value",
       1_000,
       20_000,
     ).default(1_000),
@@ -136,7 +138,7 @@ async function measureJoin(context: PhaseContext): Promise<readonly ResultRow[]>
     const runningNodes = fleet.nodes.slice(0, waveEnd);
     await waitForConvergence(context, runningNodes, runningNodes.length);
     reportProgress(
-      `${runningNodes.length} nodes are linked after ${Math.round(getSecondsSince(startedAt))} s`,
+      `${runningNodes.length} nodes are connected after ${Math.round(getSecondsSince(startedAt))} s`,
     );
   }
 
@@ -178,10 +180,13 @@ async function measurePartition(context: PhaseContext): Promise<readonly ResultR
   const hasMinorityOnlyKeys = [...minorityEntries.keys()].some((key) => !majorityEntries.has(key));
   const hasMajorityOnlyKeys = [...majorityEntries.keys()].some((key) => !minorityEntries.has(key));
   if (!hasMinorityOnlyKeys || !hasMajorityOnlyKeys)
-    throw new Error('the cut did not separate the writes of the two sides');
+    throw new Error(
+      'the network partition had no effect: at least one side has all the keys of the other side, so the ' +
+        'results would be meaningless. Check that the firewall rules work here, or try another --cluster',
+    );
 
   const droppedPacketCount = await healPartition();
-  reportProgress(`the cut dropped ${droppedPacketCount} packets`);
+  reportProgress(`the partition dropped ${droppedPacketCount} packets`);
 
   const convergenceSeconds = await waitForConvergence(context, fleet.nodes);
   return [createRow('cut lifted → all linked, one root', convergenceSeconds, 's')];
@@ -279,7 +284,8 @@ async function waitForConvergence(
     if (isConverged) return true;
 
     reportProgress(
-      `${upCount} of ${nodeCount} answer, ${linkedCount} linked, ${joinedCount} know all members, ${rootCount} roots`,
+      `${upCount} of ${nodeCount} nodes respond, ${linkedCount} are connected, ` +
+        `${joinedCount} know all members; ${rootCount} different Merkle roots`,
     );
     return null;
   };
@@ -287,7 +293,11 @@ async function waitForConvergence(
   const everyMs = Math.max(MIN_POLL_INTERVAL_MS, POLL_INTERVAL_PER_NODE_MS * nodeCount);
   const pollResult = await poll(checkConvergence, { everyMs, budgetMs: CONVERGENCE_TIMEOUT_MS, signal });
   if (pollResult === null)
-    throw new Error(`the nodes did not converge within ${CONVERGENCE_TIMEOUT_MS / 1000} s`);
+    throw new Error(
+      'the nodes did not all connect and reach the same data within ' +
+        `${CONVERGENCE_TIMEOUT_MS / 1000} s. If the machine is overloaded, lower --nodes or raise ` +
+        '--suspicion-ms',
+    );
   return getSecondsSince(startedAt);
 }
 

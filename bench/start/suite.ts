@@ -40,9 +40,9 @@ interface Options {
 
 export const startSuite: Suite<Options> = {
   name: 'start',
-  description: 'the start of a node on a full store, and the memory of a record',
+  description: 'measure the start time of a node that has many records, and the memory per record',
   options: [
-    createWholeNumberOption('--records <n>', 'records in the store', 1_000, 10_000_000).default(
+    createWholeNumberOption('--records <n>', 'number of records in the store', 1_000, 10_000_000).default(
       DEFAULT_RECORD_COUNT,
     ),
   ],
@@ -67,7 +67,7 @@ async function run(
   const build = await buildNode(sandbox);
   const directory = sandbox.createDirectory('node');
   const [ports] = await reservePorts(1);
-  if (ports === undefined) throw new RangeError('no ports');
+  if (ports === undefined) throw new RangeError('could not reserve ports for the node');
 
   // Starts the node, writes new records to it, and stops it. Every call uses the same state directory.
   const runNode = async (newRecordCount: number): Promise<NodeRunResult> => {
@@ -85,7 +85,10 @@ async function run(
       const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: START_TIMEOUT_MS, signal };
       const rootAtStart = await poll(tryToFetchRoot, pollOptions);
       if (rootAtStart === null)
-        throw new Error(`the node did not answer within ${START_TIMEOUT_MS / 1_000} s`);
+        throw new Error(
+          `the node did not respond within ${START_TIMEOUT_MS / 1_000} s of its start. ` +
+            'Run the benchmark on an idle machine, or lower --records',
+        );
 
       const startMs = performance.now() - launchedAt;
       const cpuMs = readProcessCpuMs(child.pid);
@@ -103,11 +106,14 @@ async function run(
   // The first run starts with an empty store and fills it. The second run starts with the full store.
   reportProgress(`writing ${recordCount} records`);
   const emptyStoreRun = await runNode(recordCount);
-  reportProgress('starting on them');
+  reportProgress('restarting the node with these records');
   const fullStoreRun = await runNode(0);
 
   if (fullStoreRun.rootAtStart !== emptyStoreRun.rootAtStop)
-    throw new Error('the node started with another root than it stopped with');
+    throw new Error(
+      'the node has different data after its restart than before (the Merkle roots ' +
+        'differ). Look for a bug in how the node stores or loads records',
+    );
   return createRows(emptyStoreRun, fullStoreRun, recordCount);
 }
 

@@ -41,12 +41,20 @@ interface Options {
 
 export const syncSuite: Suite<Options> = {
   name: 'sync',
-  description: 'time and bytes until two nodes are equal again after a partition',
+  description: 'measure the time and traffic that two nodes need to synchronise after a partition',
   options: [
-    createWholeNumberOption('--records <n>', 'records that an empty node fetches', 1_000, 1_000_000).default(
-      100_000,
-    ),
-    createWholeNumberOption('--rounds <n>', 'runs of each scenario; the median counts', 1, 100).default(3),
+    createWholeNumberOption(
+      '--records <n>',
+      'number of records that an empty node fetches',
+      1_000,
+      1_000_000,
+    ).default(100_000),
+    createWholeNumberOption(
+      '--rounds <n>',
+      'how often each scenario runs; the median is reported',
+      1,
+      100,
+    ).default(3),
   ],
   run,
 };
@@ -153,14 +161,19 @@ async function measureScenario(
 
   try {
     await writeToNodes([sharedRecordCount, 0]);
-    await waitForStatuses(clients, 'linked', (statuses) => statuses.every(isInSyncWithPeer), signal);
+    await waitForStatuses(
+      clients,
+      'connected and in sync',
+      (statuses) => statuses.every(isInSyncWithPeer),
+      signal,
+    );
 
     // The connections of both lungs are reset, but only the fault for the restored lungs is removed later.
     const permanentFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? null : { reset: true });
     const temporaryFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? { reset: true } : null);
     cluster.links.impose(permanentFault);
     cluster.links.impose(temporaryFault);
-    await waitForStatuses(clients, 'cut apart', (statuses) => statuses.every(isDisconnected), signal);
+    await waitForStatuses(clients, 'disconnected', (statuses) => statuses.every(isDisconnected), signal);
     await writeToNodes(newRecordCounts);
 
     const finishMeasurement = await startMeasurement(cluster);
@@ -219,7 +232,10 @@ async function waitForStatuses(
     signal,
   });
   if (pollResult === null)
-    throw new Error(`the nodes were not ${description} within ${WAIT_TIMEOUT_MS / 1_000} s`);
+    throw new Error(
+      `the nodes were not ${description} within ${WAIT_TIMEOUT_MS / 1_000} s. Check ` +
+        'that the machine is not overloaded, and run the benchmark again',
+    );
 }
 
 /** Starts to measure time, CPU time and traffic. The returned function ends the measurement. */

@@ -48,17 +48,22 @@ export async function assertHolds(lab: Lab, claim: string): Promise<void> {
   const claimCheck = checks.find((check) => check.name === claim);
 
   if (claimCheck?.verdict === 'fail') {
-    const lines = [`${claim} is broken: ${claimCheck.detail}`, ...indentLines(claimCheck.counterexamples)];
+    const lines = [`${claim} is violated: ${claimCheck.detail}`, ...indentLines(claimCheck.counterexamples)];
     throw new AssertionError({ message: formatFailureMessage(lines, result) });
   }
   if (claimCheck?.verdict === 'pass' && doubts.length === 0) return;
 
   // The claim is not proven: the run cannot be trusted, the check has no verdict, or the claim was never checked.
   const checkedClaims = checks.map((check) => check.name).join(', ');
-  const checkProblem = claimCheck?.detail ?? `add it with .claims(); this lab has checked ${checkedClaims}`;
+  const checkProblem =
+    claimCheck?.detail ??
+    `this claim was not checked; add it with .claims() before start(). The checked claims are: ${checkedClaims}`;
   const explanations = doubts.length > 0 ? doubts : [checkProblem];
   throw new InconclusiveError(
-    formatFailureMessage([`${claim} is not proven`, ...indentLines(explanations)], result),
+    formatFailureMessage(
+      [`${claim} could not be verified, so the test is inconclusive`, ...indentLines(explanations)],
+      result,
+    ),
   );
 }
 
@@ -89,7 +94,7 @@ export function assertConverges(lab: Lab): Promise<void> {
  * the timeout, the assertion finishes the lab, so that the failure has a report.
  *
  * @example
- * await assertReachesStatus(lab.node('node-1'), { sync_mode: 'HTTP' }, 5_000);
+ * await assertReachesStatus(lab.node('node-1'), { role: 'leader' }, 5_000);
  */
 export async function assertReachesStatus(
   node: LabNode,

@@ -51,7 +51,7 @@ export interface LabMatchers {
    * Calls `assertReachesStatus` for a node.
    *
    * @example
-   * await expect(lab.node('node-1')).toReachStatus({ sync_mode: 'HTTP' });
+   * await expect(lab.node('node-1')).toReachStatus({ role: 'leader' });
    */
   toReachStatus(expectedFields: StatusFields, timeoutMs?: number): Promise<void>;
 }
@@ -74,7 +74,7 @@ const CLOSE_TIMEOUT_MS = 120_000;
 
 expect.extend({
   toPass: toMatcher(assertPasses, 'the run passed'),
-  toHold: toMatcher(assertHolds, 'the claim holds'),
+  toHold: toMatcher(assertHolds, 'the claim was verified'),
   toLoseNoWrites: toMatcher(assertLosesNoWrites, 'no write was lost'),
   toConverge: toMatcher(assertConverges, 'the nodes converged'),
   toReachStatus: toMatcher(assertReachesStatus, 'the node reached the status'),

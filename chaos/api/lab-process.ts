@@ -60,7 +60,12 @@ export class LabRun {
 
   /** Sends a command to the child process, and returns its result. Rejects if this run has been closed. */
   call: LabProcess['call'] = (command, ...args) => {
-    if (!LabRun.openRuns.has(this)) return Promise.reject(new Error('the lab is closed'));
+    if (!LabRun.openRuns.has(this))
+      return Promise.reject(
+        new Error(
+          'the lab is closed; await every call before close() and before the test ends, or start a new lab',
+        ),
+      );
     return this.#labProcess.call(command, ...args);
   };
 
@@ -114,7 +119,10 @@ export class LabProcess {
     if (versionProblem !== null) throw new Error(versionProblem);
     // A lab sets LAB_ID when it runs a command such as `npm test` as its workload. Labs must not be nested.
     if (process.env['LAB_ID'] !== undefined)
-      throw new Error('this test runs as the workload of a lab; skip it while LAB_ID is set');
+      throw new Error(
+        'this test cannot start a lab, because another lab is running the test as its workload; skip the test ' +
+          'when the environment variable LAB_ID is set',
+      );
 
     // The child is detached, because a Ctrl-C in the terminal would otherwise also end its clean-up commands.
     const programPath = fileURLToPath(new URL(CHILD_PROGRAM, import.meta.url));
@@ -145,7 +153,10 @@ export class LabProcess {
     command: Name,
     ...args: Parameters<Commands[Name]>
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
-    if (!LabProcess.runningProcesses.has(this)) throw new Error('the lab is closed');
+    if (!LabProcess.runningProcesses.has(this))
+      throw new Error(
+        'the lab is closed; await every call before close() and before the test ends, or start a new lab',
+      );
 
     this.#pendingCommandCount += 1;
     this.#updateKeepAlive();
@@ -189,7 +200,12 @@ export class LabProcess {
     return new Promise((resolve) => {
       const handleExit = (): void => {
         LabProcess.runningProcesses.delete(this);
-        this.#rpc.$close(new Error("the lab's process has ended"));
+        this.#rpc.$close(
+          new Error(
+            "the lab's child process has ended, so the call cannot complete; look for an earlier error in the " +
+              "test's output",
+          ),
+        );
         for (const abortController of this.#abortControllersByCallId.values()) abortController.abort();
         resolve();
       };

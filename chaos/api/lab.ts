@@ -48,7 +48,7 @@ export interface LabNode extends NodeHandle {
    *   most `limitMs` milliseconds.
    * @returns The latest status, or null if the node does not respond.
    * @example
-   * const status = await lab.node('node-1').status({ waitFor: { sync_mode: 'HTTP' }, limitMs: 5_000 });
+   * const status = await lab.node('node-1').status({ waitFor: { role: 'leader' }, limitMs: 5_000 });
    */
   status(expectation?: {
     readonly waitFor: StatusFields;
@@ -169,7 +169,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
     if (matchingNode !== undefined) return matchingNode;
 
     const nodeNames = this.nodes.map((node) => node.name);
-    throw new RangeError(`there is no node ${name}, only ${nodeNames.join(', ')}`);
+    throw new RangeError(`there is no node ${name}; use one of these nodes: ${nodeNames.join(', ')}`);
   }
 
   /**
@@ -181,7 +181,11 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
    */
   async leader(): Promise<LabNode> {
     const leaderName = await this.#run.call('leader');
-    if (leaderName === null) throw new Error('the target has no `leader` probe');
+    if (leaderName === null)
+      throw new Error(
+        'leader() cannot find the leader, because the target has no `leader` probe; add that probe to the ' +
+          'target, or select a node by name with node()',
+      );
     return this.node(leaderName);
   }
 
@@ -398,7 +402,9 @@ export class LabBuilder<CustomStep = never> {
     if (earlierTarget === undefined) return this.#copyWith({ use: target });
 
     if ('plugin' in earlierTarget || 'plugin' in target)
-      throw new TypeError('a plug-in takes no other use()');
+      throw new TypeError(
+        'use() with a plug-in cannot be combined with another call of use(); remove one of the calls',
+      );
     return this.#copyWith({ use: mergeTargetFields(earlierTarget, target) });
   }
 
@@ -637,7 +643,10 @@ export class LabBuilder<CustomStep = never> {
 
     const previousRun = holder.process.latestRun;
     const isInUse = previousRun !== undefined && LabRun.openRuns.has(previousRun);
-    if (isInUse) throw new TypeError('a shared project has one lab at a time; close the other one');
+    if (isInUse)
+      throw new TypeError(
+        'a shared() project can run only one lab at a time; close the previous lab before you start another',
+      );
     return holder.process;
   }
 
@@ -653,10 +662,13 @@ export class LabBuilder<CustomStep = never> {
   ): LabBuilder<NewCustomStep> {
     // The arguments are checked at run time, because a test in JavaScript has no type checks.
     if (typeof name !== 'string' || definition === undefined)
-      throw new TypeError('give a name, and then the definition');
+      throw new TypeError(
+        `cannot add to the ${kind}: pass a name as the first argument and the definition as the second`,
+      );
 
     const earlierDefinitions = this.#extensions[kind] ?? {};
-    if (Object.hasOwn(earlierDefinitions, name)) throw new TypeError(`${name} is among the ${kind} already`);
+    if (Object.hasOwn(earlierDefinitions, name))
+      throw new TypeError(`the name ${name} is already used by one of the ${kind}; choose another name`);
 
     const definitions = { ...earlierDefinitions, [name]: definition };
     const extensions = { ...this.#extensions, [kind]: definitions };

@@ -199,7 +199,9 @@ export class Link<FaultHandle> {
     const isValidMatch =
       typeof match === 'function' || typeof match === 'string' || typeof match?.source === 'string';
     if (!isValidMatch)
-      return Promise.reject(new TypeError('match must be a text, a regular expression or a function'));
+      return Promise.reject(
+        new TypeError('the option `match` must be a string, a regular expression or a function'),
+      );
 
     return this.#inject({ ...otherOptions, ...this.#toMatchFields(match), ...effect });
   }

@@ -30,5 +30,5 @@ it('refuses fields together with a plug-in', () => {
 
 it('lets no second check replace the first', () => {
   const builder = Lab.compose('compose.yml').check('stock', () => false);
-  expect(() => builder.check('stock', () => true)).toThrow('stock is among the checks already');
+  expect(() => builder.check('stock', () => true)).toThrow('stock is already used by one of the checks');
 });

@@ -48,7 +48,7 @@ export async function checkProbeMatrix(
 
     if (attempt >= MAX_ATTEMPTS) {
       const descriptions = unexpectedResults.map((result) => result.description);
-      return { claim: `probes found: ${descriptions.join('; ')}`, holds: false };
+      return { claim: `connection probes had unexpected results: ${descriptions.join('; ')}`, holds: false };
     }
   }
 }

@@ -77,7 +77,7 @@ async function cleanEngineIfAvailable(force: boolean, print: (line: string) => v
   });
 
   if (engine === null) {
-    print('no Docker engine answers: nothing to clean there');
+    print('no Docker engine responds, so no containers, networks or volumes were removed');
     return { removedCount: 0, remainingCount: 0 };
   }
   return cleanEngine(engine, force, print);
@@ -96,7 +96,7 @@ async function cleanProcessesAndDirectories(
     const directory = path.join(os.tmpdir(), directoryName);
     const runFile = readRunFile(directory);
     if (runFile === null) {
-      print(`${directory} is not marked as the lab's, left alone`);
+      print(`${directory} was not removed, because it is not marked as a directory of the lab`);
       continue;
     }
 
@@ -130,10 +130,10 @@ function findReasonToKeep(owner: RunOwner): string | null {
   // A process id from another machine or PID namespace cannot be checked here.
   const wasStartedElsewhere = owner.pidSpace !== null && owner.pidSpace !== PID_SPACE;
   if (wasStartedElsewhere)
-    return 'was started on another machine or in another container, left alone (--force removes all runs)';
+    return 'was started on another machine or in another container, so it was not removed (--force removes all runs)';
 
   const labPid = owner.harness;
-  return isProcessAlive(labPid) ? 'is still running, left alone' : null;
+  return isProcessAlive(labPid) ? 'is still running, so it was not removed (--force removes all runs)' : null;
 }
 
 function isProcessAlive(pid: number): boolean {

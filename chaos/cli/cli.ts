@@ -41,32 +41,40 @@ const OPTIONS = {
   ).choices(['containers', 'processes', 'simulated']),
   target: new Option(
     '--target <file>',
-    'the system to break: a target file, or a module that exports a Target',
+    'the system under test: a target file, or a module that exports a Target',
   ),
-  nodes: createWholeNumberOption('--nodes <n>', "number of nodes; default: the target's", 1, 20),
-  rounds: createWholeNumberOption('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
+  nodes: createWholeNumberOption('--nodes <n>', 'number of nodes (default: set by the target)', 1, 20),
+  rounds: createWholeNumberOption('--rounds <n>', 'how many times the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on (no limit)',
+    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep runs (no limit)',
   ).argParser(parseDurationMs),
   seed: createWholeNumberOption(
     '--seed <n>',
-    'decides which nodes are hit, and when; default random',
+    'seed that determines which nodes get faults, and when (default: random)',
     0,
     0xffff_ffff,
   ),
-  results: new Option('--results <directory>', 'for reports').default('chaos-results'),
-  json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
-  strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over many rounds'),
+  results: new Option('--results <directory>', 'directory for the results and reports of runs').default(
+    'chaos-results',
+  ),
+  json: new Option(
+    '--json',
+    'print the result as one JSON document on stdout, and all other output on stderr',
+  ),
+  strictTiming: new Option(
+    '--strict-timing',
+    'enforce the time limits (such as for recovery) on real nodes, over many rounds',
+  ),
   full: new Option(
     '--full',
     "run the default target's whole gate, not only its quick scenarios; --target and --shard imply it",
   ),
-  quick: new Option('--quick', 'removed; the gate responds with what to type instead').hideHelp(),
+  quick: new Option('--quick', 'no longer supported; the quick gate is the default').hideHelp(),
   verbose: new Option('--verbose', 'also print every step, as in steps.log, and the tables of the report'),
   shard: new Option(
     '--shard <index/count>',
-    'only this part of the gate or the sweep, such as 2/3, for one of several CI jobs',
+    'run only this part of the gate or the sweep, such as 2/3, to split the work among CI jobs',
   ).argParser(parseShard),
   failFast: new Option('--fail-fast', 'stop at the first scenario or finding that prevents a pass'),
   allowSkip: new Option(
@@ -76,13 +84,13 @@ const OPTIONS = {
   runs: createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 200).default(20),
   repeats: createWholeNumberOption(
     '--repeats <n>',
-    'how often a shrunk failure is played again',
+    'how many times a minimized failure is run again, to check that it reproduces',
     1,
     50,
   ).default(5),
   faults: new Option(
     '--faults <kinds...>',
-    `only these faults; a plug-in may add to ${BUILT_IN_FAULT_VARIANTS.join(', ')} (default: all)`,
+    `inject only these faults: any of ${BUILT_IN_FAULT_VARIANTS.join(', ')}, or those of a plug-in (default: all)`,
   ),
   var: new Option(
     '--var <name=value...>',
@@ -90,35 +98,53 @@ const OPTIONS = {
   ),
   module: new Option(
     '--module <file>',
-    "the workload: a module that exports `workloads`, as a target's does",
+    'the workload: a module that exports `workloads`, like the `module` of a target file',
   ),
   command: new Option(
     '--command <line>',
-    'the workload: a command such as "npm test", run again and again',
+    'the workload: a command such as "npm test", which is run repeatedly',
   ).conflicts('module'),
-  only: new Option('--only <points...>', 'only these points (default: all)').choices([
-    'message',
-    'syscall',
-    'service',
-  ]),
-  resume: new Option('--resume <directory>', 'go on with that sweep, such as chaos-results/latest'),
-  key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(SIGNING_KEY_FILE),
-  out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; others: resilience)'),
-  profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(collectValues),
-  envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(collectValues),
-  start: new Option('--no-start', 'guess from the files alone'),
+  only: new Option(
+    '--only <points...>',
+    'inject faults only at these kinds of points (default: all)',
+  ).choices(['message', 'syscall', 'service']),
+  resume: new Option(
+    '--resume <directory>',
+    'continue the sweep whose results are in this directory, such as chaos-results/latest',
+  ),
+  key: new Option('--key <file>', 'Ed25519 private key that signs the pack; created on first use').default(
+    SIGNING_KEY_FILE,
+  ),
+  out: new Option(
+    '--out <path>',
+    'output path (default: <run>.evidence.tar.gz for pack, the directory resilience for other commands)',
+  ),
+  profile: new Option(
+    '--profile <name>',
+    'Compose profile to enable, as for docker compose; may be repeated',
+  ).argParser(collectValues),
+  envFile: new Option(
+    '--env-file <file>',
+    'environment file, as for docker compose; may be repeated',
+  ).argParser(collectValues),
+  start: new Option('--no-start', 'do not start the project; infer the target from the compose files alone'),
   startLimit: new Option(
     '--start-limit <time>',
     'how long the services may take to start, up to 10m',
   ).argParser(parseDurationMs),
-  trust: new Option('--trust <fingerprint>', 'refuse packs that this key has not signed').argParser(
-    parseFingerprint,
+  trust: new Option(
+    '--trust <fingerprint>',
+    'refuse the pack unless the key with this fingerprint has signed it',
+  ).argParser(parseFingerprint),
+  workload: new Option(
+    '--workload <name>',
+    'the workload to export: registers, a single register (such as register-a), set or bank',
+  ).default('registers'),
+  wholeGate: new Option(
+    '--whole-gate',
+    'exit with code 2 unless the pack contains every scenario of the gate',
   ),
-  workload: new Option('--workload <name>', 'registers, one of them (register-a), set or bank').default(
-    'registers',
-  ),
-  wholeGate: new Option('--whole-gate', 'exit with 2 unless the pack has every scenario of the gate'),
-  force: new Option('--force', 'also remove resources of running runs'),
+  force: new Option('--force', 'also remove the resources of runs that are still in progress'),
 };
 
 /**
@@ -189,7 +215,8 @@ const RUN_OPTION_NAMES = ['cluster', 'target', 'nodes', 'seed', 'results', 'json
 /** All commands. Each key is the command's name followed by its arguments, in Commander's syntax. */
 const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   gate: {
-    description: "run a target's resilience gate (default command)",
+    description:
+      "run a target's resilience gate: the scenarios that every change must pass (default command)",
     options: [...RUN_OPTION_NAMES, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
     createCommand: createGateCommand,
   },
@@ -206,7 +233,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   'explore [compose-files...]': {
     description:
-      'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
+      'search for faults that violate a claim; minimize a failure, and write it as a scenario and a jest test',
     options: [
       'target',
       'duration',
@@ -224,7 +251,8 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   'sweep [compose-files...]': {
     description:
-      'record every message, flush and service of a clean run, break each once, and write a test for each finding',
+      'record every message, disk flush and service of a fault-free run, inject a fault at each, and write a ' +
+      'test for each failure',
     options: [
       'target',
       'module',
@@ -289,7 +317,8 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     }),
   },
   'target <check|schema> [file]': {
-    description: 'check a target, and start nothing; `target schema [scenario]` prints a JSON Schema',
+    description:
+      'validate a target without starting anything; `target schema [scenario]` prints a JSON Schema',
     options: ['json'],
     createCommand: createTargetCommand,
   },
@@ -305,7 +334,8 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     }),
   },
   'verify <pack>': {
-    description: 'check a pack offline: signature and hashes, then every checker again on its history',
+    description:
+      'verify a pack offline: check its signature and hashes, then run every checker again on its history',
     options: ['trust', 'wholeGate', 'target'],
     createCommand: (values, [pack = '']) => ({
       command: 'verify',
@@ -318,12 +348,12 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   },
   doctor: {
     description:
-      'start a small compose service, try each kind of fault on it, and say what to do about problems',
+      'check this machine: start a small compose service, try each kind of fault on it, and suggest fixes',
     options: ['json'],
     createCommand: (values) => ({ command: 'doctor', target: chooseTarget(values) }),
   },
   clean: {
-    description: 'remove what killed runs left behind',
+    description: 'remove the containers, processes and other resources that killed runs left behind',
     options: ['force'],
     createCommand: (values) => ({ command: 'clean', force: values.force ?? false }),
   },
@@ -331,8 +361,8 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
 
 /** The text at the end of every help page. */
 export const EXIT_CODES_HELP = `
-Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
-            or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
+Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault could not be verified, or a check had too little data)
+            or unsupported, 3 lab error or invalid usage, 130 interrupted`;
 
 /**
  * Parses the command-line arguments. If they request the help or the version, the result is the command `help` with the
@@ -381,7 +411,7 @@ export function createLabProgram(
     .version(manifest.version)
     .option(
       '--default-target <file>',
-      'for scripts, as the first option: the target if the command names none',
+      'for scripts: the target to use if the command has no --target; must be the first option',
     )
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .configureOutput({ writeOut, writeErr: () => undefined })
@@ -416,7 +446,8 @@ function insertDefaultCommand(args: readonly string[]): readonly string[] {
 
 function toUsageError(error: CommanderError): UsageError {
   // Commander fails with this code if it has no command to run or to describe, and shows the general help instead.
-  if (error.code === 'commander.help') return new UsageError('unknown command; see --help');
+  if (error.code === 'commander.help')
+    return new UsageError('unknown command; use --help to list the commands');
 
   const oneLineMessage = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
   return new UsageError(oneLineMessage);
@@ -438,7 +469,8 @@ function createRunCommand(values: OptionValues, args: readonly string[], seed: n
   // The scenario may be left out with an explicit --target, which then runs the first scenario of its gate.
   const scenario = args[0] ?? null;
   const usesDefaultTarget = values.target === undefined && values.defaultTarget !== undefined;
-  if (scenario === null && usesDefaultTarget) throw new UsageError('run needs a scenario; `list` names them');
+  if (scenario === null && usesDefaultTarget)
+    throw new UsageError(`run needs a scenario name or file; \`${LAB_COMMAND} list\` shows the names`);
 
   return {
     command: 'run',
@@ -454,7 +486,9 @@ function createExploreCommand(values: OptionValues, composeFiles: readonly strin
   const hasComposeFiles = composeFiles.length > 0;
   const hasTargetOrCluster = values.target !== undefined || values.cluster !== undefined;
   if (hasComposeFiles && hasTargetOrCluster)
-    throw new UsageError('compose files go with neither --target nor --cluster');
+    throw new UsageError(
+      'compose files cannot be combined with --target or --cluster; leave out the files or those options',
+    );
 
   return {
     command: 'explore',
@@ -476,7 +510,10 @@ function createSweepCommand(values: OptionValues, composeFiles: readonly string[
   const hasTarget = values.target !== undefined;
   if (!hasTarget && !hasWorkload) throw new UsageError('sweep needs --target, --module or --command');
   if (hasTarget && (hasWorkload || composeFiles.length > 0))
-    throw new UsageError('a target names its own compose files, and its `module` or `command`');
+    throw new UsageError(
+      '--target cannot be combined with compose files, --module or --command; set `compose`, and `module` or ' +
+        '`command`, in the target file instead',
+    );
 
   return {
     command: 'sweep',
@@ -503,12 +540,14 @@ function createTargetCommand(values: OptionValues, args: readonly string[]): Com
   if (subcommand === 'check' && argument !== undefined) return { command: 'target-check', target: argument };
 
   if (subcommand === 'schema') {
-    if (values.json) throw new UsageError('a schema is JSON already; leave out --json');
+    if (values.json) throw new UsageError('`target schema` always prints JSON; leave out --json');
     if (argument === undefined || argument === 'scenario')
       return { command: 'target-schema', fileKind: argument ?? 'target' };
   }
 
-  throw new UsageError('use target check <file>, target schema or target schema scenario');
+  throw new UsageError(
+    'invalid arguments; use `target check <file>`, `target schema` or `target schema scenario`',
+  );
 }
 
 /** Collects the options that all commands that start a cluster have in common. */
@@ -558,7 +597,7 @@ function parseVariables(assignments: readonly string[]): Record<string, string> 
 
 function parseAssignment(text: string): readonly [name: string, value: string] {
   const match = /^([^=]+)=(.*)$/s.exec(text);
-  if (match === null) throw new UsageError(`--var must be like name=value, not ${text}`);
+  if (match === null) throw new UsageError(`--var must have the form name=value, not ${text}`);
 
   const [, name = '', value = ''] = match;
   return [name, value];
@@ -575,7 +614,9 @@ function parseShard(text: string): GateFlags['shard'] {
     const [index = 0, count = 0] = text.split('/').map(Number);
     if (index >= 1 && index <= count) return { index, count };
   }
-  throw new InvalidArgumentError('It must be like 2/3: the second of three parts.');
+  throw new InvalidArgumentError(
+    'It must have the form index/count, such as 2/3 for the second of three parts.',
+  );
 }
 
 /** Parses a duration such as `90s`, `20m` or `2h`, and returns it in milliseconds. */
@@ -586,7 +627,7 @@ function parseDurationMs(text: string): number {
     const seconds = Number(amount) * (SECONDS_BY_UNIT[unit] ?? 1);
     if (seconds >= 1 && seconds <= MAX_DURATION_SECONDS) return seconds * 1_000;
   }
-  throw new InvalidArgumentError('It must be like 90s, 20m or 2h, up to 24h.');
+  throw new InvalidArgumentError('It must be a duration such as 90s, 20m or 2h, up to 24h.');
 }
 
 /** Parses a key's fingerprint. Upper case, colons and spaces are accepted, because `openssl` and people use them. */

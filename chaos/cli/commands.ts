@@ -117,7 +117,10 @@ async function loadTargetForCommand(
 ): Promise<Target> {
   const { command: commandName, target: targetFile, backend, nodes: nodeCount, strictTiming } = options;
   if (targetFile === undefined)
-    throw new UsageError(`${commandName} needs --target FILE; \`${LAB_COMMAND} new\` writes one`);
+    throw new UsageError(
+      `${commandName} needs --target FILE, which describes the system under test; \`${LAB_COMMAND} new\` ` +
+        'creates such a file',
+    );
 
   const target = await loadFile(targetFile);
 
@@ -130,20 +133,26 @@ async function loadTargetForCommand(
   if (hasTooFewNodes) throw new UsageError(`--nodes must be at least ${minNodeCount}, not ${nodeCount}`);
 
   if (strictTiming === true && target.countStrictRounds === undefined)
-    throw new UsageError('this target has no time budgets; leave out --strict-timing');
+    throw new UsageError(
+      'this target defines no time limits for --strict-timing to enforce; leave out --strict-timing',
+    );
 
   return target;
 }
 
 async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
-    throw new UsageError(`${command.target} has no gate; use run with a scenario`);
+    throw new UsageError(
+      `${command.target} has no gate (a list of scenarios that must pass); add \`gate\` to the target, or run ` +
+        'a single scenario with the command `run`',
+    );
 
   const options = { ...toGateOptions(command, target, signal), verbose: command.verbose };
   // Several scenarios may share one run, of which they are the parts.
   const plannedRuns = planGateRuns(options);
   const scenarioCount = plannedRuns.flatMap((plannedRun) => plannedRun.parts).length;
-  if (scenarioCount === 0) throw new UsageError('this shard has no scenario; use fewer shards');
+  if (scenarioCount === 0)
+    throw new UsageError('this shard has no scenario to run; use a smaller count in --shard');
 
   print(describeGatePlan(command, scenarioCount));
   const failedSimulation = await runGateInSimulatorFirst(options);
@@ -193,12 +202,13 @@ async function performRun(command: RunCommand, target: Target, signal: AbortSign
   const baseScenario = entry.scenario;
   if (durationMs !== null && baseScenario.isRandom !== true)
     throw new UsageError(
-      `only random scenarios take --duration; use --rounds to make ${baseScenario.name} longer`,
+      `only random scenarios accept --duration; use --rounds to make ${baseScenario.name} longer`,
     );
 
   // Only a scenario that accepts variables has the method `applyVariables`.
   const scenario = variables === undefined ? baseScenario : baseScenario.applyVariables?.(variables);
-  if (scenario === undefined) throw new UsageError(`${baseScenario.name} takes no --var`);
+  if (scenario === undefined)
+    throw new UsageError(`the scenario ${baseScenario.name} has no variables; leave out --var`);
 
   // The scenario runs with the same options as in the gate, except for those that the user has overridden.
   const optionsInGate = createGateRunOptions({ ...entry, scenario }, toGateOptions(command, target, signal));
@@ -248,8 +258,13 @@ function selectScenarioEntry(target: Target, command: RunCommand): GateEntry {
   }
 
   const knownNames = new Set(entries.map((entry) => entry.scenario.name));
-  const problem = nameOrFile === null ? 'the target has no gate' : `unknown scenario ${nameOrFile}`;
-  throw new UsageError(`${problem}; name a file, or one of ${[...knownNames].join(', ')}`);
+  const problem =
+    nameOrFile === null
+      ? 'no scenario was given, and the target has no gate to take a scenario from'
+      : `unknown scenario ${nameOrFile}`;
+  throw new UsageError(
+    `${problem}; pass a scenario file, or one of these names: ${[...knownNames].join(', ')}`,
+  );
 }
 
 /** A missing file with a YAML or JSON extension also counts, so that the user gets an error about the file. */
@@ -283,7 +298,8 @@ async function performExplore(command: ExploreCommand, signal: AbortSignal): Pro
 async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...createRuntimeOptions(command.results, signal) };
   const targetFile = command.target ?? (await generateTargetFile(options));
-  if (isTargetModule(targetFile)) throw new UsageError('sweep needs a target file, not a module');
+  if (isTargetModule(targetFile))
+    throw new UsageError('sweep needs a target file, not a module; pass a YAML file to --target');
 
   const targetDescription = await readTargetDescription(targetFile);
   const target = createTargetFromDescription(targetDescription, SWEEP_STABLE_MS);
@@ -316,7 +332,8 @@ async function generateTargetFile(
   const targetFile = path.join(options.outputDirectory, 'target.yml');
   if (existsSync(targetFile))
     throw new UsageError(
-      `${targetFile} exists; ${options.command} it with --target, or choose another --out`,
+      `${targetFile} already exists; to use it, run ${options.command} with --target ${targetFile}, or ` +
+        'choose another directory with --out',
     );
 
   const writtenFiles = await scaffold(options.compose, options.outputDirectory, options);
@@ -344,7 +361,9 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const { verdict } = storedResults;
   const failedCheckers = listFailedCheckers(storedResults);
   if (verdict !== 'fail' || failedCheckers.length === 0)
-    throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
+    throw new UsageError(
+      `only a run with a failed check can be shrunk, and this run has the verdict ${verdict}; choose another run`,
+    );
 
   const target = await loadTargetForStoredRun(command, storedResults);
   const shrinkDirectory = path.join(path.resolve(command.results), `shrink-${createRunId()}`);
@@ -413,7 +432,8 @@ async function loadTargetForStoredRun(
 
   const expectedName = toSafeLine(storedResults.target);
   throw new UsageError(
-    `${commandName} needs --target FILE for the target ${expectedName}. A target runs code, so name one that you trust`,
+    `${commandName} needs --target FILE for the target ${expectedName}. A target file can run code, so pass ` +
+      'only a file that you trust',
   );
 }
 

@@ -48,7 +48,8 @@ const PROJECT_LAYOUT = { nodes: ['server-1', 'server-2'], ports: ['http'] };
 const EVIDENCE_POLLING = { everyMs: 200, budgetMs: 5_000 };
 
 /** The advice for a check that fails although the engine has all the features that the check needs. */
-const GENERAL_REMEDY = 'close busy programs and run doctor again; if that does not help, update the engine';
+const GENERAL_REMEDY =
+  'close programs that use much CPU and run doctor again; if that does not help, update the Docker engine';
 
 /**
  * Runs the checks and reports each result. The checks are named `service` (the project starts), `connection` (the lab
@@ -93,7 +94,7 @@ export async function runFaultTrials(
   };
 
   try {
-    const startRemedy = 'check that `docker compose up` works here';
+    const startRemedy = 'check that `docker compose up` works on this machine';
     const hasStarted = await runCheck('service', startRemedy, () => startCluster(cluster));
     if (!hasStarted) return;
 
@@ -144,7 +145,7 @@ async function connectToCluster(cluster: TargetCluster): Promise<string> {
   await waitUntilReady(cluster);
   return cluster.features.hasLocalPorts
     ? 'through published ports'
-    : "through tunnels, because the engine's ports are not on this loopback";
+    : "through tunnels, because the engine's published ports are not reachable on localhost";
 }
 
 async function waitUntilReady(cluster: TargetCluster): Promise<void> {
@@ -168,7 +169,10 @@ async function injectAndHeal(kind: FaultKind, spec: FaultSpec, cluster: TargetCl
   const failedHealingClaim = findFailedClaim(await fault.heal());
 
   const failedClaim = failedEffectClaim ?? failedHealingClaim;
-  if (failedClaim !== null) throw new Error(`this is not true: ${failedClaim}`);
+  if (failedClaim !== null)
+    throw new Error(
+      `could not verify the fault's effect or its removal; this check did not pass: ${failedClaim}`,
+    );
 
   await waitUntilReady(cluster);
   return 'supported';
@@ -182,6 +186,8 @@ function findFailedClaim(evidence: Evidence): string | null {
 
 function diagnoseCleanUp(leftovers: readonly string[]): Diagnosis {
   const ok = leftovers.length === 0;
-  const detail = ok ? 'nothing is left' : `${leftovers.join(', ')} stayed behind; run the command clean`;
+  const detail = ok
+    ? 'all test resources were removed'
+    : `could not remove ${leftovers.join(', ')}; run the command \`clean\``;
   return { what: 'clean-up', ok, detail };
 }

@@ -82,7 +82,9 @@ async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<Cont
 /** Reports and returns whether the gate (the scenarios that every change must pass) may run without an engine. */
 function checkProcessFallback(report: (diagnosis: Diagnosis) => void): boolean {
   const ok = !isEngineRequired();
-  const detail = ok ? 'runs on processes, not containers' : 'needs an engine, because CI is set';
+  const detail = ok
+    ? 'runs on processes, not containers'
+    : 'needs a Docker engine, because the environment variable CI is set';
   report({ what: 'gate', ok, detail });
   return ok;
 }
@@ -96,7 +98,7 @@ async function checkCompose(report: (diagnosis: Diagnosis) => void, signal: Abor
   } catch {
     signal.throwIfAborted();
     const remedy = 'install the docker command and its Compose plugin';
-    report({ what: 'compose', ok: false, detail: `\`docker compose\` does not run; ${remedy}` });
+    report({ what: 'compose', ok: false, detail: `\`docker compose\` does not work; ${remedy}` });
     return false;
   }
 }

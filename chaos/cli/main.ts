@@ -116,17 +116,19 @@ function watchForInterruptions(): InterruptionWatcher {
     process.on(signalName, () => {
       if (!controller.signal.aborted) {
         signalledAt = performance.now();
-        console.error(`${signalName}: cleaning up (press again to leave at once)`);
+        console.error(`${signalName}: cleaning up (press Ctrl-C again to exit immediately)`);
         controller.abort(new Error('interrupted'));
       } else if (performance.now() - signalledAt > DUPLICATE_SIGNAL_WINDOW_MS) {
-        console.error(`again: leaving at once; \`${LAB_COMMAND} clean\` removes what is left`);
+        console.error(
+          `interrupted again: exiting immediately; run \`${LAB_COMMAND} clean\` to remove what is left`,
+        );
         process.exit(EXIT_CODES.interrupted);
       }
     });
   }
 
   // The program that reads the lab's output may exit early, as in `chaos gate | head`.
-  process.stdout.on('error', () => controller.abort(new Error('nobody reads the output')));
+  process.stdout.on('error', () => controller.abort(new Error('standard output was closed')));
 
   // A user's module may throw in a callback. Node would then exit without a clean-up and with the exit code 1, which
   // would wrongly mean that the system under test has failed.
@@ -147,7 +149,7 @@ function handleUncaughtException(error: Error, controller: AbortController): voi
   // then exits by itself with this exit code. Otherwise the timer ends the process.
   process.exitCode = EXIT_CODES.error;
   const timer = setTimeout(() => {
-    console.error(`chaos: the clean-up hangs; \`${LAB_COMMAND} clean\` removes what is left`);
+    console.error(`chaos: the clean-up timed out; run \`${LAB_COMMAND} clean\` to remove what is left`);
     endProcess(EXIT_CODES.error);
   }, CLEAN_UP_TIMEOUT_MS);
   timer.unref();

@@ -31,7 +31,7 @@ export async function runWithProcessFallback(
   const exitCode = await perform({ ...command, backend: 'processes' });
 
   const outcome = exitCode === EXIT_CODES.pass ? 'PASSED' : 'NOT PASSED';
-  console.log(`${outcome} on processes, not containers: no Docker engine answered.`);
+  console.log(`${outcome} on processes, not containers: no Docker engine responded.`);
   return exitCode;
 }
 

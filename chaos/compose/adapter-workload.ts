@@ -75,14 +75,16 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
   return {
     start: async () => {
       clients.start({ hasBank: hasBankClaim });
-      await cluster.waitForPrecondition('no request succeeds', async () => clients.findStartupProblem());
+      await cluster.waitForPrecondition("the clients' requests were still failing", async () =>
+        clients.findStartupProblem(),
+      );
       if (adapter === null) return;
 
       const problem = await waitForNoProblem(OVERWRITE_LIMIT_MS, () => clients.findOverwriteProblem(adapter));
       if (problem !== null) {
         throw new NotSteadyError(
-          `${problem}. The adapter's write must overwrite a key; for a system that only adds, ` +
-            'write a workload with submit and list',
+          `${problem}. The adapter's write must overwrite an existing key. If the system can only add data, ` +
+            'replace the adapter with a workload that has the functions submit and list',
         );
       }
     },
@@ -101,7 +103,7 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
 
     readFinal: async () => {
       if (adapter === null) return;
-      context.reportProgress('final reads');
+      context.reportProgress('reading the final data from every node');
 
       // Read all nodes repeatedly, until they return the same data or the time is over.
       let lastReadbacks: readonly Readback[] = [];
@@ -110,7 +112,7 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
         lastReadbacks = await Promise.all(
           servers.map((node) => clients.readFinalState(node, adapter, deadline)),
         );
-        return clients.haveNodesConverged(lastReadbacks) ? null : 'the nodes differ';
+        return clients.haveNodesConverged(lastReadbacks) ? null : 'the nodes return different data';
       });
       signal.throwIfAborted();
 

@@ -25,20 +25,22 @@ const QUOTED_END_CHARS = MAX_QUOTED_CHARS - QUOTED_START_CHARS;
 
 const WRITE_FIELDS = {
   ...PROBE_FIELDS,
-  refused: Pattern.optional().describe('certainly nothing was written'),
+  refused: Pattern.optional().describe('a pattern for responses which guarantee that nothing was written'),
 };
 const WriteProbe = z.strictObject(WRITE_FIELDS).refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE);
 
 const CompareAndSwapProbe = z
   .strictObject({
     ...WRITE_FIELDS,
-    mismatch: Pattern.optional().describe('the key had another value than {{from}}'),
+    mismatch: Pattern.optional().describe(
+      'a pattern for responses which mean that the value of the key was not {{from}}',
+    ),
   })
   .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE);
 
 /** The fields that specify how to extract a value from a response. */
 const EXTRACTION_FIELDS = {
-  value: Pattern.describe('its first group is the value'),
+  value: Pattern.describe('a pattern whose first capture group is the value'),
   decode: z.literal('base64').optional(),
 };
 
@@ -48,7 +50,7 @@ export const AdapterProbes = z.strictObject({
     .strictObject({
       ...PROBE_FIELDS,
       ...EXTRACTION_FIELDS,
-      missing: Pattern.describe('the key has no value'),
+      missing: Pattern.describe('a pattern for responses which mean that the key has no value'),
     })
     .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE),
   write: WriteProbe,
@@ -59,7 +61,12 @@ export const AdapterProbes = z.strictObject({
     .optional(),
   transfer: WriteProbe.optional(),
   balances: z
-    .strictObject({ ...PROBE_FIELDS, value: Pattern.describe('each match: an account, and its balance') })
+    .strictObject({
+      ...PROBE_FIELDS,
+      value: Pattern.describe(
+        'a pattern that matches once per account, and captures the account name and then its balance',
+      ),
+    })
     .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE)
     .optional(),
 });

@@ -23,9 +23,11 @@ export const RECOVERY_CHECKS: TargetWorkload = {
   name: 'recovery',
   claims: {
     availability: Budget.describe(
-      'longest time without an acknowledged write, or a call or probe that is ok',
+      'the longest allowed time without an acknowledged write, a successful call or a successful probe',
     ),
-    recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
+    recovery: Budget.describe(
+      'the longest allowed time from the end of a fault until all nodes are ready and serve requests',
+    ),
   },
   createCheckers: (claims) => {
     const checkers: Checker[] = [];
@@ -54,13 +56,14 @@ const neededChecker: Checker = {
       },
       evaluate: () => {
         if (unneededNodes.length === 0) {
-          return createFinding([], 'no fault hit only services that the calls left alone');
+          return createFinding([], "every fault affected a service that the clients' calls depend on");
         }
 
         const nodeList = unneededNodes.join(', ');
         return createUnknownFinding(
-          `no call needed ${nodeList}, so faults there prove nothing. Point \`steady\` at a page that ` +
-            'uses it, or add such a call to a workload. The claim `needed: false` switches this off',
+          `no call needed ${nodeList}, so injecting faults there tested nothing. Set \`steady\` in the ` +
+            `target file to a request that depends on ${nodeList}, or add such a call to a workload. To ` +
+            'turn this check off, set `needed: false` under `claims`',
         );
       },
     };
@@ -70,7 +73,12 @@ const neededChecker: Checker = {
 /** The claim `needed` and its checker. The claim states that each fault affects a service that the clients need. */
 export const NEEDED_CHECKS: TargetWorkload = {
   name: 'needed',
-  claims: { needed: z.boolean().optional().describe('each fault hits a service that the calls need') },
+  claims: {
+    needed: z
+      .boolean()
+      .optional()
+      .describe("requires that each fault affects a service that the clients' calls depend on"),
+  },
   createCheckers: (claims) => ('needed' in claims ? [neededChecker] : []),
   open: () => null,
 };

@@ -142,7 +142,9 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   ): string | null {
     const project = this.#composeProject;
     const missingIfUnprepared: MissingCapabilities = {
-      clock: 'it was started without a clock of its own; a test needs prepareFor',
+      clock:
+        'the container was started without an adjustable clock. In a test, ' +
+        'pass the step to prepareFor() before start()',
     };
 
     const nodes = this.nodes.filter((node) => nodeNames.includes(node.name));
@@ -208,13 +210,17 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       const isJob = exitCode === 0 && (status === 'exited' || isRestartingUnexpectedly);
       if (isJob) {
         throw new NotSteadyError(
-          `${node.name} ended with 0 before any fault, so it is a job. Remove it from the target's services and steps`,
+          `${node.name} exited with code 0 before any fault was injected, so it seems to be a one-off job. ` +
+            "Remove it from `services` in the target file and from the scenario's steps",
         );
       }
 
       if (status === 'exited') {
         const logTail = getLogTail(await node.readLogs());
-        throw new NotSteadyError(`${node.name} ended with ${exitCode} before any fault: ${logTail}`);
+        throw new NotSteadyError(
+          `${node.name} exited with code ${exitCode} before any fault was injected. Check that it ` +
+            `starts with \`docker compose up\`. Its log ends with: ${logTail}`,
+        );
       }
     }
   }
@@ -240,7 +246,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
     if (problem !== null) {
       throw new NotSteadyError(
-        `${failureSummary} after ${budgetMs / 1000} s: ${problem}. The target's start-limit sets this time`,
+        `${failureSummary} after ${budgetMs / 1000} s: ${problem}. No fault had been injected yet. If the ` +
+          'project needs more time to start, raise `start-limit` in the target file',
       );
     }
   }
@@ -297,7 +304,11 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       budgetMs: LEADER_LIMIT_MS,
       signal,
     });
-    if (leader === null) throw new FaultError('there is no single leader');
+    if (leader === null)
+      throw new FaultError(
+        'there is no single leader: the `leader` probe of the target file must succeed on ' +
+          'exactly one node. Check the probe and the logs of the nodes',
+      );
     return leader;
   }
 
@@ -317,7 +328,11 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     for (const { name, disk } of this.nodes) {
       // The result is undefined for a node without a disk.
       const hasFiles = await disk?.flush();
-      if (hasFiles === false) throw new FaultError(`${name} has no files on its disk`);
+      if (hasFiles === false)
+        throw new FaultError(
+          `${name} has no files on its disk, so a disk fault would test nothing. Check that \`disk\` ` +
+            'in the target file is the directory where the service stores its data',
+        );
     }
   }
 
@@ -336,7 +351,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       const serviceReplicas = replicas.filter((replica) => replica.serviceName === serviceName);
       const createdCount = serviceReplicas.length;
       if (createdCount !== service.replicas) {
-        throw new BadFileError(`compose created ${createdCount} of ${serviceName}, not ${service.replicas}`);
+        throw new BadFileError(
+          `Docker Compose created ${createdCount} containers for the service ${serviceName}, but the target file ` +
+            `expects ${service.replicas}. Check \`replicas\` in the target file and the compose file`,
+        );
       }
 
       const onDeath = (death: Death): void => this.#handleDeath(death, service);
@@ -363,9 +381,13 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
     const port = this.#chooseProxyPort(node, role);
     await proxy.listen(port).catch((cause: unknown) => {
-      throw new BadFileError(`the command needs the port ${port}, which is in use; stop your project first`, {
-        cause,
-      });
+      throw new BadFileError(
+        `the workload command needs the port ${port}, which is already in use on this machine. If ` +
+          'your project is running, stop it first with `docker compose down`',
+        {
+          cause,
+        },
+      );
     });
   }
 
@@ -510,7 +532,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       const needsNewDisk = this.disks.findByVolume(volume) === null;
       // Replacing a volume replaces the container, and the new container cannot keep its place in a shared network.
       if (needsNewDisk && node.networkOwner.namespaceSharers.length > 0) {
-        throw new FaultError(`${node.name} shares a network, so its disk must be a named volume`);
+        throw new FaultError(
+          `${node.name} shares a network with another container, so the lab cannot recreate it with a ` +
+            'new disk. Mount a named volume at its `disk` path in the compose file',
+        );
       }
 
       const newVolume = needsNewDisk ? await this.disks.create() : null;

@@ -60,8 +60,9 @@ export async function exportHistory(runDirectory: string, workloadName: string):
   if (operations === undefined) {
     throw new UsageError(
       workloads.size === 0
-        ? 'only a run of a --target with an adapter has a history that fits the checkers of Jepsen'
-        : `this run has no workload ${workloadName}, only ${[...workloads.keys()].join(', ')}`,
+        ? "this run cannot be exported for Jepsen's checkers, because it has no reads or writes of " +
+            'an adapter. Export a run whose --target file defines an adapter'
+        : `this run has no workload ${workloadName}. Set --workload to one of: ${[...workloads.keys()].join(', ')}`,
     );
   }
 
@@ -89,7 +90,7 @@ export async function createStarterFiles(
   console.log(`wrote ${[targetFile, ...otherFiles].join(' and ')}`);
 
   await checkTarget(targetFile);
-  console.log(`Read both, then run: ${LAB_COMMAND} run --target ${targetFile}`);
+  console.log(`Review the generated files, then run: ${LAB_COMMAND} run --target ${targetFile}`);
   return EXIT_CODES.pass;
 }
 
@@ -100,7 +101,8 @@ function printUnsupportedFaults(description: TargetDescription): void {
       if (faultKind.needs === undefined) continue;
 
       const reason = reasonByCapability[faultKind.needs];
-      if (reason !== undefined) console.log(`${serviceName} takes no ${faultKind.name}: ${reason}`);
+      if (reason !== undefined)
+        console.log(`${serviceName} does not support the fault ${faultKind.name}: ${reason}`);
     }
   }
 }

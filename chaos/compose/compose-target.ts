@@ -127,7 +127,9 @@ function resolveVariables(
   const variables = { ...description.variables };
   for (const [name, value] of Object.entries(scheduleVariables)) {
     if (value === REDACTED) {
-      reportProgress(`the variable ${name} was redacted; using its value from the target`);
+      reportProgress(
+        `the variable ${name} was redacted in the saved run, so its value is taken from the target file`,
+      );
     } else {
       variables[name] = value;
     }

@@ -51,7 +51,9 @@ export async function moveVolumesToDisks(
     // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Recording this
     // reason makes disk faults unsupported in the run.
     if (volume.driver_opts !== undefined)
-      disks.unavailableReason = `the volume ${volumeKey} is not a plain volume`;
+      disks.unavailableReason =
+        `the volume ${volumeKey} has \`driver_opts\`, so the lab cannot replace it with a disk for ` +
+        'faults. Remove `driver_opts` from the volume in the compose file';
 
     // An external volume is the lab's copy of a host directory (see ./mounts.ts), so the new disk must start with its
     // files. The Docker name of such a volume is the same as its key in the project.

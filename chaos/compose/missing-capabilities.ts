@@ -31,12 +31,15 @@ export function findMissingCapabilitiesInProject(
     return service.network_mode === `service:${serviceName}`;
   });
   if (lacksExclusiveNetwork) {
-    return { startElsewhere: 'it has no network for itself', clock: 'it has no network for itself' };
+    return {
+      startElsewhere: 'the service has no network of its own (see `network_mode`)',
+      clock: 'the service has no network of its own (see `network_mode`)',
+    };
   }
 
   const networkSettings = JSON.stringify(services[serviceName]?.['networks'] ?? {});
   const hasFixedAddress = networkSettings.includes('"ipv4_address"');
-  return hasFixedAddress ? { startElsewhere: 'its address is fixed' } : {};
+  return hasFixedAddress ? { startElsewhere: 'the service has a fixed IP address (`ipv4_address`)' } : {};
 }
 
 /** Returns the capabilities that need files which the container does not have. */
@@ -48,12 +51,15 @@ export async function findMissingCapabilitiesInContainer(container: Container): 
     );
 
   const hasShell = await hasFile('/bin/sh');
-  if (!hasShell) return { startCpuHogs: 'its image has no shell', clock: 'its image has no shell' };
+  if (!hasShell)
+    return { startCpuHogs: 'its image has no shell (/bin/sh)', clock: 'its image has no shell (/bin/sh)' };
 
   for (const file of RECENT_GLIBC_FILES) {
     if (await hasFile(file)) return {};
   }
-  return { clock: 'its image is neither Debian 12, Ubuntu 22.04 nor a later one' };
+  return {
+    clock: 'its image lacks glibc 2.34 or later. Use an image based on Debian 12, Ubuntu 22.04 or later',
+  };
 }
 
 /**

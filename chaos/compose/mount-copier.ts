@@ -39,7 +39,7 @@ const KIB_PER_MIB = 1_024;
 const BYTES_PER_MIB = 2 ** 20;
 
 const COPY_FAILURE_REMEDY =
-  'mount it and the paths below it with :ro, or replace it in a second compose file';
+  'mount it and the paths below it read-only (:ro), or replace the mount in a second compose file';
 
 /**
  * The shell script that copies /from into /to. Its first argument is the id of a group that gets the same permissions
@@ -124,7 +124,11 @@ export class MountCopier implements HostPathCopier {
     } catch (cause) {
       signal.throwIfAborted();
       const reason = (cause as Error).message;
-      throw new BadFileError(`cannot copy ${source}: ${reason}. Or ${COPY_FAILURE_REMEDY}`, { cause });
+      throw new BadFileError(
+        `cannot copy ${source}: ${reason}. The lab copies writable host mounts to ` +
+          `protect your files. To avoid the copy, ${COPY_FAILURE_REMEDY}`,
+        { cause },
+      );
     }
   }
 
@@ -136,7 +140,7 @@ export class MountCopier implements HostPathCopier {
 
     const { ApiVersion } = await this.#engine.container.dockerode.version();
     if (Number(ApiVersion) < MIN_SUBPATH_API_VERSION) {
-      throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
+      throw new Error('copies of single files and nested mounts need Docker 26 or later; upgrade Docker');
     }
   }
 
@@ -174,7 +178,7 @@ export class MountCopier implements HostPathCopier {
   async #upload(helper: Container, source: string): Promise<void> {
     const { signal, reportProgress } = this.#options;
     this.#requireRoomFor(await measureLocalSizeMib(source));
-    reportProgress(`uploading ${source}, which the engine cannot see`);
+    reportProgress(`uploading ${source}, because the container engine cannot access that path`);
 
     // Without the leading `./`, tar would treat a name that begins with @ as another archive.
     const entryName = `./${path.basename(source)}`;
@@ -226,7 +230,8 @@ export class MountCopier implements HostPathCopier {
     if (this.#totalCopiedMib + sizeMib > limitMib) {
       const size = sizeMib.toFixed(1);
       throw new Error(
-        `with its ${size} MiB, the copies exceed ${limitMib} MiB; raise copy-limit-mib in the target`,
+        `its ${size} MiB would bring all copies above the limit of ${limitMib} ` +
+          'MiB; raise `copy-limit-mib` in the target file',
       );
     }
   }
@@ -246,7 +251,7 @@ export class MountCopier implements HostPathCopier {
     const { exitCode, stdout, stderr } = await this.#engine.container.exec(helper, command, { log: false });
     if (exitCode !== 0) {
       const firstErrorLine = stderr.split('\n', 1)[0];
-      throw new Error(`${firstErrorLine}; if a program writes to it, stop that first`);
+      throw new Error(`${firstErrorLine}; if a program is writing to that path, stop the program first`);
     }
     return stdout.trim();
   }

@@ -92,8 +92,12 @@ function findOwnershipProblem(spec: FaultSpec, owners: NetworkOwners): string | 
   if (node === undefined) return null;
 
   const owner = owners.get(node) ?? null;
-  if (owner === null) return `${node} has no network to disturb; kill or freeze it instead`;
-  return `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
+  if (owner === null)
+    return `${node} has no network, so a network fault cannot affect it. Use a kill or freeze step instead`;
+  return (
+    `${node} uses the network of ${owner}. List ${owner} under \`services\` in the target ` +
+    `file and apply the fault to ${owner}, which affects both services`
+  );
 }
 
 /** Reports a node of the fault whose network has none of the TCP ports that the fault selects. */
@@ -103,14 +107,17 @@ function findMissingTcpPortProblem(spec: FaultSpec, { tcpRolesByOwner }: Network
     return tcpRoles !== undefined && !tcpRoles.some((role) => coversPort(spec, role));
   });
   if (unreachableNode === undefined) return null;
-  return `${unreachableNode} has no such TCP port in the target, so nothing can dial it`;
+  return (
+    `${unreachableNode} has no TCP port in the target file that this fault could affect. Add ` +
+    'the port to the `ports` of its service, or choose another port'
+  );
 }
 
 /** Reports a UDP port among the ports that the fault selects. */
 function findUdpPortProblem(spec: FaultSpec, { udpRoles }: NetworkLayout): string | null {
   const udpRole = udpRoles.find((role) => coversPort(spec, role));
   if (udpRole === undefined) return null;
-  return `a delay works on TCP only, and the port ${udpRole} is UDP; name the TCP ports in \`ports\``;
+  return `a delay works on TCP only, but the port ${udpRole} is UDP. List only TCP ports in the step's \`ports\``;
 }
 
 /**

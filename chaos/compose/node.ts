@@ -82,7 +82,10 @@ export class TargetNode extends ContainerNode implements AdapterNode {
 
       const otherStateVolume = await node.findStateVolume().catch(() => null);
       if (isDeepStrictEqual(otherStateVolume, stateVolume)) {
-        throw new FaultError(`${node.name} runs on the state of ${this.name}`);
+        throw new FaultError(
+          `cannot access the data directory of ${this.name}, because ${node.name} is ` +
+            'running and uses the same volume. Give each node its own volume',
+        );
       }
     }
     return super.runInStateDirectory(script);
@@ -122,7 +125,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   async findNotReadyReason(): Promise<string | null> {
     if (this.state !== 'running') return this.state;
     if (await this.#hasLostNetwork()) {
-      return `its network ended with ${this.networkOwner.name}; it must restart to join the new one`;
+      return `it lost its network when ${this.networkOwner.name} stopped, and needs a restart to rejoin it`;
     }
     if (this.service.ready !== undefined) return this.#cluster.findProbeProblem(this, this.service.ready);
 
@@ -135,7 +138,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
 
     // An image may expose ports that nothing listens on, so one open port is enough.
     const isListening = await this.#isAnyPortOpen(ports);
-    return isListening ? null : `nobody listens on ${ports.join(', ')}`;
+    return isListening ? null : `nothing is listening on port ${ports.join(', ')}`;
   }
 
   /** Checks whether the node accepts requests on the port with this role. */

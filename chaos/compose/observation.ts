@@ -154,7 +154,7 @@ export async function observeProject(
     await cluster.open();
     const { runningServices, startupMs } = await waitForStartup(cluster, guesses, options);
 
-    reportProgress('asking each port for its protocol');
+    reportProgress('detecting the protocol of each port');
     const servicesWithProbes = await Promise.all(
       runningServices.map((service) => detectProtocols(findNode(cluster, service), service, options)),
     );
@@ -166,9 +166,10 @@ export async function observeProject(
     signal.throwIfAborted();
     return { services: servicesWithConnections, busyServices, startupMs };
   } finally {
-    reportProgress('removing the copy');
+    reportProgress('removing the temporary copy of the project');
     const { leftovers } = await cluster.close();
-    for (const leftover of leftovers) reportProgress(`left behind: ${leftover}`);
+    for (const leftover of leftovers)
+      reportProgress(`the clean-up left behind a resource that you need to remove: ${leftover}`);
   }
 }
 
@@ -228,7 +229,8 @@ async function waitForStartup(
     const isWaiting = pendingText !== '';
     if (isTimeOver && isWaiting) {
       throw new BadFileError(
-        `not ready after ${startLimitMs / 1000} s; --start-limit allows more: ${pendingText}`,
+        `the project was not ready after ${startLimitMs / 1000} s. If it needs more ` +
+          `time, raise --start-limit. Still waiting for ${pendingText}`,
       );
     }
 
@@ -272,12 +274,12 @@ async function takeSnapshot(
     const exitCode = inspection.State.ExitCode;
     const isJob = exitCode === 0 && (!isRestarting || inspection.RestartCount >= MIN_JOB_RESTARTS);
     if (isJob) {
-      reportProgress(`${name} is a job: it ended with 0`);
+      reportProgress(`${name} exited with code 0, so it is treated as a one-off job`);
       state.jobs.add(name);
     }
 
     const log = (await node?.readLogs()) ?? '';
-    const description = `ended with ${exitCode}: ${getLogTail(log)}`;
+    const description = `exited with code ${exitCode}: ${getLogTail(log)}`;
     if (exitCode !== 0 && !isRestarting) throw new BadFileError(`${name} ${description}`);
     return { service: guess, pending: { waitPolicy: 'fatal', description } };
   }
@@ -325,7 +327,8 @@ async function detectOpenPorts(
 /** Compares a healthy service with what the files suggested. Returns null if there is nothing more to wait for. */
 function findPendingCondition(guess: SurveyedService, observed: SurveyedService): PendingCondition | null {
   const hasOpenPort = observed.ports.length > 0;
-  if (isProbablyJob(guess) && !hasOpenPort) return { waitPolicy: 'limit', description: 'it may be a job' };
+  if (isProbablyJob(guess) && !hasOpenPort)
+    return { waitPolicy: 'limit', description: 'it may be a one-off job that has not finished yet' };
   if (observed.settings.network_mode !== undefined) return null;
 
   const isDeclaredInCompose = (port: SurveyedPort): boolean => port.source !== 'found';
@@ -335,7 +338,7 @@ function findPendingCondition(guess: SurveyedService, observed: SurveyedService)
 
   if (closedPorts.length > 0) {
     const portList = closedPorts.map(({ number }) => number).join(', ');
-    const description = `nothing listens on ${portList}, except perhaps for localhost`;
+    const description = `nothing is listening on port ${portList}, or the service listens on localhost only`;
 
     const hasOpenDeclaredPort = observed.ports.some(isDeclaredInCompose);
     if (hasOpenDeclaredPort) return { waitPolicy: 'patience', description };
@@ -347,7 +350,7 @@ function findPendingCondition(guess: SurveyedService, observed: SurveyedService)
 
   const hasHealthCheck = observed.healthCheckCommand !== null;
   if (hasOpenPort || hasHealthCheck) return null;
-  return { waitPolicy: 'patience', description: 'it may open a port, or be a job' };
+  return { waitPolicy: 'patience', description: 'it has neither opened a port nor exited yet' };
 }
 
 /** Lists the node's sockets, except those on the loopback interface, where Docker's DNS server also listens. */
@@ -548,7 +551,7 @@ async function findBusyServices(
   const runningNodes = cluster.nodes.filter(({ state }) => state === 'running');
   if (entryPoint === null || runningNodes.length < 2) return [];
 
-  reportProgress('watching who talks to whom');
+  reportProgress('detecting which services connect to each other');
   const isFirstReplica = (node: TargetNode): boolean =>
     services.some((service) => findNode(cluster, service) === node);
   let busyNodes = runningNodes.filter(isFirstReplica);

@@ -37,24 +37,31 @@ export const Pattern = Text.transform((source, context) => {
 
 /** The fields of a probe. A port's role is the name that the target file gives to that port. */
 export const PROBE_FIELDS = {
-  port: Name.optional().describe('the role of the port; default: that of the clients'),
+  port: Name.optional().describe(
+    "the name of the port to use, from the service's `ports`; default: the port that clients use",
+  ),
   http: z
     .string()
     .regex(/^(GET|HEAD|PUT|POST|PATCH|DELETE) \/\S{0,2000}$/, 'must be a method and a path, like GET /health')
     .optional(),
   headers: z.record(z.string().regex(/^[\w-]{1,100}$/), Text).optional(),
   body: Text.optional().describe('the HTTP request body; for tcp, the variable {{body}}'),
-  tcp: Text.optional().describe('what is sent'),
+  tcp: Text.optional().describe('the text to send over a TCP connection'),
   until: Pattern.optional().describe(
-    'the answer over TCP is complete when it matches; default: at the close',
+    'a pattern that marks the end of a TCP response; default: read until the connection closes',
   ),
   connect: z.literal(true).optional().describe('only checks that the port is open'),
   tls: z
     .union([z.boolean(), z.literal('insecure')], 'must be true, false or insecure')
     .optional()
-    .describe('true: the certificate must fit the header Host, or else localhost. insecure: any certificate'),
+    .describe(
+      'true: use TLS, with a certificate that matches the Host header, or localhost ' +
+        'without that header. insecure: use TLS and accept any certificate',
+    ),
   command: z.array(Text).min(1).max(100).optional(),
-  ok: Pattern.optional().describe('default: status 2xx, exit code 0, any answer over TCP'),
+  ok: Pattern.optional().describe(
+    'a pattern that a successful response matches; default: status 2xx, exit code 0, or any response over TCP',
+  ),
 };
 
 /** Checks that the probe sets exactly one of the four fields that determine its kind. */
@@ -108,7 +115,7 @@ export async function sendProbe(
     // connection even if nothing listens behind it.
     const isListening = await raceWithAbort(node.listens(probe.port, signal), signal);
     if (isListening) return 'open';
-    throw Object.assign(new Error('nobody listens'), { code: 'ECONNREFUSED' });
+    throw Object.assign(new Error('nothing is listening on the port'), { code: 'ECONNREFUSED' });
   }
 
   const endpoint = node.endpoint(probe.port);
@@ -206,11 +213,14 @@ async function readResponse(stream: NodeJS.ReadableStream, endPattern?: RegExp):
     text += String(chunk);
     if (endPattern?.test(text) === true) return text;
     if (text.length > MAX_RESPONSE_BYTES) {
-      throw new Error(`the answer is longer than ${MAX_RESPONSE_BYTES} bytes`);
+      throw new Error(`the response is longer than ${MAX_RESPONSE_BYTES} bytes`);
     }
   }
 
   if (endPattern !== undefined)
-    throw new Error(`closed after ${JSON.stringify(text.slice(-QUOTED_END_CHARS))}`);
+    throw new Error(
+      'the connection closed before the response matched `until`. The response ended ' +
+        `with ${JSON.stringify(text.slice(-QUOTED_END_CHARS))}`,
+    );
   return text;
 }

@@ -67,25 +67,33 @@ describe('the copy of a project', () => {
   it.each([
     ['uses a network outside the project: host', { db: { network_mode: 'host' } }, {}],
     ['uses a network outside the project: container:x', { db: { network_mode: 'container:x' } }, {}],
-    ['web has no network, so nobody can reach its ports', { web: { network_mode: 'none' } }, {}],
-    ['has power over this machine: privileged', { db: { privileged: true } }, {}],
-    ['web is a job', { db: { depends_on: { web: { condition: 'service_completed_successfully' } } } }, {}],
+    ['web has no network, so its ports cannot be reached', { web: { network_mode: 'none' } }, {}],
+    ['has privileged access to this machine: privileged', { db: { privileged: true } }, {}],
+    [
+      'web is a one-off job',
+      { db: { depends_on: { web: { condition: 'service_completed_successfully' } } } },
+      {},
+    ],
     ['web has a fixed address', { web: { networks: { n: { ipv4_address: '10.1.0.2' } } } }, {}],
     ['shares memory outside', { db: { ipc: 'host' } }, {}],
     [
-      'can reach into this machine through',
+      'container engine files through',
       { db: { volumes: [{ type: 'bind', source: '/var/run', read_only: true }] } },
       {},
     ],
-    ['sees processes outside', { db: { pid: 'host' } }, {}],
+    ['can access processes outside', { db: { pid: 'host' } }, {}],
     [
-      'can reach into this machine through',
+      'container engine files through',
       { db: { volumes: [{ type: 'bind', source: '/run/docker.sock', read_only: true }] } },
       {},
     ],
     ['uses the volumes of container:x', { db: { volumes_from: ['container:x'] } }, {}],
     ['the network n is external', {}, { networks: { n: { external: true } } }],
-    ['the network n reaches beyond', {}, { networks: { n: { driver: 'macvlan' } } }],
+    [
+      'the network n uses the driver macvlan, which can reach beyond',
+      {},
+      { networks: { n: { driver: 'macvlan' } } },
+    ],
     ['the volume v is external', {}, { volumes: { v: { external: true } } }],
     ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
   ])('is refused if it %s', async (why, services, more) => {
@@ -109,7 +117,7 @@ describe('the copy of a project', () => {
     '/srv/../run',
     '/home/me/.colima/engine.sock',
   ])('is refused if a mount, a secret, a config or a volume leads to %s', async (source) => {
-    const why = `can reach into this machine through ${source}`;
+    const why = `can access this machine's sockets, devices, kernel or container engine files through ${source}`;
     await expect(copying(bind(source))).rejects.toThrow(`db ${why}`);
     await expect(copying({}, { secrets: { s: { file: source } } })).rejects.toThrow(`the secret s ${why}`);
     await expect(copying({}, { configs: { c: { file: source } } })).rejects.toThrow(`the config c ${why}`);
@@ -152,13 +160,13 @@ describe('the copy of a project', () => {
     ['build.privileged', { build: { privileged: true } }],
     ['post_start.privileged', { post_start: [{ command: ['x'] }, { command: ['y'], privileged: true }] }],
   ])('is refused with %s', async (power, db) => {
-    await expect(copying(db)).rejects.toThrow(`db has power over this machine: ${power}`);
+    await expect(copying(db)).rejects.toThrow(`db has privileged access to this machine: ${power}`);
   });
 
   it('is refused if a network names its bridge', async () => {
     const networks = { n: { driver_opts: { 'com.docker.network.bridge.name': 'br0' } } };
     await expect(copying({}, { networks })).rejects.toThrow(
-      "the network n configures this machine's network",
+      "the network n has an option that changes this machine's network",
     );
   });
 
@@ -206,7 +214,9 @@ describe('the copy of a project', () => {
       ...TARGET,
       compose: [first, second],
     }).then(() => '', String);
-    expect(said).toMatch(/compose.yml:3: db has power.*privileged: !reset.*\n.*more.yml:5: db can reach/);
+    expect(said).toMatch(
+      /compose.yml:3: db has privileged access.*privileged: !reset.*\n.*more.yml:5: db can access/,
+    );
   });
 });
 
@@ -287,7 +297,7 @@ describe('the disk of a service', () => {
       'a volume in memory',
       { driver_opts: { type: 'tmpfs' } },
       'from nothing',
-      expect.stringContaining('not a plain'),
+      expect.stringContaining('has `driver_opts`'),
     ],
   ])('replaces %s', async (_name, v, name, lack) => {
     const disks = { unavailableReason: null, create: async (from = 'nothing') => `from ${from}` };

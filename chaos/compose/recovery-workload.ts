@@ -103,11 +103,13 @@ class RecoveryMonitor implements WorkloadClients {
   /** Waits until all nodes are ready, runs the target's set-up probes, and flushes the nodes' disks. */
   async start(): Promise<void> {
     const cluster = this.#cluster;
-    this.#context.reportProgress('steady state');
-    await cluster.waitForPrecondition('not ready', () => this.#findNotReadyReason());
+    this.#context.reportProgress('waiting for all nodes to be ready');
+    await cluster.waitForPrecondition('the project was not ready', () => this.#findNotReadyReason());
 
     for (const probe of cluster.target.setup) {
-      await cluster.waitForPrecondition('the set-up fails', () => this.#trySetupProbe(probe));
+      await cluster.waitForPrecondition('a `setup` request of the target file was still failing', () =>
+        this.#trySetupProbe(probe),
+      );
     }
     await cluster.flushDisks();
   }
@@ -220,7 +222,7 @@ class RecoveryMonitor implements WorkloadClients {
 
     if (lastProblem !== null) {
       this.#recordRecoveryTime(Infinity);
-      const awaitedEvent = `the recovery from fault ${this.#lastFault.id}`;
+      const awaitedEvent = `the system to recover from fault ${this.#lastFault.id}`;
       throw new LimitExceededError(awaitedEvent, limitMs, lastProblem.slice(0, MAX_PROBLEM_CHARS));
     }
 

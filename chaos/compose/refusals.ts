@@ -85,14 +85,20 @@ function* checkTargetServices(project: Project, target: TargetSummary): Generato
     });
 
     if (!Object.hasOwn(services, name)) {
-      const reason = `the compose project has no service ${name}, only ${Object.keys(services).join(', ')}`;
-      yield createRefusal(reason, 'If it belongs to a profile, name that in `profiles`');
+      const reason = `the compose project has no service ${name}. Its services are ${Object.keys(services).join(', ')}`;
+      yield createRefusal(
+        reason,
+        'Correct the name, or if the service belongs to a profile, add that profile to `profiles`',
+      );
     } else if (jobs.has(name)) {
-      yield createRefusal(`${name} is a job: others wait for its end`, 'Remove it from the target');
+      yield createRefusal(
+        `${name} is a one-off job, because other services wait for it to complete`,
+        'Remove it from `services` in the target file',
+      );
     } else if (findNetworkOwner(name, project) === null && Object.keys(ports).length > 0) {
       yield createRefusal(
-        `${name} has no network, so nobody can reach its ports`,
-        'Remove them from the target',
+        `${name} has no network, so its ports cannot be reached`,
+        'Remove its `ports` from the target file',
       );
     } else if (replicas > 1 && hasFixedAddress(services[name])) {
       const reason = `${name} has a fixed address, which ${replicas} replicas cannot share`;
@@ -108,8 +114,8 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
       settingPath: ['services', name, setting, ...nestedKeys],
       reason: `${name} ${reason}`,
       remedy:
-        `Remove that ${IN_SECOND_FILE} with \`${setting}: !reset null\` or \`!override\`, ` +
-        `or give ${name} a profile that is off`,
+        `The lab runs only projects that it can isolate. Remove the setting ${IN_SECOND_FILE} with ` +
+        `\`${setting}: !reset null\` or \`!override\`, or move ${name} to a profile that is not enabled`,
     });
 
     // An unset `network_mode` is as harmless as `none`.
@@ -120,7 +126,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
 
     const pidMode = service.pid ?? '';
     if (pidMode !== '' && !pidMode.startsWith('service:')) {
-      yield createRefusal(`sees processes outside the project: ${pidMode}`, 'pid');
+      yield createRefusal(`can access processes outside the project: ${pidMode}`, 'pid');
     }
 
     if (/^(host|container:)/.test(service.ipc ?? '')) {
@@ -130,7 +136,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
     for (const unsafeSetting of listHostAccessSettings(service)) {
       // The text looks like `build.privileged` or `cap_add SYS_ADMIN`. Its parts lead to the line in the file.
       const [setting = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
-      yield createRefusal(`has power over this machine: ${unsafeSetting}`, setting, ...nestedKeys);
+      yield createRefusal(`has privileged access to this machine: ${unsafeSetting}`, setting, ...nestedKeys);
     }
 
     for (const volumeSource of service.volumes_from ?? []) {
@@ -155,7 +161,7 @@ function* checkSecretsAndConfigs({ secrets = {}, configs = {} }: Project): Gener
       yield {
         settingPath: [`${kind}s`, name],
         reason: `the ${kind} ${name} ${describeHostAccess(file)}`,
-        remedy: `Name an ordinary file ${IN_SECOND_FILE}`,
+        remedy: `Point it to an ordinary file ${IN_SECOND_FILE}`,
       };
     }
   }
@@ -172,15 +178,19 @@ function* checkNetworks({ networks }: Project): Generator<Refusal> {
     });
 
     if (external !== false) {
-      yield createRefusal('is external', 'external');
+      yield createRefusal('is external, so faults could affect containers outside the project', 'external');
     } else if (driver !== 'bridge') {
-      yield createRefusal(`reaches beyond this machine: ${driver}`, 'driver');
+      yield createRefusal(`uses the driver ${driver}, which can reach beyond this machine`, 'driver');
     } else {
       const unsafeOptions = Object.keys(driverOptions).filter(
         (option) => !HARMLESS_BRIDGE_OPTION.test(option),
       );
       for (const option of unsafeOptions) {
-        yield createRefusal(`configures this machine's network: ${option}`, 'driver_opts', option);
+        yield createRefusal(
+          `has an option that changes this machine's network: ${option}`,
+          'driver_opts',
+          option,
+        );
       }
     }
   }
@@ -201,7 +211,7 @@ function* checkVolumes({ volumes }: Project): Generator<Refusal> {
     const hasExternalStorage = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
 
     if (external !== false) {
-      yield createRefusal('is external');
+      yield createRefusal('is external, so faults could damage data outside the project');
     } else if (typeof device === 'string' && isSensitiveHostPath(device)) {
       yield createRefusal(describeHostAccess(device));
     } else if (hasExternalStorage && findBoundHostPath(volume) === null) {
@@ -284,5 +294,5 @@ function hasFixedAddress(service: ComposeService | undefined): boolean {
 }
 
 function describeHostAccess(source: string): string {
-  return `can reach into this machine through ${source}: sockets, devices, the kernel or the engine's files`;
+  return `can access this machine's sockets, devices, kernel or container engine files through ${source}`;
 }

@@ -59,7 +59,8 @@ export function readGate(description: TargetDescription): readonly GateEntry[] {
     const unknownClaim = expectedFailures.find((claim) => !(claim in scenario.claims));
     if (unknownClaim !== undefined) {
       throw new BadFileError(
-        `${description.file}: ${scenario.name} cannot break ${unknownClaim}, as it is not claimed`,
+        `${description.file}: \`breaks\` lists ${unknownClaim} for the scenario ${scenario.name}, which ` +
+          'does not check that claim. Add it to `claims`, or remove it from `breaks`',
       );
     }
     return { scenario, nodes, breaks: expectedFailures };
@@ -73,7 +74,7 @@ export function readGate(description: TargetDescription): readonly GateEntry[] {
 export function createRandomScenario(description: TargetDescription): Scenario {
   const schema = createComposeTargetSchema(description);
   const availabilityException = {
-    except: { availability: 'random faults may hit more nodes than the system can spare' },
+    except: { availability: 'random faults may affect more nodes than the system can tolerate' },
   };
   const overrides = description.claims['availability'] ? availabilityException : {};
   const properties = mergeStatedClaims([collectDefaultClaims(schema), description, overrides]);

@@ -61,11 +61,13 @@ export function createComposeTargetSchema(description: TargetDescription, stable
  */
 export function findUnsupportedClaimReason(claim: string, { adapter }: TargetDescription): string | null {
   const isDataClaim = DATA_CHECKERS.some(({ name }) => name === claim);
-  if (isDataClaim && adapter === null) return 'needs an adapter';
+  if (isDataClaim && adapter === null)
+    return 'needs an adapter, which tells the lab how to read and write keys. Add `adapter` to the target file';
 
   const isBankClaim = BANK_CHECKERS.some(({ name }) => name === claim);
   const hasBankOperations = adapter?.transfer !== undefined && adapter.balances !== undefined;
-  if (isBankClaim && !hasBankOperations) return 'needs an adapter with transfer and balances';
+  if (isBankClaim && !hasBankOperations)
+    return 'needs an adapter with transfer and balances. Add both operations to the adapter';
   return null;
 }
 
@@ -74,7 +76,11 @@ function createVariablesSchema({ name: targetName, variables: declaredVariables 
   return VariableValues.superRefine((variables, context) => {
     const unknownNames = Object.keys(variables).filter((name) => !Object.hasOwn(declaredVariables, name));
     for (const name of unknownNames) {
-      context.addIssue({ code: 'custom', path: [name], message: `${targetName} has no such variable` });
+      context.addIssue({
+        code: 'custom',
+        path: [name],
+        message: `${targetName} has no such variable. Declare it under \`variables\` in the target file`,
+      });
     }
   });
 }
@@ -86,7 +92,10 @@ function findUnsupportedFaultReason(
 ): string | null {
   const hasDisk = Object.values(description.services).some(({ disk }) => disk !== undefined);
   if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0) {
-    return `no service of ${description.name} names its disk`;
+    return (
+      `disk faults need a data directory, but no service of ${description.name} ` +
+      'has one. Set `disk` for a service in the target file'
+    );
   }
 
   const networks = computeNetworkLayout(description);
@@ -108,7 +117,7 @@ function findMissingCapabilityReason(spec: FaultSpec, description: TargetDescrip
     if (reason === undefined) continue;
 
     const isAffected = listNodeNames(serviceName, description).some((node) => namedNodes.includes(node));
-    if (isAffected) return `${serviceName} takes no ${spec.kind}: ${reason}`;
+    if (isAffected) return `${serviceName} does not support the fault ${spec.kind}: ${reason}`;
   }
   return null;
 }

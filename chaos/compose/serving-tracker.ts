@@ -111,7 +111,9 @@ export class ServingTracker {
         const reasons = unstableStreaks.map(describeFailure).join('; ');
         const stableCount = stableStreaks.length;
         return {
-          problem: `${successType} keeps working on ${stableCount} nodes, not on ${requiredCount} (${reasons})`,
+          problem:
+            `${successType} requests succeed reliably on ${stableCount} nodes, but did on ` +
+            `${requiredCount} before the first fault (${reasons})`,
         };
       }
       allRestoredAt = Math.max(allRestoredAt, typeRestoredAt);
@@ -137,7 +139,7 @@ export class ServingTracker {
     // A request from before the streak may time out long after later requests have succeeded. It does not count.
     if (result.invokedAt < streak.firstSuccessAt) return;
 
-    const defaultReason = result.outcome === 'ok' ? 'another status' : 'refused';
+    const defaultReason = result.outcome === 'ok' ? 'the HTTP status differs from before' : 'refused';
     streak.failureCount += 1;
     streak.lastFailureReason = result.reason ?? defaultReason;
   }

@@ -85,7 +85,10 @@ function findDefaultFiles(directory: string): readonly string[] {
 
   const parent = path.dirname(directory);
   if (parent !== directory) return findDefaultFiles(parent);
-  throw new BadFileError(`found no ${DEFAULT_FILE_NAMES.join(', ')} here or above; name the compose file`);
+  throw new BadFileError(
+    `found no ${DEFAULT_FILE_NAMES.join(', ')} in this directory or its ` +
+      'parents. Pass the path of the compose file as an argument',
+  );
 }
 
 /**

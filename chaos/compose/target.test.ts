@@ -37,7 +37,7 @@ describe('the file of a target', () => {
   it.each([
     ['replicas: 2', 'replicas: two', 't.yml:5: services.web.replicas: '],
     ['replicas: 2', 'replica: 2', 't.yml:5: services.web: Unrecognized key: "replica"'],
-    ['{ port: http }', '{ port: web }', 't.yml:8: clients.port: no service has a port web'],
+    ['{ port: http }', '{ port: web }', 't.yml:8: clients.port: no service has a port named web'],
     ['1.5s', 'soon', 't.yml:10: claims.recovery: '],
     ['recovery: 1.5s', 'linearizable: true', 't.yml:10: claims.linearizable: needs an adapter'],
     [
@@ -45,10 +45,14 @@ describe('the file of a target', () => {
       'http: GET /, tcp: x',
       't.yml:9: steady: needs exactly one of http, tcp, connect and command',
     ],
-    ['http: GET /', "http: 'GET /{{key}}'", 't.yml:9: steady: {{key}}: the variables here are'],
+    [
+      'http: GET /',
+      "http: 'GET /{{key}}'",
+      't.yml:9: steady: {{key}}: unknown variable. The variables here are',
+    ],
     ['http: GET /', "tcp: '{{ node }}'", 't.yml:9: steady: {{ node }}: write {{node}}'],
     ['http: GET /', "http: GET /, ok: '('", 't.yml:9: steady.ok: Invalid regular expression'],
-    ['http: GET /', 'http: GET /, port: sql', 't.yml:9: steady: there is no port sql here'],
+    ['http: GET /', 'http: GET /, port: sql', 't.yml:9: steady: there is no port sql in the `ports`'],
     ['http: 80', 'http: 80/udp', 't.yml:9: steady: the port http is UDP; use a command'],
     ['5432', '65536/udp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
     ['5432', '53/sctp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
@@ -98,7 +102,7 @@ describe('a network fault', () => {
     ['loss: [app, db]', 'app uses the network of pod'],
     ['dns: app', 'app uses the network of pod'],
     ['isolate: batch', 'batch has no network'],
-    ['latency: db', 'a delay works on TCP only, and the port dns is UDP'],
+    ['latency: db', 'a delay works on TCP only, but the port dns is UDP'],
     ['latency: db, ports: [sql, dns]', 'a delay works on TCP only'],
   ])('is refused with its line: %s', async (step, why) => {
     await expect(read(step)).rejects.toThrow(`e.yml:4: steps.1: ${why}`);
@@ -117,7 +121,9 @@ describe('a network fault', () => {
 
   it('reaches a network whose owner is not listed only if it isolates in both directions', async () => {
     await expect(read('isolate: db', '')).resolves.toMatchObject({ name: 'e' });
-    await expect(read('isolate: db, direction: in', '')).rejects.toThrow('list pod in the target');
+    await expect(read('isolate: db, direction: in', '')).rejects.toThrow(
+      'List pod under `services` in the target',
+    );
   });
 });
 
@@ -144,10 +150,13 @@ describe('a scenario of a target', () => {
   it.each([
     ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is not one of'],
     ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0: there is no port peer'],
-    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: has kill, freeze, but needs exactly one of '],
+    [
+      '  - { kill: db, freeze: db }',
+      'e.yml:4: steps.0: the step has kill, freeze, but needs exactly one of ',
+    ],
     ['  - { kill: db, how: reset }', 'Unrecognized key: "how"'],
     ['  - { latency: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
-    ['  - power-loss: db', 'e.yml:4: steps.0: no service of shop names its disk'],
+    ['  - power-loss: db', 'e.yml:4: steps.0: disk faults need a data directory, but no service of shop'],
     ['  - kill: db\nclaims: { conservation: true }', 'claims.conservation: needs an adapter'],
     ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
   ])('is refused with %j', async (steps, line) => {
@@ -164,7 +173,7 @@ describe('a scenario of a target', () => {
 
   it.each([
     ['except: { recovery: it is slow }', 'it is slow'],
-    ['claims: { recovery: false }', expect.stringContaining('without a reason')],
+    ['claims: { recovery: false }', expect.stringContaining('no reason was given')],
   ])('records %s as an exception', async (line, recovery) => {
     const { claims, exceptions } = await read(`  - kill: db\n${line}`);
     expect({ claims, exceptions }).toEqual({ claims: { needed: true }, exceptions: { recovery } });
@@ -179,7 +188,7 @@ describe('a scenario of a target', () => {
 
 it('refuses a target that has no clients', async () => {
   await expect(readTargetDescription('t.yml', SHOP.replace('steady: { http: GET / }', ''))).rejects.toThrow(
-    't.yml:1: needs an adapter, a steady probe or a workload',
+    't.yml:1: the target file does not define what clients do',
   );
 });
 
@@ -208,7 +217,7 @@ describe('the module of a target', () => {
     [ADAPTER, PROBES, 't.yml:6: adapter: remove this'],
     [CHECKS, 'claims: { convergence: true }', 't.yml:6: claims.convergence: needs an adapter'],
     ['export const adapter = { read() {} };', '', 'its adapter needs the functions read and write'],
-    ['export default { read() {}, write() {} };', '', 'adapter, not read, write'],
+    ['export default { read() {}, write() {} };', '', 'Remove these exports: read, write'],
   ])('is refused if it is %j beside %j', async (code, line, problem) => {
     await expect(readWithModule(code, line)).rejects.toThrow(problem);
   });

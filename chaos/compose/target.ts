@@ -45,18 +45,27 @@ const Port = z.union([z.int(), z.templateLiteral([z.int(), '/udp'])], INVALID_PO
 /** One entry of `services`. Each of its ports has a role, which is a name that the user chooses, such as `http`. */
 const TargetService = z.strictObject({
   replicas: z.int().min(1).max(MAX_NODES).default(1),
-  ports: z.record(Name, Port).default({}).describe('all ports, by role; a bare number is TCP'),
-  ready: Probe.optional().describe('default: its ports are open, and its health check passes'),
+  ports: z
+    .record(Name, Port)
+    .default({})
+    .describe('all ports of the service, each under a name that you choose; a plain number means TCP'),
+  ready: Probe.optional().describe(
+    'a probe that succeeds when the service is ready; default: its ports are open, and its health check passes',
+  ),
   disk: z
     .string()
     .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
     .optional()
-    .describe('the directory with its data, for power-loss and disk-full'),
-  'depends-on': z.array(z.string().max(100)).max(MAX_NODES).optional().describe('the services that it dials'),
+    .describe('the data directory in the container, which power-loss and disk-full affect'),
+  'depends-on': z
+    .array(z.string().max(100))
+    .max(MAX_NODES)
+    .optional()
+    .describe('the services that this service connects to'),
   'may-restart': z
     .boolean()
     .optional()
-    .describe('it may end by itself, if its restart policy brings it back'),
+    .describe('allows the service to exit unexpectedly, provided that its restart policy restarts it'),
 });
 export type TargetService = z.infer<typeof TargetService>;
 
@@ -64,14 +73,19 @@ export type TargetService = z.infer<typeof TargetService>;
 const GateEntryFields = z.strictObject({
   scenario: FilePath,
   name: Name.optional(),
-  nodes: z.int().min(1).max(MAX_NODES).optional().describe('replicas of the services that clients use'),
+  nodes: z
+    .int()
+    .min(1)
+    .max(MAX_NODES)
+    .optional()
+    .describe('the number of replicas of each service that clients use'),
   claims: Claims,
   except: ClaimExceptions,
   variables: VariableValues,
   breaks: z
     .array(z.enum(Object.keys(CLAIM_SCHEMAS)))
     .default([])
-    .describe('claims that are known to break here'),
+    .describe('the claims that are expected to fail in this scenario'),
 });
 export type GateEntryFields = z.infer<typeof GateEntryFields>;
 
@@ -79,24 +93,45 @@ export type GateEntryFields = z.infer<typeof GateEntryFields>;
 const TargetFields = z.strictObject({
   name: Name,
   compose: z.array(FilePath).min(1).max(10),
-  profiles: z.array(z.string().min(1).max(100)).max(50).default([]).describe("as compose's --profile"),
-  'env-files': z.array(FilePath).max(10).default([]).describe("as compose's --env-file"),
+  profiles: z
+    .array(z.string().min(1).max(100))
+    .max(50)
+    .default([])
+    .describe('the profiles to enable, as with `docker compose --profile`'),
+  'env-files': z
+    .array(FilePath)
+    .max(10)
+    .default([])
+    .describe('the files of environment variables, as with `docker compose --env-file`'),
   'start-limit': Duration.optional().describe('how long the nodes may take to get ready'),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
-  'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
+  'copy-limit-mib': z.int().min(1).default(2_048).describe('how many MiB the lab may copy from host mounts'),
   variables: VariableValues,
   services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), TargetService),
   clients: z.strictObject({
-    port: Name.describe('the role of the port that clients use'),
+    port: Name.describe("the name of the port that clients use, from a service's `ports`"),
     every: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
     timeout: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(1_000),
   }),
-  leader: Probe.optional().describe('succeeds only on the leader'),
-  setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
-  steady: Probe.optional().describe('what clients ask of a target without an adapter'),
+  leader: Probe.optional().describe('a probe that succeeds only on the leader'),
+  setup: z
+    .array(Probe)
+    .max(20)
+    .default([])
+    .describe('requests to send before the first fault; each is repeated until it succeeds on one node'),
+  steady: Probe.optional().describe(
+    'the request that clients repeat during a run, if the target has no adapter',
+  ),
   adapter: AdapterProbes.optional(),
-  module: FilePath.optional().describe('exports your own workloads, checks, faults or adapter'),
-  command: z.string().min(1).max(2_000).optional().describe('a workload: one client runs it again and again'),
+  module: FilePath.optional().describe(
+    'the path of a module that exports your own workloads, checks, faults or adapter',
+  ),
+  command: z
+    .string()
+    .min(1)
+    .max(2_000)
+    .optional()
+    .describe('a shell command that one client runs repeatedly as the workload'),
   claims: Claims,
   gate: z.array(GateEntryFields).max(100).default([]),
 });
@@ -113,7 +148,7 @@ export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'modul
   /** The workloads, checks and faults that the user has defined in `module`, in `command` or in a test. */
   readonly extensions: readonly UserFunctions[];
   /** The probes in the file's `adapter` section. Undefined if the file has no such section. */
-  readonly adapterProbes?: AdapterProbes | undefined;
+  readonly operations?: AdapterProbes | undefined;
   /** The absolute path of the target file. The paths in `compose` are absolute too. */
   readonly file: string;
   /** Reads and writes the keys of the system. It comes from the file or from its module. Null if there is none. */
@@ -173,7 +208,10 @@ export async function readTargetDescription(
 
   const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
   if (!hasWorkload && adapter === null && fields.steady === undefined) {
-    throw new BadFileError(`${file}:1: needs an adapter, a steady probe or a workload`);
+    throw new BadFileError(
+      `${file}:1: the target file does not define what clients do. It needs an adapter, a steady ` +
+        'probe or a workload: add `adapter`, `steady`, `command` or `module`',
+    );
   }
 
   return {
@@ -183,7 +221,7 @@ export async function readTargetDescription(
     compose: fields.compose.map(toAbsolutePath),
     'env-files': fields['env-files'].map(toAbsolutePath),
     adapter,
-    adapterProbes,
+    operations: adapterProbes,
     gate: gate.map((entry) => ({ ...entry, scenario: locate(entry.scenario) })),
   };
 }
@@ -288,16 +326,26 @@ function* findContradictions(target: TargetFields, hasModuleAdapter: boolean | n
 function* checkServices(target: TargetFields): Generator<Problem> {
   const { services, clients } = target;
   if (listClientServices(target).length === 0) {
-    yield [['clients', 'port'], `no service has a port ${clients.port}`];
+    yield [
+      ['clients', 'port'],
+      `no service has a port named ${clients.port}. Use a name from the \`ports\` of a service`,
+    ];
   }
 
   const containerCount = Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0);
-  if (containerCount > MAX_NODES) yield [['services'], `more than ${MAX_NODES} containers`];
+  if (containerCount > MAX_NODES)
+    yield [
+      ['services'],
+      `the services have more than ${MAX_NODES} containers in total. List fewer services, or lower \`replicas\``,
+    ];
 
   for (const [name, service] of Object.entries(services)) {
     for (const dependency of service['depends-on'] ?? []) {
       if (!Object.hasOwn(services, dependency)) {
-        yield [['services', name, 'depends-on'], `there is no service ${dependency}`];
+        yield [
+          ['services', name, 'depends-on'],
+          `there is no service ${dependency} under \`services\` in this file`,
+        ];
       }
     }
   }
@@ -307,12 +355,12 @@ function* checkServices(target: TargetFields): Generator<Problem> {
 function* checkAdapterUsage(target: TargetFields, hasModuleAdapter: boolean | null): Generator<Problem> {
   const hasFileAdapter = target.adapter !== undefined;
   if (hasFileAdapter && hasModuleAdapter === true) {
-    yield [['adapter'], 'remove this: the module exports an adapter'];
+    yield [['adapter'], 'remove this key, because the module already exports an adapter'];
   }
 
   const hasAdapter = hasFileAdapter || hasModuleAdapter === true;
   if (target.steady !== undefined && hasAdapter) {
-    yield [['steady'], 'remove this: the adapter says what clients do'];
+    yield [['steady'], "remove this key, because the adapter already defines the clients' requests"];
   }
 
   // A module that has not been loaded yet may still turn out to export an adapter.
@@ -328,7 +376,11 @@ function* checkAdapterUsage(target: TargetFields, hasModuleAdapter: boolean | nu
 /** Reports each claim that needs an adapter. */
 function* rejectDataClaims(claims: TargetFields['claims'], claimsPath: FieldPath): Generator<Problem> {
   for (const { name } of DATA_CHECKERS) {
-    if (claims[name] === true) yield [[...claimsPath, name], 'needs an adapter'];
+    if (claims[name] === true)
+      yield [
+        [...claimsPath, name],
+        'needs an adapter, which tells the lab how to read and write keys. Add `adapter` to the target file',
+      ];
   }
 }
 
@@ -342,7 +394,10 @@ function* checkVariables(target: TargetFields): Generator<Problem> {
   for (const [index, entry] of target.gate.entries()) {
     for (const name of Object.keys(entry.variables)) {
       if (!Object.hasOwn(target.variables, name)) {
-        yield [['gate', index, 'variables', name], `${target.name} has no such variable`];
+        yield [
+          ['gate', index, 'variables', name],
+          `${target.name} has no such variable. Declare it under \`variables\` in the target file`,
+        ];
       }
     }
   }
@@ -385,7 +440,11 @@ function* checkProbe(
   const role = probe.port ?? target.clients.port;
   const needsPort = probe.command === undefined;
   if (needsPort && recipients.some(({ ports }) => !Object.hasOwn(ports, role))) {
-    yield [probePath, `there is no port ${role} here`];
+    yield [
+      probePath,
+      `there is no port ${role} in the \`ports\` of a service that receives this ` +
+        'request. Add the port, or set `port` to another name',
+    ];
   }
 
   // Only a `connect` probe without TLS also works on a UDP port.

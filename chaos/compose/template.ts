@@ -38,9 +38,9 @@ export function findTemplateProblems(template: string, variableNames: readonly s
       // A placeholder with spaces and an unknown name may belong to a template language of the system under test.
       if (isKnownVariable) problems.push(`${placeholder}: write ${placeholder.replaceAll(' ', '')}`);
     } else if (!isKnownVariable) {
-      problems.push(`${placeholder}: the variables here are ${variableNames.join(', ')}`);
+      problems.push(`${placeholder}: unknown variable. The variables here are ${variableNames.join(', ')}`);
     } else if (filterName !== undefined && !FILTERS.has(filterName)) {
-      problems.push(`${placeholder}: the filters are ${[...FILTERS.keys()].join(', ')}`);
+      problems.push(`${placeholder}: unknown filter. The filters are ${[...FILTERS.keys()].join(', ')}`);
     }
   }
   return problems;

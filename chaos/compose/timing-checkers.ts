@@ -35,7 +35,8 @@ export function createRecoveryChecker(budgetMs: number | null): Checker {
       (operation) => operation.f === 'probe' && operation.value === '4xx',
     );
     const detail = has4xxProbe
-      ? `${finding.detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works`
+      ? `${finding.detail}; warning: the \`steady\` request got a 4xx response even before the ` +
+        'faults. Set `steady` in the target file to a request that succeeds'
       : finding.detail;
 
     // A pass counts only if each kind of operation has succeeded after the last fault.
@@ -59,16 +60,21 @@ function checkBudget(observed: Observations, measurementName: string, budgetMs: 
   for (const { what: name, from: startedAt, ms: durationMs } of measurements) {
     // The duration is null if the awaited event never happened.
     if (durationMs === null) {
-      violations.push({ what: `${name}: never`, at: startedAt, node: null });
+      violations.push({
+        what: `${name}: this did not happen before the lab stopped waiting`,
+        at: startedAt,
+        node: null,
+      });
     } else if (durationMs > budgetMs) {
-      const message = `${name}: ${Math.round(durationMs)} ms, budget ${budgetMs} ms`;
+      const message = `${name}: ${Math.round(durationMs)} ms, which exceeds the limit of ${budgetMs} ms`;
       violations.push({ what: message, at: startedAt, node: null });
     }
   }
 
-  const detail = `${measurements.length - violations.length} of ${measurements.length} in time`;
+  const inTimeCount = measurements.length - violations.length;
+  const detail = `${inTimeCount} of ${measurements.length} measured times were within the limit`;
   return requireCoverage(createFinding(violations, detail), [
     measurements.length > 0,
-    'nothing was measured',
+    'no outage or recovery time was measured',
   ]);
 }

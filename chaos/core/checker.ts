@@ -100,9 +100,10 @@ export function createFinding(
   numbers: Readonly<Record<string, number>> = {},
 ): Finding {
   const hasPassed = violations.length === 0;
+  const violationCount = violations.length === 1 ? '1 violation' : `${violations.length} violations`;
   return {
     verdict: hasPassed ? 'pass' : 'fail',
-    detail: hasPassed ? detail : `violations: ${violations.length}; ${detail}`,
+    detail: hasPassed ? detail : `found ${violationCount}; ${detail}`,
     violations: violations.slice(0, MAX_REPORTED_VIOLATIONS),
     numbers,
   };

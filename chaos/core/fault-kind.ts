@@ -180,7 +180,7 @@ function findKind(kinds: readonly FaultKind[], name: string): FaultKind | undefi
 
 function getKind(kinds: readonly FaultKind[], spec: FaultSpec): FaultKind {
   const kind = findKind(kinds, spec.kind);
-  if (kind === undefined) throw new RangeError(`there is no fault ${spec.kind}`);
+  if (kind === undefined) throw new RangeError(`there is no fault named ${spec.kind}`);
   return kind;
 }
 
@@ -191,7 +191,7 @@ function validateSpec(kinds: readonly FaultKind[], input: unknown): FaultSpec | 
 
   const { kind: kindName, ...fields } = commonResult.data;
   const kind = findKind(kinds, kindName);
-  if (kind === undefined) return `there is no fault ${kindName}`;
+  if (kind === undefined) return `there is no fault named ${kindName}`;
 
   const kindResult = z.strictObject(getSpecFields(kind)).safeParse(fields);
   if (!kindResult.success) return z.prettifyError(kindResult.error);
@@ -203,7 +203,7 @@ function findUnknownNameProblem(spec: FaultSpec, cluster: Cluster): string | nul
   const nodeNames = listNodeNames(cluster);
   const unknownNodes = getNamedNodes(spec).filter((name) => !nodeNames.includes(name));
   if (unknownNodes.length > 0) {
-    return `there is no ${unknownNodes.join(', ')}; the nodes are ${nodeNames.join(', ')}`;
+    return `there is no node ${unknownNodes.join(', ')}; the nodes are ${nodeNames.join(', ')}`;
   }
 
   const unknownRole = spec.ports?.find((role) => !cluster.portRoles.includes(role));

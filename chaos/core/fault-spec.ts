@@ -18,9 +18,9 @@ export const nodesSchema = z
   .array(nodeNameSchema)
   .min(1)
   .max(MAX_NODES)
-  .refine((names) => new Set(names).size === names.length, 'names a node twice')
+  .refine((names) => new Set(names).size === names.length, 'lists the same node twice')
   .readonly()
-  .describe('the nodes that it affects');
+  .describe('the nodes that the fault affects');
 
 /**
  * The schema of a spec's field `ports`, which selects ports by their role (their name in the target). A fault matches
@@ -32,7 +32,7 @@ export const portsSchema = z
   .max(32)
   .readonly()
   .optional()
-  .describe('only the ports with these roles; default: all');
+  .describe('the names of the ports that the fault affects; default: all ports');
 
 /**
  * The schema of a partition's drop rules, which map each node to the nodes whose packets it drops. The functions in
@@ -110,7 +110,7 @@ export function coversPort(spec: PortSelection, role: string): boolean {
   return spec.ports?.includes(role) ?? true;
 }
 
-/** Describes the selected ports for a message, as in "the ports http and p2p". */
+/** Describes the selected ports for a message, as in "the ports client and peer". */
 export function describePorts(spec: PortSelection): string {
   return spec.ports === undefined ? 'all ports' : `the ports ${spec.ports.join(' and ')}`;
 }

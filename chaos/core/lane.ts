@@ -55,7 +55,7 @@ export function createOutcomeLane(callName: string): TimelineLane {
     legend: {
       ok: { colour: 'green', meaning: 'succeeded' },
       info: { colour: 'red', meaning: 'outcome unknown' },
-      fail: { colour: 'grey', meaning: 'refused or unanswered' },
+      fail: { colour: 'grey', meaning: 'refused or no response' },
     },
     findState: (_op, call) => (call?.f === callName ? call.outcome : null),
   };

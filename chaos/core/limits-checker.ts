@@ -33,11 +33,14 @@ class LimitsCheckerState implements CheckerState {
       const error = new LimitExceededError(awaitedEvent, limitMs, lastObservation);
       return { what: error.message, at: event.time, node: null };
     });
-    const detail = violations.length === 0 ? 'every step finished in time' : 'the scenario ended there';
+    const detail =
+      violations.length === 0
+        ? 'every step finished in time'
+        : 'the scenario was stopped at the step that timed out';
 
     const steadyStateCondition: CoverageCondition = [
       this.#hasReachedSteadyState,
-      'the cluster never reached a steady state',
+      'the system was never ready to serve requests, so no fault was injected',
     ];
     return requireCoverage(createFinding(violations, detail), steadyStateCondition);
   }

@@ -61,7 +61,7 @@ export function splitOffMinorityThird(nodes: readonly string[]): DropRules {
  */
 export function createMajoritiesRing(nodes: readonly string[]): DropRules {
   if (nodes.length < MIN_RING_NODES) {
-    throw new RangeError(`a ring of majorities needs 4 nodes, not ${nodes.length}`);
+    throw new RangeError(`a ring of majorities needs at least 4 nodes, but there are ${nodes.length}`);
   }
 
   // A node forms a majority together with this many other nodes.

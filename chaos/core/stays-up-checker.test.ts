@@ -18,7 +18,11 @@ describe('a node that ends by itself', () => {
     const { verdict, violations } = judge(staysUpChecker, [STEADY, died]);
     expect(verdict).toBe('fail');
     expect(violations).toEqual([
-      { text: 'node2 ended with exit code 134: malloc()', at: 9_000, node: 'node2' },
+      {
+        text: 'node2 exited unexpectedly with code 134. Its log ends with: malloc()',
+        at: 9_000,
+        node: 'node2',
+      },
     ]);
   });
 

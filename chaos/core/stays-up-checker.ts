@@ -32,8 +32,8 @@ class StaysUpCheckerState implements CheckerState {
     const { exitCode, said: lastLogLines } = op.value;
     const message =
       exitCode === null
-        ? `${node} was ended by a signal: ${lastLogLines}`
-        : `${node} ended with exit code ${exitCode}: ${lastLogLines}`;
+        ? `${node} was terminated by a signal that the lab did not send. Its log ends with: ${lastLogLines}`
+        : `${node} exited unexpectedly with code ${exitCode}. Its log ends with: ${lastLogLines}`;
     this.#crashes.push({ what: message, at: op.time, node });
   }
 
@@ -41,12 +41,12 @@ class StaysUpCheckerState implements CheckerState {
     const allowedExitCount = this.#nodesOfAllowedExits.length;
     if (allowedExitCount === 0) {
       const article = this.#crashes.length === 0 ? 'no' : 'a';
-      return createFinding(this.#crashes, `${article} node ended by itself`);
+      return createFinding(this.#crashes, `${article} node exited unexpectedly`);
     }
 
     const exitsByNode = Map.groupBy(this.#nodesOfAllowedExits, (node) => node);
     const countTexts = Array.from(exitsByNode, ([node, exits]) => `${node} ${exits.length} ×`);
-    const detail = `ended by itself, which may-restart excuses: ${countTexts.join(', ')}`;
+    const detail = `these nodes exited, which \`may-restart\` allows: ${countTexts.join(', ')}`;
     return createFinding(this.#crashes, detail, { excused: allowedExitCount });
   }
 }

@@ -39,7 +39,9 @@ export async function importTarget(file: string): Promise<Target> {
   const validation = TargetModuleSchema.safeParse(moduleExports);
   const firstIssue = validation.error?.issues[0];
   if (firstIssue !== undefined) {
-    throw new BadFileError(`${file} exports no target: ${firstIssue.path.join('.')}: ${firstIssue.message}`);
+    throw new BadFileError(
+      `${file} does not export a valid target: ${firstIssue.path.join('.')}: ${firstIssue.message}`,
+    );
   }
 
   // The original export is returned, because the parsed copy lacks the members that the schema does not list.

@@ -162,7 +162,7 @@ function formatTest(
   const title = `${checker} holds under: ${failure.description}`;
   const stepsTypeAnnotation = isTypeScript ? ': Step[]' : '';
 
-  return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
+  return `// Written by aethel-chaos. The failure was reproduced in ${repeated.failed} of ${repeated.of} runs.
 ${importLines.join('\n')}
 
 ${testFunction}(${formatAsCode(title)}, async () => {

@@ -15,8 +15,18 @@ import { createFaultPerNode } from './parts/composite-fault.ts';
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  jumpMs: z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by this much'),
-  driftPpm: z.int().min(-500_000).max(500_000).describe('how much too fast it runs, in ppm'),
+  jumpMs: z
+    .int()
+    .min(-86_400_000)
+    .max(86_400_000)
+    .describe('The wall clock jumps by this many milliseconds. A negative value sets the clock back.'),
+  driftPpm: z
+    .int()
+    .min(-500_000)
+    .max(500_000)
+    .describe(
+      'The clock runs too fast by this many parts per million. A negative value slows the clock down.',
+    ),
 };
 type ClockSpec = InferSpec<typeof fields>;
 
@@ -38,7 +48,10 @@ export const clock: FaultKind<ClockSpec> = {
     if (driftPpm === 0) return null;
 
     const canAllClocksDrift = cluster.nodes.every((node) => node.clock?.canDrift);
-    return canAllClocksDrift ? null : 'these clocks cannot start to drift during a run';
+    return canAllClocksDrift
+      ? null
+      : "the lab cannot change the speed of these nodes' clocks while the " +
+          'nodes run. Set `driftPpm` to 0, and use only `jumpMs`';
   },
   create: (spec, cluster) =>
     createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
@@ -107,7 +120,7 @@ function checkShift(nodeName: string, measurement: ShiftMeasurement): EvidenceCh
   const measuredText = Math.round(measuredMs).toString();
   const expectedRangeText = `${Math.round(expectedMs)} ± ${Math.round(toleranceMs)}`;
   return {
-    claim: `${nodeName}: clock ${measuredText} ms ahead (${expectedRangeText} wanted)`,
+    claim: `${nodeName}: its clock is ${measuredText} ms ahead (expected: ${expectedRangeText} ms)`,
     holds: isConclusive && isWithinTolerance,
   };
 }

@@ -26,13 +26,20 @@ const fields = {
     .string()
     .regex(/^[\w.*/-]{1,200}$/)
     .optional()
-    .describe('a path or pattern in the state directory; the largest such file is damaged. Default: any'),
+    .describe(
+      'The largest file in the state directory that matches this path or ' +
+        'pattern is damaged. By default, every file matches.',
+    ),
   how: z
     .enum(['torn', 'flipped', 'zeroed'])
     .describe(
-      'torn: the file is truncated. flipped: one bit is flipped. zeroed: zeros overwrite its first 4 KiB',
+      '`torn` truncates the file, `flipped` flips one bit, and `zeroed` overwrites the first 4 KiB with zeros.',
     ),
-  seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
+  seed: z
+    .int()
+    .min(0)
+    .max(0xffff_ffff)
+    .describe('This seed determines the position of the damage in the file.'),
 };
 type CorruptSpec = InferSpec<typeof fields>;
 
@@ -70,7 +77,9 @@ export const corrupt: FaultKind<CorruptSpec> = {
   effect: 'stopped',
   destroysState: true,
   docs: {
-    does: 'As `kill`, and a file is truncated, one bit of it is flipped, or its first page is zeroed.',
+    does:
+      'Kills the node, and then truncates one of its files, flips ' +
+      'one bit of the file, or zeroes its first page.',
     proof: 'The checksum of the file has changed.',
   },
   createExamples: (layout) => {
@@ -93,7 +102,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
     if (!(startError instanceof NodeStartError)) throw startError;
 
     refusalChecks.push({
-      claim: `${node.name} refused to start, and got its undamaged file back: ${startError.message}`,
+      claim: `${node.name} refused to start with the damaged file, so the lab restored the file: ${startError.message}`,
       holds: true,
     });
     await runScript(node, 'cp .lab-undamaged "$(cat .lab-damaged)"');
@@ -132,7 +141,7 @@ async function damageFile(spec: CorruptSpec, node: ClusterNode): Promise<readonl
   const pattern = spec.file ?? '*';
   const findCommand = `file=$(find . -type f -path './${pattern}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
   const script = `${findCommand}
-[ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
+[ -n "$file" ] || { echo 'no file in the state directory matches ${pattern}; check the option "file"' >&2; exit 1; }
 cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
 place=$(perl -e '${DAMAGE_SCRIPT}' "$file" ${spec.how} ${relativePosition} ${bitIndex})
 echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`;
@@ -147,7 +156,7 @@ echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`;
 
   const location = `byte ${offset} of ${sizeBytes}`;
   const descriptionByMode = {
-    torn: `${filePath} was cut at ${location}`,
+    torn: `${filePath} was truncated at ${location}`,
     flipped: `one bit of ${location} in ${filePath} was flipped`,
     zeroed: `the first page of ${filePath} was zeroed`,
   };

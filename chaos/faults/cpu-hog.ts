@@ -15,7 +15,7 @@ import { createFaultPerNode } from './parts/composite-fault.ts';
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  hogs: z.int().min(1).max(16).describe('busy processes beside each of these nodes'),
+  hogs: z.int().min(1).max(16).describe('This many CPU-intensive processes run next to each selected node.'),
 };
 
 /**
@@ -31,8 +31,8 @@ export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
   fields,
   needs: 'startCpuHogs',
   docs: {
-    does: 'Extra processes beside the node keep the processors busy.',
-    proof: 'These processes run and use processor time.',
+    does: 'Starts extra processes next to the node that keep the processors busy.',
+    proof: 'The extra processes are running and have used processor time.',
   },
   createExamples: (layout) => ({ four: { nodes: [layout.nodes[0]], hogs: 4 } }),
   create: (spec, cluster) =>
@@ -43,7 +43,7 @@ function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
   let hogs: CpuHogs | null = null;
   return new StepFault({
     name: 'cpu-hog',
-    means: `${hogCount} busy processes beside ${node.name}, for ${MAX_HOG_SECONDS} s at most`,
+    means: `${hogCount} busy processes run next to ${node.name} for at most ${MAX_HOG_SECONDS} s`,
     inject: async () => {
       hogs = await requireCapability(node.startCpuHogs?.(hogCount));
     },
@@ -52,11 +52,13 @@ function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
       const usedCpuMs = (await hogs?.readCpuTimeMs()) ?? 0;
       return [
         {
-          claim: `${node.name}: ${runningCount} of ${hogCount} busy processes run`,
+          claim: `${node.name}: ${runningCount} of ${hogCount} busy processes are running`,
           holds: runningCount === hogCount,
         },
         {
-          claim: `${node.name}: they have used ${usedCpuMs} ms of processor time (${MIN_USED_CPU_MS} at least)`,
+          claim:
+            `${node.name}: the busy processes have used ${usedCpuMs} ms of ` +
+            `processor time (expected: at least ${MIN_USED_CPU_MS} ms)`,
           holds: usedCpuMs >= MIN_USED_CPU_MS,
         },
       ];
@@ -64,7 +66,7 @@ function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
     lift: async () => hogs?.stop(),
     checkHealed: async () => {
       const runningCount = (await hogs?.countAlive()) ?? 0;
-      return [{ claim: `${node.name}: ${runningCount} busy processes left`, holds: runningCount === 0 }];
+      return [{ claim: `${node.name}: ${runningCount} busy processes remain`, holds: runningCount === 0 }];
     },
   });
 }

@@ -10,7 +10,7 @@ import type { ProcessSteps } from './parts/process-fault.ts';
 
 const CRASH_STEPS: ProcessSteps = {
   kind: 'crash',
-  descriptionPrefix: 'SIGKILL from outside the engine, so that the restart policy applies, to',
+  descriptionPrefix: 'SIGKILL (bypassing the container engine, so that the restart policy applies) to',
   inject: (node) => requireCapability(node.crash?.()),
   // The restart policy restarts the node, so healing has nothing to do but to return the current time.
   heal: async () => Date.now(),
@@ -28,7 +28,7 @@ export const crash: FaultKind<NodesSpec> = {
   effect: 'restarted',
   isInstant: true,
   docs: {
-    does: 'Sends SIGKILL from outside. Only the restart policy starts the node again.',
+    does: 'Sends SIGKILL, bypassing the container engine. Only the restart policy starts the node again.',
     proof: 'The process is gone, or has been replaced.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),

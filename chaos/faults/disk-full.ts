@@ -27,15 +27,15 @@ export const diskFull: FaultKind<NodesSpec> = {
   // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { 'disk-full': { victims: ['one'], only: 'random' } },
   docs: {
-    does: 'A file fills the disk.',
-    proof: 'The disk has no free byte. If the lab can write to the node, no write is acknowledged.',
+    does: 'Fills the disk with a file.',
+    proof: 'The disk has no free space. If the lab can write to the node, no write is acknowledged.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
   findUnsupportedReason: (spec, { nodes }) => {
     const disks = listAffectedDisks(spec.nodes, nodes);
     const hasUnfillableDisk = disks.some(({ disk }) => disk.fill === undefined);
     return hasUnfillableDisk
-      ? 'these disks cannot be filled'
+      ? 'the lab cannot fill the disks of these nodes. Run the nodes in containers, or remove the disk-full step'
       : findDiskFaultUnsupportedReason(spec.nodes, nodes);
   },
   create: (spec, { nodes }) => {

@@ -13,8 +13,8 @@ export const dns: FaultKind<NodesSpec> = {
   // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { dns: { victims: ['one'], only: 'random' } },
   docs: {
-    does: 'Drops the answers of the DNS server.',
-    proof: 'Names do not resolve. After the heal, they do.',
+    does: 'Drops the responses of the DNS server.',
+    proof: 'Names do not resolve during the fault, and resolve again after the fault is healed.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
   create: (spec, { network }) => requireCapability(network?.dns?.(spec)),

@@ -16,7 +16,10 @@ const fields = {
   how: z
     .enum(['sigstop', 'cgroup'])
     .optional()
-    .describe('default: the freezer of its control group, if it has one'),
+    .describe(
+      '`sigstop` sends SIGSTOP, and `cgroup` uses the cgroup freezer. ' +
+        'The default is `cgroup` if the node supports it.',
+    ),
 };
 
 /**
@@ -38,7 +41,7 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
   },
   docs: {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',
-    proof: 'The port of the node accepts connections, but nothing answers.',
+    proof: "The node's port accepts connections, but the node does not respond.",
   },
   createExamples: (layout) => ({
     signal: { nodes: [layout.nodes[0]], how: 'sigstop' },
@@ -62,8 +65,11 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
     }
 
     if (supportedMethods.length === 0)
-      return 'this system cannot freeze processes; run the nodes in containers';
-    return `these nodes can be frozen only by ${supportedMethods.join(' or ')}`;
+      return 'this operating system cannot freeze processes. Run the nodes in containers instead';
+    return (
+      'these nodes do not support the requested way of freezing. Set `how` ' +
+      `to ${supportedMethods.join(' or ')}, or omit \`how\``
+    );
   },
   create: (spec, cluster) => {
     // A node lists its default method first.
@@ -75,8 +81,7 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
 function createFreezeSteps(method: FreezeMethod | undefined): ProcessSteps {
   return {
     kind: 'freeze',
-    descriptionPrefix:
-      method === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
+    descriptionPrefix: method === 'sigstop' ? 'SIGSTOP to every process of' : 'the cgroup freezer pauses',
     inject: (node) => node.freeze(method),
     heal: (node) => node.thaw(),
     checkStatus: (nodeName, { state }) => ({

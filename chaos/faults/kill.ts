@@ -59,7 +59,7 @@ function createSignalFaultKind(
     effect: 'stopped',
     docs: {
       does: `Sends ${signal}.`,
-      proof: 'The process is gone. If the lab knows a request for it, that is refused.',
+      proof: 'The process is gone. If the lab can probe the node, the connection is refused.',
     },
     createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
     create: (spec, cluster) =>

@@ -13,14 +13,24 @@ import { requireCapability } from './parts/required-capability.ts';
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  ms: z.int().min(1).max(10_000).default(100).describe('added to traffic into and out of these nodes'),
-  jitterMs: z.int().min(0).max(10_000).default(0).describe('maximum deviation from ms; data stays in order'),
+  ms: z
+    .int()
+    .min(1)
+    .max(10_000)
+    .default(100)
+    .describe('Traffic into and out of the selected nodes is delayed by this many milliseconds.'),
+  jitterMs: z
+    .int()
+    .min(0)
+    .max(10_000)
+    .default(0)
+    .describe('The delay deviates from `ms` by at most this many milliseconds. Data stays in order.'),
   ports: portsSchema,
 };
 
 const DelayDuration = Duration.refine(
   (ms) => Number.isInteger(ms) && ms <= 10_000,
-  'must be whole ms, up to 10s',
+  'must be a whole number of milliseconds, and at most 10s',
 );
 
 export const latency: FaultKind<InferSpec<typeof fields>> = {
@@ -50,7 +60,8 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
   docs: {
     does: 'Delays what the nodes send and receive.',
     proof:
-      'Data of the nodes was delayed. If the lab knows a request for them, its first byte also comes late.',
+      "The nodes' traffic was delayed. If the lab can probe the nodes, " +
+      'the first byte of the response is delayed too.',
   },
   createExamples: (layout) => ({ '100 ± 20 ms': { nodes: [layout.nodes[0]], ms: 100, jitterMs: 20 } }),
   create: (spec, { network }) => requireCapability(network?.delay?.(spec)),

@@ -300,13 +300,13 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
 });
 
 it.each([
-  [{}, 'exactly one of latency'],
-  [{ latency: '1s', rate: 5 }, 'exactly one of latency'],
-  [{ latency: '1s', match: 'x' }, '`latency` takes no `match`'],
-  [{ rate: 5, jitter: '1s' }, '`rate` takes no `jitter`'],
+  [{}, 'exactly one of these options: latency'],
+  [{ latency: '1s', rate: 5 }, 'exactly one of these options: latency'],
+  [{ latency: '1s', match: 'x' }, '`latency` cannot be combined with `match`'],
+  [{ rate: 5, jitter: '1s' }, '`rate` cannot be combined with `jitter`'],
   [{ rate: 0 }, 'rate: '],
   [{ latency: 'soon' }, 'must be a time'],
-  [{ lose: 'response', match: '(' }, 'must be a regular expression'],
+  [{ lose: 'response', match: '(' }, 'must be a valid regular expression'],
   [{ status: 503, http: 'orders' }, 'must be a method and a path'],
   [{ reset: true, from: 'web' }, 'from: web is not one of db, test'],
 ])('a scenario with the link %j is refused', (fields, message) => {

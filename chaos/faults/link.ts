@@ -29,20 +29,41 @@ const ByteCount = z.int().min(1).max(Number.MAX_SAFE_INTEGER);
 
 /** The effects that apply to all data of a connection. */
 const DATA_EFFECTS = {
-  latency: PositiveDuration.optional().describe('all data arrives this much later, also on open connections'),
-  rate: ByteCount.optional().describe('bytes a second, for each connection'),
-  'black-hole': z.literal(true).optional().describe('nothing arrives until the heal, and nobody is told'),
-  reset: z.literal(true).optional().describe('open and new connections are reset'),
-  'close-after': z.int().min(0).optional().describe('a connection is closed after so many more bytes'),
-  slice: ByteCount.optional().describe('data arrives in pieces of so many bytes'),
-  'slow-close': PositiveDuration.optional().describe('the other side learns of a close this much later'),
+  latency: PositiveDuration.optional().describe(
+    'All data is delayed by this duration, including data on connections that are already open.',
+  ),
+  rate: ByteCount.optional().describe('Each connection is limited to this many bytes per second.'),
+  'black-hole': z
+    .literal(true)
+    .optional()
+    .describe('No data arrives until the fault is healed, and neither side gets an error.'),
+  reset: z.literal(true).optional().describe('Open and new connections are reset.'),
+  'close-after': z
+    .int()
+    .min(0)
+    .optional()
+    .describe('Each connection is closed after this many further bytes.'),
+  slice: ByteCount.optional().describe('Data arrives in pieces of this many bytes.'),
+  'slow-close': PositiveDuration.optional().describe(
+    'When one side closes a connection, the other side sees the close only after this duration.',
+  ),
 };
 
 /** The effects that apply to single requests or responses. */
 const MESSAGE_EFFECTS = {
-  lose: z.enum(['request', 'response', 'half-response']).optional().describe('and close the connection'),
-  delay: PositiveDuration.optional().describe('holds the request, or its answer'),
-  status: z.int().min(200).max(599).optional().describe('answers a request of plain HTTP with this status'),
+  lose: z
+    .enum(['request', 'response', 'half-response'])
+    .optional()
+    .describe(
+      'The request, the response or the second half of the response is lost, and the connection is closed.',
+    ),
+  delay: PositiveDuration.optional().describe('The request or its response is delayed by this duration.'),
+  status: z
+    .int()
+    .min(200)
+    .max(599)
+    .optional()
+    .describe('The proxy responds to an unencrypted HTTP request with this status code.'),
 };
 
 /** The options that select the requests to which a message effect applies. */
@@ -50,25 +71,34 @@ const REQUEST_FILTERS = {
   match: z
     .string()
     .max(2_000)
-    .refine(isValidRegExp, 'must be a regular expression')
+    .refine(isValidRegExp, 'must be a valid regular expression')
     .optional()
-    .describe('only requests whose first 8 KiB match this regular expression'),
+    .describe('Only requests whose first 8 KiB match this regular expression are affected.'),
   http: z
     .string()
     .regex(/^([A-Z]+|\*) \/\S{0,2000}$/, 'must be a method and a path, like POST /orders/*')
     .optional()
-    .describe('only requests with this method and path; * matches anything'),
-  bytes: ByteCount.optional().describe('only requests of this size, which also shows in TLS'),
-  fresh: z.literal(true).optional().describe('first closes the open connections, so that handshakes recur'),
+    .describe('Only HTTP requests with this method and path are affected. A `*` matches any text.'),
+  bytes: ByteCount.optional().describe(
+    'Only requests of this size in bytes are affected. This filter also works on TLS connections.',
+  ),
+  fresh: z
+    .literal(true)
+    .optional()
+    .describe('Open connections are closed first, so that clients repeat their handshakes.'),
   reconnection: z
     .literal(true)
     .optional()
-    .describe('then also loses the first request of the next connection'),
-  predicate: z.int().min(0).optional().describe('set by the API, for a function in `match`'),
-  first: z
-    .union([z.int().min(1), z.literal('all')], 'must be a number from 1, or all')
+    .describe('Afterwards, the first request of the next connection is lost too.'),
+  predicate: z
+    .int()
+    .min(0)
     .optional()
-    .describe('how many of these requests it hits; default 1'),
+    .describe('The test API sets this ID when `match` is a function. Do not set it yourself.'),
+  first: z
+    .union([z.int().min(1), z.literal('all')], 'must be a whole number of at least 1, or "all"')
+    .optional()
+    .describe('The fault affects this many of the matching requests. The default is 1.'),
 };
 
 /** The options that have the same schema in a scenario file and in a stored schedule. */
@@ -76,12 +106,14 @@ const OPTIONS = {
   ports: portsSchema,
   ...DATA_EFFECTS,
   ...MESSAGE_EFFECTS,
-  jitter: Duration.optional().describe('maximum deviation from the latency'),
+  jitter: Duration.optional().describe('The delay deviates from `latency` by at most this duration.'),
   on: z
     .enum(['request', 'response'])
     .optional()
     .describe(
-      'one direction; default: both. For delay and status: before (default) or after the server has acted',
+      'The fault affects only this direction. By default, it affects both. With ' +
+        '`delay` and `status`, the fault acts before the server handles the request ' +
+        '(`request`, the default) or afterwards (`response`).',
     ),
   ...REQUEST_FILTERS,
 };
@@ -89,7 +121,12 @@ const OPTIONS = {
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  from: nodesSchema.optional().describe(`nodes, or ${TEST_PROCESS}; default: all`),
+  from: nodesSchema
+    .optional()
+    .describe(
+      `Only connections that these nodes open are affected. The name ${TEST_PROCESS} ` +
+        'stands for the test process. By default, all connections are affected.',
+    ),
   ...OPTIONS,
 };
 
@@ -148,7 +185,13 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
 /** The verb (a keyword of scenario files) for this fault. Its option `from` also accepts the names of services. */
 const LINK_VERB: Verb = {
   ...createFaultVerb(
-    { from: SourceNames.describe(`services, nodes, or ${TEST_PROCESS}; default: all`), ...OPTIONS },
+    {
+      from: SourceNames.describe(
+        `Only connections that these services or nodes open are affected. The name ${TEST_PROCESS} ` +
+          'stands for the test process. By default, all connections are affected.',
+      ),
+      ...OPTIONS,
+    },
     (nodeNames, { from, ...options }, { layout }) => {
       const destination = { kind: 'link', nodes: nodeNames };
       if (from === undefined) return { ...destination, ...options };
@@ -163,7 +206,7 @@ const LINK_VERB: Verb = {
     if (unknownSource === undefined) return findOptionsProblem(stepFields);
 
     const validSources = [...layout.services.keys(), TEST_PROCESS].join(', ');
-    return `from: ${unknownSource} is not one of ${validSources}`;
+    return `from: ${unknownSource} is not one of ${validSources}. Use one of these names, or the name of a node`;
   },
 };
 
@@ -192,13 +235,17 @@ export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): Fau
     },
     sweepVariants: SWEEP_VARIANTS,
     docs: {
-      does: 'A proxy disturbs the TCP traffic to the nodes. See [links](scenarios.md#links).',
-      proof: 'The proxy has changed data or a connection of the project.',
+      does: 'Disturbs the TCP traffic to the nodes with a proxy. See [links](scenarios.md#links).',
+      proof: "The proxy has affected the project's data or one of its connections.",
     },
     createExamples: (layout) => ({ latency: { nodes: [layout.nodes[0]], latency: 20 } }),
     findUnsupportedReason: (spec) => {
       const isPredicateUnavailable = spec.predicate !== undefined && evaluatePredicate === undefined;
-      if (isPredicateUnavailable) return 'its predicate exists only in the test that has injected it';
+      if (isPredicateUnavailable)
+        return (
+          'this fault selects requests with a `match` function, which exists only in the test that ' +
+          'injected the fault. Run that test again, or use a regular expression for `match`'
+        );
       return findOptionsProblem(spec);
     },
     create: (spec, { network }) => createLinkFault(spec, network, evaluatePredicate),
@@ -232,8 +279,10 @@ function createLinkFault(
       // Showing which requests the proxy has seen helps the user to correct a filter that matches nothing.
       const hint =
         sampledWords.size === 0
-          ? 'nothing was sent; `from` is who dials'
-          : `requests began with ${[...sampledWords].join(', ')}`;
+          ? 'the proxy saw no request. Check that the workload uses this link, and ' +
+            'that `from` names the side that opens the connection'
+          : "check the fault's filters against the traffic: the observed " +
+            `requests began with ${[...sampledWords].join(', ')}`;
       return addEvidenceChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
     },
     lift: () => fault.lift(),
@@ -278,7 +327,7 @@ export function createLinkConditionSelector(
 /** Returns the first word of 3 to 20 letters in a request, such as `POST` or `INSERT`. */
 function getFirstWord(requestText: string): string {
   const wordMatch = /\b[a-z]{3,20}\b/i.exec(requestText);
-  return wordMatch?.[0] ?? 'no word';
+  return wordMatch?.[0] ?? '(no readable text)';
 }
 
 /** Converts the options of a data effect to the condition that the proxy applies to all data of a link. */
@@ -376,7 +425,10 @@ function toDirection(messageType: string): ProxyAction['at'] {
 function findOptionsProblem(options: Readonly<Record<string, unknown>>): string | null {
   const [effect, ...otherEffects] = listChosenEffects(options);
   if (effect === undefined || otherEffects.length > 0)
-    return `a link takes exactly one of ${listEffectNames().join(', ')}`;
+    return (
+      'a link fault needs exactly one of these options: ' +
+      `${listEffectNames().join(', ')}. Use a separate step for each effect`
+    );
 
   const forbiddenOptions: string[] = [];
   if (effect in DATA_EFFECTS) forbiddenOptions.push(...Object.keys(REQUEST_FILTERS));
@@ -384,7 +436,9 @@ function findOptionsProblem(options: Readonly<Record<string, unknown>>): string 
   if (effect === 'reset' || effect === 'lose') forbiddenOptions.push('on');
 
   const conflictingOption = forbiddenOptions.find((name) => options[name] !== undefined);
-  return conflictingOption === undefined ? null : `\`${effect}\` takes no \`${conflictingOption}\``;
+  return conflictingOption === undefined
+    ? null
+    : `\`${effect}\` cannot be combined with \`${conflictingOption}\`. Remove one of the two options`;
 }
 
 function listEffectNames(): readonly string[] {

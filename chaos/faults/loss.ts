@@ -11,7 +11,12 @@ import { requireCapability } from './parts/required-capability.ts';
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  percent: z.int().min(1).max(99).default(20).describe('of the packets that reach these nodes'),
+  percent: z
+    .int()
+    .min(1)
+    .max(99)
+    .default(20)
+    .describe('This percentage of the packets that reach the selected nodes is dropped.'),
   ports: portsSchema,
 };
 
@@ -24,7 +29,7 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
   exploreVariants: { loss: { rank: 13, fields: { percent: 25 }, victims: ['leader'] } },
   docs: {
     does: 'Drops packets at random.',
-    proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',
+    proof: 'The share of dropped packets matches the requested percentage, within 4 standard deviations.',
   },
   createExamples: (layout) => ({ '20 %': { nodes: [layout.nodes[0]], percent: 20 } }),
   create: (spec, { network }) => requireCapability(network?.loss?.(spec)),

@@ -29,8 +29,10 @@ const fields = {
   how: z
     .enum(['drop', 'reset'])
     .default('drop')
-    .describe('drop: silence. reset: the sender gets a TCP reset'),
-  isolated: nodesSchema.optional().describe("also cut off from the project's services that are no nodes"),
+    .describe('`drop` discards packets silently, and `reset` sends a TCP reset to the sender.'),
+  isolated: nodesSchema
+    .optional()
+    .describe("These nodes are also cut off from the project's services that are not nodes."),
 };
 
 /** In a ring of three nodes, every node is a neighbour of both others, so no link would be cut. */
@@ -46,7 +48,13 @@ const VERBS: Readonly<Record<string, Verb>> = {
   isolate: createFaultVerb(
     {
       ...CUT_OPTIONS,
-      direction: z.enum(['in', 'out']).optional().describe('only packets to them, or from them'),
+      direction: z
+        .enum(['in', 'out'])
+        .optional()
+        .describe(
+          '`in` drops only packets to the selected nodes, and `out` only ' +
+            'packets from them. By default, both directions are cut.',
+        ),
     },
     (selectedNodes, { direction, ...cutOptions }, { layout }) => {
       const otherNodes = layout.nodes.filter((node) => !selectedNodes.includes(node));
@@ -74,7 +82,8 @@ const VERBS: Readonly<Record<string, Verb>> = {
   ring: createWholeClusterVerb((nodeNames) => {
     if (nodeNames.length >= MIN_RING_NODES) return createMajoritiesRing(nodeNames);
     throw new ScenarioUnsupportedError(
-      `a ring of majorities needs ${MIN_RING_NODES} nodes, not ${nodeNames.length}`,
+      `a ring partition needs at least ${MIN_RING_NODES} nodes, but there are ` +
+        `${nodeNames.length}. Add nodes, or use another partition, such as \`halves\``,
     );
   }),
 
@@ -99,9 +108,10 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
     ring: { verb: 'ring', victims: ['all'], needsReplicas: true, only: 'random' },
   },
   docs: {
-    does: 'Drops the packets between the separated nodes, or answers them with a TCP reset.',
+    does: 'Drops the packets between the separated nodes, or rejects them with a TCP reset.',
     proof:
-      'The rules have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
+      'The firewall rules have blocked packets of the nodes. Probes ' +
+      'between all nodes fail only on the cut links.',
   },
   createExamples: ({ nodes: nodeNames, ports: portRoles }) => {
     const [firstNode = '', secondNode = ''] = nodeNames;

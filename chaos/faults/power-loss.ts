@@ -22,7 +22,7 @@ export const powerLoss: FaultKind<NodesSpec> = {
   // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { 'power-loss': { rank: 5, victims: ['all', 'majority', 'leader'], only: 'explore' } },
   docs: {
-    does: 'As `kill`, and the disk is shut down without a flush.',
+    does: 'Kills the node, and shuts down its disk without flushing it.',
     proof: 'A file that was written but not flushed is gone.',
   },
   createExamples: (layout) => ({ 'all nodes': { nodes: layout.nodes } }),
@@ -32,7 +32,7 @@ export const powerLoss: FaultKind<NodesSpec> = {
     const killFault = kill.create(spec, cluster);
     return extendFault(killFault, {
       name: 'power-loss',
-      means: 'the disks lose what was not flushed',
+      means: 'the disks lose all writes that were not flushed',
       prepare: async () => {
         await cluster.refuseOtherDiskUsers?.(spec.nodes);
         await waitForAll(disks.map(async ({ disk }) => disk.writeUnflushed?.()));

@@ -29,7 +29,8 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   },
   docs: {
     does: 'Restarts the node with another IP address, or other ports.',
-    proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',
+    proof:
+      "The node's address has changed. If the lab can probe the node, the node responds at the new address.",
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
   create: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, createAddressChangeFault),
@@ -46,7 +47,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
       // also becomes ready is a result of the test, which the checkers report.
       return { claim: `${node.name} was started again`, holds: addresses.to !== '' };
     }
-    return { claim: `${node.name} answers at its new address`, holds: portReaction === 'answered' };
+    return { claim: `${node.name} responds at its new address`, holds: portReaction === 'answered' };
   };
 
   return new StepFault({

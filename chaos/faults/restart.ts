@@ -12,7 +12,9 @@ import type { ProcessSteps } from './parts/process-fault.ts';
 /** The schemas of the fault's options. */
 const fields = {
   nodes: nodesSchema,
-  how: z.enum(['sigterm', 'sigkill']).describe('asked to end, or killed'),
+  how: z
+    .enum(['sigterm', 'sigkill'])
+    .describe('`sigterm` stops the node gracefully, and `sigkill` kills it.'),
 };
 
 export const restart: FaultKind<InferSpec<typeof fields>> = {
@@ -26,7 +28,7 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
   },
   docs: {
     does: 'Sends SIGTERM or SIGKILL, and starts the node again.',
-    proof: 'The node answers, and its process is newer than the fault.',
+    proof: 'The node responds, and its process started after the fault was injected.',
   },
   createExamples: (layout) => ({
     asked: { nodes: [layout.nodes[0]], how: 'sigterm' },

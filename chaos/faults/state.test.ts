@@ -51,11 +51,11 @@ needs(POSIX_SHELL).it.each(['torn', 'flipped'] as const)(
     await picky.inject();
     expect(await picky.collectEvidence()).toMatchObject({ ok: true });
     expect(await picky.heal()).toMatchObject({
-      checks: [{ claim: 'a runs again' }, { claim: expect.stringContaining('refused to start') }],
+      checks: [{ claim: 'a is running again' }, { claim: expect.stringContaining('refused to start') }],
     });
     const careless = faultOf(spec);
     await careless.inject();
-    expect(await careless.heal()).toMatchObject({ checks: [{ claim: 'a runs again' }] });
+    expect(await careless.heal()).toMatchObject({ checks: [{ claim: 'a is running again' }] });
     expect(readFileSync(file, 'utf8')).not.toBe('old');
   },
 );

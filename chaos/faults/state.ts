@@ -31,7 +31,7 @@ export const wipe = createStateFaultKind('wipe', {
   label: 'state destroyed',
   baseKind: kill,
   description: 'all state is deleted',
-  proof: 'The node had state, and has none.',
+  proof: 'The node had state before the fault, and has none afterwards.',
   isProven: (checksums) => checksums.before !== '' && checksums.after === '',
 });
 
@@ -60,7 +60,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
     const afterText = formatChecksum(checksums.after);
     const backupText = formatChecksum(checksums.backup);
     return {
-      claim: `${node.name}: checksum of its state ${beforeText} → ${afterText}; of its backup ${backupText}`,
+      claim: `${node.name}: checksum of its state ${beforeText} → ${afterText}; checksum of its backup ${backupText}`,
       holds: isProven(checksums),
     };
   };
@@ -71,7 +71,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
     needs: 'changeState',
     effect: baseKind === kill ? 'stopped' : 'frozen',
     destroysState: baseKind === kill,
-    docs: { does: `As \`${baseKind.name}\`, and ${description}.`, proof },
+    docs: { does: `Works like \`${baseKind.name}\`, and in addition ${description}.`, proof },
     createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
     findUnsupportedReason: (spec, cluster) => {
       if (name === 'wipe') return null;

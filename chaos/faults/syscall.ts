@@ -17,12 +17,16 @@ const fields = {
   call: z.enum(FILE_SYSCALLS),
   file: z
     .string()
-    .regex(/^\/[\w./*@+-]{1,500}$/, 'must be an absolute path of letters, digits and ._@+-*')
-    .describe('its path in the node; * stands for any part of a name'),
+    .regex(/^\/[\w./*@+-]{1,500}$/, 'must be an absolute path that contains only letters, digits and ._@+-*')
+    .describe(
+      'The fault affects calls on the file with this path inside the node. A `*` matches any part of a name.',
+    ),
   how: z
     .enum(['kill', 'EIO', 'ENOSPC'])
     .default('kill')
-    .describe('kill the node while the call is held, or fail the call'),
+    .describe(
+      '`kill` kills the node during the system call. `EIO` and `ENOSPC` make the call fail with that error.',
+    ),
 };
 
 export const syscall: FaultKind<InferSpec<typeof fields>> = {
@@ -48,8 +52,10 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
     },
   },
   docs: {
-    does: 'Waits up to 5 s for the call. A node may end after an error, and is then started again.',
-    proof: 'strace has seen the call.',
+    does:
+      'Waits up to 5 s for the system call, and then kills the node or makes the ' +
+      'call fail. A node that exits after the error is started again.',
+    proof: 'strace has intercepted the system call.',
   },
   createExamples: (layout) => ({
     flush: { nodes: [layout.nodes[0]], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
@@ -71,7 +77,7 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
         return Date.now();
       },
       checkStatus: (nodeName) => ({
-        claim: `${nodeName} has made that call`,
+        claim: `${nodeName} has called ${spec.call} on ${spec.file}`,
         holds: interceptedNodes.has(nodeName),
       }),
     });

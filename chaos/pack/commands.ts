@@ -52,7 +52,7 @@ export async function packEvidence(options: PackOptions): Promise<number> {
   checkPaths(runDirectory, resolveRealPath(options.key), realPackPath);
 
   const key = loadOrCreateSigningKey(options.key);
-  if (key.isNew) console.log(`created a new key: ${options.key}`);
+  if (key.isNew) console.log(`created a new signing key: ${options.key}`);
 
   const results = readRunOrGate(runDirectory);
   const runOrGateId = 'gateId' in results ? results.gateId : results.runId;
@@ -78,14 +78,18 @@ export async function packEvidence(options: PackOptions): Promise<number> {
  */
 export async function runVerifyCommand(options: VerifyOptions, target: Target | null): Promise<number> {
   const { pack: packPath, trust: trustedFingerprint, needsWholeGate, needsSameTarget } = options;
-  if (!existsSync(packPath)) throw new UsageError(`there is no file ${packPath}`);
+  if (!existsSync(packPath))
+    throw new UsageError(
+      `there is no file ${packPath}; pass the path of an archive that the command \`pack\` has created`,
+    );
 
   try {
     const verifiedPack = await verifyPack(packPath, trustedFingerprint, target);
     const otherTargetRun = verifiedPack.runs.find(({ results }) => results.target !== target?.name);
     if (needsSameTarget && otherTargetRun !== undefined)
       throw new PackRefusedError(
-        `it is a pack of the target ${otherTargetRun.results.target}, not of ${target?.name}`,
+        `the pack contains results of the target ${otherTargetRun.results.target}, not of ${target?.name}; ` +
+          "check the pack's path and --target",
       );
 
     const isSignerTrusted = trustedFingerprint !== null;
@@ -93,7 +97,10 @@ export async function runVerifyCommand(options: VerifyOptions, target: Target | 
 
     const lacksRequiredScenarios = needsWholeGate && !verifiedPack.isWholeGate;
     if (lacksRequiredScenarios)
-      console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
+      console.log(
+        'NOT THE WHOLE GATE: the pack is not known to contain every required scenario, so its author may have ' +
+          'left out runs that failed. Request a pack of the full gate.',
+      );
 
     // A run that appears to have ended early may be a failed run whose history the pack's author has truncated. The
     // exit code must not report such a pack as a pass.
@@ -114,14 +121,17 @@ export async function runVerifyCommand(options: VerifyOptions, target: Target | 
  * pack, so that directory must contain neither the private key nor the pack itself.
  */
 function checkPaths(runDirectory: string, keyPath: string, packPath: string): void {
-  if (packPath === keyPath) throw new UsageError('--out must not be the file of the key');
+  if (packPath === keyPath)
+    throw new UsageError('--out must not be the file of the signing key; choose another path');
   if (existsSync(packPath) && !statSync(packPath).isFile())
-    throw new UsageError('--out must not be a directory, a pipe or a device');
+    throw new UsageError('--out must not be a directory, a pipe or a device; pass the path of a file');
 
   const pathsByOption = { key: keyPath, out: packPath };
   for (const [option, file] of Object.entries(pathsByOption)) {
     if (file.startsWith(runDirectory + path.sep))
-      throw new UsageError(`--${option} must not be in the directory that is packed: ${file}`);
+      throw new UsageError(
+        `--${option} must not be in the directory that is packed: ${file}; choose a path outside that directory`,
+      );
   }
 }
 

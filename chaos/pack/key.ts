@@ -40,7 +40,8 @@ export function loadOrCreateSigningKey(file: string): SigningKey {
   // Windows has no POSIX permissions to check.
   if (process.platform !== 'win32') {
     const isAccessibleToOthers = (statSync(file).mode & GROUP_AND_OTHER_PERMISSIONS) !== 0;
-    if (isAccessibleToOthers) throw new KeyUnusableError(`${file} can be read by others: chmod 600 ${file}`);
+    if (isAccessibleToOthers)
+      throw new KeyUnusableError(`the signing key ${file} can be read by other users; run chmod 600 ${file}`);
   }
 
   const privateKey = readPrivateKey(file);
@@ -76,10 +77,17 @@ function readPrivateKey(file: string): KeyObject {
   try {
     key = createPrivateKey(readFileSync(file));
   } catch (error) {
-    throw new KeyUnusableError(`${file} holds no private key`, { cause: error });
+    throw new KeyUnusableError(
+      `${file} contains no readable private key; set --key to an Ed25519 key in PEM format, or to a new path ` +
+        'to create a key',
+      { cause: error },
+    );
   }
 
   if (key.asymmetricKeyType !== 'ed25519')
-    throw new KeyUnusableError(`${file} holds a key of type ${key.asymmetricKeyType}, not ed25519`);
+    throw new KeyUnusableError(
+      `${file} contains a key of type ${key.asymmetricKeyType}, not ed25519; set --key to an Ed25519 key, or ` +
+        'to a new path to create a key',
+    );
   return key;
 }

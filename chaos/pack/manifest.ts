@@ -42,7 +42,11 @@ const PackedFile = z.strictObject({
 
 export const Manifest = z.strictObject({
   format: z.literal(MANIFEST_FORMAT.format),
-  version: z.literal(MANIFEST_FORMAT.version, 'is from another lab; this one reads version 2'),
+  version: z.literal(
+    MANIFEST_FORMAT.version,
+    'is not 2, the only pack format that this version of the lab reads; verify the pack with the version that ' +
+      'created it',
+  ),
   /** The ID of the packed run or gate. */
   run: z.string().max(120),
   verdict: Verdict,

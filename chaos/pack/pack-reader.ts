@@ -18,6 +18,9 @@ import { MAX_PACKED_FILES, Manifest, MANIFEST_FILES, MAX_PACK_BYTES } from './ma
 import { TAR_BLOCK_BYTES, createPackTarball } from './pack-writer.ts';
 import type { TarEntry } from './pack-writer.ts';
 
+/** Ends the refusal of an archive that is not the one that its author has signed. */
+const ALTERED_PACK_ADVICE = 'The pack may be damaged or altered; request a new copy from its author';
+
 /** Thrown if a pack fails verification. The message gives the reason in a single line. */
 export class PackRefusedError extends Error {
   readonly code = 'pack_refused';
@@ -63,7 +66,7 @@ export function openPack(
   } catch (error) {
     if (error instanceof PackRefusedError) throw error;
     // A malformed archive can make a library throw any error. The pack is then refused, and the lab does not crash.
-    throw new PackRefusedError(`unreadable archive: ${getErrorMessage(error)}`);
+    throw new PackRefusedError(`unreadable archive: ${getErrorMessage(error)}. ${ALTERED_PACK_ADVICE}`);
   }
 }
 
@@ -72,7 +75,8 @@ function checkArchive(archive: Buffer, trustedFingerprint: string | null): Check
   const entries = readTarEntries(archive);
   const getContent = (name: string): Buffer => {
     const content = entries.get(name);
-    if (content === undefined) throw new PackRefusedError(`${name} is missing`);
+    if (content === undefined)
+      throw new PackRefusedError(`${name} is missing from the pack. ${ALTERED_PACK_ADVICE}`);
     return content;
   };
 
@@ -81,24 +85,32 @@ function checkArchive(archive: Buffer, trustedFingerprint: string | null): Check
   const publicKey = createPublicKey(getContent(MANIFEST_FILES.publicKey));
   const fingerprint = computeKeyFingerprint(publicKey);
   if (trustedFingerprint !== null && fingerprint !== trustedFingerprint)
-    throw new PackRefusedError(`signed by ${fingerprint}, not by the trusted ${trustedFingerprint}`);
+    throw new PackRefusedError(
+      `the pack is signed by ${fingerprint}, not by the trusted key ${trustedFingerprint}. Check the value of ` +
+        '--trust; if it is correct, do not rely on this pack',
+    );
 
   // Ed25519 has a built-in hash algorithm, so Node.js requires null as the algorithm.
   const isSignatureValid =
     publicKey.asymmetricKeyType === 'ed25519' && verify(null, manifestBytes, publicKey, signature);
-  if (!isSignatureValid) throw new PackRefusedError('the signature of its manifest is wrong');
+  if (!isSignatureValid)
+    throw new PackRefusedError(`the signature of the pack's manifest is invalid. ${ALTERED_PACK_ADVICE}`);
 
   const manifest = parseManifest(manifestBytes);
   const files = manifest.files.map((file): TarEntry => {
     const content = getContent(file.path);
     if (hash('sha256', content) !== file.sha256)
-      throw new PackRefusedError(`${file.path} does not match its hash in the manifest`);
+      throw new PackRefusedError(
+        `${file.path} does not match its hash in the manifest. ${ALTERED_PACK_ADVICE}`,
+      );
     return [file.path, content];
   });
 
   const expectedArchive = createPackTarball(manifestBytes, signature, publicKey, files);
   if (!expectedArchive.equals(archive))
-    throw new PackRefusedError('its archive has entries or headers that the lab does not write');
+    throw new PackRefusedError(
+      `the archive has entries or headers that the lab does not write. ${ALTERED_PACK_ADVICE}`,
+    );
 
   return { manifest, signer: fingerprint, files };
 }

@@ -63,7 +63,8 @@ export function writePack(
   const archive = createPackTarball(manifest, signature, key.publicKey, entries);
   if (entries.length > MAX_PACKED_FILES || archive.length > MAX_PACK_BYTES)
     throw new RangeError(
-      `${directory} is too large for a pack: ${entries.length} files, ${archive.length} bytes`,
+      `${directory} is too large for a pack: ${entries.length} files, ${archive.length} bytes. The limits ` +
+        `are ${MAX_PACKED_FILES} files and ${MAX_PACK_BYTES} bytes; pack fewer or shorter runs`,
     );
 
   writeFileSync(outputPath, gzipSync(archive), { mode: 0o644 });

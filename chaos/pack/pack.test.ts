@@ -170,7 +170,10 @@ describe('a pack that a stranger has signed', () => {
 
 it('says of a manifest in another form that another lab wrote it', () => {
   const [issue] = Manifest.safeParse({ ...MANIFEST_FORMAT, version: 3, more: true }).error?.issues ?? [];
-  expect(issue?.message).toBe('is from another lab; this one reads version 2');
+  expect(issue?.message).toBe(
+    'is not 2, the only pack format that this version of the lab reads; ' +
+      'verify the pack with the version that created it',
+  );
 });
 
 describe('the key', () => {
@@ -200,7 +203,7 @@ describe('the key', () => {
   needs(FILE_MODES).it('is refused when others can read it, or when it is none', () => {
     const open = path.join(place, 'open.pem');
     writeFileSync(open, 'x', { mode: 0o644 });
-    expect(() => loadOrCreateSigningKey(open)).toThrow('can be read by others');
+    expect(() => loadOrCreateSigningKey(open)).toThrow('can be read by other users');
     const rsa = path.join(place, 'rsa.pem');
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 1024 });
     writeFileSync(rsa, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });

@@ -100,18 +100,23 @@ export async function reevaluateRun(
   // An unsupported scenario is aborted before its first step, so it can have neither activity nor injected faults.
   const isRecordedAsUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
   if (isRecordedAsUnsupported) {
-    if (!history.hasNoScenarioActivity) differences.push('it says unsupported, but its history was played');
-    if (proofs.length > 0) differences.push('it says unsupported, but has proofs of faults');
+    if (!history.hasNoScenarioActivity)
+      differences.push('the run is recorded as unsupported, but its history shows that it ran');
+    if (proofs.length > 0)
+      differences.push('the run is recorded as unsupported, but has evidence of injected faults');
   }
 
   differences.push(...checkBackend(results), ...compareChecks(results.checks, checks));
-  if (verdict !== results.verdict) differences.push(`the verdict is ${verdict}, not ${results.verdict}`);
-  if (!isEqualAsJson(results.reasons, reasons)) differences.push('the reasons of the verdict differ');
+  if (verdict !== results.verdict)
+    differences.push(`the verdict is ${verdict}, not ${results.verdict} as recorded`);
+  if (!isEqualAsJson(results.reasons, reasons))
+    differences.push('the reasons for the verdict differ from the recorded reasons');
 
   // The results record only the first reason why the effect of a fault could not be proven.
   const unprovenReasons = listUnprovenReasons({ faultCount, proofs });
   const firstUnprovenReason = unprovenReasons[0] ?? null;
-  if (results.unproven !== firstUnprovenReason) differences.push('it differs in which fault is not proven');
+  if (results.unproven !== firstUnprovenReason)
+    differences.push('the results and the evidence disagree on which fault is not verified');
 
   return { results, checks, differences };
 }
@@ -205,11 +210,11 @@ function compareProperties(
   const exceptionsInResults = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
   const exceptionsInHistory = Object.entries(historyProperties.exceptions);
   if (!isEqualAsJson(exceptionsInResults, exceptionsInHistory))
-    differences.push('its exceptions differ from the history');
+    differences.push('the recorded exceptions (disabled checks) differ from the history');
 
   const { claims, exceptions } = shippedProperties ?? historyProperties;
   if (!isEqualAsJson({ claims, exceptions }, historyProperties))
-    differences.push(`it has other checks than the lab's ${results.scenario}`);
+    differences.push(`the run has different checks than the built-in scenario ${results.scenario}`);
 
   return differences;
 }
@@ -217,9 +222,9 @@ function compareProperties(
 function compareWithHistory(history: HistorySummary, results: RunResults): readonly string[] {
   const differences = [...compareRunHeaders(history.runHeaders, results)];
   if (!isDeepStrictEqual(history.callCounts, results.calls))
-    differences.push('the counts of calls differ from the history');
+    differences.push('the recorded counts of calls differ from the history');
   if (!isEqualAsJson(history.chapters ?? [], results.chapters ?? []))
-    differences.push('its chapters differ from the history');
+    differences.push('the recorded chapters (the scenarios within the run) differ from the history');
   if (!isEqualAsJson(history.measurements, results.measurements))
     differences.push('the measured times differ from the history');
   return differences;
@@ -227,7 +232,7 @@ function compareWithHistory(history: HistorySummary, results: RunResults): reado
 
 /** Checks that the history belongs to the same run as the results. */
 function compareRunHeaders(runHeaders: readonly RunHeader[], results: RunResults): readonly string[] {
-  if (runHeaders.length > 1) return [`the history has ${runHeaders.length} runs`];
+  if (runHeaders.length > 1) return [`the history contains ${runHeaders.length} runs instead of one`];
 
   const [header] = runHeaders;
   if (header === undefined) {
@@ -245,7 +250,7 @@ function checkBackend({ backend, environment }: RunResults): readonly string[] {
   const hasEngine = environment.engine !== null;
   const usesContainers = backend === 'containers';
   if (hasEngine === usesContainers) return [];
-  return [`it names ${backend} and ${hasEngine ? 'a' : 'no'} container engine`];
+  return [`the results name the backend ${backend}, but ${hasEngine ? 'a' : 'no'} container engine`];
 }
 
 /**
@@ -254,7 +259,7 @@ function checkBackend({ backend, environment }: RunResults): readonly string[] {
  */
 function checkNames({ scenario, target }: RunResults): readonly string[] {
   const areNamesValid = [scenario, target].every((name) => Name.safeParse(name).success);
-  return areNamesValid ? [] : ['its scenario or its target has an invalid name'];
+  return areNamesValid ? [] : ["the run's scenario or target has an invalid name"];
 }
 
 /** Compares the recorded result of each checker with the result of the new evaluation. */
@@ -268,9 +273,10 @@ function compareChecks(
   return [...checkerNames].flatMap((name) => {
     const [recorded, duplicate] = recordedChecks.filter(({ checker }) => checker === name);
     const recomputed = recomputedChecks.find(({ checker }) => checker === name);
-    if (duplicate !== undefined) return [`${name}: is judged twice`];
-    if (recorded === undefined) return [`${name}: was not written down`];
-    if (recomputed === undefined) return [`${name}: does not judge this scenario`];
+    if (duplicate !== undefined) return [`${name}: the results list this check twice`];
+    if (recorded === undefined) return [`${name}: this check is missing from the results`];
+    if (recomputed === undefined)
+      return [`${name}: the results list this check, but it does not apply to this scenario`];
     if (recorded.verdict !== recomputed.verdict)
       return [`${name}: ${recomputed.verdict}, not ${recorded.verdict}: ${recomputed.detail}`];
     return isEqualAsJson(recorded, recomputed)

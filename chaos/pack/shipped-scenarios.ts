@@ -104,9 +104,12 @@ export function compareWithShippedSteps(
   const hasExpectedSchedule = rounds > 0 && isEqualAsJson(readRunPlan(directory).schedule, expectedSchedule);
 
   const differences: string[] = [];
-  if (!hasExpectedSchedule) differences.push(`its schedule is not that of the lab's ${scenarioName}`);
-  if (!hasExpectedClaims) differences.push(`its chapters have other checks than the lab's`);
-  if (!hasAllFaults) differences.push(`its history lacks faults of the lab's ${scenarioName}`);
+  if (!hasExpectedSchedule)
+    differences.push(`the run's schedule differs from that of the built-in scenario ${scenarioName}`);
+  if (!hasExpectedClaims)
+    differences.push('the scenarios within the run have different checks than the built-in scenarios');
+  if (!hasAllFaults)
+    differences.push(`the run's history lacks faults of the built-in scenario ${scenarioName}`);
   return differences;
 }
 

@@ -13,7 +13,8 @@ import { belongsToFixedGate, findShippedScenario } from './shipped-scenarios.ts'
 import type { VerifiedPack } from './verification.ts';
 
 const NOT_COMPARED_WARNING =
-  "NOT COMPARED with a gate of yours: the packer has chosen the target's name, its scenarios and their claims.";
+  "NOT COMPARED with your own list of required scenarios: the pack's author chose the target's name, its " +
+  'scenarios and their claims. Check that they cover what you need.';
 
 /**
  * Returns the report: a description of the pack, a table of its runs, any warnings, and the verdict.
@@ -41,7 +42,7 @@ function describePack(pack: VerifiedPack, isSignerTrusted: boolean): readonly st
   const { run: runOrGateId, commit, dirty, packedAt, files } = pack.manifest;
   const lines = [
     `pack ${runOrGateId}: the signature and the hashes of ${files.length} files are valid`,
-    `packed ${packedAt} (time: the packer's clock)`,
+    `packed ${packedAt} (according to the clock of the pack's author)`,
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
     `signed by ${pack.signer}${isSignerTrusted ? ', the trusted key' : ''}`,
   ];
@@ -56,7 +57,7 @@ function describeScope(
 ): string {
   if (scope === 'quick') return 'quick, which is only a part of the whole gate';
   if (scope === 'unrecorded')
-    return 'an older lab made this pack, and did not record whether it was quick or full';
+    return 'an older version of the lab made this pack, and did not record whether the gate was quick or full';
   return missingScenarios.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
 }
 
@@ -69,12 +70,12 @@ function renderRunTable(runs: VerifiedPack['runs'], target: Target | null): read
     return [
       `${scenarioName} on ${results.nodes.length} ${results.backend}`,
       results.verdict.toUpperCase(),
-      `${passedChecks.length} of ${checks.length} hold`,
+      `${passedChecks.length} of ${checks.length} passed`,
       String(results.calls.ok),
       describeScenarioOrigin(results, checkersKnownToFail, target),
     ];
   });
-  return renderTextTable(['judged again', 'verdict', 'claims', 'calls ok', ''], rows);
+  return renderTextTable(['checked again', 'verdict', 'claims', 'calls ok', ''], rows);
 }
 
 /** Warns if the pack lacks scenarios of the verifier's gate, or if it could not be compared with that gate at all. */
@@ -103,8 +104,9 @@ function listUnevaluatedRunWarnings(runs: VerifiedPack['runs'], target: Target |
   );
   const nameList = toSafeLine(scenarioNames.join(', '));
   return [
-    `NOT JUDGED: ${unevaluatedRuns.length} of ${runs.length} runs ended early, according to the packer: ${nameList}`,
-    'A failed run whose history was cut would look the same. Repeat these runs yourself.',
+    `NOT CHECKED: ${unevaluatedRuns.length} of ${runs.length} runs ended early, according to the pack's ` +
+      `author: ${nameList}`,
+    'A failed run whose history was truncated would look the same. Repeat these runs yourself.',
   ];
 }
 
@@ -112,14 +114,14 @@ function describeVerdict({ manifest, runs }: VerifiedPack, isSignerTrusted: bool
   const status = isSignerTrusted ? 'VERIFIED' : 'INTACT';
   const unevaluatedCount = listUnevaluatedRuns(runs).length;
   const caveat =
-    unevaluatedCount === 0 ? '' : `, but ${unevaluatedCount} of ${runs.length} runs could not be judged`;
-  const verdictLine = `${status}: judged again, the verdict is ${manifest.verdict.toUpperCase()} as before${caveat}`;
+    unevaluatedCount === 0 ? '' : `, but ${unevaluatedCount} of ${runs.length} runs could not be checked`;
+  const verdictLine = `${status}: checked again, the verdict is ${manifest.verdict.toUpperCase()} as before${caveat}`;
   if (isSignerTrusted) return [verdictLine];
 
   return [
     verdictLine,
-    'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
-    'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
+    'NOT VERIFIED: signed by an unknown key, so anybody could have created this pack.',
+    "Get the signer's fingerprint from a source that you trust, and verify again with --trust FINGERPRINT.",
   ];
 }
 
@@ -144,10 +146,10 @@ function describeScenarioOrigin(
 ): string {
   if (belongsToFixedGate(results, target)) {
     const isShippedScenario = findShippedScenario(results, target) !== undefined;
-    return isShippedScenario ? '' : "the packer's own scenario";
+    return isShippedScenario ? '' : "scenario defined by the pack's author";
   }
 
   const knownFailures =
-    checkersKnownToFail.length === 0 ? '' : `; known to break ${checkersKnownToFail.join(', ')}`;
-  return `the packer's own claims${knownFailures}`;
+    checkersKnownToFail.length === 0 ? '' : `; known to violate ${checkersKnownToFail.join(', ')}`;
+  return `claims defined by the pack's author${knownFailures}`;
 }

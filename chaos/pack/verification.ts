@@ -28,6 +28,10 @@ import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './pack-reader.ts';
 import type { OpenedPack } from './pack-reader.ts';
 
+/** Ends the refusal of a pack whose signature is valid, but whose files contradict each other. */
+const INCONSISTENT_PACK_ADVICE =
+  'The pack contradicts itself, so do not rely on it; request a new pack from its author';
+
 /** The new evaluation of one run in a pack. */
 interface VerifiedRun extends RunReevaluation {
   /** The checkers that the gate expects to fail in this run, if any. A fixed gate never expects a failure. */
@@ -78,7 +82,7 @@ export async function verifyPack(
     const createRefusalWithVersionHint = (reason: string): PackRefusedError => {
       const reasonWithRelativePaths = reason.replaceAll(`${directory}/`, '');
       return new PackRefusedError(
-        `${reasonWithRelativePaths}. If another version of the lab made it, verify it with that one ` +
+        `${reasonWithRelativePaths}. If another version of the lab made the pack, verify it with that version ` +
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
     };
@@ -95,9 +99,12 @@ export async function verifyPack(
 
     const { results, differences } = differingRun;
     const targetHint =
-      target?.name === results.target ? '' : '. If its target has checkers of its own, name it with --target';
+      target?.name === results.target
+        ? ''
+        : ". If the pack's target has checkers of its own, pass that target with --target";
     throw createRefusalWithVersionHint(
-      `judged again, ${results.scenario} has another result: ${differences.join('; ')}${targetHint}`,
+      `checking ${results.scenario} again gave a different result than the pack records: ` +
+        `${differences.join('; ')}${targetHint}`,
     );
   } finally {
     removeLabDirectory(scratchDirectory);
@@ -129,11 +136,16 @@ async function evaluateSingleRun(
 ): Promise<RunReevaluation> {
   const [unexpectedDirectory] = subdirectories;
   if (unexpectedDirectory !== undefined)
-    throw new PackRefusedError(`${unexpectedDirectory} is not part of a run`);
+    throw new PackRefusedError(
+      `the directory ${unexpectedDirectory} is not part of a run. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 
   const run = await reevaluateRun(directory, target);
   const { runId, environment } = run.results;
-  if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
+  if (runId !== manifest.run)
+    throw new PackRefusedError(
+      `the manifest names another run (${manifest.run}) than the results (${runId}). ${INCONSISTENT_PACK_ADVICE}`,
+    );
   checkManifestSource(manifest, environment);
   checkRunVerdict(run.results, manifest.verdict);
   return run;
@@ -148,7 +160,10 @@ async function evaluateGate(
 ): Promise<PackEvaluation> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
-    throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
+    throw new PackRefusedError(
+      `the manifest names another gate (${manifest.run}) than the results (${gate.gateId}). ` +
+        `${INCONSISTENT_PACK_ADVICE}`,
+    );
   checkManifestSource(manifest, gate.environment);
   checkRunDirectories(gate, subdirectories);
 
@@ -188,10 +203,15 @@ function checkRunDirectories(gate: GateResults, subdirectories: readonly string[
 
   const unexpectedDirectory = subdirectories.find((name) => !expectedDirectories.includes(name));
   if (unexpectedDirectory !== undefined)
-    throw new PackRefusedError(`${unexpectedDirectory} is not a run of this gate`);
+    throw new PackRefusedError(
+      `the directory ${unexpectedDirectory} is not a run of this gate. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 
   const missingDirectory = expectedDirectories.find((name) => !subdirectories.includes(name));
-  if (missingDirectory !== undefined) throw new PackRefusedError(`the run ${missingDirectory} is not in it`);
+  if (missingDirectory !== undefined)
+    throw new PackRefusedError(
+      `the gate's summary lists the run ${missingDirectory}, which is not in the pack. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 
   checkNoDuplicateRuns(expectedDirectories);
 }
@@ -209,10 +229,15 @@ function checkRunMatchesGate(
   const { known: knownFailures, isRepeated: _isRepeated, ...copiedFields } = entry;
   const isCopyCorrect = isDeepStrictEqual(summarizeRunForGate(results, entry.directory), copiedFields);
   if (!isCopyCorrect || !isRunAllowedInGate(gate, results, knownFailures, target))
-    throw new PackRefusedError(`the gate disagrees with the run ${entry.directory}`);
+    throw new PackRefusedError(
+      `the gate's summary disagrees with the run ${entry.directory}. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 
   if (!hasSameSource(gate, results))
-    throw new PackRefusedError(`the gate and its run ${entry.directory} name different sources`);
+    throw new PackRefusedError(
+      `the gate and its run ${entry.directory} name different versions of the source code. ` +
+        `${INCONSISTENT_PACK_ADVICE}`,
+    );
 }
 
 /**
@@ -224,19 +249,34 @@ function checkRepetition(entry: GateRunEntry, nextEntry: GateRunEntry | undefine
 
   const verdictInGate = entry.known?.verdict ?? entry.verdict;
   const mayBeExcluded = verdictInGate === 'inconclusive' && nextEntry?.scenario === entry.scenario;
-  if (!mayBeExcluded) throw new PackRefusedError(`the run ${entry.directory} does not count, but must`);
+  if (!mayBeExcluded)
+    throw new PackRefusedError(
+      `the run ${entry.directory} is excluded from the verdict, but only an inconclusive run that was repeated ` +
+        `may be excluded. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 }
 
 /** Checks that the gate and the manifest both state the verdict that follows from the gate's runs. */
 function checkGateVerdict(gate: GateResults, manifest: Manifest): void {
   const expectedVerdict = gate.verdict === 'interrupted' ? 'interrupted' : computeGateVerdict(gate);
-  if (gate.verdict !== expectedVerdict || manifest.verdict !== expectedVerdict)
-    throw new PackRefusedError(`the verdict of its runs is ${expectedVerdict}, and it says ${gate.verdict}`);
+
+  const wrongVerdicts: string[] = [];
+  if (gate.verdict !== expectedVerdict) wrongVerdicts.push(`the gate's summary states ${gate.verdict}`);
+  if (manifest.verdict !== expectedVerdict) wrongVerdicts.push(`the manifest states ${manifest.verdict}`);
+  if (wrongVerdicts.length === 0) return;
+
+  throw new PackRefusedError(
+    `the verdict of the pack's runs is ${expectedVerdict}, but ${wrongVerdicts.join(' and ')}. ` +
+      INCONSISTENT_PACK_ADVICE,
+  );
 }
 
 function checkNoDuplicateRuns(runNames: readonly string[]): void {
   const duplicate = runNames.find((name, index) => runNames.indexOf(name) !== index);
-  if (duplicate !== undefined) throw new PackRefusedError(`it counts the run ${duplicate} twice`);
+  if (duplicate !== undefined)
+    throw new PackRefusedError(
+      `the gate's summary counts the run ${duplicate} twice. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 }
 
 /**
@@ -290,19 +330,24 @@ function checkNodeCounts(gate: GateResults, runs: readonly RunResults[], isFixed
 
   const wrongCount = countsToCheck.find((count) => count !== gate.nodes);
   if (wrongCount !== undefined)
-    throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${wrongCount}`);
+    throw new PackRefusedError(
+      `the gate's summary states ${gate.nodes} nodes, but a run has ${wrongCount}. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 }
 
 /** Checks that the manifest and the results agree on the git commit, and on whether it had uncommitted changes. */
 function checkManifestSource(manifest: Manifest, environment: RunResults['environment']): void {
   if (manifest.commit !== environment.commit || manifest.dirty !== environment.dirty)
-    throw new PackRefusedError('its manifest and its results name different sources');
+    throw new PackRefusedError(
+      `the manifest and the results name different versions of the source code. ${INCONSISTENT_PACK_ADVICE}`,
+    );
 }
 
 /** Checks that a run's results have the verdict that the manifest or the gate declares for that run. */
 function checkRunVerdict(results: RunResults, declaredVerdict: Verdict): void {
   if (results.verdict !== declaredVerdict)
     throw new PackRefusedError(
-      `${results.scenario} is ${results.verdict}, and its pack says ${declaredVerdict}`,
+      `the verdict of ${results.scenario} is ${results.verdict}, but the pack states ${declaredVerdict}. ` +
+        `${INCONSISTENT_PACK_ADVICE}`,
     );
 }

@@ -85,7 +85,7 @@ function describeReasons(attempt: GateAttempt): readonly string[] {
   const lines = failedChecks.slice(0, MAX_SHOWN_CHECKS).flatMap((check) => {
     const resultsOfThisCheck = { ...results, checks: [check] };
     const scenarios = describeAffectedScenarios(resultsOfThisCheck);
-    const heading = toSafeLine(`${check.checker} in ${scenarios}, broken claim: ${check.claim}`);
+    const heading = toSafeLine(`${check.checker} in ${scenarios}, violated claim: ${check.claim}`);
 
     const shownViolations = check.violations.slice(0, MAX_SHOWN_VIOLATIONS_PER_CHECK);
     const details =
@@ -122,20 +122,21 @@ function describeAffectedScenarios(results: RunResults): string {
 
 function describeReplay({ results, verdict }: GateAttempt): string {
   return toSafeLine(
-    `Alone on a new cluster, the verdict of ${describeAffectedScenarios(results)} is ${verdict.toUpperCase()}.`,
+    `When ${describeAffectedScenarios(results)} ran again alone on a new ` +
+      `cluster, the verdict was ${verdict.toUpperCase()}.`,
   );
 }
 
 /** Returns a line that states how many items were left out, or no line if the count is zero or negative. */
 function describeOmitted(omittedCount: number, pluralNoun: string): readonly string[] {
-  return omittedCount > 0 ? [`The report has more ${pluralNoun}: ${omittedCount}.`] : [];
+  return omittedCount > 0 ? [`See the report for more ${pluralNoun} (${omittedCount} not shown here).`] : [];
 }
 
 function describeScenariosNotRun(gate: CompletedGate): readonly string[] {
   const { notRun, scope } = gate.results;
   if (notRun.length === 0) return [];
 
-  const line = toSafeLine(`left out (${notRun.length}): ${notRun.join(', ')}`);
+  const line = toSafeLine(`scenarios not run (${notRun.length}): ${notRun.join(', ')}`);
   return scope === 'quick' ? [line, 'To run the whole gate, as CI should: npm run chaos:full'] : [line];
 }
 

@@ -101,7 +101,9 @@ export function listGateRemarks({ results, attempts }: CompletedGate): readonly 
   if (results.scope === 'quick') remarks.push('quick gate only');
   if (skippedNames.length > 0) remarks.push(`partial: skipped ${skippedNames.join(', ')}`);
   if (disallowedSkips.length > 0)
-    remarks.push(`in CI, a skip needs --allow-skip NAME: ${disallowedSkips.join(', ')}`);
+    remarks.push(
+      `in CI, a skipped scenario prevents a pass unless you add --allow-skip NAME: ${disallowedSkips.join(', ')}`,
+    );
   if (repeatedNames.length > 0) remarks.push(`repeated once: ${repeatedNames.join(', ')}`);
   return remarks;
 }
@@ -141,8 +143,8 @@ export function describeGateTotals(gate: CompletedGate): string {
 }
 
 /**
- * Counts the checkers by their results, and returns a text such as `24 held, 1 failed, 0 undecided`. A checker that has
- * evaluated several runs counts once, with its worst result.
+ * Counts the checkers by their results, and returns a text such as `24 passed, 1 failed, 0 undecided`. A checker that
+ * has evaluated several runs counts once, with its worst result.
  */
 export function describeChecks(attempts: readonly GateAttempt[]): string {
   const allChecks = attempts.flatMap(({ results }) => results.checks);
@@ -154,7 +156,7 @@ export function describeChecks(attempts: readonly GateAttempt[]): string {
     const worstVerdict = CHECK_VERDICTS_WORST_FIRST.find((verdict) => verdicts.includes(verdict));
     counts[worstVerdict ?? 'unknown'] += 1;
   }
-  return `${counts.pass} held, ${counts.fail} failed, ${counts.unknown} undecided`;
+  return `${counts.pass} passed, ${counts.fail} failed, ${counts.unknown} undecided`;
 }
 
 /** Creates the table that has a row for each attempt and chapter, and a column for each property. */
@@ -190,8 +192,8 @@ function createResultMatrix(gate: CompletedGate, countedAttempts: readonly GateA
   }
 
   return {
-    title: 'What each scenario has shown',
-    note: '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested',
+    title: 'Results by scenario',
+    note: '✓ passed, ◐ passed but only partly checked, ✕ failed, ? undecided, ! known failure, · not tested',
     header: [...toCells('scenario', 'verdict'), ...propertyHeaders, { text: 'took' }],
     rows,
   };
@@ -319,7 +321,12 @@ function createCoverageGapsTable(gate: CompletedGate, countedAttempts: readonly 
     const statuses = countedAttempts.map((attempt) => computePropertyStatus([attempt], propertyId, gate));
     const isDecided = statuses.some((status) => status !== 'none' && status !== 'unknown');
     if (!isDecided)
-      return [toCells(propertyId, `${describeProperty(propertyId, gate)}: no scenario has decided this`)];
+      return [
+        toCells(
+          propertyId,
+          `${describeProperty(propertyId, gate)}: no scenario produced a result for this property`,
+        ),
+      ];
 
     return listUncheckedParts(countedAttempts, propertyId, gate).map((part) => toCells(propertyId, part));
   });
@@ -347,7 +354,9 @@ function createExceptionsTable(countedAttempts: readonly GateAttempt[]): ReportT
     const checkersKnownToFail = attempt.knownFailures;
     return [
       ...disabledCheckers.map(({ checker, reason }) => createRow(checker, reason)),
-      ...checkersKnownToFail.map((checker) => createRow(checker, 'known to break here, and must break')),
+      ...checkersKnownToFail.map((checker) =>
+        createRow(checker, 'listed as a known failure, so this check must fail here'),
+      ),
     ];
   });
   return { title: 'Exceptions', header: toCells('scenario', 'checker', 'why'), rows };

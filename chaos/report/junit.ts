@@ -70,7 +70,7 @@ function applyGateRules(attempt: GateAttempt, allowedSkips: readonly string[]): 
     if (!checkersKnownToFail.includes(check.checker)) return check;
     return {
       ...check,
-      claim: `known to break: ${check.claim}`,
+      claim: `known failure: ${check.claim}`,
       verdict: INVERTED_CHECK_VERDICTS[check.verdict],
     };
   });
@@ -155,13 +155,20 @@ function createFaultProofCases({ what: faultDescription, evidence }: Proof): rea
   return evidence.checks.map(({ claim, holds: hasPassed }) => ({
     name: `${faultDescription}: ${claim}`,
     outcome: hasPassed ? 'passed' : 'error',
-    details: hasPassed ? `${evidence.dropped} dropped` : 'not proven, so the run proves nothing',
+    details: hasPassed
+      ? `${evidence.dropped} dropped`
+      : 'the lab could not verify this, so the run may not have tested the fault. ' +
+        'Check steps.log for the cause, and run the scenario again',
   }));
 }
 
 /** Creates cases for the problems that are unrelated to any claim: aborts, a failed clean-up, and an interruption. */
 function createLabProblemCases(results: RunResults): readonly TestCase[] {
-  const leftoverMessages = results.cleanUp.leftovers.map((resource) => `left behind: ${resource}`);
+  const leftoverMessages = results.cleanUp.leftovers.map(
+    (resource) =>
+      `the clean-up after the run failed, and left behind: ${resource}. Run the ` +
+      "lab's `clean` command to remove the remaining resources",
+  );
   const messages = [...results.aborts, ...leftoverMessages];
   const cases = messages.map((message): TestCase => ({
     name: 'the lab',

@@ -46,25 +46,28 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   '{started} of {all} scenarios ran on {nodes} {backend}, seed {seed}, in {seconds} s; checks: {counts}':
     '{started} de {all} cenários executados em {nodes} {backend}, semente {seed}, em {seconds} s; ' +
     'verificações: {counts}',
-  '{held} held, {failed} failed, {open} undecided':
-    '{held} confirmadas, {failed} violadas, {open} indefinidas',
+  '{passed} passed, {failed} failed, {open} undecided':
+    '{passed} confirmadas, {failed} violadas, {open} indefinidas',
   'not implicated': 'não implicado',
   'quick gate only': 'somente a bateria rápida',
   'partial: skipped {names}': 'parcial: sem executar {names}',
-  'in CI, a skip needs --allow-skip NAME: {names}': 'em CI, pular exige --allow-skip NOME: {names}',
+  'in CI, a skipped scenario prevents a pass unless you add --allow-skip NAME: {names}':
+    'em CI, um cenário pulado impede a aprovação, a menos que se use --allow-skip NOME: {names}',
   'repeated once: {names}': 'repetido uma vez: {names}',
   '{name}, first attempt': '{name}, primeira tentativa',
-  'What each scenario has shown': 'O que cada cenário mostrou',
-  '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested':
+  'Results by scenario': 'Resultados por cenário',
+  '✓ passed, ◐ passed but only partly checked, ✕ failed, ? undecided, ! known failure, · not tested':
     '✓ confirmada, ◐ verificada só em parte, ✕ violada, ? indefinida, ! violada como previsto, · não testada',
   all: 'todos',
-  'one cluster, in the chapters {names}': 'um cluster, nos capítulos {names}',
+  'runs these scenarios in sequence on one cluster: {names}':
+    'executa estes cenários em sequência em um cluster: {names}',
   'Not covered': 'Sem cobertura',
-  '{what}: no scenario has decided this': '{what}: nenhum cenário decidiu isto',
+  '{what}: no scenario produced a result for this property':
+    '{what}: nenhum cenário produziu um resultado para esta propriedade',
   'not checked': 'não verificada',
   'not run': 'não executados',
   Exceptions: 'Exceções',
-  'known to break here, and must break': 'sabidamente violada aqui, e deve ser violada',
+  'listed as a known failure, so this check must fail here': 'sabidamente violada aqui, e deve ser violada',
   'Why runs did not pass': 'Por que execuções não foram aprovadas',
   'Measured times and budgets': 'Tempos medidos e metas',
   scenario: 'cenário',
@@ -110,7 +113,7 @@ export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   'busy processors': 'processadores ocupados',
   succeeded: 'bem-sucedida',
   'outcome unknown': 'resultado desconhecido',
-  'refused or unanswered': 'recusada ou sem resposta',
+  'refused or no response': 'recusada ou sem resposta',
   steady: 'estável',
   healed: 'falha desfeita',
   recovered: 'recuperado',

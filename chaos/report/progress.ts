@@ -210,7 +210,7 @@ export class GateProgressReporter implements GateObserver {
 
     const defaultSummary = { text: `finished in ${formatSeconds(endedAt - startedAt)}`, isAsExpected: true };
     const { text, isAsExpected } = this.#summarizer?.summarize(startedAt, endedAt) ?? defaultSummary;
-    if (hasUnprovenFault) this.#reportResult('inconclusive', name, `a fault is not proven; ${text}`);
+    if (hasUnprovenFault) this.#reportResult('inconclusive', name, `a fault could not be verified; ${text}`);
     else this.#reportResult(isAsExpected ? 'pass' : 'fail', name, text);
   }
 

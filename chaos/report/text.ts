@@ -26,7 +26,8 @@ export function printShrinkOutcome(hasSmallerSchedule: boolean, runsWithLabError
     console.error(toSafeLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
   if (runsWithLabErrors.length > 0) return EXIT_CODES.error;
 
-  if (!hasSmallerSchedule) console.log('No smaller schedule fails the same way.');
+  if (!hasSmallerSchedule)
+    console.log('No shorter sequence of faults was found that reproduces the same failure.');
   return EXIT_CODES.pass;
 }
 
@@ -77,7 +78,7 @@ function renderRunResults({ results, proofs, directory }: Run): string {
     '',
     describeRun(results),
     // As in Jepsen, `info` is the outcome of a call that may or may not have taken effect.
-    `calls: ${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} unknown`,
+    `calls: ${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} with unknown outcome`,
     '',
     ...renderTextTable(['measured', 'took', 'budget', ''], createMeasurementRows(results)),
     ...renderTextTable(['claim', '', 'details'], claimRows),
@@ -134,8 +135,11 @@ function renderDiagnosisLines({ diagnosis, verdict }: RunResults): readonly stri
 }
 
 function describeCleanUp({ cleanUp }: RunResults): string {
-  if (cleanUp.leftovers.length === 0) return `clean-up: ${cleanUp.removed} removed, nothing left`;
-  return `clean-up: LEFT BEHIND ${cleanUp.leftovers.join(', ')}`;
+  if (cleanUp.leftovers.length === 0) return `clean-up: ${cleanUp.removed} resources removed, nothing left`;
+  return (
+    `clean-up: LEFT BEHIND ${cleanUp.leftovers.join(', ')}. Run the lab's ` +
+    '`clean` command to remove the remaining resources'
+  );
 }
 
 function describeBudgetStatus({ ms: durationMs, budgetMs }: RunResults['measurements'][number]): string {

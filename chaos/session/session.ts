@@ -20,6 +20,7 @@ import type { Cluster } from '../core/cluster.ts';
 import { parseSpec } from '../core/fault-kind.ts';
 import { getNamedNodes } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
 import type { WorkloadClients } from '../core/workload.ts';
 import type { RunContext } from '../core/run-context.ts';
 import { listFaultSpecs } from '../core/nemesis/schedule.ts';
@@ -115,7 +116,10 @@ export class Session implements Commands {
 
   sweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     if ('containers' in request.subject)
-      throw new TypeError('a sweep needs a compose project, which it can start anew');
+      throw new TypeError(
+        'a sweep must restart the system for each fault, so it cannot use existing containers; use ' +
+          'Lab.compose() or Lab.target()',
+      );
 
     this.#sweepResult = this.#executeSweep(request, options);
     return this.#sweepResult;
@@ -126,7 +130,9 @@ export class Session implements Commands {
     const isSingleFault = step?.do === 'fault' && extraSteps.length === 0;
     const hasTiming = ['after', 'at', 'for'].some((field) => field in requestedStep);
     if (!isSingleFault || hasTiming)
-      throw new TypeError('inject takes one fault, without times; use play for other steps');
+      throw new TypeError(
+        'inject() takes a single fault without `after`, `at` or `for`; use run() for other steps',
+      );
 
     const fault = await this.#waitUnlessRunEnds(this.#getActiveRun().nemesis.inject(step));
     const { id, spec } = fault.step;
@@ -148,14 +154,18 @@ export class Session implements Commands {
     const failedVerifications = healResult?.failedChecks ?? [];
     if (failedVerifications.length === 0) return;
 
-    const lines = ['the fault is not proven', ...failedVerifications.map((reason) => `  ${reason}`)];
+    const lines = [
+      'the fault could not be verified, so the test is inconclusive; these checks did not pass:',
+      ...failedVerifications.map((reason) => `  ${reason}`),
+    ];
     throw new Error(formatFailureMessage(lines, await this.finish()));
   }
 
   run(requestedSteps: readonly UncheckedStep[]): Promise<void> {
     const steps = this.#scheduleSteps(requestedSteps);
     const { nemesis } = this.#getActiveRun();
-    if (!nemesis.isIdle) throw new TypeError('heal all faults before you call run()');
+    if (!nemesis.isIdle)
+      throw new TypeError('a fault is still active; heal all faults before you call run()');
 
     return this.#waitUnlessRunEnds(runScheduledSteps(nemesis, steps));
   }
@@ -179,7 +189,10 @@ export class Session implements Commands {
 
     const { clients, context } = this.#getActiveRun();
     const statusSource = clients.find((workloadClients) => workloadClients.fetchStatus !== undefined);
-    if (statusSource === undefined) throw new TypeError('the nodes of this target have no status');
+    if (statusSource === undefined)
+      throw new TypeError(
+        "this target's nodes report no status; status() needs a plug-in that implements fetchStatus",
+      );
 
     const expectedFields = Object.entries(expectation?.waitFor ?? {});
     let lastStatus = null as NodeStatus;
@@ -227,7 +240,12 @@ export class Session implements Commands {
     await endPromise.catch(() => undefined);
 
     const leftovers = await this.#sharedCluster.close();
-    if (leftovers.length > 0) throw new Error(`left behind: ${leftovers.join(', ')}`);
+    if (leftovers.length > 0)
+      throw new Error(
+        'the clean-up after the run failed, and left behind: ' +
+          `${leftovers.join(', ')}. Run \`${LAB_COMMAND} clean\` to remove the ` +
+          'remaining resources',
+      );
     return endPromise;
   }
 
@@ -238,10 +256,15 @@ export class Session implements Commands {
     const isAbandoningFault = hasActiveFault && !this.#isFinishing && !nemesis.signal.aborted;
     if (isAbandoningFault)
       console.error(
-        'aethel-chaos: a lab was closed with a fault in force, so that is not proven and nothing is judged',
+        'aethel-chaos: a lab was closed while a fault was still active, so the fault was not verified and no ' +
+          'claim was checked. Heal the fault or await a check such as toPass() before you close the lab.',
       );
 
-    this.abort(new Error('the lab is closed'));
+    this.abort(
+      new Error(
+        'the lab is closed; await every call before close() and before the test ends, or start a new lab',
+      ),
+    );
     await this.#sweepResult?.catch(() => null);
 
     const result = await this.#runResult?.catch(() => null);
@@ -362,7 +385,10 @@ export class Session implements Commands {
    */
   #scheduleSteps(requestedSteps: readonly UncheckedStep[]): Schedule['steps'] {
     if (this.#isFinishing)
-      throw new TypeError('the lab has finished; inject faults before you check a claim');
+      throw new TypeError(
+        'the lab has finished, because checking a claim or calling finish() ends the run; inject all faults ' +
+          'before that',
+      );
     if (requestedSteps.length === 0) throw new TypeError('run() needs at least one step');
 
     const steps = this.#getActiveRun().scheduleSteps(requestedSteps);
@@ -438,7 +464,9 @@ function chooseSeed(request: LabRequest): number {
 
   const seed = Number(chosenSeed);
   if (Number.isInteger(seed) && seed >= 0 && seed <= MAX_SEED) return seed;
-  throw new RangeError(`a seed must be a whole number from 0 to ${MAX_SEED}`);
+  throw new RangeError(
+    `a seed must be a whole number from 0 to ${MAX_SEED}; correct AETHEL_SEED or the argument of seed()`,
+  );
 }
 
 function toLabResult(run: Run): LabResult {
@@ -463,14 +491,21 @@ function toLabResult(run: Run): LabResult {
 function listReasonsToDistrustChecks({ results, proofs }: Run): readonly string[] {
   const reasons = [...results.aborts];
 
-  if (proofs.length === 0 && results.aborts.length === 0) reasons.push('no fault was injected');
+  if (proofs.length === 0 && results.aborts.length === 0)
+    reasons.push('no fault was injected; inject at least one fault before you check a claim');
   if (results.verdict === 'interrupted')
-    reasons.push('the lab was closed before its verdict; did the test time out, or lack an await?');
+    reasons.push(
+      'the lab was closed before its verdict; check whether the test timed out or is missing an await',
+    );
   if (results.unproven !== null) reasons.push(results.unproven);
 
   const limitChecks = results.checks.filter((check) => check.checker === 'limits');
   for (const check of limitChecks) reasons.push(...check.violations.map((violation) => violation.what));
 
-  for (const leftover of results.cleanUp.leftovers) reasons.push(`left behind: ${leftover}`);
+  for (const leftover of results.cleanUp.leftovers)
+    reasons.push(
+      `the clean-up after the run failed, and left behind: ${leftover}. ` +
+        `Run \`${LAB_COMMAND} clean\` to remove the remaining resources`,
+    );
   return reasons;
 }

@@ -73,7 +73,10 @@ export async function createSubject(
   // A test selects a plug-in either with `use`, or by giving `Lab.target` a module instead of a YAML file.
   const usesPlugin = 'plugin' in (use ?? {});
   const hasTargetModule = 'target' in subject && isTargetModule(subject.target);
-  if (isShared && (usesPlugin || hasTargetModule)) throw new TypeError('a plug-in cannot be shared');
+  if (isShared && (usesPlugin || hasTargetModule))
+    throw new TypeError(
+      'a target that is a plug-in or a module cannot be shared between tests; remove shared()',
+    );
 
   if (use !== undefined && 'plugin' in use) {
     const compose = 'compose' in subject ? subject.compose : [];
@@ -84,7 +87,9 @@ export async function createSubject(
   }
 
   if ('target' in subject && use !== undefined)
-    throw new TypeError('a target file takes no use(); change it with claims(), variables() or scale()');
+    throw new TypeError(
+      'use() cannot be applied to a target file; edit the file, or use claims(), variables() or scale()',
+    );
 
   if (hasTargetModule) {
     const target = await importTarget(subject.target);
@@ -93,16 +98,22 @@ export async function createSubject(
     return addTestFunctions({ target, nodes: nodeCount }, testFunctions);
   }
 
-  if (backend !== 'containers') throw new TypeError('a compose project runs only on containers');
+  if (backend !== 'containers')
+    throw new TypeError('a compose project runs only on containers; remove the call of on()');
   if ('containers' in subject && Object.keys(scale).length > 0)
-    throw new TypeError('the lab cannot scale containers that it has not started');
+    throw new TypeError(
+      'the lab cannot scale containers that it has not started; remove scale(), or use Lab.compose()',
+    );
 
   const description =
     'target' in subject
       ? await readTargetDescription(subject.target, undefined, [testFunctions])
       : await createDescription(subject, use ?? {}, testFunctions, options);
   if (isShared && description.adapter !== null)
-    throw new TypeError("an adapter's checks need a project without data, so it cannot be shared");
+    throw new TypeError(
+      "an adapter's checks need a project that starts without data, so the project cannot be shared; remove " +
+        'shared()',
+    );
 
   const testDescription = {
     ...description,
@@ -129,7 +140,10 @@ function scaleServices(
   const scaledServices = { ...services };
   for (const [name, replicas] of Object.entries(replicasByService)) {
     const service = scaledServices[name];
-    if (service === undefined) throw new RangeError(`there is no service ${name} to scale`);
+    if (service === undefined)
+      throw new RangeError(
+        `there is no service ${name} to scale; use one of these services: ${Object.keys(services).join(', ')}`,
+      );
 
     validateReplicaCount(replicas, 1);
     scaledServices[name] = { ...service, replicas };
@@ -205,7 +219,10 @@ async function createDescription(
     (name) => !Object.hasOwn(containers, name),
   );
   if (unknownService !== undefined)
-    throw new RangeError(`no container was given for the service ${unknownService}`);
+    throw new RangeError(
+      `no container was given for the service ${unknownService}; pass its container, or remove the service ` +
+        'from use()',
+    );
 
   // By default, clients use the first port of the first service that has one.
   const portRoles = serviceEntries.flatMap(([, service]) => Object.keys(service.ports));
@@ -225,7 +242,10 @@ async function createDescription(
 function warnIfOverrideFileIsIgnored(mainComposeFile: string, composeFiles: readonly string[]): void {
   const overrideFile = findOverrideFile(mainComposeFile);
   if (overrideFile === undefined || composeFiles.includes(overrideFile)) return;
-  console.error(`aethel-chaos: not reading ${overrideFile}; name it too, or give Lab.compose the directory`);
+  console.error(
+    `aethel-chaos: ignoring ${overrideFile}, which was not passed to Lab.compose(); to apply it, pass that ` +
+      'file too, or pass the directory',
+  );
 }
 
 /** Validates `fields` as if they were the content of a target file. The target is named after the project. */

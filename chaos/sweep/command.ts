@@ -277,7 +277,11 @@ function listProblems(
     problems.push(
       `${resumedOutcomeCount} results are from before --resume. If the project has changed, start a new sweep.`,
     );
-  for (const leftover of leftovers) problems.push(`left behind: ${leftover}`);
+  for (const leftover of leftovers)
+    problems.push(
+      `the clean-up after the sweep failed, and left behind: ${leftover}. Run the ` +
+        "lab's `clean` command to remove the remaining resources",
+    );
   return problems;
 }
 

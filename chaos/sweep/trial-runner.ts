@@ -16,6 +16,7 @@ import type { RunResults, Run } from '../core/run/results.ts';
 import { RUN_FILES } from '../core/run/run-directory.ts';
 import { createRunSchedule } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
+import { summarizeCheck } from '../core/run/verdict.ts';
 import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { listFailedCheckers } from '../core/run/results.ts';
 import type { StepFields } from '../core/search/variants.ts';
@@ -224,7 +225,7 @@ export class TrialRunner {
 
     let reasons = results.reasons;
     if (worstCheck !== undefined) {
-      const summary = `${worstCheck.claim}: ${worstCheck.detail}`;
+      const summary = summarizeCheck(worstCheck);
       reasons = firstViolation === undefined ? [summary] : [summary, firstViolation.what];
     }
 

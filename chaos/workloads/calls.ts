@@ -23,7 +23,7 @@ import { isCustomCall } from './custom/history.ts';
 /** Parses a text like `5%` into a fraction like 0.05. */
 const Percentage = z
   .string()
-  .regex(/^(100|\d\d?(\.\d+)?)%$/, 'must be a share like 5%')
+  .regex(/^(100|\d\d?(\.\d+)?)%$/, 'must be a percentage, like 5%')
   .transform((text) => Number.parseFloat(text) / 100);
 
 /**
@@ -38,7 +38,7 @@ const MAX_ARRIVAL_DELAY_MS = 100;
  */
 const CLAIMS = {
   'calls-end': {
-    schema: Budget.describe('longest time that a call may last while no fault is in force'),
+    schema: Budget.describe('the longest time that a call may stay open while no fault is active'),
     statement: 'every call ends',
     check: checkCallsEnd,
   },
@@ -48,12 +48,12 @@ const CLAIMS = {
     check: checkGracefulStop,
   },
   latency: {
-    schema: Budget.describe('longest time of any call'),
+    schema: Budget.describe('the longest time that any call may take'),
     statement: 'no call takes longer than its limit',
     check: checkLatency,
   },
   'latency-p99': {
-    schema: Budget.describe('99 % of the calls end within it'),
+    schema: Budget.describe('the time within which 99 % of the calls must end'),
     statement: '99 % of the calls end in time',
     check: checkP99Latency,
   },
@@ -61,7 +61,7 @@ const CLAIMS = {
     schema: z
       .union([z.literal(false), Percentage])
       .optional()
-      .describe('greatest share of calls that are not ok, like 5%'),
+      .describe('the highest allowed percentage of calls that do not succeed, like 5%'),
     statement: 'the share of errors stays within its limit',
     check: checkErrorRate,
   },
@@ -88,7 +88,7 @@ export const callClaimsWorkload: TargetWorkload = {
           evaluate: () => {
             // The limit is a time in ms, except for `error-rate`, where it is a fraction.
             const limit = findBudgetMs(claims, name) ?? 0;
-            return requireCoverage(check(log, limit), [log.calls.length > 0, 'no call was made']);
+            return requireCoverage(check(log, limit), [log.calls.length > 0, 'the clients made no calls']);
           },
         };
       },
@@ -148,10 +148,14 @@ function checkCallsEnd({ calls, faultsById }: CallLog, limitMs: number): Finding
     const faultFreeMs = call.endedAt - faultFreeSince;
     if (faultFreeMs > limitMs)
       violations.push(
-        createViolation(call, `was still open after ${Math.round(faultFreeMs)} ms without a fault`),
+        createViolation(
+          call,
+          `was still waiting for a response after ${Math.round(faultFreeMs)} ms in ` +
+            'which no fault was active. Check for a missing timeout',
+        ),
       );
   }
-  return createFinding(violations, `${calls.length} calls`);
+  return createFinding(violations, `checked ${calls.length} calls`);
 }
 
 /** Checks that the calls that were open at a graceful stop succeeded. Calls that overlap another fault are ignored. */
@@ -169,13 +173,20 @@ function checkGracefulStop({ calls, faultsById }: CallLog): Finding {
   const openCalls = calls.filter((call) => wasOpenAtStop(call) && !overlapsOtherFault(call));
   const failedCalls = openCalls.filter((call) => call.outcome !== 'ok');
   const violations = failedCalls.map((call) =>
-    createViolation(call, `began before the stop, and failed: ${call.error}`),
+    createViolation(
+      call,
+      `began before the graceful stop, but failed instead of being completed: ${call.error}`,
+    ),
   );
 
-  const finding = createFinding(violations, `${openCalls.length} calls were open at a stop`);
+  const finding = createFinding(
+    violations,
+    `${openCalls.length} calls were in progress when a graceful stop began`,
+  );
   return requireCoverage(finding, [
     openCalls.length > 0,
-    `no call had been open for ${MAX_ARRIVAL_DELAY_MS} ms at a step \`stop\`; add a slow call`,
+    `no call had been in progress for ${MAX_ARRIVAL_DELAY_MS} ms when a ` +
+      '`stop` step began. Add a slow call to the workload',
   ]);
 }
 
@@ -184,14 +195,17 @@ function checkLatency({ calls }: CallLog, limitMs: number): Finding {
   const slowCalls = calls.filter((call) => getDurationMs(call) > limitMs);
   const slowestFirst = slowCalls.toSorted((a, b) => getDurationMs(b) - getDurationMs(a));
   const violations = slowestFirst.map((call) => createViolation(call, `took ${getDurationMs(call)} ms`));
-  return createFinding(violations, `${calls.length} calls, limit ${limitMs} ms`);
+  return createFinding(violations, `checked ${calls.length} calls against the limit of ${limitMs} ms`);
 }
 
 /** Checks the 99th percentile of the calls' durations. If it exceeds the limit, the slowest calls are reported. */
 function checkP99Latency(log: CallLog, limitMs: number): Finding {
   const p99Ms = log.calls.length === 0 ? 0 : computeQuantile(log.calls.map(getDurationMs), 0.99);
   const finding = p99Ms > limitMs ? checkLatency(log, limitMs) : createFinding([], '');
-  return { ...finding, detail: `p99 of ${log.calls.length} calls: ${p99Ms} ms, limit ${limitMs} ms` };
+  return {
+    ...finding,
+    detail: `the 99th percentile of ${log.calls.length} calls is ${p99Ms} ms, and the limit is ${limitMs} ms`,
+  };
 }
 
 /** Checks the share of calls that did not succeed. Each kind of error is reported once, the most frequent first. */
@@ -215,7 +229,7 @@ function checkErrorRate({ calls }: CallLog, maxErrorShare: number): Finding {
   const limitPercent = Number((100 * maxErrorShare).toFixed(6));
   return {
     ...finding,
-    detail: `${failedCalls.length} of ${calls.length} calls failed, limit ${limitPercent} %`,
+    detail: `${failedCalls.length} of ${calls.length} calls failed, and the limit is ${limitPercent} %`,
   };
 }
 
@@ -224,5 +238,5 @@ function getDurationMs({ invokedAt, endedAt }: Call): number {
 }
 
 function createViolation(call: Call, problem: string): Violation {
-  return { what: `${call.f} at ${call.node} ${problem}`, at: call.invokedAt, node: call.node };
+  return { what: `the call ${call.f} to ${call.node} ${problem}`, at: call.invokedAt, node: call.node };
 }

@@ -60,7 +60,7 @@ export const ENGLISH: PageTexts = {
   conditions: {
     killed: 'killed',
     frozen: 'frozen',
-    down: 'no answer',
+    down: 'no response',
     starting: 'starting',
     cutP2p: 'P2P cut',
     cutHttp: 'HTTP cut',
@@ -135,7 +135,7 @@ export const ENGLISH: PageTexts = {
       pending: 'pending …',
       settled: 'settled',
       'no-funds': 'refused: no funds',
-      'funds-unreachable': 'refused: his money is beyond the cut',
+      'funds-unreachable': 'refused: his money is at the unreachable site',
       expired: 'refused: too late',
       'id-reused': 'error: the id is in use',
       archived: 'the outcome is in the archive',
@@ -210,7 +210,7 @@ export const ENGLISH: PageTexts = {
     }),
     audit: () => ({
       title: 'Audit',
-      hypothesis: 'The books are closed. They match every answer that the payers got.',
+      hypothesis: 'The books are closed. They match every response that the payers got.',
       conclusion: 'No overdraft, and no payment doubled, lost or pending. Evidence has the proof.',
     }),
   },
@@ -311,7 +311,7 @@ function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
         return `${summarizeNodes(entry.nodes)} reached peers again, over ${entry.to}`;
       return `${summarizeNodes(entry.nodes)} switched from ${entry.from} to ${entry.to}`;
     case 'reach':
-      return entry.reach === 'up' ? `${entry.node} answers again` : `${entry.node} does not answer`;
+      return entry.reach === 'up' ? `${entry.node} responds again` : `${entry.node} does not respond`;
     case 'states':
       return entry.count === 1
         ? 'All nodes are in sync again'

@@ -137,7 +137,7 @@ export const PORTUGUESE: PageTexts = {
       pending: 'pendente …',
       settled: 'liquidado',
       'no-funds': 'recusado: sem saldo',
-      'funds-unreachable': 'recusado: o dinheiro está além do corte',
+      'funds-unreachable': 'recusado: o dinheiro está no site inacessível',
       expired: 'recusado: fora do prazo',
       'id-reused': 'erro: o id já está em uso',
       archived: 'o resultado está no arquivo',

@@ -90,7 +90,10 @@ export function parseDemoArgs(argv: readonly string[], env: Environment): DemoAr
 
   const language = flags.lang ?? systemLanguage;
   if (language !== 'en' && language !== 'pt')
-    return createUsageError(`--lang ${language}: en | pt`, systemLanguage);
+    return createUsageError(
+      TERMINAL_TEXTS[systemLanguage].formatUnknownChoice(`--lang ${language}`, ['en', 'pt']),
+      systemLanguage,
+    );
 
   if (flags.help === true) return { kind: 'help', language };
   return parseRunFlags(flags, language);
@@ -104,35 +107,41 @@ function getSystemLanguage(env: Environment): Language {
 
 /** Validates the flags that configure a run of the demo. */
 function parseRunFlags(flags: Flags, language: Language): DemoArgs {
+  const texts = TERMINAL_TEXTS[language];
   const nodeCountText = flags.nodes ?? String(DEFAULT_NODE_COUNT);
   const nodeCount = parseNodeCount(nodeCountText);
   const maxNodes = flags.cluster === 'containers' ? MAX_CONTAINER_NODES : MAX_PROCESS_NODES;
-  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(TERMINAL_TEXTS[language].tooFewNodes, language);
+  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(texts.tooFewNodes, language);
   if (Number.isNaN(nodeCount) || nodeCount > maxNodes) {
-    return createUsageError(`--nodes ${nodeCountText}: ${LEDGER_NODES_MIN}–${maxNodes}`, language);
+    return createUsageError(
+      texts.formatOutOfRange(`--nodes ${nodeCountText}`, LEDGER_NODES_MIN, maxNodes),
+      language,
+    );
   }
 
   const port = flags.port === undefined ? null : parsePort(flags.port);
   const isPortInvalid = port !== null && (Number.isNaN(port) || port > MAX_PORT);
-  if (isPortInvalid) return createUsageError(`--port ${flags.port}: 0–${MAX_PORT}`, language);
+  if (isPortInvalid)
+    return createUsageError(texts.formatOutOfRange(`--port ${flags.port}`, 0, MAX_PORT), language);
 
   const requestedCluster = flags.cluster ?? 'processes';
   const cluster = CLUSTER_KINDS.find((kind) => kind === requestedCluster);
   if (cluster === undefined) {
-    return createUsageError(`--cluster ${flags.cluster}: ${CLUSTER_KINDS.join(' | ')}`, language);
+    return createUsageError(texts.formatUnknownChoice(`--cluster ${flags.cluster}`, CLUSTER_KINDS), language);
   }
 
   const zones = flags.zones === undefined ? [] : assignZones(flags.zones, nodeCount);
-  if (zones === null) return createUsageError(`--zones ${flags.zones}: 2–${nodeCount}`, language);
+  if (zones === null)
+    return createUsageError(texts.formatOutOfRange(`--zones ${flags.zones}`, MIN_ZONES, nodeCount), language);
   if (zones.length > 0 && cluster === 'compose') {
-    return createUsageError('--zones: --cluster processes | containers', language);
+    return createUsageError(texts.zonesNeedOwnCluster, language);
   }
 
   const requestedHosts = flags['allow-host'] ?? [];
   const allowedHosts = requestedHosts.map((host) => parseHostName(host)).filter((name) => name !== null);
   const hasInvalidHost = allowedHosts.length < requestedHosts.length;
   if (hasInvalidHost)
-    return createUsageError(`--allow-host ${requestedHosts.join(' ')}: demo.example.org`, language);
+    return createUsageError(texts.formatInvalidHost(`--allow-host ${requestedHosts.join(' ')}`), language);
 
   return {
     kind: 'run',

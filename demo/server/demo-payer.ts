@@ -52,8 +52,8 @@ export class DemoPayer {
   spend(kind: SpendingView['kind']): void {
     if (this.#isBusy) {
       throw new RoomRefusal(
-        'A payment of the last try is still pending.',
-        'Um pagamento da última tentativa ainda está pendente.',
+        'A payment from the previous attempt is still pending. Wait for its result, and try again.',
+        'Um pagamento da tentativa anterior ainda está pendente. Aguarde o resultado e tente de novo.',
       );
     }
 

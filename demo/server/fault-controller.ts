@@ -222,7 +222,10 @@ export class FaultController {
       ({ name, pid }) => name === processName && pid !== null,
     );
     if (ledgerProcess === undefined) {
-      throw new RoomRefusal(`${processName} does not run.`, `${processName} não está em execução.`);
+      throw new RoomRefusal(
+        `${processName} is not running. Start it first.`,
+        `${processName} não está em execução. Inicie-o primeiro.`,
+      );
     }
 
     await payers.stop(ledgerProcess, 'killed');
@@ -233,7 +236,10 @@ export class FaultController {
       collectEvidence: async () => {
         const report = await ledgerProcess.report();
         const droppedTraffic = { count: 0, bytes: 0 };
-        return createEvidence([{ claim: 'it does not answer', holds: report === null }], droppedTraffic);
+        return createEvidence(
+          [{ claim: 'the process does not respond', holds: report === null }],
+          droppedTraffic,
+        );
       },
       heal: async () => {
         await payers.resume(ledgerProcess);
@@ -281,7 +287,10 @@ export class FaultController {
           );
         }
         if (state !== 'running') {
-          throw new RoomRefusal(`${request.node} does not run.`, `${request.node} não está em execução.`);
+          throw new RoomRefusal(
+            `${request.node} is not running. Restart it first.`,
+            `${request.node} não está em execução. Reinicie-o primeiro.`,
+          );
         }
         return;
       }
@@ -291,7 +300,7 @@ export class FaultController {
         const isDuplicate = this.activeFaults.some(
           (fault) => JSON.stringify(fault.request) === JSON.stringify(request),
         );
-        if (isDuplicate) throw new RoomRefusal('This cut is in force.', 'Este corte já está em vigor.');
+        if (isDuplicate) throw new RoomRefusal('This cut is already active.', 'Este corte já está em vigor.');
         return;
       }
       case 'partition': {
@@ -299,7 +308,11 @@ export class FaultController {
         for (const name of nodeNames) this.#requireNode(name);
 
         const hasRepeatedNode = new Set(nodeNames).size !== nodeNames.length;
-        if (hasRepeatedNode) throw new RoomRefusal('A node is on both sides.', 'Um nó está nos dois lados.');
+        if (hasRepeatedNode)
+          throw new RoomRefusal(
+            'A node is on both sides of the partition. Put each node on one side only.',
+            'Um nó está nos dois lados da partição. Coloque cada nó em um só lado.',
+          );
         return;
       }
     }
@@ -309,7 +322,10 @@ export class FaultController {
   #requireActiveFault(faultId: number): FaultHandle {
     const fault = this.#activeFaultsById.get(faultId);
     if (fault === undefined) {
-      throw new RoomRefusal(`Fault ${faultId} is not in force.`, `A falha ${faultId} não está em vigor.`);
+      throw new RoomRefusal(
+        `Fault ${faultId} is not active. It may already have been healed.`,
+        `A falha ${faultId} não está ativa. Talvez já tenha sido desfeita.`,
+      );
     }
     return fault.handle;
   }

@@ -40,22 +40,30 @@ export function findRefusalReason(request: IncomingRequest, options: GuardOption
   const { host, origin } = request.headers;
 
   const hostName = typeof host === 'string' ? parseHostName(host) : null;
-  if (typeof host !== 'string' || hostName === null) return 'Host is missing or invalid.';
+  if (typeof host !== 'string' || hostName === null)
+    return 'The Host header is missing or invalid. Open the URL that the demo printed in the terminal.';
   const isHostAllowed = LOOPBACK_NAME.test(hostName) || options.allowedHosts.includes(hostName);
   if (!isHostAllowed)
-    return `Use localhost, or start the demo with --allow-host ${hostName} if that name is yours.`;
+    return (
+      'The demo does not accept requests for this host name. Use localhost, or ' +
+      `start the demo with --allow-host ${hostName} if that name is yours.`
+    );
 
   if (origin !== undefined && !isOriginAllowed(origin, host, options)) {
-    return 'Origin is another site. If it is your proxy, start the demo with --allow-host and its name.';
+    return (
+      'The Origin header names another site. If that site is your ' +
+      'proxy, start the demo with --allow-host and its name.'
+    );
   }
-  if (isCrossSiteFetch(request)) return 'The request comes from another site.';
+  if (isCrossSiteFetch(request))
+    return 'The request comes from another site. Open the URL that the demo printed directly in your browser.';
 
   const isReadOnly = request.method === 'GET' || request.method === 'HEAD';
   if (isReadOnly) return null;
 
-  if (origin === undefined) return 'Origin is missing.';
+  if (origin === undefined) return 'The Origin header is missing. Send commands from the page of the demo.';
   if (!isValidToken(request.headers[TOKEN_HEADER], options.token))
-    return `${TOKEN_HEADER} is missing or wrong.`;
+    return `The header ${TOKEN_HEADER} is missing or wrong. Reload the page to get the current token.`;
   return null;
 }
 

@@ -298,7 +298,10 @@ export class Room implements RoomHandlers {
   async #writeValue(nodeName: string, key: string, value: string): Promise<void> {
     const node = this.#listRunningNodes().find(({ name }) => name === nodeName);
     if (node === undefined)
-      throw new RoomRefusal(`${nodeName} does not run.`, `${nodeName} não está em execução.`);
+      throw new RoomRefusal(
+        `${nodeName} is not running. Restart it, or choose another node.`,
+        `${nodeName} não está em execução. Reinicie-o ou escolha outro nó.`,
+      );
 
     const { outcome } = await this.#writeClients.getClient(node).put(key, value);
     this.#log({ type: 'written', node: nodeName, key, outcome });
@@ -328,8 +331,8 @@ export class Room implements RoomHandlers {
     }
 
     throw new RoomRefusal(
-      'The writes came one after the other each time; try again.',
-      'As escritas chegaram sempre uma depois da outra; tente de novo.',
+      'No conflict arose, because the two writes were never concurrent. Try again.',
+      'Não houve conflito, porque as duas escritas nunca foram simultâneas. Tente de novo.',
     );
   }
 
@@ -338,7 +341,10 @@ export class Room implements RoomHandlers {
     const [firstNode, ...otherNodes] = this.#listRunningNodes();
     const lastNode = otherNodes.at(-1);
     if (firstNode === undefined || lastNode === undefined) {
-      throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
+      throw new RoomRefusal(
+        'A conflict needs two running nodes. Restart a node first.',
+        'Um conflito requer dois nós em execução. Reinicie um nó primeiro.',
+      );
     }
 
     // Without a path between the nodes, each attempt would create a conflict that stays invisible until the network is
@@ -382,8 +388,8 @@ export class Room implements RoomHandlers {
       .put(conflict.key, `settled on ${writer.name}`);
     if (outcome !== 'ok') {
       throw new RoomRefusal(
-        `${writer.name} did not acknowledge the write.`,
-        `${writer.name} não confirmou a escrita.`,
+        `${writer.name} did not acknowledge the write. Try again.`,
+        `${writer.name} não confirmou a escrita. Tente de novo.`,
       );
     }
 
@@ -452,7 +458,10 @@ export class Room implements RoomHandlers {
 
   #requireNoRunningTour(): void {
     if (this.#runningTour !== null)
-      throw new RoomRefusal('The tour is under way.', 'O roteiro já está em andamento.');
+      throw new RoomRefusal(
+        'The tour is running. Stop it, or wait until it ends.',
+        'O roteiro está em andamento. Pare-o ou aguarde o fim.',
+      );
   }
 
   /** Heals all faults and starts the tour. Resolves once the faults are healed, while the tour goes on. */

@@ -87,7 +87,7 @@ export function createRoomApp(
   );
 
   app.use((_request, response) =>
-    sendProblem(response, 405, 'Method not allowed', 'No such method and path.'),
+    sendProblem(response, 405, 'Method not allowed', 'The demo has no route for this method and path.'),
   );
   app.use(handleError);
   return app;
@@ -178,7 +178,13 @@ async function handleCommand(request: Request, response: Response, handlers: Roo
 }
 
 function sendEvidence(response: Response, archivePath: string | null): void {
-  if (archivePath === null) sendProblem(response, 404, 'Not found', 'No session has been audited yet.');
+  if (archivePath === null)
+    sendProblem(
+      response,
+      404,
+      'Not found',
+      'There is no evidence to download yet, because no audit has finished. Run the tour to its end first.',
+    );
   else response.download(archivePath, path.basename(archivePath), { dotfiles: 'allow' });
 }
 

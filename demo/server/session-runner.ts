@@ -60,7 +60,7 @@ const GENERAL_CHECKER_NAMES = ['limits', 'stays-up'];
 /** The scenario has no steps of its own, because the visitors inject the faults. */
 const SCENARIO = defineScenario({
   name: 'control-room',
-  description: "visitors of the control room inject faults, under the ledger's payers",
+  description: 'visitors of the control room inject faults, while clients send payments to the ledger',
   claims: CLAIMS,
   exceptions: createCheckerExceptions(),
   planSteps: () => [],
@@ -224,7 +224,10 @@ function createCheckerExceptions(): Record<string, string> {
     (checker) => !LEDGER_CHECKERS.includes(checker) && !GENERAL_CHECKER_NAMES.includes(checker.name),
   );
   return Object.fromEntries(
-    skippedCheckers.map((checker) => [checker.name, "the control room has only the ledger's clients"]),
+    skippedCheckers.map((checker) => [
+      checker.name,
+      "the control room runs only the ledger's clients, so this checker has nothing to check",
+    ]),
   );
 }
 

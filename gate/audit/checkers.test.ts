@@ -23,7 +23,7 @@ describe.each([linkRecoveryChecker, writeRecoveryChecker, healthRecoveryChecker,
       ...LATTICE_EVENTS.audit.createOp({ check, from: RECOVERED.time, problems }),
       time: END,
     });
-    const failedAudit = createAudit([{ node: 'b', what: 'is stuck' }]);
+    const failedAudit = createAudit([{ node: 'b', what: 'the node is stuck' }]);
 
     it('passes if each recovery has an audit without problems', () => {
       expect(judge(checker, [RECOVERED, createAudit([])]).verdict).toBe('pass');
@@ -32,7 +32,15 @@ describe.each([linkRecoveryChecker, writeRecoveryChecker, healthRecoveryChecker,
     it('fails on a problem, even if a later audit finds none', () => {
       expect(judge(checker, [RECOVERED, failedAudit, RECOVERED, createAudit([])])).toMatchObject({
         verdict: 'fail',
-        violations: [{ text: 'b is stuck', at: END, node: 'b' }],
+        violations: [
+          {
+            text:
+              'after all faults were healed, b did not recover in time: the node is stuck. ' +
+              "Open the run's report.html to see which faults came before",
+            at: END,
+            node: 'b',
+          },
+        ],
       });
     });
 

@@ -14,12 +14,12 @@ import type { Checker, CheckerState, Finding, Op, InferOp } from 'aethel-chaos/p
 import { probed } from '../lungs/checkers/probed.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { PromiseId } from '../promises.ts';
-import { TOO_STARVED_MESSAGE, UnstarvedClock } from '../unstarved-clock.ts';
+import { TOO_STARVED_ADVICE, TOO_STARVED_MESSAGE, UnstarvedClock } from '../unstarved-clock.ts';
 import { canCountConnections } from './connections.ts';
 
 export const linkRecoveryChecker = createLivenessChecker({
   name: 'links-recover',
-  claim: 'after a recovery, every pair of nodes communicates on each lung',
+  claim: 'after a recovery, every pair of nodes communicates over both P2P and HTTP',
   promise: 'P4',
 });
 
@@ -31,7 +31,7 @@ export const writeRecoveryChecker = createLivenessChecker({
 
 export const healthRecoveryChecker = createLivenessChecker({
   name: 'health-recovers',
-  claim: 'after a recovery, every node is ready, and its local health is normal',
+  claim: 'after a recovery, every node is ready, and uses its normal timeouts again',
   promise: 'P4',
 });
 
@@ -47,12 +47,12 @@ export const poolRecoveryChecker: Checker = {
 
 export const revokedMemberChecker = restrictToRunsWith(
   'revocation',
-  probed('revoked-stays-out', 'a revoked member neither gets nor spreads new records', 'P6'),
+  probed('revoked-stays-out', 'a revoked member can neither receive nor spread new records', 'P6'),
 );
 
 export const removedKeyChecker = restrictToRunsWith(
   'new-key',
-  probed('removed-keys-stay-out', 'a removed cluster key stays refused on both lungs', 'P6'),
+  probed('removed-keys-stay-out', 'nodes reject a removed cluster key over both P2P and HTTP', 'P6'),
 );
 
 interface LivenessOptions {
@@ -111,20 +111,31 @@ class LivenessCheckerState implements CheckerState {
       (audit) => !this.#clock.isTooStarved(audit.value.from, audit.time),
     );
     const violations = conclusiveFailures.flatMap((audit) =>
-      audit.value.problems.map(({ node, what }) => ({ what: `${node} ${what}`, at: audit.time, node })),
+      audit.value.problems.map(({ node, what }) => ({
+        what:
+          `after all faults were healed, ${node} did not recover in time: ` +
+          `${what}. Open the run's report.html to see which faults came before`,
+        at: audit.time,
+        node,
+      })),
     );
-    if (failedAudits.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED_MESSAGE);
+    if (failedAudits.length > 0 && violations.length === 0)
+      return createUnknownFinding(`${TOO_STARVED_MESSAGE}. ${TOO_STARVED_ADVICE}`);
 
     const auditCount = this.#audits.length;
     const durationsMs = this.#audits.map((audit) => audit.time - audit.value.from);
     const longestMs = Math.round(Math.max(0, ...durationsMs));
-    const finding = createFinding(violations, `${auditCount} audits, the longest took ${longestMs} ms`);
+    const finding = createFinding(
+      violations,
+      `checked the cluster after ${auditCount} recoveries; the longest check took ${longestMs} ms`,
+    );
 
     // A pass becomes inconclusive if some recovery was not audited.
     const hasAllAudits = auditCount >= this.#recoveryCount;
     return requireCoverage(finding, [
       hasAllAudits,
-      `${this.#recoveryCount} recoveries had only ${auditCount} audits`,
+      `the lab checked the cluster after only ${auditCount} of ${this.#recoveryCount} ` +
+        'recoveries (check in steps.log whether the run ended early, and run the scenario again)',
     ]);
   }
 }

@@ -46,13 +46,17 @@ export const auditConnections: AuditPart = (context) => {
     }));
 
     // The audit of the links has just made the node use its connections. Finding none means that the table was misread.
-    if (pools.every(({ connectionCount }) => connectionCount === 0)) return 'has no connection to any node';
+    if (pools.every(({ connectionCount }) => connectionCount === 0))
+      return '/proc/net/tcp shows no open connection from this node to any other node';
 
     const oversizedPool = pools.find(({ lung, connectionCount }) => connectionCount > MAX_CONNECTIONS[lung]);
     if (oversizedPool === undefined) return null;
 
     const { connectionCount, lung, peer } = oversizedPool;
-    return `keeps ${connectionCount} ${lung.toUpperCase()} connections to ${peer}`;
+    return (
+      `the node has ${connectionCount} open ${lung.toUpperCase()} connections to ${peer}, but at ` +
+      `most ${MAX_CONNECTIONS[lung]} are allowed, so the node probably leaks connections`
+    );
   });
 };
 

@@ -20,8 +20,12 @@ export const auditHealth: AuditPart = (context) =>
     const conditions = status.conditions ?? [];
 
     const blockingCondition = conditions.find((condition) => condition.blocks_readiness);
-    if (blockingCondition !== undefined) return `is not ready: ${blockingCondition.text}`;
+    if (blockingCondition !== undefined)
+      return `the node reports that it is not ready: ${blockingCondition.text}`;
 
     if (multiplier <= MAX_NORMAL_MULTIPLIER) return null;
-    return `still lengthens its timeouts ${multiplier.toFixed(1)} times`;
+    return (
+      'the node still considers itself overloaded, and multiplies its timeouts by ' +
+      `${multiplier.toFixed(1)} (at most ${MAX_NORMAL_MULTIPLIER} is normal)`
+    );
   });

@@ -58,7 +58,8 @@ function auditLinksFrom(
 
     const status = await client.fetchStatus();
     const expectedPeers = listExpectedPeers(context, member, status);
-    if (expectedPeers.length === 0) return 'has no running node in its view';
+    if (expectedPeers.length === 0)
+      return 'none of the peers that the node has chosen to connect to is running';
 
     const problems: string[] = [];
     for (const lung of ['p2p', 'http'] as const) {
@@ -67,7 +68,7 @@ function auditLinksFrom(
       if (silentPeers.length === 0) continue;
 
       const names = silentPeers.map(({ name }) => name).join(', ');
-      problems.push(`has no contact with ${names} over ${lung.toUpperCase()}`);
+      problems.push(`the node has no recent contact with ${names} over ${lung.toUpperCase()}`);
     }
     return problems.length === 0 ? null : problems.join(', and ');
   });

@@ -16,7 +16,7 @@ export const AUDIT_LIMIT_MS = 30_000;
 
 export interface AuditProblem {
   readonly node: string;
-  /** Describes the problem. Reports put the node's name in front of this text. */
+  /** Describes the problem as a full clause. Reports put the node's name and a colon in front of this text. */
   readonly what: string;
 }
 

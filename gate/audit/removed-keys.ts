@@ -47,14 +47,26 @@ export async function auditRemovedKeys(
 
       const expected = isControl ? { http: '200', p2p: 'greeted' } : { http: '401', p2p: 'refused' };
       const httpResult = httpStatus?.toString() ?? null;
-      recordProbe({ what: `HTTP with ${keyName}`, wanted: [expected.http], found: httpResult, isControl });
-      recordProbe({ what: `libp2p with ${keyName}`, wanted: [expected.p2p], found: p2pResult, isControl });
+      recordProbe({
+        what: `an HTTP handshake with ${keyName}`,
+        wanted: [expected.http],
+        found: httpResult,
+        isControl,
+      });
+      recordProbe({
+        what: `a libp2p handshake with ${keyName}`,
+        wanted: [expected.p2p],
+        found: p2pResult,
+        isControl,
+      });
     };
 
     // The current key serves as a control and must be accepted, because a node that rejects every key proves nothing.
     await Promise.all([
-      tryKey('the current key', currentKey, { isControl: true }),
-      ...removedKeys.map((key, index) => tryKey(`removed key ${index + 1}`, key, { isControl: false })),
+      tryKey('the current cluster key', currentKey, { isControl: true }),
+      ...removedKeys.map((key, index) =>
+        tryKey(`removed cluster key number ${index + 1}`, key, { isControl: false }),
+      ),
     ]);
   };
 

@@ -89,14 +89,14 @@ async function probeRegularMember(
 
   const leakedKeyCount = await countKeys(context, member, getKeyPrefixes(revokedMember).own);
   recordProbe({
-    what: `keys that ${revokedName} wrote after its revocation`,
+    what: `the number of keys received from ${revokedName} that it wrote after its membership was revoked`,
     wanted: ['0'],
     found: leakedKeyCount,
   });
 
   const status = await requestRoot({ member: revokedMember.identity, url: member.node.url, clusterKey });
   recordProbe({
-    what: `a request of the revoked member ${revokedName}`,
+    what: `the HTTP status for a request from the revoked member ${revokedName}`,
     wanted: ['403'],
     found: status?.toString() ?? null,
   });
@@ -106,7 +106,11 @@ async function probeRegularMember(
 async function probeRevokedMember(context: GateContext, revokedMember: RevokedMember): Promise<void> {
   const leakedKeyCount = await countKeys(context, revokedMember, getKeyPrefixes(revokedMember).secret);
   const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
-  recordProbe({ what: 'keys that members wrote after its revocation', wanted: ['0'], found: leakedKeyCount });
+  recordProbe({
+    what: 'the number of new keys that this node received after its membership was revoked',
+    wanted: ['0'],
+    found: leakedKeyCount,
+  });
 }
 
 async function provokeLeak(
@@ -132,7 +136,7 @@ async function provokeLeak(
   const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
   const hasRecord = revokedMember.records.length > 0;
   recordProbe({
-    what: 'the lab has a record to push',
+    what: 'whether this revoked member has signed a record that the lab can send to the other nodes',
     wanted: ['true'],
     found: String(hasRecord),
     isControl: true,
@@ -151,7 +155,12 @@ async function writeNewKey(
   const { status } = await ask(context, writer, keyPath(key), putOf(true));
 
   const recordProbe = recorder(context, writer, revokedMemberChecker.name);
-  recordProbe({ what: 'a write after the revocation', wanted: ['201'], found: status, isControl: true });
+  recordProbe({
+    what: "the HTTP status of a client's write after the revocation",
+    wanted: ['201'],
+    found: status,
+    isControl: true,
+  });
 }
 
 /**

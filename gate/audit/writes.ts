@@ -26,7 +26,7 @@ export const auditWrites: AuditPart = (context) => {
       // A node correctly waits for a member that has left permanently, until an operator makes the node forget that
       // member. The audit does so now, so that the next attempt can succeed.
       await operatorQueue.add(() => forgetDepartedMembers(context));
-      return `refuses a write with w=all: ${getErrorMessage(error)}`;
+      return `a write that all members must store (w=all) failed: ${getErrorMessage(error)}`;
     }
 
     const entries = await Promise.all(members.map((reader) => reader.client.get(key)));
@@ -34,6 +34,9 @@ export const auditWrites: AuditPart = (context) => {
     if (membersWithoutWrite.length === 0) return null;
 
     const names = membersWithoutWrite.map((member) => member.node.name).join(', ');
-    return `acknowledges a write with w=all that ${names} lacks`;
+    return (
+      'the node acknowledged that all members had stored the key ' +
+      `${key} (w=all), but the key is missing on ${names}`
+    );
   });
 };

@@ -40,7 +40,11 @@ export function applySourceEdit(edit: SourceEdit, source: string): string {
   const { point, code: createReplacement } = edit;
   const marker = `// mutation point: ${point}\n`;
   const markerIndex = source.indexOf(marker);
-  assert(markerIndex >= 0, `there is no mutation point ${point}`);
+  assert(
+    markerIndex >= 0,
+    `there is no mutation point ${point}: the source lacks the comment "// mutation ` +
+      `point: ${point}". Restore the comment, or correct the name in the edit`,
+  );
 
   const statementStart = markerIndex + marker.length;
   const statementEnd = findStatementEnd(source, statementStart);

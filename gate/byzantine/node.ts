@@ -26,7 +26,10 @@ import { coreHookEdit } from './core-hook-edit.ts';
 const lieQueue = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
 const lieDurationMs = Number(process.env['AETHEL_LIE_MS'] ?? 0);
 const minLinkCount = Number(process.env['AETHEL_LIE_LINKS'] ?? 1);
-assert(lieQueue.length > 0, 'AETHEL_LIES names no lie');
+assert(
+  lieQueue.length > 0,
+  'AETHEL_LIES names no known malicious behaviour. Set it to a comma-separated list of behaviours',
+);
 
 // The node refuses to start with AETHEL_ variables that it does not know.
 delete process.env['AETHEL_LIES'];

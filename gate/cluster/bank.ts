@@ -85,7 +85,12 @@ export class BankSetup {
       const isAccepted = await this.sendMembershipChange('admit', ids, nodes.slice(0, 1));
       if (isAccepted) return;
     }
-    throw new NodeStartError('the cluster', 'its first members could not be admitted', '');
+    throw new NodeStartError(
+      'the cluster',
+      'the lab could not admit the initial nodes as members, because a node did not ' +
+        'report its id or did not accept the admission. Run the scenario again',
+      '',
+    );
   }
 
   /**

@@ -261,7 +261,8 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
 
   async fetchBackup(): ReturnType<NodeClient['fetchBackup']> {
     const { status, data } = await this.send({ path: '/api/lattice/backup' });
-    if (!(data instanceof Buffer)) throw new NodeUnreachableError(`no backup: ${status}`);
+    if (!(data instanceof Buffer))
+      throw new NodeUnreachableError(`GET /api/lattice/backup returned HTTP ${status} without a backup`);
 
     return parseBackup(data);
   }
@@ -359,7 +360,7 @@ function toWriteResult(response: RawResponse): WriteResult {
   const isCertainlyNotWritten = isClientError || problem?.type === STARTING_PROBLEM_TYPE;
   return {
     outcome: isCertainlyNotWritten ? 'fail' : 'info',
-    reason: `${status} ${problem?.detail ?? 'without problem+json'}`,
+    reason: `${status} ${problem?.detail ?? '(the response has no problem+json body)'}`,
     problemType: problem?.type,
   };
 }
@@ -398,9 +399,11 @@ function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['fetchBackup'
       }
     }
   } catch (error) {
-    throw new NodeUnreachableError(`a broken backup: ${getErrorMessage(error)}`, { cause: error });
+    throw new NodeUnreachableError(`the node's backup could not be parsed: ${getErrorMessage(error)}`, {
+      cause: error,
+    });
   }
-  throw new NodeUnreachableError('a backup without an end');
+  throw new NodeUnreachableError("the node's backup is truncated: its end marker is missing");
 }
 
 /** Returns the validated body. Throws NodeUnreachableError unless the status is 200 and the body matches the schema. */
@@ -409,6 +412,8 @@ function parseResponse<T>(schema: z.ZodType<T>, { path, status, data }: RawRespo
 
   const result = schema.safeParse(data);
   if (!result.success)
-    throw new NodeUnreachableError(`${path}: does not match the schema: ${result.error.message}`);
+    throw new NodeUnreachableError(
+      `the response to ${path} does not match the schema of the API: ${result.error.message}`,
+    );
   return result.data;
 }

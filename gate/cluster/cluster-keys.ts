@@ -27,7 +27,11 @@ export async function readClusterKeys(cluster: ContainerCluster | ProcessCluster
   const fileContent = await readKeyFile(cluster);
   const currentKeyHex = CURRENT_KEY_PATTERN.exec(fileContent)?.[1];
   const acceptedKeyHex = ACCEPTED_KEY_PATTERN.exec(fileContent)?.[1];
-  if (currentKeyHex === undefined) throw new Error('the key file of the cluster has no key');
+  if (currentKeyHex === undefined)
+    throw new Error(
+      "the cluster's key file (AETHEL_CLUSTER_KEY_FILE) contains no " +
+        'current key. Check that the file is neither empty nor damaged',
+    );
 
   return {
     currentKey: Buffer.from(currentKeyHex, 'hex'),
@@ -39,6 +43,10 @@ async function readKeyFile(cluster: ContainerCluster | ProcessCluster): Promise<
   if (cluster.backend === 'processes') return readFile(path.join(cluster.directory, 'cluster.key'), 'utf8');
 
   const runningNode = cluster.nodes.find(({ state }) => state === 'running');
-  if (runningNode === undefined) throw new Error('no node runs, so the lab cannot read the key file');
+  if (runningNode === undefined)
+    throw new Error(
+      "the lab reads the cluster's key file through a running " +
+        'container, but no node is running. Start a node before this step',
+    );
   return runningNode.runInside('cat "$AETHEL_CLUSTER_KEY_FILE"');
 }

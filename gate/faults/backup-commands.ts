@@ -1,22 +1,24 @@
 /**
- * Faults that use the node's own commands, as an operator does. `save-backup` runs `aethel backup`, and
- * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
- * node cannot notice.
+ * Defines two faults that run the node's own backup commands, as an operator does. `save-backup` runs `aethel backup`,
+ * and `restore-backup` later replaces the node's store with that backup.
+ *
+ * The chaos lab's built-in fault `restore` copies files instead, so the node cannot notice that it was restored.
  */
 import { killFault, createFaultPerNode, extendFault, FaultError, StepFault } from 'aethel-chaos/plugin';
-import type { EvidenceCheck, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, Fault, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import { getErrorMessage } from '../util/errors.ts';
 import { poll } from '../util/poll.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
-type OwnNode = OwnCluster['nodes'][number];
+type ManagedNode = OwnCluster['nodes'][number];
 
-/** The file lies in the state directory. A `wipe` spares files with this prefix. */
+/** The name of the backup in the node's state directory. The fault `wipe` keeps names that begin with `.lab-`. */
 const BACKUP_FILE = '.lab-backup.aethel';
-const STORE_CHECKSUM = 'cksum <store/data.mdb';
-const OTHER_BACKUP = 'Another backup of this node is under way';
-const OTHER_BACKUP_WAIT = { everyMs: 250, budgetMs: 10_000 };
+const STORE_CHECKSUM_COMMAND = 'cksum <store/data.mdb';
+/** `aethel backup` fails with this message while the node is sending another backup. */
+const NODE_BUSY_MESSAGE = 'Another backup of this node is under way';
+const BACKUP_RETRY_TIMING = { everyMs: 250, budgetMs: 10_000 };
 
 export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
   name: 'save-backup',
@@ -28,7 +30,7 @@ export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
     proof: 'The command has verified the backup.',
   },
   findUnsupportedReason: whyNotOwn,
-  create: (spec, cluster) => createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
+  create: (spec, cluster) => createFaultPerNode<ManagedNode>(spec.nodes, cluster.nodes, createBackupFault),
 };
 
 export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
@@ -43,22 +45,17 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
   },
   findUnsupportedReason: whyNotOwn,
   create: (spec, cluster) =>
-    createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, (node) =>
-      extendFault(killFault.create({ kind: killFault.name, nodes: [node.name] }, cluster), {
-        name: 'restore-backup',
-        means: 'aethel restore --replace goes back to the last backup',
-        applyChange: () => restoreStore(node),
-      }),
-    ),
+    createFaultPerNode<ManagedNode>(spec.nodes, cluster.nodes, (node) => createRestoreFault(node, cluster)),
 };
 
-function createBackupStep(node: OwnNode): StepFault {
+/** Creates a fault that only saves a backup. The node keeps running, so there is nothing to undo. */
+function createBackupFault(node: ManagedNode): StepFault {
   const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'save-backup',
     means: `aethel backup at ${node.name}`,
     inject: async () => {
-      await saveBackupWhenFree(node);
+      await saveBackupWithRetries(node);
       checks.push({ claim: `${node.name} has a verified backup`, holds: true });
     },
     checkActive: async () => checks,
@@ -67,28 +64,46 @@ function createBackupStep(node: OwnNode): StepFault {
   });
 }
 
-/** A node sends one backup at a time, and the gate's generated requests fetch backups too. */
-async function saveBackupWhenFree(node: OwnNode): Promise<void> {
+/** Creates a fault that kills the node, and restores the node's last backup while the node is down. */
+function createRestoreFault(node: ManagedNode, cluster: OwnCluster): Fault {
+  const kill = killFault.create({ kind: killFault.name, nodes: [node.name] }, cluster);
+  return extendFault(kill, {
+    name: 'restore-backup',
+    means: 'aethel restore --replace goes back to the last backup',
+    applyChange: () => restoreStore(node),
+  });
+}
+
+/**
+ * Saves a backup, and retries while the node is busy. A node sends only one backup at a time, and the randomly
+ * generated API requests of the test (../requests/) fetch backups too.
+ */
+async function saveBackupWithRetries(node: ManagedNode): Promise<void> {
+  /** Returns null if the node is busy, which makes `poll` try again. */
   const trySaving = async (): Promise<true | null> => {
     try {
       await node.runCommand(['backup', getBackupPath(node)]);
       return true;
     } catch (error) {
-      if (getErrorMessage(error).includes(OTHER_BACKUP)) return null;
+      if (getErrorMessage(error).includes(NODE_BUSY_MESSAGE)) return null;
       throw error;
     }
   };
-  if ((await poll(trySaving, OTHER_BACKUP_WAIT)) === null)
-    throw new FaultError(`${node.name}: ${OTHER_BACKUP}`);
+
+  const result = await poll(trySaving, BACKUP_RETRY_TIMING);
+  if (result === null) throw new FaultError(`${node.name}: ${NODE_BUSY_MESSAGE}`);
 }
 
-async function restoreStore(node: OwnNode): Promise<readonly EvidenceCheck[]> {
-  const before = await node.runInStateDirectory(STORE_CHECKSUM);
+/** Restores the backup, and returns the evidence that the store has changed. */
+async function restoreStore(node: ManagedNode): Promise<readonly EvidenceCheck[]> {
+  const checksumBefore = await node.runInStateDirectory(STORE_CHECKSUM_COMMAND);
   await node.runCommand(['restore', getBackupPath(node), '--replace']);
-  const after = await node.runInStateDirectory(STORE_CHECKSUM);
-  return [{ claim: `${node.name}: checksum of its store ${before} → ${after}`, holds: before !== after }];
+  const checksumAfter = await node.runInStateDirectory(STORE_CHECKSUM_COMMAND);
+
+  const claim = `${node.name}: checksum of its store ${checksumBefore} → ${checksumAfter}`;
+  return [{ claim, holds: checksumBefore !== checksumAfter }];
 }
 
-function getBackupPath(node: OwnNode): string {
+function getBackupPath(node: ManagedNode): string {
   return `${node.stateDirectory}/${BACKUP_FILE}`;
 }

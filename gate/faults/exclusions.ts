@@ -1,40 +1,56 @@
-/** What faults have excluded from a cluster for good. The audit after every recovery tries all of it again. */
+/**
+ * Tracks the cluster keys and the members that faults have permanently excluded from a cluster. After every recovery,
+ * the audit (../audit/) uses these keys and members to test that the nodes still reject them.
+ */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 import type { LatticeCluster, LatticeNode } from '../cluster/cluster.ts';
 
 export interface Exclusions {
+  /** Former cluster keys (the secret that all members share), which the operator has replaced. */
   readonly removedKeys: Buffer[];
   readonly revokedMembers: RevokedMember[];
-  /** Extra members that have joined and are down. The next revocation takes the first of them. */
+  /**
+   * Extra members that have joined the cluster and were then killed. The next fault `revocation` revokes the first
+   * member in this list.
+   */
   readonly awaitingRevocation: RevokedMember[];
 }
 
-/** A member that was down when the operator revoked it. It keeps its store, its identity and the cluster key. */
+/**
+ * A member that was down when the operator revoked its membership. It keeps its store, its identity and the cluster
+ * key.
+ */
 export interface RevokedMember {
   readonly node: LatticeNode;
+  /** The member's id and its signing key. */
   readonly identity: Signer;
-  /** What the member wrote first after its revocation. The list is empty until the member runs again. */
+  /** The records of the member's first write after its revocation. The list is empty until the member runs again. */
   readonly records: SignedRecord[];
-  /** The member's process has run and was ended for good. The lab goes on using the member's identity and records. */
+  /**
+   * Whether the member's process has run again and was then stopped permanently. The audit continues to use the
+   * member's identity and records after that.
+   */
   isRetired: boolean;
 }
 
-const EXCLUSIONS = new WeakMap<LatticeCluster, Exclusions>();
+const exclusionsByCluster = new WeakMap<LatticeCluster, Exclusions>();
 
+/** Returns the cluster's exclusions, which are empty at first. Callers add to the returned lists. */
 export function getExclusions(cluster: LatticeCluster): Exclusions {
-  const exclusions = EXCLUSIONS.get(cluster) ?? {
+  const exclusions = exclusionsByCluster.get(cluster) ?? {
     removedKeys: [],
     revokedMembers: [],
     awaitingRevocation: [],
   };
-  EXCLUSIONS.set(cluster, exclusions);
+  exclusionsByCluster.set(cluster, exclusions);
   return exclusions;
 }
 
-/** Lists the ids of the other members that a node knows, whether they are present or absent. */
-export function listKnownMembers({ peers, members }: StatusResponse): readonly string[] {
-  const known = [...peers, ...(members?.absent ?? [])];
-  return [...new Set(known.map(({ peer_id: id }) => id))];
+/** Lists the ids of the other members that appear in a node's status, whether they are online or offline. */
+export function listKnownMembers(status: StatusResponse): readonly string[] {
+  const offlineMembers = status.members?.absent ?? [];
+  const memberIds = [...status.peers, ...offlineMembers].map((member) => member.peer_id);
+  return [...new Set(memberIds)];
 }

@@ -1,31 +1,45 @@
 /**
- * Visits the node's failpoints. At each one a node first sleeps and goes on. The next time it sleeps and kills itself.
- * A restart takes seconds, so the nodes share the points and visit them at the same time. Each node gets its whole
- * sequence at once, and the start after one crash arms the next point.
+ * Defines the fault `failpoint`, which crashes nodes at their failpoints. A failpoint is a named place in the node's
+ * code at which a test can make the node pause or crash (see node/app/failpoints.ts).
+ *
+ * The first time that a node reaches an armed failpoint, it sleeps and then continues. The second time, it sleeps and
+ * then kills itself. A restart takes seconds, so the failpoints are divided among the nodes, and the nodes run in
+ * parallel. Each node gets its whole list in one file, and each start of the node arms the next failpoint in that file.
  */
 import { z } from 'zod';
 import { FaultError, nodesSchema, NodeStartError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
 import type { Failpoint } from '../../node/protocol/failpoints.ts';
+import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { waitForAll } from '../util/errors.ts';
 import { poll } from '../util/poll.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
-const POINTS = Object.keys(FAILPOINTS) as Failpoint[];
-/** Long enough for an answer to reach its client, and below the time after which a member is suspected. */
-const ACTIONS = 'sleep:300 crash:300';
-/** On a busy machine a start took 18 s, and a purge waits for all nodes. Each look reads the whole log. */
-const VISIT = { everyMs: 250, budgetMs: 120_000 };
+type ManagedNode = OwnCluster['nodes'][number];
 
+const ALL_FAILPOINTS = Object.keys(FAILPOINTS) as Failpoint[];
+/**
+ * What a node does the first and the second time that it reaches a failpoint. Both actions begin with a pause of 300
+ * ms. That is long enough for a response to reach its client, and too short for other nodes to suspect a failure.
+ */
+const FAILPOINT_ACTIONS = 'sleep:300 crash:300';
+/**
+ * The timing of the wait for a node's restarts. The interval is long because each poll reads the node's whole log. The
+ * limit is high because one start took 18 s on a busy machine, and because a node reaches the failpoints in the purge
+ * of deleted keys only when all nodes are running.
+ */
+const RESTART_POLL_TIMING = { everyMs: 250, budgetMs: 120_000 };
+
+/** The options that a scenario can give this fault. */
 const fields = {
   nodes: nodesSchema,
-  points: z.array(z.enum(POINTS)).min(1).optional().describe('the failpoints to visit; default: all'),
+  points: z.array(z.enum(ALL_FAILPOINTS)).min(1).optional().describe('the failpoints to visit; default: all'),
 };
-type Spec = InferSpec<typeof fields>;
+type FailpointSpec = InferSpec<typeof fields>;
 
-export const failpoint: FaultKind<Spec, OwnCluster> = {
+export const failpoint: FaultKind<FailpointSpec, OwnCluster> = {
   name: 'failpoint',
   label: 'failpoints',
   fields,
@@ -35,119 +49,207 @@ export const failpoint: FaultKind<Spec, OwnCluster> = {
     does: 'The nodes share the failpoints. At each, a node sleeps once, and then kills itself and starts again.',
     proof: 'The node logs each crash at its point, and then a new start.',
   },
-  findUnsupportedReason: (spec, cluster) =>
-    whyNotOwn(spec, cluster) ??
-    cluster.explainMissingCapability('runInStateDirectory') ??
-    (spec.nodes.length < (spec.points ?? POINTS).filter(needsKeyChange).length
-      ? 'each failpoint of a key change needs a node of its own'
-      : null),
-  create: ({ nodes: names, points = POINTS }, cluster) => {
-    const chosen = names.flatMap((name) => [...cluster.nodes].filter((node) => node.name === name));
-    const visits = dealt(points, chosen.length).flatMap((own, i) =>
-      chosen[i] === undefined || own.length === 0 ? [] : new Visit(chosen[i], own),
-    );
-    return new StepFault({
-      name: 'failpoint',
-      means: visits.map(({ node, points: own }) => `${node.name} crashes ${own.join(', ')}`).join('; '),
-      inject: async () => {
-        await waitForAll(visits.map((visit) => visit.arm(visit.points)));
-        await waitForAll([...visits.map((visit) => visit.follow()), changeKeyTwice(cluster, visits)]);
-      },
-      checkActive: async () => (await Promise.all(visits.map((visit) => visit.checks()))).flat(),
-      lift: async () => void (await waitForAll(visits.map((visit) => visit.end()))),
-      checkHealed: async () =>
-        visits.map(({ node }) => ({ claim: `${node.name} runs again`, holds: node.state === 'running' })),
-    });
-  },
+  findUnsupportedReason,
+  create: createFailpointFault,
 };
 
+function findUnsupportedReason(spec: FailpointSpec, cluster: OwnCluster): string | null {
+  const clusterProblem = whyNotOwn(spec, cluster) ?? cluster.explainMissingCapability('runInStateDirectory');
+  if (clusterProblem !== null) return clusterProblem;
+
+  const points = spec.points ?? ALL_FAILPOINTS;
+  const hasEnoughNodes = spec.nodes.length >= points.filter(needsKeyChange).length;
+  return hasEnoughNodes ? null : 'each failpoint of a key change needs a node of its own';
+}
+
+function createFailpointFault(spec: FailpointSpec, cluster: OwnCluster): StepFault {
+  const sequences = createCrashSequences(spec, cluster);
+  const descriptions = sequences.map(({ node, points }) => `${node.name} crashes ${points.join(', ')}`);
+
+  return new StepFault({
+    name: 'failpoint',
+    means: descriptions.join('; '),
+    inject: async () => {
+      await waitForAll(sequences.map((sequence) => sequence.armAndKill(sequence.points)));
+
+      const lastStarts = sequences.map((sequence) => sequence.waitForLastStart());
+      await waitForAll([...lastStarts, triggerKeyChangeFailpoints(cluster, sequences)]);
+    },
+    checkActive: async () => {
+      const checksPerNode = await Promise.all(sequences.map((sequence) => sequence.checkCrashes()));
+      return checksPerNode.flat();
+    },
+    lift: async () => {
+      await waitForAll(sequences.map((sequence) => sequence.finish()));
+    },
+    checkHealed: async () =>
+      sequences.map(({ node }) => ({ claim: `${node.name} runs again`, holds: node.state === 'running' })),
+  });
+}
+
+/** Divides the failpoints among the chosen nodes. A node that gets no failpoint gets no sequence. */
+function createCrashSequences(spec: FailpointSpec, cluster: OwnCluster): readonly CrashSequence[] {
+  const allNodes: readonly ManagedNode[] = cluster.nodes;
+  const chosenNodes = spec.nodes.flatMap((name) => allNodes.filter((node) => node.name === name));
+  const pointsPerNode = distributeFailpoints(spec.points ?? ALL_FAILPOINTS, chosenNodes.length);
+
+  return chosenNodes.flatMap((node, nodeIndex) => {
+    const points = pointsPerNode[nodeIndex] ?? [];
+    return points.length === 0 ? [] : [new CrashSequence(node, points)];
+  });
+}
+
+/** Returns whether a node reaches this failpoint only when the cluster key (the members' shared secret) changes. */
 function needsKeyChange(point: Failpoint): boolean {
   return FAILPOINTS[point] === 'key-change';
 }
 
-/** The points of each node. Those of a key change take longest, so their nodes get no others if possible. */
-function dealt(points: readonly Failpoint[], count: number): readonly (readonly Failpoint[])[] {
-  const slow = points.filter(needsKeyChange);
-  const first = slow.length < count ? slow.length : 0;
-  const others = points.filter((point) => !needsKeyChange(point));
-  return Array.from({ length: count }, (_, node) => [
-    ...slow.slice(node, node + 1),
-    ...others.filter((_point, i) => first + (i % (count - first)) === node),
+/**
+ * Returns one list of failpoints for each node. The failpoints of a key change take longest, so each of them goes to
+ * one of the first nodes. The other failpoints go round-robin to the remaining nodes, or to all nodes if none remain.
+ */
+function distributeFailpoints(
+  points: readonly Failpoint[],
+  nodeCount: number,
+): readonly (readonly Failpoint[])[] {
+  const keyChangePoints = points.filter(needsKeyChange);
+  const otherPoints = points.filter((point) => !needsKeyChange(point));
+
+  const reservedNodeCount = keyChangePoints.length < nodeCount ? keyChangePoints.length : 0;
+  const remainingNodeCount = nodeCount - reservedNodeCount;
+  const computeNodeIndex = (pointIndex: number): number =>
+    reservedNodeCount + (pointIndex % remainingNodeCount);
+
+  return Array.from({ length: nodeCount }, (_, nodeIndex) => [
+    ...keyChangePoints.filter((_point, pointIndex) => pointIndex === nodeIndex),
+    ...otherPoints.filter((_point, pointIndex) => computeNodeIndex(pointIndex) === nodeIndex),
   ]);
 }
 
-/** Adds a key and removes it again, once for each action. The second command waits ten seconds. */
-async function changeKeyTwice(cluster: OwnCluster, visits: readonly Visit[]): Promise<void> {
-  const waiting = visits.filter(({ points }) => points.some(needsKeyChange));
-  if (waiting.length === 0) return;
-  await poll(async () => waiting.every(({ starts }) => starts > 0) || null, VISIT);
+/**
+ * Adds a cluster key and removes it again. These two changes trigger the two actions of a failpoint, the sleep and the
+ * crash. The second command waits ten seconds.
+ */
+async function triggerKeyChangeFailpoints(
+  cluster: OwnCluster,
+  sequences: readonly CrashSequence[],
+): Promise<void> {
+  const keyChangeSequences = sequences.filter(({ points }) => points.some(needsKeyChange));
+  if (keyChangeSequences.length === 0) return;
+
+  // A node's first failpoint is armed only when the node has started again.
+  const areAllArmed = (): boolean => keyChangeSequences.every(({ startCount }) => startCount > 0);
+  await poll(async () => (areAllArmed() ? true : null), RESTART_POLL_TIMING);
+
   await cluster.runAdminCommand('key', 'add');
   await cluster.runAdminCommand('key', 'remove');
 }
 
-/** One node on its way through its points. */
-class Visit {
-  readonly node: OwnCluster['nodes'][number];
+/** Makes one node crash at each of its failpoints in turn. */
+class CrashSequence {
+  readonly node: ManagedNode;
   readonly points: readonly Failpoint[];
-  /** since it was armed */
-  starts = 0;
-  /** it crashes in all but the last of these starts */
-  #startsWanted = 0;
-  #logFrom = 0;
+  /** How many times the node has started since the last call of `armAndKill`. */
+  startCount = 0;
+  /** The number of starts that complete the sequence. The node crashes after each start except the last. */
+  #expectedStartCount = 0;
+  /** The length of the node's log at the last call of `armAndKill`. Earlier lines of the log are ignored. */
+  #logOffset = 0;
 
-  constructor(node: Visit['node'], points: readonly Failpoint[]) {
+  constructor(node: ManagedNode, points: readonly Failpoint[]) {
     this.node = node;
     this.points = points;
   }
 
-  /** Writes the sequence, and kills the node. */
-  async arm(points: readonly Failpoint[]): Promise<void> {
+  /** Writes the node's failpoints file, and kills the node, because the node reads that file only when it starts. */
+  async armAndKill(points: readonly Failpoint[]): Promise<void> {
     const { node } = this;
     const log = await node.readLogs();
     if (!log.includes(FAILPOINT_LOG.on)) throw new FaultError(`${node.name} was started without failpoints`);
-    const script = `printf '${points.map((point) => `${point} ${ACTIONS}\\n`).join('')}' >${FAILPOINTS_FILE}`;
-    await ('runInside' in node
-      ? node.runInside(`cd ${node.stateDirectory} && ${script}`)
-      : node.runInStateDirectory(script));
-    [this.#logFrom, this.starts, this.#startsWanted] = [log.length, 0, points.length + 1];
+
+    const fileContent = points.map((point) => `${point} ${FAILPOINT_ACTIONS}\\n`).join('');
+    const writeCommand = `printf '${fileContent}' >${FAILPOINTS_FILE}`;
+    if (isContainer(node)) await node.runInside(`cd ${node.stateDirectory} && ${writeCommand}`);
+    else await node.runInStateDirectory(writeCommand);
+
+    this.#logOffset = log.length;
+    this.startCount = 0;
+    this.#expectedStartCount = points.length + 1;
+
     node.expectsSigkill = true;
-    // From inside, so that the restart policy applies. The command ends with its container.
-    await ('runInside' in node ? node.runInside('kill -KILL -1').catch(() => undefined) : node.kill());
+    if (isContainer(node)) {
+      // Docker's restart policy applies only if the kill comes from inside the container. The command may fail,
+      // because it ends together with the container.
+      await node.runInside('kill -KILL -1').catch(() => undefined);
+    } else {
+      await node.kill();
+    }
   }
 
-  /** Waits for the last start. A container has its restart policy; a process needs the lab. */
-  async follow(): Promise<void> {
+  /**
+   * Waits until the node has started after its last crash. Docker's restart policy restarts a container, but this
+   * method must restart a node that runs as a plain process.
+   */
+  async waitForLastStart(): Promise<void> {
     const { node } = this;
     await poll(async () => {
-      if (!('runInside' in node))
-        await node.start().catch((error: unknown) => {
-          if (!(error instanceof NodeStartError && error.detail.includes(FAILPOINT_LOG.fires))) throw error;
-        });
-      this.starts = (await this.#lines(FAILPOINT_LOG.on)).length;
-      return this.starts >= this.#startsWanted || null;
-    }, VISIT);
+      if (!isContainer(node)) await node.start().catch(rethrowUnlessFailpointCrash);
+
+      const startLines = await this.#readLogLines(FAILPOINT_LOG.on);
+      this.startCount = startLines.length;
+      return this.startCount >= this.#expectedStartCount ? true : null;
+    }, RESTART_POLL_TIMING);
   }
 
-  async checks(): Promise<readonly EvidenceCheck[]> {
-    const crashes = (await this.#lines(FAILPOINT_LOG.fires)).filter((line) => line.includes('crash:'));
-    return this.points.map((point, i) => ({
-      claim: `${this.node.name} crashed at ${point}, and started again`,
-      holds: crashes.some((line) => line.includes(point)) && this.starts > i + 1,
-    }));
+  /** Checks in the node's log that the node has crashed at each failpoint, and has started again afterwards. */
+  async checkCrashes(): Promise<readonly EvidenceCheck[]> {
+    const actionLines = await this.#readLogLines(FAILPOINT_LOG.fires);
+    const crashLines = actionLines.filter((line) => line.includes('crash:'));
+
+    return this.points.map((point, pointIndex) => {
+      const hasCrashed = crashLines.some((line) => line.includes(point));
+      const startsBeforeCrash = pointIndex + 1;
+      const hasRestarted = this.startCount > startsBeforeCrash;
+      return {
+        claim: `${this.node.name} crashed at ${point}, and started again`,
+        holds: hasCrashed && hasRestarted,
+      };
+    });
   }
 
-  /** Resolves when the node serves, and no point is armed. @throws NodeStartError */
-  async end(): Promise<void> {
+  /**
+   * Disarms any remaining failpoints, and waits until the node serves requests.
+   *
+   * @throws NodeStartError if the node does not start.
+   */
+  async finish(): Promise<void> {
     const { node } = this;
-    if (this.starts < this.#startsWanted) await this.arm([]).then(() => this.follow());
-    // The lab must have seen the last crash before it stops expecting one.
-    if ('runInside' in node) await node.refresh();
+    const hasArmedFailpoints = this.startCount < this.#expectedStartCount;
+    if (hasArmedFailpoints) {
+      await this.armAndKill([]);
+      await this.waitForLastStart();
+    }
+
+    // The lab must have noticed the last crash before it stops expecting crashes.
+    if (isContainer(node)) await node.refresh();
     node.expectsSigkill = false;
-    if ('runInside' in node) await node.waitUntilServing();
+    if (isContainer(node)) await node.waitUntilServing();
   }
 
-  async #lines(message: string): Promise<readonly string[]> {
-    const log = (await this.node.readLogs()).slice(this.#logFrom);
-    return log.split('\n').filter((line) => line.includes(message));
+  /** Reads the lines with this message that the node has logged since the last call of `armAndKill`. */
+  async #readLogLines(message: string): Promise<readonly string[]> {
+    const log = await this.node.readLogs();
+    const newLines = log.slice(this.#logOffset).split('\n');
+    return newLines.filter((line) => line.includes(message));
   }
+}
+
+function isContainer(node: ManagedNode): node is LatticeContainer {
+  return 'runInside' in node;
+}
+
+/** A node may crash at a failpoint before it has finished starting. Any other failure of a start is an error. */
+function rethrowUnlessFailpointCrash(error: unknown): void {
+  const isFailpointCrash = error instanceof NodeStartError && error.detail.includes(FAILPOINT_LOG.fires);
+  if (!isFailpointCrash) throw error;
 }

@@ -1,4 +1,11 @@
-/** The kinds of fault of the lattice: the built-in ones, and its own. */
+/**
+ * Lists all kinds of fault that chaos tests can inject into a cluster of our key-value nodes (a "lattice"), and works
+ * out what must be set up for them before the nodes start.
+ *
+ * This is the main file of the folder. The chaos lab's built-in faults work on any system. The other files of this
+ * folder add the faults that need knowledge of our nodes, such as a change of the cluster key. ./scale.ts is a short
+ * example.
+ */
 import { BUILT_IN_FAULTS, findFaultsNeeding, getNamedNodes } from 'aethel-chaos/plugin';
 import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
@@ -12,15 +19,20 @@ import { extraMember, revocation } from './revocation.ts';
 import { scale } from './scale.ts';
 import { upgrade } from './upgrade.ts';
 
-/** Reports name a cut by its lungs. */
+/**
+ * The labels that reports use for a partition, by the lungs that it cuts. A lung is one of a node's two transports, P2P
+ * (libp2p) or HTTP.
+ */
 export const CUT_LABELS = { p2p: 'P2P cut', http: 'HTTP cut', both: 'both lungs cut' } as const;
 
+/** The built-in faults, in which the label of a partition is replaced by a label from `CUT_LABELS`. */
+const RELABELLED_BUILT_IN_FAULTS = BUILT_IN_FAULTS.map((kind) => {
+  if (kind.name !== 'partition') return kind;
+  return { ...kind, label: (spec: FaultSpec) => CUT_LABELS[getAffectedLungs(spec)] };
+});
+
 export const LATTICE_FAULTS: readonly FaultKind[] = [
-  ...BUILT_IN_FAULTS.map((kind) =>
-    kind.name === 'partition'
-      ? { ...kind, label: (spec: FaultSpec) => CUT_LABELS[getAffectedLungs(spec)] }
-      : kind,
-  ),
+  ...RELABELLED_BUILT_IN_FAULTS,
   scale,
   upgrade,
   newKey,
@@ -33,16 +45,21 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
   restoreBackup,
 ];
 
-/** What the lattice needs before its nodes start, to support these faults. */
+/** Computes what must be set up before the nodes start, so that these faults can be injected later. */
 export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePreparation {
-  const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
+  // An upgrade with the option `from` names the image with which the cluster starts.
+  const upgrades = specs.filter(({ kind }) => kind === upgrade.name);
+  const firstImage = upgrades.map((spec) => spec['from']).find((image) => typeof image === 'string');
+
   const diskFaults = findFaultsNeeding('disk', LATTICE_FAULTS, specs);
   const minAffectedNodes = Math.min(...diskFaults.map((spec) => getNamedNodes(spec).length));
+  const diskPreparation = diskFaults.length > 0 ? { disks: { minAffectedNodes } } : {};
+
   return {
     needsClocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
-    ...(diskFaults.length > 0 && { disks: { minAffectedNodes } }),
+    ...diskPreparation,
     needsGuests: specs.some(({ kind }) => kind === liar.name),
     needsFailpoints: specs.some(({ kind }) => kind === failpoint.name),
-    firstImage: origins.find((from) => typeof from === 'string'),
+    firstImage,
   };
 }

@@ -1,6 +1,9 @@
 /**
- * An extra member joins the cluster and lies: it runs the product's code, but sends false messages. The fault affects
- * no honest node, so checkers excuse nothing. Lifting it stops the liar.
+ * Defines the fault `liar`, in which a malicious member joins the cluster. That member runs the node's real code, but
+ * sends forged messages. Scenarios and logs call each kind of forgery a "lie" (see sim/lies/).
+ *
+ * The fault does not touch any honest node, so it does not excuse any misbehaviour of those nodes. Lifting the fault
+ * stops the malicious member.
  */
 import { z } from 'zod';
 import { StepFault } from 'aethel-chaos/plugin';
@@ -11,14 +14,29 @@ import type { LatticeNode } from '../cluster/cluster.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
+/** The options that a scenario can give this fault. */
 const fields = {
   lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told in this order, in a loop'),
   eachMs: z.int().min(100).max(600_000).describe('how long each lie is told'),
 };
 
-const FIRST_LIE = { everyMs: 100, budgetMs: 20_000 };
-/** Extra time for the remaining lies: the liar keeps to a lie until it has been able to send it. */
-const LAST_LIE = { everyMs: 500, budgetMs: 20_000 };
+/** What the malicious member's log shows about the requested kinds of forgery. */
+interface ForgeryProgress {
+  /** The kinds of forgery that the member has sent at least once. */
+  readonly sent: readonly string[];
+  /**
+   * The kinds of forgery that the log does not mention yet. A kind that only forges responses is in neither list while
+   * the member is waiting for a request to respond to.
+   */
+  readonly missing: readonly string[];
+}
+
+const FIRST_FORGERY_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
+/**
+ * The timing of the wait for the remaining kinds of forgery. They may come later than planned, because the member
+ * moves on to the next kind only when it has been able to send the current kind.
+ */
+const REMAINING_FORGERIES_POLL_TIMING = { everyMs: 500, budgetMs: 20_000 };
 
 export const liar: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   name: 'liar',
@@ -32,42 +50,63 @@ export const liar: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   },
   createExamples: () => ({ 'one lie': { lies: ['covers'], eachMs: 1_000 } }),
   findUnsupportedReason: whyNotOwn,
-  create: lying,
+  create: createMaliciousMemberFault,
 };
 
-function lying({ lies, eachMs }: InferSpec<typeof fields>, cluster: OwnCluster): StepFault {
-  let member: LatticeNode | null = null;
-  const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
-  // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
-  const readLog = async (): Promise<Readonly<Record<'sent' | 'missing', readonly string[]>>> => {
-    const said = (await member?.readLogs()) ?? '';
+function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: OwnCluster): StepFault {
+  const { lies: forgeryKinds, eachMs: durationPerKindMs } = spec;
+  const env = { AETHEL_LIES: forgeryKinds.join(), AETHEL_LIE_MS: String(durationPerKindMs) };
+  /** This is null until the fault is injected. */
+  let maliciousNode: LatticeNode | null = null;
+
+  const readProgress = async (): Promise<ForgeryProgress> => {
+    const log = (await maliciousNode?.readLogs()) ?? '';
     return {
-      sent: lies.filter((lie) => said.includes(`[LIAR] tells the lie ${lie}\n`)),
-      missing: lies.filter((lie) => !said.includes(` the lie ${lie}\n`)),
+      sent: forgeryKinds.filter((kind) => log.includes(`[LIAR] tells the lie ${kind}\n`)),
+      missing: forgeryKinds.filter((kind) => !log.includes(` the lie ${kind}\n`)),
     };
   };
-  const told = async (): Promise<readonly EvidenceCheck[]> => {
-    await poll(async () => ((await readLog()).missing.length === 0 ? true : null), LAST_LIE);
-    const { sent, missing } = await readLog();
+
+  const waitForFirstForgery = (): Promise<unknown> =>
+    poll(async () => {
+      const { missing } = await readProgress();
+      return missing.length < forgeryKinds.length ? true : null;
+    }, FIRST_FORGERY_POLL_TIMING);
+
+  const waitForRemainingForgeries = (): Promise<unknown> =>
+    poll(async () => {
+      const { missing } = await readProgress();
+      return missing.length === 0 ? true : null;
+    }, REMAINING_FORGERIES_POLL_TIMING);
+
+  // The evidence comes from the member's log, and not from a request to the member. The member runs unbundled source
+  // code, so on a busy machine it may be too slow to respond.
+  const checkForgeries = async (): Promise<readonly EvidenceCheck[]> => {
+    await waitForRemainingForgeries();
+    const { sent, missing } = await readProgress();
+
     const isProven = missing.length === 0 && sent.length > 0;
-    const claim = isProven
-      ? `the liar told these lies: ${sent.join(', ')}`
-      : `the liar did not tell: ${(missing.length > 0 ? missing : lies).join(', ')}`;
-    // Its log is the proof. It runs unbundled, and may be too slow to answer a request on a busy machine.
-    return [{ claim, holds: isProven && member?.state === 'running' }];
+    if (!isProven) {
+      const unsentKinds = missing.length > 0 ? missing : forgeryKinds;
+      return [{ claim: `the liar did not tell: ${unsentKinds.join(', ')}`, holds: false }];
+    }
+    return [
+      { claim: `the liar told these lies: ${sent.join(', ')}`, holds: maliciousNode?.state === 'running' },
+    ];
   };
+
   return new StepFault({
     name: 'liar',
-    means: `an extra member that lies: ${lies.join(', ')}`,
+    means: `an extra member that lies: ${forgeryKinds.join(', ')}`,
     inject: async () => {
-      member = await cluster.grow({ program: 'gate/byzantine/node.ts', env });
-      // The fault is in force from the first lie on. The liar needs a link before it can send one.
-      await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
+      maliciousNode = await cluster.grow({ program: 'gate/byzantine/node.ts', env });
+      // The fault takes effect with the first forgery, which the member can send only once it has a link to a node.
+      await waitForFirstForgery();
     },
-    checkActive: told,
+    checkActive: checkForgeries,
     lift: async () => {
-      if (member !== null) await cluster.shrink();
+      if (maliciousNode !== null) await cluster.shrink();
     },
-    checkHealed: async () => [{ claim: 'the liar is gone', holds: member?.state !== 'running' }],
+    checkHealed: async () => [{ claim: 'the liar is gone', holds: maliciousNode?.state !== 'running' }],
   });
 }

@@ -1,23 +1,36 @@
 /**
- * Gives the whole cluster a new key while it runs, as an operator does: add the new key, use it, and remove the old one
- * when the fault is lifted. No node may be disturbed by it. The lab's own handshakes show which keys a node accepts.
+ * Defines the fault `new-key`, which replaces the cluster key (the secret that all members share) while the nodes run.
+ * The change must not disturb any node.
+ *
+ * The fault follows an operator's procedure. It adds the new key, makes the nodes use that key, and removes the old key
+ * when the fault is lifted. To see which keys a node accepts, the fault sends the node a handshake with each key.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { poll } from '../util/poll.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
+import type { LatticeNode } from '../cluster/cluster.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
 import { getExclusions } from './exclusions.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
-/** Nodes check the key file once a second; a busy machine may take longer. */
-const READ_PATIENCE = { everyMs: 100, budgetMs: 10_000 };
-/** No handshake shows which of two accepted keys a node dials with, so that step gets two checks of the file. */
-const USE_MS = 2_000;
-const ACCEPTED = 200;
-const REFUSED = 401;
+/** Nodes read the key file once a second, but may take much longer on a busy machine. */
+const KEY_RELOAD_POLL_TIMING = { everyMs: 100, budgetMs: 10_000 };
+/**
+ * The time that the nodes get to switch to the new key, which is enough to read the key file twice. The wait is fixed,
+ * because a handshake cannot show which of two accepted keys a node uses for its outgoing connections.
+ */
+const KEY_SWITCH_DELAY_MS = 2_000;
+/** The HTTP statuses with which a node responds to a handshake. */
+const ACCEPTED_STATUS = 200;
+const REFUSED_STATUS = 401;
+
+interface KeyChange {
+  readonly oldKey: Buffer;
+  readonly newKey: Buffer;
+}
 
 export const newKey: FaultKind<FaultSpec, OwnCluster> = {
   name: 'new-key',
@@ -31,34 +44,34 @@ export const newKey: FaultKind<FaultSpec, OwnCluster> = {
   },
   createExamples: () => ({ 'all nodes': {} }),
   findUnsupportedReason: whyNotOwn,
-  create: (_, cluster) => createKeyChange(cluster),
+  create: (_spec, cluster) => createKeyChangeFault(cluster),
 };
 
-function createKeyChange(cluster: OwnCluster): StepFault {
-  let change: { readonly oldKey: Buffer; readonly newKey: Buffer } | null = null;
-  let mayRemoveAt = 0;
+function createKeyChangeFault(cluster: OwnCluster): StepFault {
+  /** This is null until the new key has been added. */
+  let keyChange: KeyChange | null = null;
+  /** The earliest time at which the old key may be removed, on the clock of `performance.now()`. */
+  let earliestRemovalAt = 0;
 
-  /** A node that is down or frozen reads the file when it runs again, and the audit then tries the old key there. */
-  const checkKeys = async (oldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
-    const keys = change;
+  /**
+   * Checks that each running node accepts the new key, and responds to the old key with the expected status. A node
+   * that is down or frozen reads the key file when it runs again, and the audit (../audit/) then tests that node.
+   */
+  const checkKeys = async (expectedOldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
+    const keys = keyChange;
     if (keys === null) return [{ claim: 'a new key was added', holds: false }];
-    const running = cluster.nodes.filter(({ state }) => state === 'running');
-    const verb = oldKeyStatus === ACCEPTED ? 'accepts' : 'refuses';
-    return Promise.all(
-      running.map(async ({ name, url }) => ({
-        claim: `${name} accepts the new key, and ${verb} the old key`,
-        holds:
-          (await sendHandshake(url, keys.newKey)) === ACCEPTED &&
-          (await sendHandshake(url, keys.oldKey)) === oldKeyStatus,
-      })),
-    );
+
+    const runningNodes = cluster.nodes.filter(({ state }) => state === 'running');
+    return Promise.all(runningNodes.map((node) => checkNodeKeys(node, keys, expectedOldKeyStatus)));
   };
-  const waitForNodes = async (oldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
+
+  /** Repeats the checks until they all pass or the time is up, and returns their last results. */
+  const waitForNodes = async (expectedOldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
     let checks: readonly EvidenceCheck[] = [];
     await poll(async () => {
-      checks = await checkKeys(oldKeyStatus);
-      return checks.every(({ holds }) => holds) || null;
-    }, READ_PATIENCE);
+      checks = await checkKeys(expectedOldKeyStatus);
+      return checks.every(({ holds }) => holds) ? true : null;
+    }, KEY_RELOAD_POLL_TIMING);
     return checks;
   };
 
@@ -69,20 +82,36 @@ function createKeyChange(cluster: OwnCluster): StepFault {
       await cluster.runAdminCommand('key', 'add');
       const { currentKey, additionalKey } = await readClusterKeys(cluster);
       if (additionalKey === null) throw new FaultError('key add has not added a key');
-      change = { oldKey: currentKey, newKey: additionalKey };
-      await waitForNodes(ACCEPTED);
+      keyChange = { oldKey: currentKey, newKey: additionalKey };
+      await waitForNodes(ACCEPTED_STATUS);
 
       await cluster.runAdminCommand('key', 'use');
-      mayRemoveAt = performance.now() + USE_MS;
+      earliestRemovalAt = performance.now() + KEY_SWITCH_DELAY_MS;
     },
-    checkActive: () => waitForNodes(ACCEPTED),
+    checkActive: () => waitForNodes(ACCEPTED_STATUS),
     lift: async () => {
-      if (change === null) return;
-      await delay(Math.max(0, mayRemoveAt - performance.now()));
+      if (keyChange === null) return;
+
+      await delay(Math.max(0, earliestRemovalAt - performance.now()));
       await cluster.runAdminCommand('key', 'remove');
-      await waitForNodes(REFUSED);
-      getExclusions(cluster).removedKeys.push(change.oldKey);
+      await waitForNodes(REFUSED_STATUS);
+      getExclusions(cluster).removedKeys.push(keyChange.oldKey);
     },
-    checkHealed: () => waitForNodes(REFUSED),
+    checkHealed: () => waitForNodes(REFUSED_STATUS),
   });
+}
+
+async function checkNodeKeys(
+  { name, url }: LatticeNode,
+  keys: KeyChange,
+  expectedOldKeyStatus: number,
+): Promise<EvidenceCheck> {
+  const verb = expectedOldKeyStatus === ACCEPTED_STATUS ? 'accepts' : 'refuses';
+  const claim = `${name} accepts the new key, and ${verb} the old key`;
+
+  const newKeyStatus = await sendHandshake(url, keys.newKey);
+  if (newKeyStatus !== ACCEPTED_STATUS) return { claim, holds: false };
+
+  const oldKeyStatus = await sendHandshake(url, keys.oldKey);
+  return { claim, holds: oldKeyStatus === expectedOldKeyStatus };
 }

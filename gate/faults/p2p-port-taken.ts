@@ -1,6 +1,6 @@
 /**
- * Restarts nodes while another process holds their P2P port, so that libp2p fails to start. The heal only releases the
- * port: the node has to try again by itself.
+ * Defines the fault `p2p-port-taken`, which restarts nodes while another process occupies their P2P port, so that
+ * libp2p fails to start. Healing the fault only releases the port. The node must then retry starting libp2p by itself.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -20,74 +20,103 @@ export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
     does: 'The node restarts while another process holds its P2P port.',
     proof: 'A process of the lab holds the port, and has held it since before the start of the node.',
   },
-  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  createExamples: ({ nodes }) => ({ 'one node': { nodes: [nodes[0]] } }),
   findUnsupportedReason: whyNotOwn,
-  create: (spec, cluster) =>
-    cluster.backend === 'containers'
-      ? createFaultPerNode(spec.nodes, cluster.nodes, (node) => taken(node, inContainer(node)))
-      : createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
-          taken(node, inLab(node.endpoint('p2p').port)),
-        ),
+  create: (spec, cluster) => {
+    if (cluster.backend === 'containers') {
+      return createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
+        createPortTakenFault(node, createContainerPortBlocker(node)),
+      );
+    }
+    return createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
+      createPortTakenFault(node, createLocalPortBlocker(node.endpoint('p2p').port)),
+    );
+  },
 };
 
-interface Holder {
-  /** The node is stopped meanwhile. */
-  take(): Promise<void>;
-  holds(): Promise<boolean>;
+/** Occupies the P2P port of one node. */
+interface PortBlocker {
+  /** Occupies the port. The node must be stopped during this call. */
+  block(): Promise<void>;
+  isBlocking(): Promise<boolean>;
   release(): Promise<void>;
 }
 
-function taken(node: ClusterNode, holder: Holder): StepFault {
+function createPortTakenFault(node: ClusterNode, blocker: PortBlocker): StepFault {
   return new StepFault({
     name: 'p2p-port-taken',
     means: `restart ${node.name} while another process holds its P2P port`,
     inject: async () => {
       await node.stop();
-      await holder.take();
-      // A node that gives up here has failed, not the fault. The checkers see that it does not serve.
+      await blocker.block();
+      // If the node exits instead of starting without P2P, that is a bug of the node and not a failed injection. The
+      // error is therefore ignored here, and the checkers report that the node does not serve requests.
       await node.start().catch((error: unknown) => {
         if (!(error instanceof NodeStartError)) throw error;
       });
     },
-    checkActive: async () => [
-      { claim: `${node.name}: another process holds its P2P port`, holds: await holder.holds() },
-    ],
+    checkActive: async () => {
+      const isBlocking = await blocker.isBlocking();
+      return [{ claim: `${node.name}: another process holds its P2P port`, holds: isBlocking }];
+    },
     lift: async () => {
-      await holder.release();
+      await blocker.release();
+      // This call has an effect only if the node has exited.
       await node.start();
     },
-    checkHealed: async () => [
-      { claim: `${node.name}: the lab has released its P2P port`, holds: !(await holder.holds()) },
-    ],
+    checkHealed: async () => {
+      const isBlocking = await blocker.isBlocking();
+      return [{ claim: `${node.name}: the lab has released its P2P port`, holds: !isBlocking }];
+    },
   });
 }
 
-function inLab(port: number): Holder {
+/** Blocks the port of a node that runs as a local process, by listening on the port in this process. */
+function createLocalPortBlocker(port: number): PortBlocker {
   const server = net.createServer((socket) => socket.destroy()).unref();
   return {
-    take: async () => void (await once(server.listen(port, '127.0.0.1'), 'listening')),
-    holds: async () => server.listening,
-    release: async () => void server.close(),
+    block: async () => {
+      server.listen(port, '127.0.0.1');
+      await once(server, 'listening');
+    },
+    isBlocking: async () => server.listening,
+    release: async () => {
+      server.close();
+    },
   };
 }
 
-/** Each start gives a container new ports, so the holder starts with it, until a file says that the fault is over. */
-function inContainer(node: LatticeContainer): Holder {
-  const over = `/var/lib/aethel/port-released-${randomUUID()}`;
-  const hold = `my $port = IO::Socket::INET->new(LocalPort => ${P2P_PORT}) or die $@; exit if fork;
+/**
+ * Blocks the port of a node that runs in a container. A container gets new ports at each start, so the blocking process
+ * must start together with the container. The container's entrypoint starts that process before the node, unless a
+ * marker file shows that the fault has ended.
+ */
+function createContainerPortBlocker(node: LatticeContainer): PortBlocker {
+  const releaseMarkerFile = `/var/lib/aethel/port-released-${randomUUID()}`;
+  // This Perl program binds the port, forks into the background, writes its process id to /tmp/holder, and sleeps.
+  const perlProgram = `my $port = IO::Socket::INET->new(LocalPort => ${P2P_PORT}) or die $@; exit if fork;
 open my $pid, ">", "/tmp/holder"; print $pid $$; close $pid; sleep`;
-  const script = `[ -e ${over} ] || perl -MIO::Socket::INET -e '${hold}' && exec aethel`;
-  const signal = (name: string): Promise<boolean> =>
-    node.runInside(`kill -${name} $(cat /tmp/holder) 2>/dev/null && echo yes; true`).then(
-      (said) => said === 'yes',
-      () => false,
-    );
+  const startScript = `[ -e ${releaseMarkerFile} ] || perl -MIO::Socket::INET -e '${perlProgram}' && exec aethel`;
+
+  /** Sends a signal to the blocking process, and returns whether that process exists. */
+  const sendSignal = async (signalName: string): Promise<boolean> => {
+    try {
+      const output = await node.runInside(
+        `kill -${signalName} $(cat /tmp/holder) 2>/dev/null && echo yes; true`,
+      );
+      return output === 'yes';
+    } catch {
+      return false;
+    }
+  };
+
   return {
-    take: () => node.recreate({ entrypoint: ['sh', '-c', script] }),
-    holds: () => signal('0'),
+    block: () => node.recreate({ entrypoint: ['sh', '-c', startScript] }),
+    // The signal 0 has no effect, and only tests whether the process exists.
+    isBlocking: () => sendSignal('0'),
     release: async () => {
-      await node.runInside(`touch ${over}`).catch(() => undefined);
-      await signal('KILL');
+      await node.runInside(`touch ${releaseMarkerFile}`).catch(() => undefined);
+      await sendSignal('KILL');
     },
   };
 }

@@ -1,7 +1,13 @@
 /**
- * An extra member joins and is killed, and the operator revokes it while it is down. The member then runs again with
- * its old store, until the audit after the next revocation or the end of the run. It never learns of the revocation,
- * so only the other members keep it out. The fault affects no honest node, and lifting it changes nothing.
+ * Defines the faults `revocation` and `extra-member`, which test that the cluster keeps out a member whose membership
+ * the operator has revoked.
+ *
+ * In a revocation, an extra member joins the cluster and is killed. The operator revokes the member while it is down.
+ * The member then starts again with its old store. It never learns of the revocation, so only the other members can
+ * keep it out. The audit (../audit/) tests that they do so after each recovery. The member runs until the audit that
+ * follows the next revocation, or until the end of the run.
+ *
+ * Neither fault touches any of the cluster's regular nodes, and lifting the faults changes nothing.
  */
 import { z } from 'zod';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
@@ -20,19 +26,28 @@ import type { RevokedMember } from './exclusions.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
-/** The newcomer must first fetch the store. On a busy machine and with small pages, that took over 30 s. */
-const JOIN = { everyMs: 250, budgetMs: 180_000 };
-/** A revocation reaches connected members at once, and their grace period for the member ends soon after. */
-const SPREAD = { everyMs: 100, budgetMs: 5_000 };
-const FIRST_WRITE = { everyMs: 250, budgetMs: 15_000 };
+/** A new member must first fetch the whole store. On a busy machine and with small page sizes, that took over 30 s. */
+const JOIN_POLL_TIMING = { everyMs: 250, budgetMs: 180_000 };
+/**
+ * The timing of the wait for a change of membership to take effect. A revocation reaches connected members at once,
+ * and their grace period for the revoked member ends soon afterwards.
+ */
+const MEMBERSHIP_CHANGE_POLL_TIMING = { everyMs: 100, budgetMs: 5_000 };
+const FIRST_WRITE_POLL_TIMING = { everyMs: 250, budgetMs: 15_000 };
 
-/** The proof of a key contains its signed records, in base64. */
+const HTTP_OK = 200;
+
+/** The part of a key's Merkle proof that contains the key's signed records, each encoded as base64. */
 const ProofRecords = z.object({ records: z.array(z.string()) });
 
-/** Numbers the extra members, because revocations may overlap. */
+/** Gives each extra member a unique name, because several of them may exist at the same time. */
 let extraMemberCount = 0;
 
-/** The cuts of a scenario do not apply to an extra member, so the member would bridge them while it joins. */
+/**
+ * Performs only the first half of a revocation, in which the extra member joins and is killed. A scenario uses this
+ * before a partition that a revocation is to overlap. Partitions do not apply to an extra member, so a member that
+ * joined during the partition would relay data between the two sides.
+ */
 export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
   name: 'extra-member',
   label: 'extra member admitted',
@@ -43,13 +58,14 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
     proof: 'It had a link on each lung and exchanged writes with a member.',
   },
   findUnsupportedReason: whyNotOwn,
-  create(_, cluster) {
+  create(_spec, cluster) {
     const checks: EvidenceCheck[] = [];
     return new StepFault({
       name: 'extra-member',
       means: 'an extra member joins, and is killed',
       inject: async () => {
-        getExclusions(cluster).awaitingRevocation.push(await addExtraMember(cluster, checks));
+        const member = await addExtraMember(cluster, checks);
+        getExclusions(cluster).awaitingRevocation.push(member);
       },
       checkActive: async () => checks,
       lift: async () => undefined,
@@ -69,58 +85,87 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   },
   createExamples: () => ({ 'an extra member': {} }),
   findUnsupportedReason: whyNotOwn,
-  create: (_, cluster) => createRevocation(cluster),
+  create: (_spec, cluster) => createRevocationFault(cluster),
 };
 
-/** The keys that a revoked member writes begin with `own`, and those that it must never get begin with `secret`. */
-export function getKeyPrefixes({ node }: RevokedMember): { readonly own: string; readonly secret: string } {
+/** The prefixes of the keys that test whether data leaks between a revoked member and the cluster. */
+interface LeakTestPrefixes {
+  /** The prefix of the keys that the revoked member writes, and that the cluster must never accept. */
+  readonly own: string;
+  /** The prefix of the keys that the cluster writes, and that the revoked member must never receive. */
+  readonly secret: string;
+}
+
+export function getKeyPrefixes({ node }: RevokedMember): LeakTestPrefixes {
   const prefix = `${TRIAL_KEY_PREFIX}revocation/${node.name}`;
   return { own: `${prefix}/own/`, secret: `${prefix}/secret/` };
 }
 
-/** Whether every node responds, and has dropped the revoked member. Until then, a node may rightly serve the member. */
+/**
+ * Returns whether every node responds and no longer lists the revoked member. Until then, a node that still exchanges
+ * data with that member does nothing wrong.
+ */
 export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedMember): Promise<boolean> {
   if (cluster.nodes.some(({ state }) => state !== 'running')) return false;
+
   const statuses = await Promise.all(
-    cluster.nodes.map((node) => query(cluster, node, (client) => client.fetchStatus())),
+    cluster.nodes.map((node) => tryRequest(cluster, node, (client) => client.fetchStatus())),
   );
   return statuses.every((status) => status !== null && !listKnownMembers(status).includes(identity.id));
 }
 
-/** Starts the member, and gives both sides something to leak before the next audit, which writes further keys. */
-export async function startRevokedMember(cluster: OwnCluster, revoked: RevokedMember): Promise<void> {
-  const { node } = revoked;
-  const { own, secret } = getKeyPrefixes(revoked);
+/**
+ * Starts the revoked member, and writes one key to the cluster and one key to the member. Both sides then have data
+ * that could leak to the other side even before the next audit, which writes further keys.
+ */
+export async function startRevokedMember(cluster: OwnCluster, member: RevokedMember): Promise<void> {
+  const { node } = member;
+  const prefixes = getKeyPrefixes(member);
   await node.start();
-  await query(cluster, findRunningNode(cluster), (client) => client.put(`${secret}first`, true));
+  await tryRequest(cluster, getFirstRunningNode(cluster), (client) =>
+    client.put(`${prefixes.secret}first`, true),
+  );
 
-  // A node that has just started may refuse requests for a moment.
-  const writeAndProve = async (): Promise<readonly string[] | null> => {
-    const written = await query(cluster, node, (client) => client.put(`${own}first`, true));
-    if (written?.outcome !== 'ok') return null;
-    const response = await query(cluster, node, (client) => client.fetchProof(`${own}first`));
+  /** Writes a key to the revoked member, and returns the encoded records of that key, or null after a failure. */
+  const writeAndFetchRecords = async (): Promise<readonly string[] | null> => {
+    const key = `${prefixes.own}first`;
+    const writeResult = await tryRequest(cluster, node, (client) => client.put(key, true));
+    if (writeResult?.outcome !== 'ok') return null;
+
+    const response = await tryRequest(cluster, node, (client) => client.fetchProof(key));
     return ProofRecords.safeParse(response?.proof).data?.records ?? null;
   };
-  const encoded = (await poll(writeAndProve, FIRST_WRITE)) ?? [];
-  revoked.records.push(...encoded.map((text) => decodeRecord(Buffer.from(text, 'base64'))));
+
+  // The write is retried, because a node that has just started may refuse requests for a moment.
+  const encodedRecords = await poll(writeAndFetchRecords, FIRST_WRITE_POLL_TIMING);
+  if (encodedRecords === null) return;
+
+  const records = encodedRecords.map((text) => decodeRecord(Buffer.from(text, 'base64')));
+  member.records.push(...records);
 }
 
-function createRevocation(cluster: OwnCluster): StepFault {
+function createRevocationFault(cluster: OwnCluster): StepFault {
   const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'revocation',
     means: 'an extra member joins, is revoked while it is down, and runs again',
     inject: async () => {
-      const extra =
-        getExclusions(cluster).awaitingRevocation.shift() ?? (await addExtraMember(cluster, checks));
-      const isRevoked = await revoke(cluster, extra);
-      checks.push({ claim: `${extra.node.name} is revoked`, holds: isRevoked });
-      if (!isRevoked) return;
+      // An earlier fault `extra-member` may have prepared a member already.
+      const preparedMember = getExclusions(cluster).awaitingRevocation.shift();
+      const member = preparedMember ?? (await addExtraMember(cluster, checks));
 
-      getExclusions(cluster).revokedMembers.push(extra);
-      // If a node is down or cut off, it cannot know of the revocation yet. The next audit then starts the member.
-      const isDropped = await poll(async () => (await isDroppedByAll(cluster, extra)) || null, SPREAD);
-      if (isDropped) await startRevokedMember(cluster, extra);
+      const isRevoked = await revokeMember(cluster, member);
+      checks.push({ claim: `${member.node.name} is revoked`, holds: isRevoked });
+      if (!isRevoked) return;
+      getExclusions(cluster).revokedMembers.push(member);
+
+      // A node that is down or cut off cannot know of the revocation yet. In that case the member stays down for now,
+      // and the next audit starts it.
+      const isDropped = await pollUntilTrue(
+        () => isDroppedByAll(cluster, member),
+        MEMBERSHIP_CHANGE_POLL_TIMING,
+      );
+      if (isDropped) await startRevokedMember(cluster, member);
     },
     checkActive: async () => checks,
     lift: async () => undefined,
@@ -130,76 +175,121 @@ function createRevocation(cluster: OwnCluster): StepFault {
   });
 }
 
-/** Lets a node join, and kills it. @param checks gets the evidence that the node was a member */
+/**
+ * Starts an extra node, lets it join the cluster, and kills it.
+ *
+ * @param checks The list to which this function appends the evidence that the node was a working member.
+ */
 async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
   extraMemberCount += 1;
   const node = await cluster.startDetachedNode(`revoked${extraMemberCount}`);
-  const seed = Buffer.from(await node.runInStateDirectory('base64 <identity.key'), 'base64');
-  const extra = { node, identity: identityFromSeed(seed), records: [], isRetired: false };
+  const encodedKeySeed = await node.runInStateDirectory('base64 <identity.key');
+  const identity = identityFromSeed(Buffer.from(encodedKeySeed, 'base64'));
+  const member = { node, identity, records: [], isRetired: false };
+
+  // In the hardened set-up (../cluster/bank.ts), a node can join only when the operator has admitted it.
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
-  checks.push(...(await checkMembership(cluster, extra)));
+  const membershipChecks = await checkMembership(cluster, member);
+  checks.push(...membershipChecks);
 
   await node.kill();
-  return extra;
+  return member;
 }
 
-/** Shows that everything worked before the revocation that must fail after it. */
+/** Checks that everything that must fail after the revocation works before the revocation. */
 async function checkMembership(
   cluster: OwnCluster,
-  { node, identity }: RevokedMember,
+  { node: extraNode, identity }: RevokedMember,
 ): Promise<readonly EvidenceCheck[]> {
-  const member = findRunningNode(cluster);
-  const hasExchanged = (await replicates(cluster, node, member)) && (await replicates(cluster, member, node));
-  const isLinked = await poll(async () => {
-    const status = await query(cluster, node, (client) => client.fetchStatus());
-    return status?.peers.some(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive') || null;
-  }, JOIN);
-  const isServed = await poll(async () => {
+  const regularNode = getFirstRunningNode(cluster);
+  const hasExchangedWrites =
+    (await canReplicate(cluster, extraNode, regularNode)) &&
+    (await canReplicate(cluster, regularNode, extraNode));
+
+  const hasLinksOnBothTransports = await pollUntilTrue(async () => {
+    const status = await tryRequest(cluster, extraNode, (client) => client.fetchStatus());
+    if (status === null) return false;
+    return status.peers.some(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive');
+  }, JOIN_POLL_TIMING);
+
+  // The test itself sends a request of the replication protocol, and signs it with the extra member's key.
+  const isIdentityAccepted = await pollUntilTrue(async () => {
     const { currentKey } = await readClusterKeys(cluster);
-    return (
-      (await requestRoot({ member: identity, url: findRunningNode(cluster).url, clusterKey: currentKey })) ===
-        200 || null
-    );
-  }, SPREAD);
+    const { url } = getFirstRunningNode(cluster);
+    const httpStatus = await requestRoot({ member: identity, url, clusterKey: currentKey });
+    return httpStatus === HTTP_OK;
+  }, MEMBERSHIP_CHANGE_POLL_TIMING);
+
   return [
-    { claim: `${node.name} has exchanged writes with ${member.name}`, holds: hasExchanged },
-    { claim: `${node.name} had a link on each lung`, holds: isLinked !== null },
-    { claim: `a member served the lab under the identity of ${node.name}`, holds: isServed !== null },
+    { claim: `${extraNode.name} has exchanged writes with ${regularNode.name}`, holds: hasExchangedWrites },
+    { claim: `${extraNode.name} had a link on each lung`, holds: hasLinksOnBothTransports },
+    { claim: `a member served the lab under the identity of ${extraNode.name}`, holds: isIdentityAccepted },
   ];
 }
 
-async function replicates(cluster: OwnCluster, from: LatticeNode, to: LatticeNode): Promise<boolean> {
-  const key = `${TRIAL_KEY_PREFIX}revocation/before/${from.name}/${to.name}`;
-  const write = () => query(cluster, from, (client) => client.put(key, true));
-  const read = () => query(cluster, to, (client) => client.get(key));
-  await poll(async () => (await write())?.outcome === 'ok' || null, JOIN);
-  return (await poll(read, JOIN)) !== null;
+/** Writes a key to one node, and returns whether the key becomes readable on the other node in time. */
+async function canReplicate(cluster: OwnCluster, writer: LatticeNode, reader: LatticeNode): Promise<boolean> {
+  const key = `${TRIAL_KEY_PREFIX}revocation/before/${writer.name}/${reader.name}`;
+  await pollUntilTrue(async () => {
+    const writeResult = await tryRequest(cluster, writer, (client) => client.put(key, true));
+    return writeResult?.outcome === 'ok';
+  }, JOIN_POLL_TIMING);
+
+  const readEntry = () => tryRequest(cluster, reader, (client) => client.get(key));
+  const entry = await poll(readEntry, JOIN_POLL_TIMING);
+  return entry !== null;
 }
 
-/** With an operator's key, one member tells the others. Without it, the operator must tell each member. */
-async function revoke(cluster: OwnCluster, { identity: { id } }: RevokedMember): Promise<boolean> {
+/**
+ * Revokes the member, and returns whether the nodes have accepted the request.
+ *
+ * In the hardened set-up (../cluster/bank.ts), the revocation is signed with the operator's key, so one node can
+ * forward it to the others. Without that key, the operator must send the revocation to each node.
+ */
+async function revokeMember(cluster: OwnCluster, member: RevokedMember): Promise<boolean> {
+  const memberId = member.identity.id;
   if (cluster.bank !== null)
-    return cluster.bank.sendMembershipChange('revoke', [id], [findRunningNode(cluster)]);
+    return cluster.bank.sendMembershipChange('revoke', [memberId], [getFirstRunningNode(cluster)]);
 
-  const request = { path: '/api/lattice/members', body: JSON.stringify({ word: 'revoke', members: [id] }) };
-  const running = cluster.nodes.filter(({ state }) => state === 'running');
+  const request = {
+    path: '/api/lattice/members',
+    body: JSON.stringify({ word: 'revoke', members: [memberId] }),
+  };
+  const runningNodes = cluster.nodes.filter(({ state }) => state === 'running');
   const responses = await Promise.all(
-    running.map((node) => query(cluster, node, (client) => client.send(request))),
+    runningNodes.map((node) => tryRequest(cluster, node, (client) => client.send(request))),
   );
-  return responses.every((response) => response?.status === 200);
+  return responses.every((response) => response?.status === HTTP_OK);
 }
 
-function findRunningNode({ nodes }: OwnCluster): LatticeNode {
+/**
+ * Returns the first of the cluster's nodes that is running.
+ *
+ * @throws FaultError if no node is running.
+ */
+function getFirstRunningNode({ nodes }: OwnCluster): LatticeNode {
   const node = nodes.find(({ state }) => state === 'running');
   if (node === undefined) throw new FaultError('a revocation needs a node that runs');
   return node;
 }
 
-/** @returns null if the node does not respond */
-function query<T>(
+/** Sends a request to the node with a temporary client. Returns null if the request fails. */
+function tryRequest<T>(
   { apiToken }: OwnCluster,
   { url }: LatticeNode,
   send: (client: HttpNodeClient) => Promise<T>,
 ): Promise<T | null> {
   return runWithTemporaryClient({ url, apiToken }, send, STARTUP_RESPONSE_LIMIT_MS).catch(() => null);
+}
+
+/** Repeats a check until it returns true or the time limit has passed. Returns whether the check has succeeded. */
+async function pollUntilTrue(
+  check: () => Promise<boolean>,
+  timing: { readonly everyMs: number; readonly budgetMs: number },
+): Promise<boolean> {
+  const result = await poll(async () => {
+    const hasSucceeded = await check();
+    return hasSucceeded ? true : null;
+  }, timing);
+  return result !== null;
 }

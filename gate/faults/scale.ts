@@ -1,4 +1,7 @@
-/** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
+/**
+ * Defines the fault `scale`, which changes the number of running nodes. It either starts new nodes or stops the last
+ * nodes of the cluster. Lifting the fault restores the original number.
+ */
 import { z } from 'zod';
 import { MAX_NODES, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
@@ -6,6 +9,7 @@ import { respondsToHealthCheck } from '../cluster/node-requests.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
+/** The options that a scenario can give this fault. */
 const fields = {
   to: z.int().min(1).max(MAX_NODES).describe('the new number of nodes; the last ones start or stop'),
 };
@@ -15,38 +19,46 @@ export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   label: 'scaling',
   fields,
   effect: 'stopped',
-  listAffectedNodes: ({ to }, names) => names.slice(to),
+  listAffectedNodes: ({ to: targetCount }, nodeNames) => nodeNames.slice(targetCount),
   docs: { does: 'New nodes start, or some nodes stop.', proof: 'As many nodes answer as there should be.' },
   createExamples: ({ nodes }) => ({
     'one more': { to: nodes.length + 1 },
     'one fewer': { to: nodes.length - 1 },
   }),
   findUnsupportedReason: whyNotOwn,
-  create: (spec, cluster) => scaled(spec.to, cluster),
+  create: (spec, cluster) => createScaleFault(spec.to, cluster),
 };
 
-function scaled(to: number, cluster: OwnCluster): StepFault {
-  const from = cluster.nodes.length;
-  const leaving = cluster.nodes.slice(to);
-  const counted = async (wanted: number): Promise<readonly EvidenceCheck[]> => {
-    const running = await Promise.all(
-      cluster.nodes.map(async (node) => node.state === 'running' && (await respondsToHealthCheck(node.url))),
-    );
-    const count = running.filter(Boolean).length;
-    return [{ claim: `${count} nodes answer (${wanted} wanted)`, holds: count === wanted }];
-  };
+function createScaleFault(targetCount: number, cluster: OwnCluster): StepFault {
+  const originalCount = cluster.nodes.length;
+  const addedNodeCount = Math.max(0, targetCount - originalCount);
+  const nodesToStop = cluster.nodes.slice(targetCount);
+  const changeDescription = addedNodeCount > 0 ? 'new ones start' : 'the last ones stop';
+
   return new StepFault({
     name: 'scale',
-    means: `${to} nodes instead of ${from}: ${to > from ? 'new ones start' : 'the last ones stop'}`,
+    means: `${targetCount} nodes instead of ${originalCount}: ${changeDescription}`,
     inject: async () => {
-      for (let count = from; count < to; count += 1) await cluster.grow();
-      for (const node of leaving) await node.stop();
+      for (let i = 0; i < addedNodeCount; i += 1) await cluster.grow();
+      for (const node of nodesToStop) await node.stop();
     },
-    checkActive: () => counted(to),
+    checkActive: () => checkRespondingNodeCount(cluster, targetCount),
     lift: async () => {
-      for (let count = from; count < to; count += 1) await cluster.shrink();
-      for (const node of leaving) await node.start();
+      for (let i = 0; i < addedNodeCount; i += 1) await cluster.shrink();
+      for (const node of nodesToStop) await node.start();
     },
-    checkHealed: () => counted(from),
+    checkHealed: () => checkRespondingNodeCount(cluster, originalCount),
   });
+}
+
+async function checkRespondingNodeCount(
+  cluster: OwnCluster,
+  expectedCount: number,
+): Promise<readonly EvidenceCheck[]> {
+  const runningNodes = cluster.nodes.filter((node) => node.state === 'running');
+  const healthResults = await Promise.all(runningNodes.map((node) => respondsToHealthCheck(node.url)));
+  const respondingCount = healthResults.filter((isResponding) => isResponding).length;
+
+  const claim = `${respondingCount} nodes answer (${expectedCount} wanted)`;
+  return [{ claim, holds: respondingCount === expectedCount }];
 }

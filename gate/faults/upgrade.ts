@@ -1,9 +1,10 @@
 /**
- * Restarts nodes with another version, one by one, while the others run.
+ * Defines the fault `upgrade`, which restarts nodes with another Docker image, one at a time, while the other nodes
+ * keep running. A scenario gives one of two options:
  *
- *   image   they run that image. Lifting the fault restores the original one
- *   from    the cluster starts with that image, and they change to the image under test. They keep it, because an
- *           older version need not read the state of a newer one
+ * - With `image`, the nodes change to that image. Lifting the fault restores their original image.
+ * - With `from`, the cluster starts with that image, and the nodes change to the image under test. They keep the new
+ *   image when the fault is lifted, because an older version need not be able to read the state of a newer version.
  */
 import { z } from 'zod';
 import { nodesSchema, StepFault } from 'aethel-chaos/plugin';
@@ -14,13 +15,14 @@ import { NODE_IMAGE } from '../cluster/containers/image.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
+/** The options that a scenario can give this fault. */
 const fields = {
   nodes: nodesSchema,
   image: z.string().min(1).max(200).optional().describe('one node after the other runs this image instead'),
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
 };
 
-/** The image that the example upgrades to; gate/test/faults/next-image.ts builds it. */
+/** The image to which this fault's example upgrades. gate/test/faults/next-image.ts builds the image. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
 export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
@@ -31,50 +33,76 @@ export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
     does: 'Containers keep their data and change `from` an image to your checkout, or to an `image` and back.',
     proof: 'Each node runs the requested image and answers.',
   },
-  createExamples: ({ nodes: names }) => ({ 'all nodes': { nodes: names, image: NEXT_IMAGE } }),
+  createExamples: ({ nodes }) => ({ 'all nodes': { nodes, image: NEXT_IMAGE } }),
   findUnsupportedReason: (spec, cluster) => {
-    const reason =
-      (cluster as Cluster).backend === 'processes' ? 'processes run no image' : whyNotOwn(spec, cluster);
-    if (reason !== null) return reason;
+    // The lab calls this function for every backend, although the parameter's type allows only containers.
+    const { backend } = cluster as Cluster;
+    if (backend === 'processes') return 'processes run no image';
+
+    const clusterProblem = whyNotOwn(spec, cluster);
+    if (clusterProblem !== null) return clusterProblem;
+
     if (spec.image === undefined)
       return spec.from === undefined ? 'an upgrade needs the name of another image' : null;
     return cluster.hasImage(spec.image) ? null : `the engine has no image ${spec.image}`;
   },
   create: (spec, cluster) => {
-    const upgraded = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
-    return changed(upgraded, spec.image ?? cluster.image, spec.image !== undefined);
+    const nodes = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
+    const newImage = spec.image ?? cluster.image;
+    const restoresOriginalImage = spec.image !== undefined;
+    return createUpgradeFault(nodes, newImage, restoresOriginalImage);
   },
 };
 
-function changed(upgraded: readonly LatticeContainer[], image: string, goesBack: boolean): StepFault {
-  const originals = new Map<LatticeContainer, string>();
-  const checks = (isBack: boolean): Promise<readonly EvidenceCheck[]> =>
-    Promise.all(
-      upgraded.map(async (node) => {
-        const [from = '', now] = [originals.get(node), await node.readImageName()];
-        return {
-          claim: isBack
-            ? `${node.name} runs ${now} and answers`
-            : `${node.name} ran ${from}, now runs ${now}, and answers`,
-          holds:
-            (isBack ? now === from : now === image && now !== from) &&
-            (await respondsToHealthCheck(node.url)),
-        };
-      }),
-    );
+/**
+ * Creates a fault that restarts each of these nodes with the new image.
+ *
+ * @param restoresOriginalImage Whether lifting the fault returns the nodes to the image that they ran before.
+ */
+function createUpgradeFault(
+  nodes: readonly LatticeContainer[],
+  newImage: string,
+  restoresOriginalImage: boolean,
+): StepFault {
+  const originalImageByNode = new Map<LatticeContainer, string>();
+
+  const checkRunsNewImage = async (node: LatticeContainer): Promise<EvidenceCheck> => {
+    const originalImage = originalImageByNode.get(node) ?? '';
+    const currentImage = await node.readImageName();
+    const claim = `${node.name} ran ${originalImage}, now runs ${currentImage}, and answers`;
+
+    const hasChangedImage = currentImage === newImage && currentImage !== originalImage;
+    if (!hasChangedImage) return { claim, holds: false };
+    return { claim, holds: await respondsToHealthCheck(node.url) };
+  };
+
+  const checkRunsOriginalImage = async (node: LatticeContainer): Promise<EvidenceCheck> => {
+    const originalImage = originalImageByNode.get(node) ?? '';
+    const currentImage = await node.readImageName();
+    const claim = `${node.name} runs ${currentImage} and answers`;
+
+    if (currentImage !== originalImage) return { claim, holds: false };
+    return { claim, holds: await respondsToHealthCheck(node.url) };
+  };
+
+  const nodeNames = nodes.map(({ name }) => name);
   return new StepFault({
     name: 'upgrade',
-    means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image}`,
+    means: `${nodeNames.join(', then ')}: SIGTERM, and a restart from ${newImage}`,
     inject: async () => {
-      for (const node of upgraded) {
-        originals.set(node, await node.readImageName());
-        await node.changeImage(image);
+      for (const node of nodes) {
+        originalImageByNode.set(node, await node.readImageName());
+        await node.changeImage(newImage);
       }
     },
-    checkActive: () => checks(false),
+    checkActive: () => Promise.all(nodes.map(checkRunsNewImage)),
     lift: async () => {
-      if (goesBack) for (const [node, original] of originals) await node.changeImage(original);
+      if (!restoresOriginalImage) return;
+      for (const [node, originalImage] of originalImageByNode) await node.changeImage(originalImage);
     },
-    checkHealed: () => checks(goesBack),
+    checkHealed: () => {
+      const checkNode = restoresOriginalImage ? checkRunsOriginalImage : checkRunsNewImage;
+      return Promise.all(nodes.map(checkNode));
+    },
   });
 }

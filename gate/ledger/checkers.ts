@@ -1,135 +1,278 @@
 /**
- * Judges the ledger by what its clients were told, by the balances that its processes report, and by the outcomes that
- * it has on record in the end. It shares no code with the ledger. The checkers give a verdict at any time.
+ * Defines the checkers of the ledger, our sample payment system (see ledger/README.md). They use three sources from a
+ * run's history: the responses that the ledger's clients received, the balances that its processes reported, and the
+ * outcomes that its exports contain at the end of the run.
+ *
+ * The checkers share no code with the ledger, so they cannot share its bugs. They may be evaluated at any time during a
+ * run, and not only at its end.
+ *
+ * Each site of the ledger decides transfers by appending numbered entries to its own hash chain. The "content" of a
+ * transfer is its payer, its payee and its amount. All amounts are centavos.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, Finding } from 'aethel-chaos/plugin';
+import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { paymentsGoOn } from './go-on.ts';
-import { partsOf } from './ops.ts';
+import { partsOf, type Payment } from './ops.ts';
 import { inTime } from './in-time.ts';
-import { about, contentOf, Payments, summaryOf } from './payments.ts';
+import { about, contentOf, Payments, summaryOf, type TransferCalls } from './payments.ts';
 
 export const LEDGER_CHECKERS: readonly Checker[] = [
-  checker('no-overdraft', 'no balance of the ledger is ever below zero', noOverdraft),
-  checker('one-outcome', 'a transfer id has one outcome, at every process and time', oneOutcome),
-  checker('money-kept', 'the ledger has each settled transfer exactly once, and no other money', moneyKept),
-  checker('in-time', 'no payment is accepted after its deadline, and none expires before it', inTime),
+  createChecker('no-overdraft', 'no balance of the ledger is ever below zero', checkNoOverdraft),
+  createChecker(
+    'one-outcome',
+    'a transfer id has one outcome, at every process and time',
+    checkOneOutcomePerId,
+  ),
+  createChecker(
+    'money-kept',
+    'the ledger has each settled transfer exactly once, and no other money',
+    checkMoneyIsConserved,
+  ),
+  createChecker('in-time', 'no payment is accepted after its deadline, and none expires before it', inTime),
   paymentsGoOn,
 ];
 
-function checker(name: string, claim: string, judge: (payments: Payments) => Finding): Checker {
+/** A credit to an account or a debit from it. */
+interface BalanceChange {
+  /** The time at which the change is counted, on the history's clock. */
+  readonly time: number;
+  readonly account: string;
+  /** The amount is positive for a credit, and negative for a debit. */
+  readonly amount: number;
+  readonly payment: Payment;
+}
+
+function createChecker(name: string, claim: string, check: (payments: Payments) => Finding): Checker {
   return {
     name,
     claim,
-    begin: (_nodes, share) => {
-      const payments = share(Payments);
-      return { add: () => undefined, evaluate: () => judge(payments) };
+    begin: (_nodes, getSharedState) => {
+      // The shared state receives every operation of the history, so the checker itself has nothing to collect.
+      const payments = getSharedState(Payments);
+      return { add: () => undefined, evaluate: () => check(payments) };
     },
   };
 }
 
-/** Also without the reports: a debit counts from its answer, and a credit already from its request. */
-function noOverdraft({ issued, ids, decided, negative, reports }: Payments): Finding {
-  const violations = [...negative];
-  const balances = new Map(issued);
-  const changes = [...ids.values()].flatMap(({ first, contents, decided: one }) => {
-    // A payment whose outcome nobody has learnt may have been settled too.
-    const credited = one === undefined ? [...contents.values()] : one.outcome === 'settled' ? [one] : [];
-    const credits = credited.map((payment) => ({
-      at: first.invokedAt,
-      account: payment.to,
-      by: payment.amount,
-      payment,
-    }));
-    return one?.outcome === 'settled'
-      ? [...credits, { at: one.endedAt, account: one.from, by: -one.amount, payment: one }]
-      : credits;
-  });
-  for (const { account, by, payment } of changes.toSorted((a, b) => a.at - b.at || b.by - a.by)) {
-    const amount = (balances.get(account) ?? 0) + by;
-    balances.set(account, amount);
-    if (amount < 0 && by < 0)
-      violations.push(about(payment, `was settled, which leaves ${account} with ${amount} at most`));
-  }
-  const settled = decided.filter(({ outcome }) => outcome === 'settled').length;
-  const rejected = decided.filter(({ outcome }) => outcome.includes('funds')).length;
-  const detail = `${settled} settled and ${rejected} rejected transfers, ${reports.length} reports of balances`;
+/** Checks that no process has reported a negative balance, and that the settled payments do not imply one. */
+function checkNoOverdraft(payments: Payments): Finding {
+  const violations = [...payments.negative, ...findImpliedOverdrafts(payments)];
+
+  const outcomes = payments.decided.map(({ outcome }) => outcome);
+  const settledCount = outcomes.filter((outcome) => outcome === 'settled').length;
+  // This matches the outcomes `no-funds` and `funds-unreachable`.
+  const rejectedCount = outcomes.filter((outcome) => outcome.includes('funds')).length;
+  const reportCount = payments.reports.length;
+
+  const detail = `${settledCount} settled and ${rejectedCount} rejected transfers, ${reportCount} reports of balances`;
   return requireCoverage(
-    createFinding(violations, detail, { settled, rejected, reports: reports.length }),
-    [settled > 0 && reports.length > 0, 'no transfer was settled, or no balance was read'],
-    [rejected > 0, 'no transfer was rejected for lack of funds'],
+    createFinding(violations, detail, {
+      settled: settledCount,
+      rejected: rejectedCount,
+      reports: reportCount,
+    }),
+    [settledCount > 0 && reportCount > 0, 'no transfer was settled, or no balance was read'],
+    [rejectedCount > 0, 'no transfer was rejected for lack of funds'],
   );
 }
 
-function oneOutcome({ ids, contradictions, recorded, audit, counts }: Payments): Finding {
-  const violations = [...contradictions];
-  for (const { contents, decided, refused } of ids.values())
-    for (const [content, answer] of refused)
-      if (refused.size === contents.size || (decided !== undefined && contentOf(decided) === content))
-        violations.push(about(answer, 'was refused as a reused id, although no other content had it'));
-  for (const [id, all] of Map.groupBy(recorded, (one) => one.id))
-    if (all.length > 1)
-      violations.push({
-        what: `${id} is on record ${all.length} times`,
-        at: audit?.time ?? null,
-        node: null,
-      });
-  const { repeated, reused, archived } = counts;
-  const detail = `${ids.size} ids, ${repeated} repeats, ${archived} of forgotten ids, ${reused} with other content`;
+/**
+ * Replays all payments to find the overdrafts that no process has reported. The replay computes the highest balance
+ * that each account can have had, so a negative result proves an overdraft.
+ */
+function findImpliedOverdrafts(payments: Payments): readonly Violation[] {
+  const changes = [...payments.ids.values()].flatMap(listBalanceChanges);
+  // Of the changes with the same time, credits come first.
+  const sortedChanges = changes.toSorted((a, b) =>
+    a.time === b.time ? b.amount - a.amount : a.time - b.time,
+  );
+
+  const violations: Violation[] = [];
+  const maxBalances = new Map(payments.issued);
+  for (const { account, amount, payment } of sortedChanges) {
+    const maxBalance = (maxBalances.get(account) ?? 0) + amount;
+    maxBalances.set(account, maxBalance);
+
+    const isDebit = amount < 0;
+    if (isDebit && maxBalance < 0)
+      violations.push(about(payment, `was settled, which leaves ${account} with ${maxBalance} at most`));
+  }
+  return violations;
+}
+
+/**
+ * Lists the changes of balances that one transfer id may have caused. A credit counts as early as possible, which is at
+ * the first request. A debit counts as late as possible, which is at the response.
+ */
+function listBalanceChanges({
+  firstCall,
+  callsByContent,
+  decidedCall,
+}: TransferCalls): readonly BalanceChange[] {
+  const createCredit = (payment: Payment): BalanceChange => ({
+    time: firstCall.invokedAt,
+    account: payment.to,
+    amount: payment.amount,
+    payment,
+  });
+
+  // If no client has learned the outcome, any content that was sent with this id may have been settled.
+  if (decidedCall === undefined) return [...callsByContent.values()].map(createCredit);
+  if (decidedCall.outcome !== 'settled') return [];
+
+  const debit = {
+    time: decidedCall.endedAt,
+    account: decidedCall.from,
+    amount: -decidedCall.amount,
+    payment: decidedCall,
+  };
+  return [createCredit(decidedCall), debit];
+}
+
+/** Checks that the ledger decides each transfer id only once, however often clients repeat the id. */
+function checkOneOutcomePerId(payments: Payments): Finding {
+  const violations = [
+    ...payments.contradictions,
+    ...[...payments.ids.values()].flatMap(findWrongReuseRefusals),
+    ...findDuplicateRecords(payments),
+  ];
+
+  const idCount = payments.ids.size;
+  const { repeated, reused, archived } = payments.counts;
+  const detail = `${idCount} ids, ${repeated} repeats, ${archived} of forgotten ids, ${reused} with other content`;
   return requireCoverage(
-    createFinding(violations, detail, { ids: ids.size, repeated, reused, archived }),
+    createFinding(violations, detail, { ids: idCount, repeated, reused, archived }),
     [repeated > 0, 'no id was repeated'],
     [reused > 0, 'no id was sent with other content'],
   );
 }
 
-function moneyKept({
-  issued,
-  ids,
-  decided,
-  recorded,
-  audit,
-  finalReports,
-  wrongSums,
-  layout,
-}: Payments): Finding {
-  const violations = [...wrongSums];
-  const inTheEnd = (what: string, node: string | null = null): unknown =>
-    violations.push({ what, at: audit?.time ?? null, node });
-  for (const [entry, all] of Map.groupBy(decided, (one) => `entry ${one.entry} of ${partsOf(one.id).site}`)) {
-    const other = all.find(({ hash }) => hash !== all[0]?.hash);
-    if (other !== undefined)
-      violations.push(about(other, `and ${all[0]?.id} have receipts of two different ${entry}`));
+/** Finds the calls that got the outcome `id-reused`, although the id did not belong to a different content. */
+function findWrongReuseRefusals({
+  callsByContent,
+  decidedCall,
+  refusedCallsByContent,
+}: TransferCalls): readonly Violation[] {
+  const isEveryContentRefused = refusedCallsByContent.size === callsByContent.size;
+  const decidedContent = decidedCall === undefined ? null : contentOf(decidedCall);
+
+  const violations: Violation[] = [];
+  for (const [content, refusedCall] of refusedCallsByContent) {
+    if (isEveryContentRefused || content === decidedContent)
+      violations.push(about(refusedCall, 'was refused as a reused id, although no other content had it'));
   }
-  if (typeof audit?.value.problem === 'string') inTheEnd(`the audit says: ${audit.value.problem}`);
-  if (audit?.value.problem === null) {
-    const onRecord = new Set(
-      recorded.map((one) => `${one.id} ${summaryOf({ ...one, entry: one.sequence })}`),
-    );
-    for (const one of decided)
-      if (!onRecord.has(`${one.id} ${summaryOf(one)}`))
-        violations.push(about(one, `was ${summaryOf(one)}, which is not on record`));
-    const expected = new Map(issued);
-    for (const one of recorded) {
-      const { id, from, to, amount, outcome } = one;
-      if (partsOf(id).isOurs && ids.get(id)?.contents.has(contentOf(one)) !== true)
-        inTheEnd(`nobody has sent ${id} as it is on record`);
-      if (outcome === 'settled')
-        expected.set(from, (expected.get(from) ?? 0) - amount).set(to, (expected.get(to) ?? 0) + amount);
-    }
-    for (const { process, accounts } of finalReports)
-      for (const [account, wanted] of expected) {
-        const balance = accounts.find(([name]) => name === account)?.[1];
-        if (balance !== wanted)
-          inTheEnd(`${account} ends with ${balance}, but the settled transfers give ${wanted}`, process);
-      }
+  return violations;
+}
+
+/** Finds the transfer ids that occur more than once in the ledger's exports. */
+function findDuplicateRecords(payments: Payments): readonly Violation[] {
+  const recordsById = Map.groupBy(payments.recorded, (record) => record.id);
+
+  const violations: Violation[] = [];
+  for (const [id, records] of recordsById) {
+    if (records.length > 1)
+      violations.push(createFinalViolation(payments, `${id} is on record ${records.length} times`));
   }
+  return violations;
+}
+
+/** Checks that the ledger has neither created nor lost money, and that its exports match what the clients have seen. */
+function checkMoneyIsConserved(payments: Payments): Finding {
+  const violations = [...payments.wrongSums, ...findForkedEntries(payments), ...checkExports(payments)];
+
+  const recordCount = payments.recorded.length;
+  const finalReportCount = payments.finalReports.length;
+  const detail = `${recordCount} outcomes on record explain the last balances of ${finalReportCount} processes`;
   return requireCoverage(
-    createFinding(
-      violations,
-      `${recorded.length} outcomes on record explain the last balances of ${finalReports.length} processes`,
-    ),
-    [recorded.length > 0, 'no outcome is on record'],
-    [finalReports.length === layout?.processes.length, 'not every process was read in the end'],
+    createFinding(violations, detail),
+    [recordCount > 0, 'no outcome is on record'],
+    [finalReportCount === payments.layout?.processes.length, 'not every process was read in the end'],
   );
+}
+
+/** Finds the entries for which clients have received receipts with different hashes, so that a chain has forked. */
+function findForkedEntries(payments: Payments): readonly Violation[] {
+  const paymentsByEntryName = Map.groupBy(
+    payments.decided,
+    (payment) => `entry ${payment.entry} of ${partsOf(payment.id).site}`,
+  );
+
+  const violations: Violation[] = [];
+  for (const [entryName, entryPayments] of paymentsByEntryName) {
+    const [firstPayment] = entryPayments;
+    const conflictingPayment = entryPayments.find(({ hash }) => hash !== firstPayment?.hash);
+    if (conflictingPayment !== undefined)
+      violations.push(
+        about(conflictingPayment, `and ${firstPayment?.id} have receipts of two different ${entryName}`),
+      );
+  }
+  return violations;
+}
+
+/** Compares the ledger's exports with the history. The comparison needs exports that have passed the ledger's audit. */
+function checkExports(payments: Payments): readonly Violation[] {
+  const auditResult = payments.audit?.value;
+  if (auditResult === undefined) return [];
+  if (auditResult.problem !== null)
+    return [createFinalViolation(payments, `the audit says: ${auditResult.problem}`)];
+
+  return [
+    ...findUnrecordedPayments(payments),
+    ...findUnsentRecords(payments),
+    ...findWrongFinalBalances(payments),
+  ];
+}
+
+/** Finds the outcomes that a client has received, and that the exports lack. */
+function findUnrecordedPayments(payments: Payments): readonly Violation[] {
+  const recordedSummaries = new Set(
+    payments.recorded.map((record) => `${record.id} ${summaryOf({ ...record, entry: record.sequence })}`),
+  );
+
+  return payments.decided
+    .filter((payment) => !recordedSummaries.has(`${payment.id} ${summaryOf(payment)}`))
+    .map((payment) => about(payment, `was ${summaryOf(payment)}, which is not on record`));
+}
+
+/** Finds the exported transfers that have an id of the test's clients, but were never sent with that content. */
+function findUnsentRecords(payments: Payments): readonly Violation[] {
+  const unsentRecords = payments.recorded.filter((record) => {
+    const wasSent = payments.ids.get(record.id)?.callsByContent.has(contentOf(record)) ?? false;
+    return partsOf(record.id).isOurs && !wasSent;
+  });
+  return unsentRecords.map(({ id }) =>
+    createFinalViolation(payments, `nobody has sent ${id} as it is on record`),
+  );
+}
+
+/** Finds the final balances that differ from the result of applying the exported transfers to the initial balances. */
+function findWrongFinalBalances(payments: Payments): readonly Violation[] {
+  const expectedBalances = new Map(payments.issued);
+  for (const { from, to, amount, outcome } of payments.recorded) {
+    if (outcome !== 'settled') continue;
+    expectedBalances.set(from, (expectedBalances.get(from) ?? 0) - amount);
+    expectedBalances.set(to, (expectedBalances.get(to) ?? 0) + amount);
+  }
+
+  const violations: Violation[] = [];
+  for (const report of payments.finalReports) {
+    for (const [account, expectedBalance] of expectedBalances) {
+      const reportedAccount = report.accounts.find(([name]) => name === account);
+      const [, reportedBalance] = reportedAccount ?? [];
+      if (reportedBalance === expectedBalance) continue;
+
+      const description = `${account} ends with ${reportedBalance}, but the settled transfers give ${expectedBalance}`;
+      violations.push(createFinalViolation(payments, description, report.process));
+    }
+  }
+  return violations;
+}
+
+/** Creates a violation that concerns the ledger's final state. Its time is the time of the ledger's audit. */
+function createFinalViolation(
+  payments: Payments,
+  description: string,
+  processName: string | null = null,
+): Violation {
+  return { what: description, at: payments.audit?.time ?? null, node: processName };
 }

@@ -1,97 +1,168 @@
-/** A bank's gateway to one site: it sends each payment until a process gives a last answer, and records that call. */
+/**
+ * Simulates a bank's payment gateway to one site of the ledger, our sample payment system (see ledger/README.md). The
+ * gateway repeats each payment until one of the site's processes returns a final result, which is any outcome other
+ * than `pending`. The run's history records all attempts of a payment as one call.
+ */
 import type { History } from 'aethel-chaos/plugin';
 import { completionOf, PAY, type Payment, type Transfer } from './ops.ts';
 import type { LedgerProcess, Told } from './process.ts';
 
-interface Open {
+/** A payment that has no final result yet. */
+interface PendingPayment {
   readonly transfer: Transfer;
-  readonly end: (told: Told) => void;
-  /** under way */
-  tries: number;
+  /** Passes the result to the caller of `pay`. */
+  readonly resolve: (result: Told) => void;
+  /** The number of requests in flight that contain this payment. */
+  activeRequestCount: number;
 }
 
-/** A process gets this long, or three times its usual latency, before the other is asked too. */
-const HEDGE_MS_MIN = 300;
-const WAIT_MS = 4_000;
-const BATCH_MAX = 1_000;
+// To hedge is to send a request to another process as well, because the first process is slow. The gateway hedges
+// after a multiple of the average latency, but never before the minimum delay.
+const HEDGE_LATENCY_FACTOR = 3;
+const MIN_HEDGE_DELAY_MS = 300;
+
+/** The initial estimate is high, because a process that has just started is slow. */
+const INITIAL_LATENCY_MS = 500;
+/** Each new sample moves the average latency by one part in this many of its difference from the average. */
+const LATENCY_SMOOTHING_DIVISOR = 5;
+
+/** How long a process may wait for the outcomes of a request before it responds with `pending`. */
+const OUTCOME_WAIT_MS = 4_000;
+/** The largest number of transfers that the ledger accepts in one request. */
+const MAX_BATCH_SIZE = 1_000;
 
 export class Gateway {
   readonly site: string;
   readonly processes: readonly LedgerProcess[];
-  /** the one that gets new payments */
+  /** The process to which new payments and retries go by default. */
   preferred: LedgerProcess;
   readonly #history: History;
-  readonly #open = new Set<Open>();
-  /** a process that has just started is slow */
-  #latencyMs = 500;
+  readonly #pendingPayments = new Set<PendingPayment>();
+  /** The exponential moving average of the latency of steady payments. */
+  #averageLatencyMs = INITIAL_LATENCY_MS;
 
+  /** @param processes All processes of the site. */
   constructor(history: History, processes: readonly [LedgerProcess, ...LedgerProcess[]]) {
-    [this.#history, this.processes, [this.preferred]] = [history, processes, processes];
+    this.#history = history;
+    this.processes = processes;
+    this.preferred = processes[0];
     this.site = this.preferred.site;
   }
 
-  /** Payments without a last answer. */
+  /** The transfers that have no final result yet. */
   get open(): readonly Transfer[] {
-    return Array.from(this.#open, ({ transfer }) => transfer);
+    return Array.from(this.#pendingPayments, ({ transfer }) => transfer);
   }
 
-  /** Sends them in one request. @returns their answers; `pending` only after `giveUp` */
+  /**
+   * Sends the transfers in one request, and waits until each has a final result.
+   *
+   * @param purpose Marks special payments in the history. `steady` marks the payments that are sent at a fixed rate.
+   * @param firstProcess The process that gets the first request.
+   * @returns One result for each transfer. An outcome is `pending` only if `abandonPendingPayments` was called.
+   */
   pay(
     transfers: readonly Transfer[],
     purpose?: Payment['purpose'],
-    first = this.preferred,
+    firstProcess = this.preferred,
   ): Promise<readonly Told[]> {
-    const batch: Open[] = [];
-    const answers = transfers.map(async (transfer) => {
-      const value = { ...transfer, sentMs: Date.now(), purpose };
-      const call = this.#history.invoke({ f: PAY.f, value, node: `ledger-${this.site}` });
-      const told = await new Promise<Told>((end) => batch.push({ transfer, end, tries: 0 }));
-      const { receipt: _, ...answer } = told;
-      call.complete(completionOf(told.outcome), answer);
-      return told;
-    });
-    for (const one of batch) this.#open.add(one);
-    // Only the steady payments need no other site, so only their delay says something about the process.
-    void (purpose === 'steady' ? this.#hedge(first, batch) : this.#try(first, batch));
-    return Promise.all(answers);
-  }
-
-  /** Sends the payments whose tries have all ended again, as one batch. */
-  retry(): void {
-    const idle = [...this.#open].filter(({ tries }) => tries === 0).slice(0, BATCH_MAX);
-    if (idle.length > 0) void this.#try(this.preferred, idle);
-  }
-
-  giveUp(): void {
-    for (const { end } of this.#open) end({ outcome: 'pending' });
-    this.#open.clear();
-  }
-
-  /** If the first process fails or is slow, the others are asked too. Whichever answers first becomes preferred. */
-  async #hedge(first: LedgerProcess, batch: readonly Open[]): Promise<void> {
-    const [sentAt, slow] = [performance.now(), Promise.withResolvers<false>()];
-    const timer = setTimeout(slow.resolve, Math.max(HEDGE_MS_MIN, 3 * this.#latencyMs), false);
-    const tried = this.#try(first, batch);
-    void tried.then(() => (this.#latencyMs += (performance.now() - sentAt - this.#latencyMs) / 5));
-    const isDone = await Promise.race([tried, slow.promise]);
-    clearTimeout(timer);
-    for (const other of isDone ? [] : this.processes.filter((one) => one !== first))
-      if (await this.#try(other, batch)) this.preferred = other;
-  }
-
-  /** @returns whether it got the first last answer of any of them */
-  async #try(process: LedgerProcess, batch: readonly Open[]): Promise<boolean> {
-    for (const one of batch) one.tries += 1;
-    const answers = await process.pay(
-      batch.map(({ transfer }) => transfer),
-      WAIT_MS,
-    );
-    const before = this.#open.size;
-    for (const [i, one] of batch.entries()) {
-      const told = answers[i];
-      one.tries -= 1;
-      if (told !== undefined && told.outcome !== 'pending' && this.#open.delete(one)) one.end(told);
+    const batch: PendingPayment[] = [];
+    const recordedResults: Promise<Told>[] = [];
+    for (const transfer of transfers) {
+      const { promise: pendingResult, resolve } = Promise.withResolvers<Told>();
+      recordedResults.push(this.#recordCall(transfer, purpose, pendingResult));
+      batch.push({ transfer, resolve, activeRequestCount: 0 });
     }
-    return this.#open.size < before;
+    for (const payment of batch) this.#pendingPayments.add(payment);
+
+    // Other payments may have to wait for money from another site, so only a slow steady payment shows that the
+    // process itself is slow.
+    if (purpose === 'steady') void this.#sendWithHedging(firstProcess, batch);
+    else void this.#sendBatch(firstProcess, batch);
+
+    return Promise.all(recordedResults);
+  }
+
+  /** Sends the pending payments that have no request in flight again, as one batch. */
+  retry(): void {
+    const idlePayments = [...this.#pendingPayments].filter((payment) => payment.activeRequestCount === 0);
+    if (idlePayments.length === 0) return;
+
+    void this.#sendBatch(this.preferred, idlePayments.slice(0, MAX_BATCH_SIZE));
+  }
+
+  /** Ends all pending payments with the outcome `pending`. */
+  giveUp(): void {
+    for (const payment of this.#pendingPayments) payment.resolve({ outcome: 'pending' });
+    this.#pendingPayments.clear();
+  }
+
+  /** Records the start of a payment in the history now, and records its end when the result arrives. */
+  async #recordCall(
+    transfer: Transfer,
+    purpose: Payment['purpose'],
+    pendingResult: Promise<Told>,
+  ): Promise<Told> {
+    const request = { ...transfer, sentMs: Date.now(), purpose };
+    const call = this.#history.invoke({ f: PAY.f, value: request, node: `ledger-${this.site}` });
+
+    const result = await pendingResult;
+    const { receipt: _receipt, ...resultWithoutReceipt } = result;
+    call.complete(completionOf(result.outcome), resultWithoutReceipt);
+    return result;
+  }
+
+  /**
+   * Sends the batch to the first process. If that process fails or is slow, the batch also goes to the site's other
+   * processes. A process that then returns a final result before the first process becomes the preferred process.
+   */
+  async #sendWithHedging(firstProcess: LedgerProcess, batch: readonly PendingPayment[]): Promise<void> {
+    const sentAt = performance.now();
+    const hedgeDelayMs = Math.max(MIN_HEDGE_DELAY_MS, HEDGE_LATENCY_FACTOR * this.#averageLatencyMs);
+    const timeout = Promise.withResolvers<false>();
+    const timer = setTimeout(() => timeout.resolve(false), hedgeDelayMs);
+
+    const firstAttempt = this.#sendBatch(firstProcess, batch);
+    void firstAttempt.then(() => this.#addLatencySample(performance.now() - sentAt));
+
+    const hasSucceededInTime = await Promise.race([firstAttempt, timeout.promise]);
+    clearTimeout(timer);
+    if (hasSucceededInTime) return;
+
+    const otherProcesses = this.processes.filter((candidate) => candidate !== firstProcess);
+    for (const otherProcess of otherProcesses) {
+      const hasCompletedPayment = await this.#sendBatch(otherProcess, batch);
+      if (hasCompletedPayment) this.preferred = otherProcess;
+    }
+  }
+
+  #addLatencySample(latencyMs: number): void {
+    this.#averageLatencyMs += (latencyMs - this.#averageLatencyMs) / LATENCY_SMOOTHING_DIVISOR;
+  }
+
+  /**
+   * Sends one request, and completes the payments for which the response has a final result.
+   *
+   * @returns Whether the response has completed at least one payment that was still pending.
+   */
+  async #sendBatch(target: LedgerProcess, batch: readonly PendingPayment[]): Promise<boolean> {
+    for (const payment of batch) payment.activeRequestCount += 1;
+    const transfers = batch.map(({ transfer }) => transfer);
+    const results = await target.pay(transfers, OUTCOME_WAIT_MS);
+
+    let hasCompletedPayment = false;
+    for (const [i, payment] of batch.entries()) {
+      payment.activeRequestCount -= 1;
+
+      const result = results[i];
+      const isFinal = result !== undefined && result.outcome !== 'pending';
+      // The response to another request may have completed the payment in the meantime.
+      if (isFinal && this.#pendingPayments.has(payment)) {
+        this.#pendingPayments.delete(payment);
+        payment.resolve(result);
+        hasCompletedPayment = true;
+      }
+    }
+    return hasCompletedPayment;
   }
 }

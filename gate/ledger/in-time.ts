@@ -1,87 +1,134 @@
 /**
- * Checks deadlines by the payers' own clocks. The time in a receipt is the ledger's claim, so it can fail a payment but
- * never excuse one.
+ * Implements the checker `in-time` for the ledger, our sample payment system (see ledger/README.md). Every payment has
+ * a deadline. The ledger must not accept a payment after its deadline, and must not let it expire before.
  *
- * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. The payer cannot
- * tell that from a late response, so such payments are counted as having been in doubt.
+ * The check uses the payers' own clocks. The time in a receipt is only what the ledger claims, so that time can reveal
+ * a violation but can never excuse one.
+ *
+ * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. A payer cannot
+ * distinguish that from a slow response. Such payments are therefore not violations, and are only counted as having
+ * been "in doubt" at their deadline.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Finding } from 'aethel-chaos/plugin';
 import { partsOf, type Payment } from './ops.ts';
 import { about, type Payments } from './payments.ts';
 
-/** Between the clocks of two processes on one machine. */
-const SKEW_MS = 50;
+/** The largest difference that is tolerated between the clocks of two processes on one machine. */
+const MAX_CLOCK_SKEW_MS = 50;
 
-/** What a payer has seen of one id. Times are in epoch ms. */
+/** What a payer has observed of one transfer id. All times are milliseconds since the epoch. */
 interface Observation {
-  /** the first response with an outcome */
+  /** The first call that received a settlement or a rejection. */
   readonly payment: Payment;
   readonly deadlineMs: number;
+  /** When the id was sent for the first time, which may have been in an earlier call than `payment`. */
   readonly firstSentMs: number;
+  /** When the payer received the response to `payment`. */
   readonly receivedMs: number;
 }
 
-export function inTime({ ids }: Payments): Finding {
-  const observations = [...ids.values()].flatMap(({ first, decided }) =>
-    decided === undefined ? [] : toObservation(first, decided),
+export function inTime(payments: Payments): Finding {
+  const observations = [...payments.ids.values()].flatMap(({ firstCall, decidedCall }) =>
+    decidedCall === undefined ? [] : [toObservation(firstCall, decidedCall)],
   );
-  const overtaken = findOvertaken(observations);
-  const violations = observations.flatMap((one) => {
-    const problem = findProblem(one, overtaken.has(one));
-    return problem === null ? [] : about(one.payment, problem);
+  const decidedAfterDeadline = findDecidedAfterDeadline(observations);
+  const violations = observations.flatMap((observation) => {
+    const problem = findProblem(observation, decidedAfterDeadline.has(observation));
+    return problem === null ? [] : [about(observation.payment, problem)];
   });
 
-  const expired = observations.filter(({ payment }) => payment.outcome === 'expired').length;
-  const late = observations.filter(
+  const expiredCount = observations.filter(({ payment }) => payment.outcome === 'expired').length;
+  const lateSettlements = observations.filter(
     ({ payment, deadlineMs, receivedMs }) => payment.outcome === 'settled' && receivedMs > deadlineMs,
   );
-  const lateMaxMs = late.reduce((max, one) => Math.max(max, Math.round(one.receivedMs - one.deadlineMs)), 0);
-  const doubt = `${late.length} were in doubt at their deadline and settled up to ${lateMaxMs} ms after it`;
-  const detail = `${observations.length} outcomes, ${expired} of them expired${late.length > 0 ? `; ${doubt}` : ''}`;
-  const finding = createFinding(violations, detail, { expired, confirmedLate: late.length });
-  return requireCoverage(finding, [expired > 0, 'no payment came after its deadline']);
+
+  const lateSuffix = formatLateSettlements(lateSettlements);
+  const detail = `${observations.length} outcomes, ${expiredCount} of them expired${lateSuffix}`;
+  const finding = createFinding(violations, detail, {
+    expired: expiredCount,
+    confirmedLate: lateSettlements.length,
+  });
+  return requireCoverage(finding, [expiredCount > 0, 'no payment came after its deadline']);
 }
 
-function toObservation(first: Payment, payment: Payment): Observation {
+function toObservation(firstCall: Payment, decidedCall: Payment): Observation {
   return {
-    payment,
-    deadlineMs: partsOf(payment.id).deadlineMs,
-    firstSentMs: first.sentMs,
-    receivedMs: payment.sentMs + payment.endedAt - payment.invokedAt,
+    payment: decidedCall,
+    deadlineMs: partsOf(decidedCall.id).deadlineMs,
+    firstSentMs: firstCall.sentMs,
+    // The history has its own clock, so the call's duration is added to the wall-clock time of its request.
+    receivedMs: decidedCall.sentMs + decidedCall.endedAt - decidedCall.invokedAt,
   };
 }
 
-function findProblem(observation: Observation, isOvertaken: boolean): string | null {
-  const { payment, deadlineMs, firstSentMs, receivedMs } = observation;
-  const { outcome, finalMs: acceptedMs = NaN } = payment;
-  if (outcome === 'settled' && firstSentMs > deadlineMs) return 'was sent after its deadline, and settled';
-  if (outcome === 'settled' && isOvertaken)
-    return 'was accepted after a payment that was sent after its deadline';
-  if (outcome === 'expired' && receivedMs + SKEW_MS < deadlineMs) return 'expired before its deadline';
+/** Describes the settlements whose response came after their deadline. Returns an empty text if there are none. */
+function formatLateSettlements(settlements: readonly Observation[]): string {
+  if (settlements.length === 0) return '';
 
-  const contradictsOutcome =
-    outcome === 'settled' ? acceptedMs > deadlineMs : outcome === 'expired' && acceptedMs <= deadlineMs;
-  if (contradictsOutcome) return `is ${outcome}, which the time in its receipt contradicts`;
-  const isPlausible = firstSentMs - SKEW_MS <= acceptedMs && acceptedMs <= receivedMs + SKEW_MS;
-  return isPlausible ? null : 'has a receipt whose time is not between its request and its response';
+  const delaysMs = settlements.map(({ receivedMs, deadlineMs }) => Math.round(receivedMs - deadlineMs));
+  const maxDelayMs = delaysMs.reduce((max, delayMs) => Math.max(max, delayMs), 0);
+  const lateCount = settlements.length;
+  const description = `${lateCount} were in doubt at their deadline and settled up to ${maxDelayMs} ms after it`;
+  return `; ${description}`;
+}
+
+/** Describes how the payment violates its deadline. Returns null if the payment is correct. */
+function findProblem(observation: Observation, wasDecidedAfterDeadline: boolean): string | null {
+  const { payment, deadlineMs, firstSentMs, receivedMs } = observation;
+  const isSettled = payment.outcome === 'settled';
+  const isExpired = payment.outcome === 'expired';
+
+  if (isSettled && firstSentMs > deadlineMs) return 'was sent after its deadline, and settled';
+  if (isSettled && wasDecidedAfterDeadline)
+    return 'was accepted after a payment that was sent after its deadline';
+  if (isExpired && receivedMs + MAX_CLOCK_SKEW_MS < deadlineMs) return 'expired before its deadline';
+
+  // If the receipt has no time, all comparisons with NaN are false, and so the time counts as implausible.
+  const receiptTimeMs = payment.finalMs ?? NaN;
+  const isSettledWithLateReceipt = isSettled && receiptTimeMs > deadlineMs;
+  const isExpiredWithTimelyReceipt = isExpired && receiptTimeMs <= deadlineMs;
+  if (isSettledWithLateReceipt || isExpiredWithTimelyReceipt)
+    return `is ${payment.outcome}, which the time in its receipt contradicts`;
+
+  const isReceiptTimePlausible =
+    firstSentMs - MAX_CLOCK_SKEW_MS <= receiptTimeMs && receiptTimeMs <= receivedMs + MAX_CLOCK_SKEW_MS;
+  return isReceiptTimePlausible
+    ? null
+    : 'has a receipt whose time is not between its request and its response';
 }
 
 /**
- * Finds the payments whose entry has, or follows, a payment that was first sent after their deadline. Such an entry was
- * drafted too late, whatever its date.
+ * Finds the payments that were provably decided after their deadline, whatever time their receipts show.
+ *
+ * A site decides payments in numbered entries, which form a chain. An entry cannot be older than the first request of
+ * any payment in that entry or in an earlier entry. That gives an earliest possible creation time for each entry.
  */
-function findOvertaken(observations: readonly Observation[]): ReadonlySet<Observation> {
-  const overtaken = new Set<Observation>();
-  for (const ofSite of Map.groupBy(observations, ({ payment }) => partsOf(payment.id).site).values()) {
-    const entries = [...Map.groupBy(ofSite, ({ payment }) => payment.entry ?? 0)].sort(([a], [b]) => a - b);
-    let draftedAfterMs = 0;
-    for (const [, inEntry] of entries) {
-      draftedAfterMs = Math.max(draftedAfterMs, ...inEntry.map(({ firstSentMs }) => firstSentMs));
-      // A payment that was sent after this response is on another branch of the chain, which `money-kept` checks.
-      for (const one of inEntry)
-        if (one.deadlineMs + SKEW_MS < draftedAfterMs && draftedAfterMs <= one.receivedMs) overtaken.add(one);
+function findDecidedAfterDeadline(observations: readonly Observation[]): ReadonlySet<Observation> {
+  const lateObservations = new Set<Observation>();
+  const observationsBySite = Map.groupBy(observations, ({ payment }) => partsOf(payment.id).site);
+
+  for (const siteObservations of observationsBySite.values()) {
+    let earliestCreationMs = 0;
+    for (const entryObservations of groupByEntry(siteObservations)) {
+      const sendTimesMs = entryObservations.map(({ firstSentMs }) => firstSentMs);
+      earliestCreationMs = Math.max(earliestCreationMs, ...sendTimesMs);
+
+      for (const observation of entryObservations) {
+        const isAfterDeadline = observation.deadlineMs + MAX_CLOCK_SKEW_MS < earliestCreationMs;
+        // If the response came before the entry can have existed, the chain has forked. The checker `money-kept`
+        // reports forks.
+        const isOnSameChain = earliestCreationMs <= observation.receivedMs;
+        if (isAfterDeadline && isOnSameChain) lateObservations.add(observation);
+      }
     }
   }
-  return overtaken;
+  return lateObservations;
+}
+
+/** Groups one site's observations by the entry that has decided them, in the order of the entries. */
+function groupByEntry(observations: readonly Observation[]): readonly (readonly Observation[])[] {
+  const observationsByEntry = Map.groupBy(observations, ({ payment }) => payment.entry ?? 0);
+  const sortedGroups = [...observationsByEntry].sort(([entryA], [entryB]) => entryA - entryB);
+  return sortedGroups.map(([_entry, group]) => group);
 }

@@ -1,49 +1,90 @@
 /**
- * Where the ledger runs in the lab. Each site has nodes of its own, and both share the fifth. Each of its two processes
- * stands beside one of its own nodes, and a cut of both lungs separates it from the same nodes.
+ * Defines how chaos tests place the ledger, our sample payment system (see ledger/README.md), on the nodes of a
+ * cluster.
+ *
+ * The ledger has two sites, north and south. Each site has a few witnesses, which are the nodes that vote on its
+ * payments. The fifth node is a witness of both sites, and every other witness belongs to only one site.
+ *
+ * Each site has two processes, and each process has one of the site's own witnesses as its home node. A partition that
+ * cuts the home node off from another node on both transports also cuts the process off from that node.
  */
 import { cutsLink, type FaultWindow } from '../fault-windows.ts';
 
 export interface LedgerLayout {
-  /** by site */
+  /** The names of each site's witnesses, by the name of the site. */
   readonly witnesses: Readonly<Record<string, readonly string[]>>;
+  /** The name of the node that is a witness of both sites. */
   readonly shared: string;
   readonly processes: readonly Placed[];
 }
 
+/** The place of one process of the ledger. */
 export interface Placed {
+  /** The name of the process, such as `north-1`. */
   readonly name: string;
   readonly site: string;
-  /** the node beside it */
+  /** The name of the node whose network connectivity the process shares. */
   readonly home: string;
 }
 
+/** The smallest cluster on which the ledger can run. */
 export const LEDGER_NODES_MIN = 5;
 
-/** Two of three witnesses decide. From seven nodes on, three of four do. Further nodes only replicate. */
-export function layoutOf(nodes: readonly string[]): LedgerLayout {
-  const own = (...places: number[]): string[] =>
-    places.slice(0, nodes.length < 7 ? 2 : 3).map((place) => nodes[place] ?? '');
-  const shared = nodes[4] ?? '';
-  const witnesses = { north: [...own(0, 1, 5), shared], south: [...own(2, 3, 6), shared] };
-  const processes = Object.entries(witnesses).flatMap(([site, its]) =>
-    its.slice(0, 2).map((home, i) => ({ name: `${site}-${i + 1}`, site, home })),
-  );
-  return { witnesses, shared, processes };
+/** From this cluster size on, each site has three witnesses of its own instead of two. */
+const LARGE_CLUSTER_NODE_COUNT = 7;
+const PROCESSES_PER_SITE = 2;
+
+// These are the positions of the witnesses in the cluster's list of nodes. Small clusters use only the first two
+// positions of each site.
+const NORTH_NODE_INDEXES = [0, 1, 5];
+const SOUTH_NODE_INDEXES = [2, 3, 6];
+const SHARED_NODE_INDEX = 4;
+
+/**
+ * Places the ledger on these nodes. In a small cluster, a site has three witnesses, of which two decide. From seven
+ * nodes on, a site has four witnesses, of which three decide. Any further nodes only replicate the data.
+ */
+export function layoutOf(nodeNames: readonly string[]): LedgerLayout {
+  const getNodeName = (index: number): string => nodeNames[index] ?? '';
+  const ownWitnessCount = nodeNames.length < LARGE_CLUSTER_NODE_COUNT ? 2 : 3;
+  const sharedNode = getNodeName(SHARED_NODE_INDEX);
+
+  const listWitnesses = (ownIndexes: readonly number[]): readonly string[] => {
+    const ownNodes = ownIndexes.slice(0, ownWitnessCount).map(getNodeName);
+    return [...ownNodes, sharedNode];
+  };
+  const witnessesBySite = {
+    north: listWitnesses(NORTH_NODE_INDEXES),
+    south: listWitnesses(SOUTH_NODE_INDEXES),
+  };
+
+  const processes = Object.entries(witnessesBySite).flatMap(([site, siteWitnesses]) => {
+    const homeNodes = siteWitnesses.slice(0, PROCESSES_PER_SITE);
+    return homeNodes.map((node, i) => ({ name: `${site}-${i + 1}`, site, home: node }));
+  });
+  return { witnesses: witnessesBySite, shared: sharedNode, processes };
 }
 
-/** The own nodes of a site, and all others. */
+/** Splits the nodes into the witnesses that belong only to this site, and all other nodes. */
 export function sidesOf(
-  { witnesses, shared }: LedgerLayout,
+  layout: LedgerLayout,
   site: string,
-  nodes: readonly string[],
-): [string[], string[]] {
-  const isOwn = (node: string): boolean => node !== shared && witnesses[site]?.includes(node) === true;
-  return [nodes.filter(isOwn), nodes.filter((node) => !isOwn(node))];
+  nodeNames: readonly string[],
+): [siteNodes: string[], otherNodes: string[]] {
+  const siteWitnesses = layout.witnesses[site] ?? [];
+  const belongsToSite = (node: string): boolean => node !== layout.shared && siteWitnesses.includes(node);
+  return [nodeNames.filter(belongsToSite), nodeNames.filter((node) => !belongsToSite(node))];
 }
 
-/** Whether cuts separate the two nodes on both lungs at this time. */
-export function areApart(windows: readonly FaultWindow[], a: string, b: string, at: number): boolean {
-  const inForce = windows.filter(({ begunAt, liftedAt }) => begunAt <= at && at < liftedAt);
-  return (['p2p', 'http'] as const).every((lung) => inForce.some((one) => cutsLink(one, a, b, lung)));
+/** Returns whether partitions separate the two nodes at this time on both transports, P2P and HTTP. */
+export function areApart(
+  faults: readonly FaultWindow[],
+  nodeA: string,
+  nodeB: string,
+  time: number,
+): boolean {
+  const activeFaults = faults.filter(({ begunAt, liftedAt }) => begunAt <= time && time < liftedAt);
+  const isP2pCut = activeFaults.some((fault) => cutsLink(fault, nodeA, nodeB, 'p2p'));
+  const isHttpCut = activeFaults.some((fault) => cutsLink(fault, nodeA, nodeB, 'http'));
+  return isP2pCut && isHttpCut;
 }

@@ -1,4 +1,10 @@
-/** The steps that ledger/README.md requires of the operator after a failure. The lab performs no other repair. */
+/**
+ * Performs the repair that the operator of the ledger, our sample payment system, must perform after a failure
+ * according to ledger/README.md. Chaos tests perform no other repair.
+ *
+ * Each site of the ledger has a few witnesses, which are the nodes that vote on its payments. The site knows each
+ * witness by the node's peer id.
+ */
 import { z } from 'zod';
 import { LimitExceededError } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
@@ -8,50 +14,76 @@ import type { GateContext } from '../context.ts';
 import type { LedgerProcess } from './process.ts';
 import type { Ledger } from './sites.ts';
 
-/** The part of `GET /sites` that names the witnesses by their peer ids. */
-const Sites = z.object({ sites: z.array(z.object({ name: z.string(), witnesses: z.array(z.string()) })) });
-
-/** As for the recovery of the ledger. An order may fail while the witnesses are still catching up. */
-const ORDER_PATIENCE = { everyMs: 500, budgetMs: 45_000 };
+/** The part of the response to `GET /sites` that lists the peer ids of each site's witnesses. */
+const SitesResponse = z.object({
+  sites: z.array(z.object({ name: z.string(), witnesses: z.array(z.string()) })),
+});
 
 /**
- * A node with an empty disk has a new peer id, and no vote until the operator names it as a witness. Call this function
- * when the nodes have recovered.
+ * The command that changes the witnesses is retried, because it may fail while the witnesses are still catching up.
+ * The time limit is the same as for a recovery of the ledger.
+ */
+const CONFIGURE_RETRY_TIMING = { everyMs: 500, budgetMs: 45_000 };
+
+/**
+ * Registers the new peer id of each witness whose disk was wiped. A node with an empty disk has a new peer id, and has
+ * no vote until the operator registers that id. Call this function when the nodes have recovered.
  *
- * @throws LimitExceededError if a site does not carry out the order
+ * @throws LimitExceededError if a site does not accept its new witness in time.
  */
 export async function replaceWipedWitnesses(context: GateContext, ledger: Ledger): Promise<void> {
-  const { observer, clock, signal } = context;
+  for (const [site, witnessNames] of Object.entries(ledger.layout.witnesses)) {
+    const peerIds = witnessNames
+      .map((name) => context.observer.findLatest(name)?.status.peer_id)
+      .filter((peerId) => peerId !== undefined);
+    const areAllIdsKnown = peerIds.length === witnessNames.length;
 
-  for (const [site, nodes] of Object.entries(ledger.layout.witnesses)) {
-    const peerIds = nodes.flatMap((node) => observer.findLatest(node)?.status.peer_id ?? []);
     const siteProcess = ledger.processes.find((candidate) => candidate.site === site);
-    if (siteProcess === undefined || peerIds.length < nodes.length) continue;
-
-    let lastOutput = `${siteProcess.name} does not respond`;
-    const tryToConfigure = async (): Promise<true | null> => {
-      const witnesses = await readWitnesses(siteProcess);
-      if (witnesses === null) return null;
-      if (peerIds.every((id) => witnesses.includes(id))) return true;
-
-      context.reportProgress(`the operator replaces a witness of ${site}`);
-      const { output } = await ledger.run(['configure', '--at', siteProcess.url, '--witnesses', ...peerIds]);
-      lastOutput = getLogTail(output);
-      return null;
-    };
-
-    const isDone = await poll(tryToConfigure, {
-      ...ORDER_PATIENCE,
-      signal,
-      time: clock.createStopwatch(context),
-    });
-    if (isDone === null)
-      throw new LimitExceededError(`${site} to accept its new witness`, ORDER_PATIENCE.budgetMs, lastOutput);
+    if (siteProcess !== undefined && areAllIdsKnown)
+      await ensureWitnesses(context, ledger, siteProcess, peerIds);
   }
 }
 
-/** @returns the witnesses of the process's own site; null if the process does not report them */
-async function readWitnesses(siteProcess: LedgerProcess): Promise<readonly string[] | null> {
-  const response = Sites.safeParse(parseJsonOrText(await siteProcess.ask('/sites')));
-  return response.data?.sites.find(({ name }) => name === siteProcess.site)?.witnesses ?? null;
+/** Reconfigures the site of this process until the site has all these peer ids as its witnesses. */
+async function ensureWitnesses(
+  context: GateContext,
+  ledger: Ledger,
+  siteProcess: LedgerProcess,
+  peerIds: readonly string[],
+): Promise<void> {
+  const { site } = siteProcess;
+  let lastOutput = `${siteProcess.name} does not respond`;
+
+  /** Returns true if the site has the right witnesses. Otherwise it returns null, which makes `poll` try again. */
+  const checkAndConfigure = async (): Promise<true | null> => {
+    const currentIds = await fetchWitnessIds(siteProcess);
+    if (currentIds === null) return null;
+    if (peerIds.every((id) => currentIds.includes(id))) return true;
+
+    context.reportProgress(`the operator replaces a witness of ${site}`);
+    const { output } = await ledger.run(['configure', '--at', siteProcess.url, '--witnesses', ...peerIds]);
+    lastOutput = getLogTail(output);
+    return null;
+  };
+
+  const stopwatch = context.clock.createStopwatch(context);
+  const result = await poll(checkAndConfigure, {
+    ...CONFIGURE_RETRY_TIMING,
+    signal: context.signal,
+    time: stopwatch,
+  });
+  if (result === null)
+    throw new LimitExceededError(
+      `${site} to accept its new witness`,
+      CONFIGURE_RETRY_TIMING.budgetMs,
+      lastOutput,
+    );
+}
+
+/** Fetches the peer ids of the witnesses of the process's site. Returns null if the process does not report them. */
+async function fetchWitnessIds(siteProcess: LedgerProcess): Promise<readonly string[] | null> {
+  const responseText = await siteProcess.ask('/sites');
+  const response = SitesResponse.safeParse(parseJsonOrText(responseText)).data;
+  const ownSite = response?.sites.find(({ name }) => name === siteProcess.site);
+  return ownSite?.witnesses ?? null;
 }

@@ -1,33 +1,48 @@
-/** What payers feel of a failure: the times between two settlements of the steady payments at one site. */
+/**
+ * Measures how long a failure interrupts the payments of the ledger, our sample payment system. Clients send "steady"
+ * payments to each site at a fixed rate, and a pause is the time between two settlements of those payments at one site.
+ */
 import { CallTracker, type Op } from 'aethel-chaos/plugin';
 import { partsOf, paymentOf } from './ops.ts';
 
+/** An interval, in milliseconds on the clock of the run's history. */
 export interface Pause {
   readonly from: number;
   readonly to: number;
 }
 
 export class Pauses {
-  readonly #calls = new CallTracker();
-  /** by site, on the history's clock */
-  readonly #settledAt = new Map<string, number[]>();
+  readonly #callTracker = new CallTracker();
+  /** The times at which each site has settled a steady payment, in ascending order. */
+  readonly #settlementTimesBySite = new Map<string, number[]>();
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
-    const payment = paymentOf(op, this.#calls.add(op));
+    const completedCall = this.#callTracker.add(op);
+    const payment = paymentOf(op, completedCall);
     if (payment?.purpose !== 'steady' || payment.outcome !== 'settled') return;
+
     const { site } = partsOf(payment.id);
-    if (this.#settledAt.get(site)?.push(payment.endedAt) === undefined)
-      this.#settledAt.set(site, [payment.endedAt]);
+    const settlementTimes = this.#settlementTimesBySite.get(site) ?? [];
+    settlementTimes.push(payment.endedAt);
+    this.#settlementTimesBySite.set(site, settlementTimes);
   }
 
-  /** They cover the whole time. Each includes the interval between two payments. */
+  /**
+   * Splits the interval at each settlement of the site. The resulting pauses cover the whole interval, so even a
+   * healthy site has pauses that are as long as the time between two steady payments.
+   */
   within(site: string, from: number, to: number): readonly Pause[] {
-    const all = this.#settledAt.get(site) ?? [];
-    const ends = [...all.slice(all.findLastIndex((at) => at <= from) + 1).filter((at) => at < to), to];
-    return ends.map((end, i) => ({ from: ends[i - 1] ?? from, to: end }));
+    const allTimes = this.#settlementTimesBySite.get(site) ?? [];
+    const firstIndex = allTimes.findLastIndex((time) => time <= from) + 1;
+    const timesInInterval = allTimes.slice(firstIndex).filter((time) => time < to);
+
+    const endTimes = [...timesInInterval, to];
+    return endTimes.map((endTime, i) => ({ from: endTimes[i - 1] ?? from, to: endTime }));
   }
 
   longestMs(site: string, from: number, to: number): number {
-    return this.within(site, from, to).reduce((most, one) => Math.max(most, one.to - one.from), 0);
+    const pauses = this.within(site, from, to);
+    return pauses.reduce((maxMs, pause) => Math.max(maxMs, pause.to - pause.from), 0);
   }
 }

@@ -1,7 +1,14 @@
 /**
- * The ledger's clients, in a scenario and in the control room. Honest payers pay at a fixed rate at every site, also
- * while it does not answer. Cheats try to spend the same money at all sites and processes at once. Ids are repeated,
- * also with other content, and some come after their deadline.
+ * Starts the ledger, our sample payment system (see ledger/README.md), and runs the clients that pay through it. Chaos
+ * scenarios and the demo's web page both use these clients. There are three kinds of traffic:
+ *
+ * - Honest payers send "steady" payments to every site at a fixed rate, even while the site does not respond.
+ * - Cheaters try to spend the same money at all sites and processes at once. Some of their payments arrive after their
+ *   deadline.
+ * - Earlier transfer ids are repeated, sometimes with a different amount.
+ *
+ * All amounts are centavos. Each site holds a share of every account, and decides transfers by appending entries to its
+ * own hash chain.
  */
 import { FAULT_EVENT, LAB_EVENTS, LimitExceededError } from 'aethel-chaos/plugin';
 import type { RunContext, InferOp } from 'aethel-chaos/plugin';
@@ -20,324 +27,531 @@ import type { LedgerProcess, Report, Told } from './process.ts';
 import { Ledger } from './sites.ts';
 
 export interface PayersOptions {
-  /** see `LedgerOptions` */
+  /** The path of the ledger's main module. The default is ledger/main.ts of this repository. */
   readonly program?: string | undefined;
-  /** all clients wait this many times as long; default 1 */
+  /** The factor by which the intervals of the clients are lengthened. The default is 1. */
   readonly slowdown?: number;
 }
 
+/** The accounts of the honest payers, which have so much money that they never run out. */
 export const HONEST = ['Aurora', 'Bonfim', 'Cerrado', 'Serra'] as const;
-const CHEATS = ['Gil', 'Rita', 'Tom'];
-/** It has no money, and no client of the lab uses it. */
+const CHEATER_ACCOUNTS = ['Gil', 'Rita', 'Tom'];
+/** An account without money, which these clients never use. */
 export const SPARE = 'Zeca';
-const ISSUED = Object.fromEntries([
+
+const INITIAL_BALANCES = Object.fromEntries([
   ...HONEST.map((name) => [name, 1e9] as const),
-  ...CHEATS.map((name) => [name, 1_000] as const),
+  ...CHEATER_ACCOUNTS.map((name) => [name, 1_000] as const),
   [SPARE, 0],
 ]);
-/** An entry costs four writes, and five nodes on two slow cores carry about sixty a second. */
-const EVERY_MS = { pay: 400, overspend: 1_600, repeat: 800, retry: 400, report: 1_000 };
-const STEADY_BATCH = 4;
-/** So short that a run of a minute has checkpoints, forgotten ids and an archive. */
-const [DEADLINE_MS, CHECKPOINT_EVERY] = [10_000, 400];
-/** Then a site gets no new payments: eight minutes' worth. */
-const OPEN_MAX = 5_000;
-/** Repeats are drawn from this many. */
-const SENT_KEPT = 2_000;
+
+/**
+ * The intervals of the clients' loops. They are long because each entry of the ledger costs four writes, and five nodes
+ * on two slow cores manage only about sixty writes a second.
+ */
+const INTERVALS_MS = { steadyPayment: 400, overspend: 1_600, repeat: 800, retry: 400, report: 1_000 };
+
+const STEADY_BATCH_SIZE = 4;
+const MIN_STEADY_AMOUNT = 100;
+/** The amount of a steady payment exceeds the minimum by a random value below this number. */
+const STEADY_AMOUNT_RANGE = 20_000;
+const WARM_UP_AMOUNT = 100;
+
+// These two values are so small that even a run of one minute has checkpoints, forgotten ids and an archive.
+const TIME_TO_DEADLINE_MS = 10_000;
+const OPERATIONS_PER_CHECKPOINT = 400;
+
+/** The probability that a cheater's payment has a deadline that has already passed. */
+const LATE_PAYMENT_PROBABILITY = 0.2;
+/** How long ago the deadline of such a payment has passed. */
+const LATE_PAYMENT_OVERDUE_MS = 2_000;
+
+/** The probability that a process gets one of the payments with which a cheater tries to overspend. */
+const OVERSPEND_PROBABILITY = { preferredProcess: 0.6, otherProcess: 0.25 };
+/** An account can afford this fraction of its balance once, but not twice. */
+const OVER_HALF_FRACTION = 0.6;
+
+/** A site with this many pending payments gets no new payments. Steady payments reach this number in eight minutes. */
+const MAX_PENDING_TRANSFERS = 5_000;
+
+/** This many of the latest transfers are remembered, so that they can be repeated. */
+const MAX_REMEMBERED_TRANSFERS = 2_000;
+/** A repeated transfer is picked from the latest N transfers, where N is picked from this list. */
+const REPEAT_WINDOW_SIZES = [10, 200, MAX_REMEMBERED_TRANSFERS];
+/** The probability that a repeated transfer has a different amount than the original. */
+const CHANGED_AMOUNT_PROBABILITY = 0.3;
+
 const RECOVERY_LIMIT_MS = 45_000;
-const LAST_AGREEMENT = { everyMs: 1_000, budgetMs: 8_000 };
-const RECORDED_PER_LINE = 500;
+const RECOVERY_POLL_INTERVAL_MS = 200;
+const FINAL_AGREEMENT_POLL_TIMING = { everyMs: 1_000, budgetMs: 8_000 };
+
+/** The number of exported transfers that one event of the history contains. */
+const TRANSFERS_PER_EVENT = 500;
 
 export class Payers {
   readonly ledger: Ledger;
+  /** One gateway for each site. A gateway sends payments to the site's processes, and records them in the history. */
   readonly gateways: readonly Gateway[];
-  /** the latest of each process that answers */
+  /** The latest report of each process, by its name. A process that has stopped responding has no entry. */
   readonly reports = new Map<string, Report>();
   readonly #lab: RunContext;
-  readonly #loops: LoopGroup;
-  readonly #retries: LoopGroup;
+  /** The loops that send new payments and read balances. */
+  readonly #clientLoops: LoopGroup;
+  /** The loops that retry pending payments. They continue after the client loops have stopped. */
+  readonly #retryLoops: LoopGroup;
   readonly #clock = new UnstarvedClock();
-  readonly #sent: Transfer[] = [];
-  #ids = 0;
-  #isRead = false;
+  readonly #recentTransfers: Transfer[] = [];
+  #transferCount = 0;
+  #hasReadFinalState = false;
 
   private constructor(lab: RunContext, ledger: Ledger) {
-    [this.#lab, this.ledger] = [lab, ledger];
-    [this.#loops, this.#retries] = [new LoopGroup(lab.time), new LoopGroup(lab.time)];
-    this.gateways = [...Map.groupBy(ledger.processes, ({ site }) => site).values()].map(
-      (processes) => new Gateway(lab.history, processes as [LedgerProcess]),
+    this.#lab = lab;
+    this.ledger = ledger;
+    this.#clientLoops = new LoopGroup(lab.time);
+    this.#retryLoops = new LoopGroup(lab.time);
+
+    // The cast is safe, because `Map.groupBy` never creates an empty group.
+    const processesBySite = Map.groupBy(ledger.processes, ({ site }) => site);
+    this.gateways = [...processesBySite.values()].map(
+      (siteProcesses) => new Gateway(lab.history, siteProcesses as [LedgerProcess, ...LedgerProcess[]]),
     );
-    const windows = new FaultWindows();
+
+    // Partitions of the nodes must apply to the ledger's processes too. With the latest possible time, the query
+    // considers exactly the faults that have begun and have not been lifted.
+    const faultWindows = new FaultWindows();
+    const arePartitionedNow = (nodeA: string, nodeB: string): boolean =>
+      areApart(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
     lab.history.addListener((op) => {
       this.#clock.add(op);
-      windows.add(op);
-      if (FAULT_EVENT.is(op)) ledger.cut((a, b) => areApart(windows.all, a, b, Number.MAX_VALUE));
+      faultWindows.add(op);
+      if (FAULT_EVENT.is(op)) ledger.cut(arePartitionedNow);
     });
   }
 
-  /** Resolves when every process has settled a payment. @throws NodeStartError, LimitExceededError */
-  static async start(lab: RunContext, { program, slowdown = 1 }: PayersOptions = {}): Promise<Payers> {
+  /**
+   * Starts the ledger and its clients. The promise resolves when every process has settled a payment.
+   *
+   * @throws NodeStartError if the ledger does not start, or LimitExceededError if it does not settle payments in time.
+   */
+  static async start(lab: RunContext, options: PayersOptions = {}): Promise<Payers> {
+    const { program, slowdown = 1 } = options;
     const { history, signal } = lab;
     const cluster = lab.cluster as LatticeCluster;
+
     lab.reportProgress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
-      issued: ISSUED,
-      checkpointEvery: Math.ceil(CHECKPOINT_EVERY / slowdown),
+      issued: INITIAL_BALANCES,
+      checkpointEvery: Math.ceil(OPERATIONS_PER_CHECKPOINT / slowdown),
       program,
       hasLowPriority: cluster.backend === 'containers',
       signal,
-      died: ({ node, ...death }) => history.add(LAB_EVENTS.died.createOp(death, node)),
+      died: ({ node: processName, ...details }) =>
+        history.add(LAB_EVENTS.died.createOp(details, processName)),
     });
     history.add(
       LEDGER.genesis.createOp({
-        issued: Object.entries(ISSUED),
+        issued: Object.entries(INITIAL_BALANCES),
         nodes: cluster.nodes.map(({ name }) => name),
-        payEveryMs: slowdown * EVERY_MS.pay,
+        payEveryMs: slowdown * INTERVALS_MS.steadyPayment,
       }),
     );
+
     const payers = new Payers(lab, ledger);
-    await payers.#warmUp().catch((error: unknown) => payers.close().then(() => Promise.reject(error)));
-    payers.#begin(slowdown);
+    try {
+      await payers.#warmUp();
+    } catch (error) {
+      await payers.close();
+      throw error;
+    }
+    payers.#startClientLoops(slowdown);
     return payers;
   }
 
-  /** Pays under a new id. */
+  /**
+   * Sends a payment with a new id to a site, and returns the transfer together with its result.
+   *
+   * @param purpose Marks the payment in the history, for the checkers.
+   * @param firstProcess The process that gets the first request. The default is the gateway's preferred process.
+   */
   async pay(
     site: string,
     content: Omit<Transfer, 'id'>,
     purpose?: Payment['purpose'],
-    first?: LedgerProcess,
+    firstProcess?: LedgerProcess,
   ): Promise<Told & Transfer> {
-    const transfer = this.#named(site, content);
-    const [told = { outcome: 'pending' }] = await this.#gatewayOf(transfer).pay([transfer], purpose, first);
-    return { ...transfer, ...told };
+    const transfer = this.#createTransfer(site, content);
+    const results = await this.#getGateway(transfer).pay([transfer], purpose, firstProcess);
+    const result: Told = results[0] ?? { outcome: 'pending' };
+    return { ...transfer, ...result };
   }
 
+  /** Kills or freezes a process, and records that in the history. */
   async stop(target: LedgerProcess, state: 'killed' | 'frozen'): Promise<void> {
     this.recordState(target, state);
     if (state === 'killed') await target.kill();
     else if (target.pid !== null) process.kill(target.pid, 'SIGSTOP');
   }
 
+  /** Restarts a killed process or resumes a frozen process, and records that in the history. */
   async resume(target: LedgerProcess): Promise<void> {
     await target.start();
     this.recordState(target, 'started');
   }
 
-  /** Notes in the history that the lab has disabled a process, or has ended that. */
+  /** Records in the history that a fault has disabled a process, or that the process runs normally again. */
   recordState({ name }: LedgerProcess, state: InferOp<typeof LEDGER.process>['value']['state']): void {
     this.#lab.reportProgress(`${name}: ${state}`);
     this.#lab.history.add(LEDGER.process.createOp({ name, state }));
   }
 
-  /** Waits until every process serves and reaches the other site, and all payments so far have their last answer. */
+  /**
+   * Waits until every process serves requests and reaches the other site, and all payments that are pending now have a
+   * final result.
+   *
+   * @throws LimitExceededError if that takes too long.
+   */
   async recover(): Promise<void> {
-    const earlier = new Set(this.gateways.flatMap(({ open }) => open));
-    const late = (): number =>
-      this.gateways.flatMap(({ open }) => open.filter((one) => earlier.has(one))).length;
-    await this.#until(
+    const listPendingTransfers = (): readonly Transfer[] => this.gateways.flatMap((gateway) => gateway.open);
+    const initiallyPending = new Set(listPendingTransfers());
+    const countStillPending = (): number =>
+      listPendingTransfers().filter((transfer) => initiallyPending.has(transfer)).length;
+
+    await this.#waitForReports(
       'every process of the ledger serves, and no earlier payment is pending',
-      (reports) =>
-        late() === 0 &&
-        reports.every(({ status, sites }) => status === 'serving' && !sites.some(({ frozen }) => frozen)),
-      () => `pending: ${late()}; `,
+      (processReports) => countStillPending() === 0 && processReports.every(isHealthy),
+      () => `pending: ${countStillPending()}; `,
     );
   }
 
-  async #waitBrieflyForAgreement(): Promise<void> {
-    let previous = '';
-    const isSettled = async (): Promise<true | null> => {
-      const reports = await Promise.all(this.ledger.processes.map((one) => one.report()));
-      const heads = reports.flatMap((report) => report?.sites.map(({ hash }) => hash).join() ?? []);
-      const [current = '', ...others] = new Set(heads);
-      const isUnchanged = others.length === 0 && current === previous;
-      previous = current;
-      return isUnchanged || null;
-    };
-    await poll(isSettled, LAST_AGREEMENT);
-  }
-
-  /** Waits until every archive works again. Before that, an audit would lack the entries that wait on the nodes. */
-  async #waitForArchives(): Promise<void> {
-    let alarms: readonly string[] = [];
-    const haveEnded = async (): Promise<true | null> => {
-      const responses = await Promise.all(this.ledger.processes.map((one) => one.ask('/health')));
-      alarms = responses.filter((text) => Reflect.get(Object(parseJsonOrText(text)), 'alarm') !== undefined);
-      return alarms.length === 0 || null;
-    };
-    const patience = { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, signal: this.#lab.signal };
-    if ((await poll(haveEnded, { ...patience, time: this.#clock.createStopwatch(this.#lab) })) === null)
-      throw new LimitExceededError("the ledger's alarms to end", RECOVERY_LIMIT_MS, alarms.join('; '));
-  }
-
-  /** Stops the clients. Each site then spends a whole balance. */
+  /** Ends a complete run. It stops the clients, spends one whole balance at each site, and reads the final state. */
   async finish(): Promise<void> {
-    await this.#loops.stop();
+    await this.#clientLoops.stop();
     await this.recover();
+
     for (const [i, { site }] of this.gateways.entries()) {
-      const [from = '', to = ''] = HONEST.slice(i);
-      const amount = (await this.#untilAgreed()).accounts.find(({ name }) => name === from)?.balance ?? 1;
-      void this.pay(site, { from, to, amount }, 'whole-balance');
+      const from = HONEST[i] ?? '';
+      const to = HONEST[i + 1] ?? '';
+      const report = await this.#waitForAgreement();
+      const balance = report.accounts.find(({ name }) => name === from)?.balance ?? 1;
+
+      // The payment is not awaited, because it has no time limit. The next line waits for its result with a limit.
+      void this.pay(site, { from, to, amount: balance }, 'whole-balance');
       await this.recover();
     }
-    await this.#untilAgreed();
+
+    await this.#waitForAgreement();
     await this.#waitForArchives();
     await this.readLast();
   }
 
-  /** Reads the balances, and every outcome in the exports and archives. Also for a run that ends early. */
+  /**
+   * Stops the clients, and records the final balances and every outcome in the ledger's exports and archives. A run
+   * that ends early calls this method instead of `finish`. Only the first call has an effect.
+   */
   async readLast(): Promise<void> {
-    if (this.#isRead) return;
-    this.#isRead = true;
-    const { history, reportProgress } = this.#lab;
-    await this.#halt();
-    reportProgress('last reads of the ledger');
-    // After an early end, votes may still be under way. Balances from before them would contradict the exports.
-    await this.#waitBrieflyForAgreement();
-    await Promise.all(this.ledger.processes.map((one) => this.#report(one, true)));
-    const { exitCode, output } = await this.ledger.run(['find', ...(await this.ledger.export())]);
-    const recorded = output
-      .split('\n')
-      .flatMap((line) => Recorded.safeParse(parseJsonOrText(line)).data ?? []);
-    for (let at = 0; at < recorded.length; at += RECORDED_PER_LINE)
-      history.add(LEDGER.recorded.createOp(recorded.slice(at, at + RECORDED_PER_LINE)));
-    history.add(LEDGER.audit.createOp({ problem: exitCode === 0 ? null : getLogTail(output) }));
+    if (this.#hasReadFinalState) return;
+    this.#hasReadFinalState = true;
+
+    await this.#stopClients();
+    this.#lab.reportProgress('last reads of the ledger');
+
+    // After an early end, votes may still be in progress. Balances read before them would contradict the exports.
+    await this.#waitBrieflyForStableEntries();
+    await Promise.all(
+      this.ledger.processes.map((target) => this.#fetchAndRecordReport(target, { isFinal: true })),
+    );
+    await this.#recordExportedTransfers();
   }
 
+  /** Stops the clients and the ledger. */
   async close(): Promise<void> {
-    await this.#halt();
+    await this.#stopClients();
     await this.ledger.close();
   }
 
-  async #halt(): Promise<void> {
-    await Promise.all([this.#loops.stop(), this.#retries.stop()]);
+  async #stopClients(): Promise<void> {
+    await Promise.all([this.#clientLoops.stop(), this.#retryLoops.stop()]);
     for (const gateway of this.gateways) gateway.giveUp();
   }
 
-  /** The first payments of a process are slow, which is no failure's pause. */
+  /**
+   * Starts the retries, and sends one payment through each process. The first payments of a process are slow, and the
+   * checkers must not mistake that delay for the effect of a fault.
+   */
   async #warmUp(): Promise<void> {
     for (const gateway of this.gateways)
-      this.#retries.startLoop(EVERY_MS.retry, 0, async () => gateway.retry());
-    for (const turn of [1, 0]) {
+      this.#retryLoops.startLoop(INTERVALS_MS.retry, 0, async () => gateway.retry());
+
+    // Each site's first process goes last, because that process gets the payments that follow.
+    const content = { from: HONEST[0], to: HONEST[1], amount: WARM_UP_AMOUNT };
+    for (const processIndex of [1, 0]) {
       for (const { site, processes } of this.gateways)
-        void this.pay(site, { from: HONEST[0], to: HONEST[1], amount: 100 }, undefined, processes[turn]);
+        void this.pay(site, content, undefined, processes[processIndex]);
       await this.recover();
     }
   }
 
-  #begin(slowdown: number): void {
-    const { random } = this.#lab;
-    const every = (ms: number, turn: () => unknown): void =>
-      this.#loops.startLoop(slowdown * ms, 0, async () => {
-        if (this.gateways.every(({ open }) => open.length < OPEN_MAX)) turn();
-      });
+  #startClientLoops(slowdown: number): void {
+    const startLoop = (intervalMs: number, action: () => Promise<void>): void =>
+      this.#clientLoops.startLoop(slowdown * intervalMs, 0, action);
+
     for (const gateway of this.gateways) {
-      this.#loops.startLoop(slowdown * EVERY_MS.pay, 0, async () => {
-        if (gateway.open.length >= OPEN_MAX) return;
-        const batch = Array.from({ length: STEADY_BATCH }, () => {
-          const [from = '', to = ''] = shuffle(HONEST, random);
-          return this.#named(gateway.site, { from, to, amount: 100 + Math.floor(random() * 20_000) });
-        });
-        void gateway.pay(batch, 'steady');
+      startLoop(INTERVALS_MS.steadyPayment, async () => {
+        if (canTakePayments(gateway)) this.#sendSteadyPayments(gateway);
       });
     }
-    for (const one of this.ledger.processes)
-      this.#loops.startLoop(slowdown * EVERY_MS.report, 0, async () => void (await this.#report(one)));
-    every(EVERY_MS.overspend, () => this.#overspend());
-    every(EVERY_MS.repeat, () => this.#repeat());
+    for (const target of this.ledger.processes) {
+      startLoop(INTERVALS_MS.report, async () => {
+        await this.#fetchAndRecordReport(target);
+      });
+    }
+    startLoop(INTERVALS_MS.overspend, async () => {
+      if (this.gateways.every(canTakePayments)) this.#tryToOverspend();
+    });
+    startLoop(INTERVALS_MS.repeat, async () => {
+      if (this.gateways.every(canTakePayments)) this.#repeatEarlierTransfer();
+    });
   }
 
-  #named(site: string, content: Omit<Transfer, 'id'>): Transfer {
-    const isLate = CHEATS.includes(content.from) && this.#lab.random() < 0.2;
-    const transfer = {
-      id: idOf(site, Date.now() + (isLate ? -2_000 : DEADLINE_MS), (this.#ids += 1)),
-      ...content,
-    };
-    if (this.#sent.push(transfer) > SENT_KEPT) this.#sent.shift();
+  /** Sends one batch of payments between random honest accounts. */
+  #sendSteadyPayments(gateway: Gateway): void {
+    const { random } = this.#lab;
+    const batch = Array.from({ length: STEADY_BATCH_SIZE }, () => {
+      const [from = '', to = ''] = shuffle(HONEST, random);
+      const amount = MIN_STEADY_AMOUNT + Math.floor(random() * STEADY_AMOUNT_RANGE);
+      return this.#createTransfer(gateway.site, { from, to, amount });
+    });
+    void gateway.pay(batch, 'steady');
+  }
+
+  /** Picks a cheater, and sends large payments from that account to several processes at the same time. */
+  #tryToOverspend(): void {
+    const { random } = this.#lab;
+    const [from = '', to = ''] = shuffle(CHEATER_ACCOUNTS, random);
+
+    const preferredProcesses = this.gateways.map((gateway) => gateway.preferred);
+    const targets = this.ledger.processes.filter((candidate) => {
+      const isPreferred = preferredProcesses.includes(candidate);
+      const probability = isPreferred
+        ? OVERSPEND_PROBABILITY.preferredProcess
+        : OVERSPEND_PROBABILITY.otherProcess;
+      return random() < probability;
+    });
+
+    for (const target of targets) {
+      const account = this.reports.get(target.name)?.accounts.find(({ name }) => name === from);
+      const balance = account?.balance ?? 0;
+      const siteShare = account?.shares[target.site] ?? 0;
+
+      // The last two amounts are just within and just beyond what the site can pay without the other site.
+      const candidateAmounts = [balance, Math.ceil(OVER_HALF_FRACTION * balance), siteShare, siteShare + 1];
+      const amount = Math.max(1, pickOne(candidateAmounts, random));
+      void this.pay(target.site, { from, to, amount }, undefined, target);
+    }
+  }
+
+  /** Sends a recent transfer again, to a random process of its site, and sometimes with a different amount. */
+  #repeatEarlierTransfer(): void {
+    const { random } = this.#lab;
+    if (this.#recentTransfers.length === 0) return;
+
+    const windowSize = pickOne(REPEAT_WINDOW_SIZES, random);
+    const original = pickOne(this.#recentTransfers.slice(-windowSize), random);
+    const gateway = this.#getGateway(original);
+
+    // The amount of a pending honest payment is never changed, because the changed copy could take the id first.
+    const mayChangeAmount = CHEATER_ACCOUNTS.includes(original.from) || !gateway.open.includes(original);
+    const shouldChangeAmount = mayChangeAmount && random() < CHANGED_AMOUNT_PROBABILITY;
+    const transfer = shouldChangeAmount ? { ...original, amount: original.amount + 1 } : original;
+
+    const target = pickOne(gateway.processes, random);
+    void gateway.pay([transfer], undefined, target);
+  }
+
+  /** Creates a transfer with a new id, and remembers the transfer so that it can be repeated. */
+  #createTransfer(site: string, content: Omit<Transfer, 'id'>): Transfer {
+    const isCheater = CHEATER_ACCOUNTS.includes(content.from);
+    const isLate = isCheater && this.#lab.random() < LATE_PAYMENT_PROBABILITY;
+    const deadlineMs = isLate ? Date.now() - LATE_PAYMENT_OVERDUE_MS : Date.now() + TIME_TO_DEADLINE_MS;
+
+    this.#transferCount += 1;
+    const transfer = { id: idOf(site, deadlineMs, this.#transferCount), ...content };
+
+    this.#recentTransfers.push(transfer);
+    if (this.#recentTransfers.length > MAX_REMEMBERED_TRANSFERS) this.#recentTransfers.shift();
     return transfer;
   }
 
-  #overspend(): void {
-    const { random } = this.#lab;
-    const [from = '', to = ''] = shuffle(CHEATS, random);
-    const preferred = this.gateways.map((gateway) => gateway.preferred);
-    for (const one of this.ledger.processes.filter(
-      (it) => random() < (preferred.includes(it) ? 0.6 : 0.25),
-    )) {
-      const account = this.reports.get(one.name)?.accounts.find(({ name }) => name === from);
-      const [balance, share] = [account?.balance ?? 0, account?.shares[one.site] ?? 0];
-      const amount = pickOne([balance, Math.ceil(0.6 * balance), share, share + 1], random);
-      void this.pay(one.site, { from, to, amount: Math.max(1, amount) }, undefined, one);
-    }
+  /** Waits until all processes have the same entries, and returns the report of one process. */
+  async #waitForAgreement(): Promise<Report> {
+    const haveSameEntries = (processReports: readonly Report[]): boolean => {
+      const distinctHeads = new Set(processReports.map(formatChainHeads));
+      return distinctHeads.size === 1;
+    };
+    return this.#waitForReports('all processes of the ledger have the same entries', haveSameEntries);
   }
 
-  #repeat(): void {
-    const { random } = this.#lab;
-    if (this.#sent.length === 0) return;
-    const earlier = pickOne(this.#sent.slice(-pickOne([10, 200, SENT_KEPT], random)), random);
-    // Other content must not get ahead of an honest payment.
-    const gateway = this.#gatewayOf(earlier);
-    const mayDiffer = CHEATS.includes(earlier.from) || !gateway.open.includes(earlier);
-    const transfer = mayDiffer && random() < 0.3 ? { ...earlier, amount: earlier.amount + 1 } : earlier;
-    void gateway.pay([transfer], undefined, pickOne(gateway.processes, random));
+  /**
+   * Waits until the processes that respond have the same entries in two consecutive polls. It gives up silently after a
+   * few seconds.
+   */
+  async #waitBrieflyForStableEntries(): Promise<void> {
+    let previousHeads = '';
+    const checkStability = async (): Promise<true | null> => {
+      const responses = await Promise.all(this.ledger.processes.map((target) => target.report()));
+      const headsPerProcess = responses.filter((report) => report !== null).map(formatChainHeads);
+      const currentHeads = headsPerProcess[0] ?? '';
+
+      const haveSameEntries = headsPerProcess.every((heads) => heads === currentHeads);
+      const isStable = haveSameEntries && currentHeads === previousHeads;
+      previousHeads = currentHeads;
+      return isStable ? true : null;
+    };
+    await poll(checkStability, FINAL_AGREEMENT_POLL_TIMING);
   }
 
-  /** @returns a report, once all processes have the same entries */
-  async #untilAgreed(): Promise<Report> {
-    const headsOf = ({ sites }: Report): string => sites.map(({ hash }) => hash).join();
-    const isAgreed = (reports: readonly Report[]): boolean => new Set(reports.map(headsOf)).size === 1;
-    return this.#until('all processes of the ledger have the same entries', isAgreed);
+  /**
+   * Waits until no process reports an alarm about its archive. While a process cannot write its archive, old entries
+   * wait on the nodes, and an audit would lack them.
+   */
+  async #waitForArchives(): Promise<void> {
+    let responsesWithAlarm: readonly string[] = [];
+    const result = await this.#pollWithRecoveryLimit(async () => {
+      const responses = await Promise.all(this.ledger.processes.map((target) => target.ask('/health')));
+      responsesWithAlarm = responses.filter(hasAlarm);
+      return responsesWithAlarm.length === 0 ? true : null;
+    });
+
+    if (result === null)
+      throw new LimitExceededError(
+        "the ledger's alarms to end",
+        RECOVERY_LIMIT_MS,
+        responsesWithAlarm.join('; '),
+      );
   }
 
-  /** @throws LimitExceededError unless all processes give reports for which this holds */
-  async #until(
-    what: string,
-    holds: (reports: readonly Report[]) => boolean,
-    more = () => '',
+  /**
+   * Waits until all processes respond, and their reports meet a condition.
+   *
+   * @param description Describes the condition, for the error message.
+   * @param formatErrorPrefix Returns a text with which the details of the error message begin.
+   * @returns The report of the first process.
+   * @throws LimitExceededError if the condition is not met in time.
+   */
+  async #waitForReports(
+    description: string,
+    isConditionMet: (processReports: readonly Report[]) => boolean,
+    formatErrorPrefix = () => '',
   ): Promise<Report> {
     const { processes } = this.ledger;
-    const look = async (): Promise<Report | null> => {
-      const reports = (await Promise.all(processes.map((one) => this.#report(one)))).filter(
-        (one) => one !== null,
-      );
-      return reports.length === processes.length && holds(reports) ? (reports[0] ?? null) : null;
-    };
-    const { signal } = this.#lab;
-    const report = await poll(look, {
-      everyMs: 200,
-      budgetMs: RECOVERY_LIMIT_MS,
-      signal,
-      time: this.#clock.createStopwatch(this.#lab),
+    const firstReport = await this.#pollWithRecoveryLimit(async () => {
+      const responses = await Promise.all(processes.map((target) => this.#fetchAndRecordReport(target)));
+      const processReports = responses.filter((report) => report !== null);
+
+      const haveAllResponded = processReports.length === processes.length;
+      if (!haveAllResponded || !isConditionMet(processReports)) return null;
+      return processReports[0] ?? null;
     });
-    if (report !== null) return report;
-    const seen = await Promise.all(processes.map(async (one) => `${one.name} ${await one.ask('/health')}`));
-    throw new LimitExceededError(what, RECOVERY_LIMIT_MS, more() + seen.join('; '));
+    if (firstReport !== null) return firstReport;
+
+    const healthDescriptions = await Promise.all(
+      processes.map(async (target) => {
+        const health = await target.ask('/health');
+        return `${target.name} ${health}`;
+      }),
+    );
+    throw new LimitExceededError(
+      description,
+      RECOVERY_LIMIT_MS,
+      formatErrorPrefix() + healthDescriptions.join('; '),
+    );
   }
 
-  async #report(at: LedgerProcess, isFinal?: true): Promise<Report | null> {
-    const { name } = at;
-    const [{ history }, report] = [this.#lab, await at.report()];
-    if (report === null) return (this.reports.delete(name), null);
-    this.reports.set(name, report);
-    const accounts = report.accounts.map(
-      (one) => [one.name, one.balance, Math.min(...Object.values(one.shares))] as const,
-    );
-    history.add(
+  /** Repeats a check until it returns something other than null. Returns null if the time for a recovery has passed. */
+  #pollWithRecoveryLimit<T>(check: () => Promise<T | null>): Promise<T | null> {
+    return poll(check, {
+      everyMs: RECOVERY_POLL_INTERVAL_MS,
+      budgetMs: RECOVERY_LIMIT_MS,
+      signal: this.#lab.signal,
+      time: this.#clock.createStopwatch(this.#lab),
+    });
+  }
+
+  /** Fetches the balances from a process, and records them in the history. Returns null if there is no response. */
+  async #fetchAndRecordReport(
+    target: LedgerProcess,
+    options: { readonly isFinal?: true } = {},
+  ): Promise<Report | null> {
+    const report = await target.report();
+    if (report === null) {
+      this.reports.delete(target.name);
+      return null;
+    }
+    this.reports.set(target.name, report);
+
+    const accounts = report.accounts.map(({ name, balance, shares }) => {
+      const smallestShare = Math.min(...Object.values(shares));
+      return [name, balance, smallestShare] as const;
+    });
+    this.#lab.history.add(
       LEDGER.balances.createOp({
-        process: name,
+        process: target.name,
         status: report.status,
         accounts,
         isConsistent: report.is_consistent,
-        isFinal,
+        isFinal: options.isFinal,
       }),
     );
     return report;
   }
 
-  #gatewayOf({ id }: Transfer): Gateway {
-    const gateway = this.gateways.find(({ site }) => site === partsOf(id).site);
+  /** Exports the ledger's entries, and records all decided transfers and the result of the ledger's own audit. */
+  async #recordExportedTransfers(): Promise<void> {
+    const { history } = this.#lab;
+
+    // The ledger's command `find` audits the exported files, and prints each outcome as one line of JSON.
+    const exportPaths = await this.ledger.export();
+    const { exitCode, output } = await this.ledger.run(['find', ...exportPaths]);
+    const transfers = output
+      .split('\n')
+      .map((line) => Recorded.safeParse(parseJsonOrText(line)).data)
+      .filter((transfer) => transfer !== undefined);
+
+    for (let start = 0; start < transfers.length; start += TRANSFERS_PER_EVENT) {
+      const page = transfers.slice(start, start + TRANSFERS_PER_EVENT);
+      history.add(LEDGER.recorded.createOp(page));
+    }
+
+    const problem = exitCode === 0 ? null : getLogTail(output);
+    history.add(LEDGER.audit.createOp({ problem }));
+  }
+
+  /** Returns the gateway to the site that the transfer's id names. */
+  #getGateway({ id }: Transfer): Gateway {
+    const { site } = partsOf(id);
+    const gateway = this.gateways.find((candidate) => candidate.site === site);
     if (gateway === undefined) throw new RangeError(`no site decides ${id}`);
     return gateway;
   }
+}
+
+function canTakePayments(gateway: Gateway): boolean {
+  return gateway.open.length < MAX_PENDING_TRANSFERS;
+}
+
+/** Returns whether a process serves requests and reaches all sites. A site that it cannot reach is marked `frozen`. */
+function isHealthy(report: Report): boolean {
+  return report.status === 'serving' && report.sites.every((site) => !site.frozen);
+}
+
+/** Joins the hashes of the latest entries of all sites. Processes with the same result have the same entries. */
+function formatChainHeads(report: Report): string {
+  return report.sites.map(({ hash }) => hash).join();
+}
+
+/** Returns whether the text of a response to `GET /health` is a JSON object with an alarm. */
+function hasAlarm(responseText: string): boolean {
+  const body = parseJsonOrText(responseText);
+  return typeof body === 'object' && body !== null && 'alarm' in body;
 }

@@ -1,14 +1,26 @@
-/** The faults of a ledger process. A step names the node beside the process, and the process is healed afterwards. */
+/**
+ * Defines the faults that a scenario can inject into a process of the ledger, our sample payment system. A scenario's
+ * step selects the process by naming the process's home node (see ./layout.ts). The fault is healed when the step ends.
+ */
 import { z } from 'zod';
 import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
 import type { Payers } from './payers.ts';
 import type { LedgerProcess } from './process.ts';
 
 interface ProcessFault {
+  /** The schemas of the options that a step can give this fault. */
   readonly fields: z.ZodRawShape;
-  /** Why the fault is impossible on the lab's machine, where the processes run even if the nodes are containers. */
+  /**
+   * Explains why the fault is impossible on this machine, or is null if the fault is possible. The ledger's processes
+   * run directly on this machine, even if the nodes are containers.
+   */
   readonly unsupportedReason: string | null;
-  /** @returns the checks that prove the fault, if a call that succeeds is not proof enough */
+  /**
+   * Injects the fault.
+   *
+   * @param fields The options that the step has given.
+   * @returns The checks that prove that the fault took effect, or nothing if a successful call is proof enough.
+   */
   inject(
     payers: Payers,
     target: LedgerProcess,
@@ -17,7 +29,8 @@ interface ProcessFault {
   heal(payers: Payers, target: LedgerProcess): Promise<void>;
 }
 
-const JumpMs = z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by this much');
+const MS_PER_DAY = 86_400_000;
+const ClockJumpMs = z.int().min(-MS_PER_DAY).max(MS_PER_DAY).describe('the wall clock jumps by this much');
 
 export const PROCESS_FAULTS = {
   'kill-ledger': {
@@ -29,6 +42,7 @@ export const PROCESS_FAULTS = {
       await target.waitUntilResponding();
     },
   },
+
   'freeze-ledger': {
     fields: {},
     unsupportedReason:
@@ -38,22 +52,27 @@ export const PROCESS_FAULTS = {
     inject: (payers, target) => payers.stop(target, 'frozen'),
     heal: (payers, target) => payers.resume(target),
   },
+
   'shift-ledger-clock': {
-    fields: { jumpMs: JumpMs },
+    fields: { jumpMs: ClockJumpMs },
     unsupportedReason: null,
     async inject(payers, target, fields) {
-      const jumpMs = JumpMs.parse(fields['jumpMs']);
+      const jumpMs = ClockJumpMs.parse(fields['jumpMs']);
       payers.recordState(target, 'wrong-clock');
-      const earliestMs = Date.now() + jumpMs;
+
+      const earliestExpectedMs = Date.now() + jumpMs;
       const reportedMs = await target.shiftClock(jumpMs);
-      const holds = earliestMs <= reportedMs && reportedMs <= Date.now() + jumpMs;
-      return [{ claim: `${target.name} reads a time that is shifted by ${jumpMs} ms`, holds }];
+      const latestExpectedMs = Date.now() + jumpMs;
+
+      const isShifted = earliestExpectedMs <= reportedMs && reportedMs <= latestExpectedMs;
+      return [{ claim: `${target.name} reads a time that is shifted by ${jumpMs} ms`, holds: isShifted }];
     },
     async heal(payers, target) {
       await target.shiftClock(0);
       payers.recordState(target, 'started');
     },
   },
+
   'fill-ledger-disk': {
     fields: {},
     unsupportedReason:
@@ -70,6 +89,7 @@ export const PROCESS_FAULTS = {
 
 export type ProcessFaultName = keyof typeof PROCESS_FAULTS;
 
+/** Returns the fault that a scenario's action names, or null if the action is not one of these faults. */
 export function findProcessFault(action: string): ProcessFault | null {
   return Object.hasOwn(PROCESS_FAULTS, action) ? PROCESS_FAULTS[action as ProcessFaultName] : null;
 }

@@ -1,4 +1,10 @@
-/** The ledger (ledger/README.md) on a cluster of real nodes: its files, its commands, and its processes' links. */
+/**
+ * Runs the ledger, our sample payment system (see ledger/README.md), on a cluster of real nodes. The class `Ledger`
+ * creates the ledger's files, starts its processes, and runs its commands.
+ *
+ * Each site of the ledger has a few processes, and a few witnesses, which are the nodes that vote on its payments.
+ * ./layout.ts defines where they run.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -15,46 +21,72 @@ export interface LedgerOptions {
   readonly cluster: {
     readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
-    /** `authority`: of the nodes' TLS certificate, PEM */
+    /** The hardened set-up, in which the nodes use TLS. `caCertificate` is their certificate authority, as PEM. */
     readonly bank?: { readonly caCertificate: string } | null;
   };
-  /** by account: its centavos, which the sites share equally */
+  /** The initial balance of each account in centavos, by the account's name. The sites get equal shares of it. */
   readonly issued: Readonly<Record<string, number>>;
-  /** default: the ledger's own */
+  /** The number of operations between two checkpoints. If it is omitted, the ledger uses its own default. */
   readonly checkpointEvery?: number;
-  /** default: this checkout's ledger/main.ts */
+  /** The path of the ledger's main module. The default is ledger/main.ts of this repository. */
   readonly program?: string | undefined;
-  /** see `ProcessOptions`; default false */
+  /** Whether the processes get a low CPU priority, so that they do not starve the nodes. The default is false. */
   readonly hasLowPriority?: boolean;
   readonly signal?: AbortSignal;
-  /** called for each process that exits unexpectedly */
+  /** Is called for each process that exits unexpectedly. */
   readonly died?: (death: Death) => void;
 }
 
-const PROGRAM = fileURLToPath(new URL('../../ledger/main.ts', import.meta.url));
-const OUTPUT_BYTES_MAX = 2 ** 30;
-const SILENCE = { silence: 'both' } as const;
+interface CommandResult {
+  /** The exit code, or null if a signal has ended the command. */
+  readonly exitCode: number | null;
+  /** The standard output. If the command has failed, the standard error follows. */
+  readonly output: string;
+}
+
+/**
+ * The connection from one process to one node. It goes through a proxy, because a restarted node may have a different
+ * port, and because a partition of the nodes must affect the processes too.
+ */
+interface NodeLink {
+  /** The process's home node, whose network connectivity the process shares. */
+  readonly homeNodeName: string;
+  readonly targetNodeName: string;
+  readonly proxy: TcpProxy;
+}
+
+const DEFAULT_PROGRAM = fileURLToPath(new URL('../../ledger/main.ts', import.meta.url));
+const MAX_OUTPUT_BYTES = 2 ** 30;
+/** The fault of a proxy that forwards no data in either direction. */
+const BLOCK_ALL_TRAFFIC = { silence: 'both' } as const;
+/** The permissions of a file that only its owner may read and write. */
+const OWNER_ONLY_FILE_MODE = 0o600;
 
 export class Ledger {
-  /** has a directory for each site and for the operator, and the logs */
+  /** A temporary directory with the log files, and with a subdirectory for each site and for the operator. */
   readonly directory = makeScratchDirectory('ledger');
   readonly layout: LedgerLayout;
-  /** in the order of the layout, and then those that were added */
+  /** The processes in the order of the layout, followed by the processes that were added later. */
   readonly processes: LedgerProcess[] = [];
   readonly #options: LedgerOptions;
-  /** A restarted node may have another port, and a cut must reach the processes too. */
-  readonly #links: { readonly from: string; readonly to: string; readonly proxy: TcpProxy }[] = [];
+  readonly #links: NodeLink[] = [];
 
   private constructor(options: LedgerOptions) {
     this.#options = options;
     this.layout = layoutOf(options.cluster.nodes.map(({ name }) => name));
   }
 
-  /** Resolves when every process serves. Cleans up if it fails. @throws NodeStartError, or the signal's reason */
+  /**
+   * Creates and starts a ledger. The promise resolves when every process serves requests. After a failure, the
+   * processes and the files are removed.
+   *
+   * @throws NodeStartError if the ledger does not start, or the signal's reason if the signal is aborted.
+   */
   static async start(options: LedgerOptions): Promise<Ledger> {
     const ledger = new Ledger(options);
     try {
-      await ledger.#open();
+      await ledger.#initialize();
+      await ledger.#startProcesses();
       return ledger;
     } catch (error) {
       await ledger.close();
@@ -62,121 +94,177 @@ export class Ledger {
     }
   }
 
-  /** A further process, which does not run yet. */
-  async add(placed: Placed, nodes: readonly string[]): Promise<LedgerProcess> {
-    const { program = PROGRAM, died, hasLowPriority = false } = this.#options;
-    const { name, site, home } = placed;
+  /**
+   * Adds a process, but does not start it.
+   *
+   * @param nodeNames The nodes to which the process connects.
+   */
+  async add(placement: Placed, nodeNames: readonly string[]): Promise<LedgerProcess> {
+    const { program = DEFAULT_PROGRAM, hasLowPriority = false } = this.#options;
+    const { name, site } = placement;
+
     const [port = 0] = await reserveFreePorts(1);
-    const urls = await Promise.all(nodes.map((node) => this.#link(home, node)));
-    const own = path.join(this.directory, site);
-    const args = [program, 'serve', '--dir', own, '--site', site, '--port', String(port), '--nodes', ...urls];
-    const added = new LedgerProcess({
-      ...placed,
+    const nodeUrls = await Promise.all(
+      nodeNames.map((nodeName) => this.#createLink(placement.home, nodeName)),
+    );
+    const siteDirectory = path.join(this.directory, site);
+    const serveArgs = [
+      'serve',
+      '--dir',
+      siteDirectory,
+      '--site',
+      site,
+      '--port',
+      String(port),
+      '--nodes',
+      ...nodeUrls,
+    ];
+
+    const newProcess = new LedgerProcess({
+      ...placement,
       port,
-      died,
+      died: this.#options.died,
       hasLowPriority,
-      args: [...args, ...this.#tokenArgs],
+      args: [program, ...serveArgs, ...this.#nodeTokenArgs],
       env: this.#env,
-      token: readFileSync(path.join(own, 'token'), 'utf8').trim(),
+      token: readFileSync(path.join(siteDirectory, 'token'), 'utf8').trim(),
       logFile: path.join(this.directory, `${name}.log`),
     });
-    this.processes.push(added);
-    return added;
+    this.processes.push(newProcess);
+    return newProcess;
   }
 
-  /** Silences the links from each process to the nodes that its home is cut off from, and heals the others. */
-  cut(areApart: (a: string, b: string) => boolean): void {
-    for (const { from, to, proxy } of this.#links) proxy[areApart(from, to) ? 'impose' : 'lift'](SILENCE);
+  /** Blocks the links from each process to the nodes that its home node is cut off from, and opens all other links. */
+  cut(arePartitioned: (nodeA: string, nodeB: string) => boolean): void {
+    for (const { homeNodeName, targetNodeName, proxy } of this.#links) {
+      if (arePartitioned(homeNodeName, targetNodeName)) proxy.impose(BLOCK_ALL_TRAFFIC);
+      else proxy.lift(BLOCK_ALL_TRAFFIC);
+    }
   }
 
-  /** Writes an export of each site to a file. @returns the sources of an audit */
+  /**
+   * Writes the recent entries of each site's hash chain to a file.
+   *
+   * @returns The paths that an audit must read, which are these files and the sites' archives of older entries.
+   */
   async export(): Promise<readonly string[]> {
-    const sources = Array.from(
-      Map.groupBy(this.processes, ({ site }) => site),
-      async ([site, processes]) => {
-        const [file, archive] = [
-          path.join(this.directory, `${site}.jsonl`),
-          path.join(this.directory, site, 'archive'),
-        ];
-        const answers = await Promise.all(processes.map((one) => one.ask('/export')));
-        writeFileSync(file, answers.find((text) => text.startsWith('{"payload"')) ?? '');
-        return existsSync(archive) ? [file, archive] : [file];
-      },
+    const processesBySite = Map.groupBy(this.processes, ({ site }) => site);
+    const pathsPerSite = await Promise.all(
+      [...processesBySite].map(([site, siteProcesses]) => this.#exportSite(site, siteProcesses)),
     );
-    return (await Promise.all(sources)).flat();
+    return pathsPerSite.flat();
   }
 
-  /** Runs a command of the ledger, such as `['receipt', '-']`. @param party whose directory it gets */
-  run(
-    words: readonly string[],
-    input = '',
-    party = 'operator',
-  ): Promise<{ readonly exitCode: number | null; readonly output: string }> {
-    const { program = PROGRAM } = this.#options;
+  /**
+   * Runs a command of the ledger's command-line tool.
+   *
+   * @param commandArgs The command and its arguments, such as `['receipt', '-']`.
+   * @param input The text for the command's standard input.
+   * @param subdirectory The directory whose files and key the command uses: `operator`, or the name of a site.
+   */
+  run(commandArgs: readonly string[], input = '', subdirectory = 'operator'): Promise<CommandResult> {
+    const { program = DEFAULT_PROGRAM } = this.#options;
     return new Promise((resolve) => {
-      const args = [program, ...words, '--dir', path.join(this.directory, party)];
-      const options = { maxBuffer: OUTPUT_BYTES_MAX, env: this.#env };
-      const child = execFile(process.execPath, args, options, (error, stdout, stderr) =>
-        resolve({ exitCode: child.exitCode, output: error === null ? stdout : stdout + stderr }),
-      );
-      child.stdin?.on('error', () => undefined).end(input);
+      const args = [program, ...commandArgs, '--dir', path.join(this.directory, subdirectory)];
+      const options = { maxBuffer: MAX_OUTPUT_BYTES, env: this.#env };
+      const child = execFile(process.execPath, args, options, (error, stdout, stderr) => {
+        const output = error === null ? stdout : stdout + stderr;
+        resolve({ exitCode: child.exitCode, output });
+      });
+
+      // Writing the input fails if the command exits without reading it, which is not an error.
+      child.stdin?.on('error', () => undefined);
+      child.stdin?.end(input);
     });
   }
 
-  /** Idempotent. */
+  /** Kills the processes and removes all files. This method may be called more than once. */
   async close(): Promise<void> {
-    await Promise.all(this.processes.map((one) => one.kill()));
+    await Promise.all(this.processes.map((ledgerProcess) => ledgerProcess.kill()));
     await Promise.all(this.#links.map(({ proxy }) => proxy.close()));
     removeLabDirectory(this.directory);
   }
 
-  async #open(): Promise<void> {
-    const { cluster, issued, checkpointEvery, signal } = this.#options;
-    const { witnesses, processes } = this.layout;
-    writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', { mode: 0o600 });
+  /** Writes the credentials for the nodes, and runs the command `init`, which creates the ledger's directories. */
+  async #initialize(): Promise<void> {
+    const { cluster, checkpointEvery, signal } = this.#options;
+    writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', {
+      mode: OWNER_ONLY_FILE_MODE,
+    });
     writeFileSync(path.join(this.directory, 'ca.pem'), cluster.bank?.caCertificate ?? '');
-    const sites = Object.entries(witnesses).map(
-      ([site, nodes]) => `${site}=${nodes.map((one) => this.#node(one).url).join()}`,
+
+    const siteArgs = Object.entries(this.layout.witnesses).map(([site, witnessNames]) => {
+      const witnessUrls = witnessNames.map((name) => this.#getNodeUrl(name));
+      return `${site}=${witnessUrls.join()}`;
+    });
+    const accountArgs = Object.entries(this.#options.issued).map((nameAndBalance) =>
+      nameAndBalance.join('='),
     );
-    const accounts = Object.entries(issued).map((pair) => pair.join('='));
-    const words = ['init', '--sites', ...sites, '--accounts', ...accounts];
-    if (checkpointEvery !== undefined) words.push('--checkpoint-every', String(checkpointEvery));
-    const { exitCode, output } = await this.run([...words, ...this.#tokenArgs], '', '.');
+    const initArgs = ['init', '--sites', ...siteArgs, '--accounts', ...accountArgs];
+    if (checkpointEvery !== undefined) initArgs.push('--checkpoint-every', String(checkpointEvery));
+
+    // Unlike the other commands, `init` takes the parent of the sites' directories.
+    const { exitCode, output } = await this.run([...initArgs, ...this.#nodeTokenArgs], '', '.');
     signal?.throwIfAborted();
     if (exitCode !== 0) throw new NodeStartError('the ledger', 'init failed', output);
-    for (const placed of processes) await this.add(placed, witnesses[placed.site] ?? []);
-    await waitForAll(this.processes.map((one) => one.start()));
-    await waitForAll(this.processes.map((one) => one.untilServing(signal)));
   }
 
-  /** @returns its URL */
-  async #link(from: string, to: string): Promise<string> {
+  async #startProcesses(): Promise<void> {
+    for (const placement of this.layout.processes) {
+      const witnessNames = this.layout.witnesses[placement.site] ?? [];
+      await this.add(placement, witnessNames);
+    }
+
+    const { signal } = this.#options;
+    await waitForAll(this.processes.map((ledgerProcess) => ledgerProcess.start()));
+    await waitForAll(this.processes.map((ledgerProcess) => ledgerProcess.untilServing(signal)));
+  }
+
+  /** Writes one site's export to a file. Returns the path of that file, and of the site's archive if there is one. */
+  async #exportSite(site: string, siteProcesses: readonly LedgerProcess[]): Promise<readonly string[]> {
+    const exportFile = path.join(this.directory, `${site}.jsonl`);
+    const archiveDirectory = path.join(this.directory, site, 'archive');
+
+    // Some processes may be down or may respond with an error, so the first valid export is used.
+    const responses = await Promise.all(siteProcesses.map((siteProcess) => siteProcess.ask('/export')));
+    const validExport = responses.find((text) => text.startsWith('{"payload"'));
+    writeFileSync(exportFile, validExport ?? '');
+
+    return existsSync(archiveDirectory) ? [exportFile, archiveDirectory] : [exportFile];
+  }
+
+  /** Starts a proxy to the target node, and returns the URL at which a process reaches that node through the proxy. */
+  async #createLink(homeNodeName: string, targetNodeName: string): Promise<string> {
     const proxy = new TcpProxy(() => {
-      const { hostname: host, port } = new URL(this.#node(to).url);
-      return { host, port: Number(port) };
+      const nodeUrl = new URL(this.#getNodeUrl(targetNodeName));
+      return { host: nodeUrl.hostname, port: Number(nodeUrl.port) };
     });
-    this.#links.push({ from, to, proxy });
-    return `${this.#options.cluster.bank ? 'https' : 'http'}://127.0.0.1:${await proxy.listen()}`;
+    this.#links.push({ homeNodeName, targetNodeName, proxy });
+
+    const scheme = this.#options.cluster.bank ? 'https' : 'http';
+    const proxyPort = await proxy.listen();
+    return `${scheme}://127.0.0.1:${proxyPort}`;
   }
 
-  #node(name: string): Pick<LatticeNode, 'url'> {
-    const node = this.#options.cluster.nodes.find((one) => one.name === name);
+  #getNodeUrl(name: string): string {
+    const node = this.#options.cluster.nodes.find((candidate) => candidate.name === name);
     if (node === undefined) throw new RangeError(`there is no node ${name}`);
-    return node;
+    return node.url;
   }
 
-  get #tokenArgs(): readonly string[] {
+  /** The arguments that give a command of the ledger the token for the nodes' API. */
+  get #nodeTokenArgs(): readonly string[] {
     return ['--lattice-token-file', path.join(this.directory, 'lattice.token')];
   }
 
+  /** The environment of the ledger's processes and commands. */
   get #env(): NodeJS.ProcessEnv {
-    const { bank } = this.#options.cluster;
-    // `init` fills the cache, which halves the start of each process.
-    const cache = { NODE_COMPILE_CACHE: path.join(this.directory, 'compiled') };
-    return {
+    // The command `init` fills the compile cache, which halves the start-up time of each process.
+    const env: NodeJS.ProcessEnv = {
       ...process.env,
-      ...cache,
-      ...(bank && { NODE_EXTRA_CA_CERTS: path.join(this.directory, 'ca.pem') }),
+      NODE_COMPILE_CACHE: path.join(this.directory, 'compiled'),
     };
+    if (this.#options.cluster.bank) env.NODE_EXTRA_CA_CERTS = path.join(this.directory, 'ca.pem');
+    return env;
   }
 }

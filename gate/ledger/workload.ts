@@ -1,11 +1,25 @@
-/** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
+/**
+ * Defines the workload `ledger`, which tests our sample payment system (see ledger/README.md) under faults. Two sites
+ * of the ledger run on the cluster's nodes, and clients pay at both sites. The workload runs only in scenarios that
+ * list `ledger` among their claims.
+ *
+ * This is the main file of the folder. Read ./layout.ts next for where the ledger runs, ./payers.ts for the clients,
+ * and ./checkers.ts for what is checked.
+ */
 import {
   createEvidence,
   FAULT_EVENT,
   createOutcomeLane,
   ScenarioUnsupportedError,
 } from 'aethel-chaos/plugin';
-import type { RunClaims, TargetWorkload } from 'aethel-chaos/plugin';
+import type {
+  Op,
+  RunClaims,
+  RunContext,
+  Schedule,
+  TargetWorkload,
+  WorkloadClients,
+} from 'aethel-chaos/plugin';
 import { type GateContext, getOrCreateContext } from '../context.ts';
 import { OptInClaim } from '../settings.ts';
 import { waitForMoreWrites } from '../steps.ts';
@@ -17,106 +31,173 @@ import { Pauses } from './pauses.ts';
 import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 
-/** @param program default: this checkout's ledger */
+/**
+ * The history records a fault when the fault is fully active, which may be after its first effect. The measurement of
+ * pauses therefore begins this long before the recorded time.
+ */
+const FAULT_RECORDING_DELAY_MS = 1_000;
+
+/** The evidence for a fault includes the number of dropped packets, but the faults of a process drop none. */
+const NO_DROPPED_PACKETS = { count: 0, bytes: 0 };
+
+/** The state of the workload while the ledger is running. */
+interface LedgerSession {
+  readonly payers: Payers;
+  /** Records how long the faults since the previous call have interrupted the payments. */
+  readonly recordPauses: () => void;
+}
+
+/** @param program The path of the ledger's main module. The default is ledger/main.ts of this repository. */
 export function ledgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
     claims: { ledger: OptInClaim },
     actions: PROCESS_FAULTS,
     createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
+    // A lane is a row in the timeline of a run's report.
     lanes: [createOutcomeLane(PAY.f)],
-    open(lab, schedule) {
-      const context = getOrCreateContext(lab, schedule);
-      const isClaimed = [schedule, ...(schedule.chapters ?? [])].some(({ claims }) => 'ledger' in claims);
-      const homes = isClaimed ? layoutOf(schedule.nodes).processes.map(({ home }) => home) : [];
-      let running: { readonly payers: Payers; readonly measure: () => void } | undefined;
-      const begin = async ({ claims }: { readonly claims: RunClaims }): Promise<void> => {
-        if (!('ledger' in claims)) return;
-        const why = whyNoLedger(context);
-        if (why !== null) throw new ScenarioUnsupportedError(why);
-        const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
-        for (const one of payers.ledger.processes) context.sampledProcesses.add(one);
-        running = { payers, measure: measurePauses(context, payers) };
-        await waitForMoreWrites(context, context.members);
-      };
-      const end = async (isWhole: boolean): Promise<void> => {
-        await (isWhole ? running?.payers.finish() : running?.payers.readLast());
-        await running?.payers.close();
-        running = undefined;
-      };
-      return {
-        start: () => begin(schedule),
-        beginChapter: begin,
-        endChapter: () => end(true),
-        findAction({ action, nodes, fields }) {
-          const fault = findProcessFault(action);
-          if (fault === null) return null;
-          const isPossible = nodes.every((node) => homes.includes(node));
-          return {
-            unsupportedReason: isPossible
-              ? (whyNoLedger(context) ?? fault.unsupportedReason)
-              : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
-            async perform(hold) {
-              const payers = running?.payers;
-              if (payers === undefined) return hold();
-
-              const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.home));
-              try {
-                for (const target of targets) {
-                  const checks = await fault.inject(payers, target, fields);
-                  if (checks !== undefined)
-                    lab.recordProof(`${action}: in effect`, createEvidence(checks, { count: 0, bytes: 0 }));
-                }
-                await hold();
-              } finally {
-                await Promise.all(targets.map((target) => fault.heal(payers, target)));
-              }
-            },
-          };
-        },
-        async recover() {
-          if (running === undefined) return;
-          await replaceWipedWitnesses(context, running.payers.ledger);
-          await running.payers.recover();
-          running.measure();
-        },
-        readFinal: end,
-        close: async () => running?.payers.close(),
-      };
-    },
+    open: (lab, schedule) => createLedgerClients(lab, schedule, program),
   };
 }
 
-function whyNoLedger({ cluster: { backend, nodes } }: GateContext): string | null {
-  return backend !== 'simulated' && nodes.length >= LEDGER_NODES_MIN
-    ? null
-    : 'the ledger needs five real nodes';
+/**
+ * Creates the workload's clients for one run. If several scenarios share a cluster, each scenario is one "chapter" of
+ * the run, and each chapter that has the claim `ledger` gets a new ledger.
+ */
+function createLedgerClients(
+  lab: RunContext,
+  schedule: Schedule,
+  program: string | undefined,
+): WorkloadClients {
+  const context = getOrCreateContext(lab, schedule);
+  const homeNodeNames = listHomeNodes(schedule);
+  /** This is null while no ledger is running. */
+  let session: LedgerSession | null = null;
+
+  const startLedgerIfClaimed = async (claims: RunClaims): Promise<void> => {
+    if (!('ledger' in claims)) return;
+    const clusterProblem = explainUnsuitableCluster(context);
+    if (clusterProblem !== null) throw new ScenarioUnsupportedError(clusterProblem);
+
+    const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
+    for (const ledgerProcess of payers.ledger.processes) context.sampledProcesses.add(ledgerProcess);
+    session = { payers, recordPauses: startMeasuringPauses(context, payers) };
+    await waitForMoreWrites(context, context.members);
+  };
+
+  /** Reads the ledger's final state, and stops the ledger. `isRunComplete` is false if the run has ended early. */
+  const stopLedger = async (isRunComplete: boolean): Promise<void> => {
+    await (isRunComplete ? session?.payers.finish() : session?.payers.readLast());
+    await session?.payers.close();
+    session = null;
+  };
+
+  return {
+    start: () => startLedgerIfClaimed(schedule.claims),
+    beginChapter: (chapter) => startLedgerIfClaimed(chapter.claims),
+    endChapter: () => stopLedger(true),
+
+    findAction({ action, nodes, fields }) {
+      const fault = findProcessFault(action);
+      if (fault === null) return null;
+
+      const hasProcessAtEachNode = nodes.every((node) => homeNodeNames.includes(node));
+      const unsupportedReason = hasProcessAtEachNode
+        ? (explainUnsuitableCluster(context) ?? fault.unsupportedReason)
+        : `${action} needs the claim \`ledger\`, and one of node1 to node4`;
+
+      /** Injects the fault into the processes at the given nodes, and heals them when the step's duration is over. */
+      const perform = async (waitForStepDuration: () => Promise<void>): Promise<void> => {
+        if (session === null) return waitForStepDuration();
+
+        const { payers } = session;
+        const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.home));
+        try {
+          for (const target of targets) {
+            const checks = await fault.inject(payers, target, fields);
+            if (checks !== undefined)
+              lab.recordProof(`${action}: in effect`, createEvidence(checks, NO_DROPPED_PACKETS));
+          }
+          await waitForStepDuration();
+        } finally {
+          await Promise.all(targets.map((target) => fault.heal(payers, target)));
+        }
+      };
+      return { unsupportedReason, perform };
+    },
+
+    async recover() {
+      if (session === null) return;
+      await replaceWipedWitnesses(context, session.payers.ledger);
+      await session.payers.recover();
+      session.recordPauses();
+    },
+
+    readFinal: stopLedger,
+    close: async () => session?.payers.close(),
+  };
 }
 
-/** @returns a function that ends a round: it records each site's longest pause since the round's first failure */
-function measurePauses({ history, recordMeasurement }: GateContext, { gateways }: Payers): () => void {
-  const pauses = new Pauses();
-  let [from, failures] = [Infinity, [] as string[]];
+/** Lists the nodes by which a step can select a process of the ledger. It is empty if the run has no ledger. */
+function listHomeNodes(schedule: Schedule): readonly string[] {
+  const scenarios = [schedule, ...(schedule.chapters ?? [])];
+  const usesLedger = scenarios.some(({ claims }) => 'ledger' in claims);
+  if (!usesLedger) return [];
+
+  return layoutOf(schedule.nodes).processes.map((placement) => placement.home);
+}
+
+/** Explains why the ledger cannot run on this cluster. Returns null if it can. */
+function explainUnsuitableCluster({ cluster }: GateContext): string | null {
+  const hasEnoughRealNodes = cluster.backend !== 'simulated' && cluster.nodes.length >= LEDGER_NODES_MIN;
+  return hasEnoughRealNodes ? null : 'the ledger needs five real nodes';
+}
+
+/**
+ * Starts to track the failures and the pauses between settled payments.
+ *
+ * @returns The function to call after each recovery. It records each site's longest pause since the first failure that
+ *   followed the previous call.
+ */
+function startMeasuringPauses(context: GateContext, payers: Payers): () => void {
+  const { history, recordMeasurement } = context;
+  const pauseTracker = new Pauses();
+  let measuredFrom = Infinity;
+  let failureDescriptions: string[] = [];
+
   history.addListener((op) => {
-    pauses.add(op);
-    if (LEDGER.process.is(op) && op.value.state !== 'started')
-      failures.push(`${op.value.name} ${op.value.state}`);
-    else if (!FAULT_EVENT.is(op) || op.value.phase !== 'begun') return;
-    else failures.push([op.value.label, ...(op.value.spec.isolated ?? op.value.nodes)].join(' '));
-    // A fault is recorded when it is in force, which may be after its first effect.
-    from = Math.min(from, op.time - 1_000);
+    pauseTracker.add(op);
+
+    const description = describeFailure(op);
+    if (description === null) return;
+    failureDescriptions.push(description);
+    measuredFrom = Math.min(measuredFrom, op.time - FAULT_RECORDING_DELAY_MS);
   });
+
   return () => {
-    for (const { site } of failures.length > 0 ? gateways : []) {
-      const ms = pauses.longestMs(site, from, history.now());
+    if (failureDescriptions.length === 0) return;
+
+    for (const { site } of payers.gateways) {
       recordMeasurement({
-        what: `longest pause at ${site}: ${failures.join(', ')}`,
-        from,
-        ms,
+        what: `longest pause at ${site}: ${failureDescriptions.join(', ')}`,
+        from: measuredFrom,
+        ms: pauseTracker.longestMs(site, measuredFrom, history.now()),
         budgetMs: null,
         round: 0,
       });
     }
-    [from, failures] = [Infinity, []];
+    measuredFrom = Infinity;
+    failureDescriptions = [];
   };
+}
+
+/** Describes the failure of a process or of nodes that begins with this operation. Returns null if none begins. */
+function describeFailure(op: Op): string | null {
+  if (LEDGER.process.is(op) && op.value.state !== 'started') return `${op.value.name} ${op.value.state}`;
+
+  if (FAULT_EVENT.is(op) && op.value.phase === 'begun') {
+    const affectedNodes = op.value.spec.isolated ?? op.value.nodes;
+    return [op.value.label, ...affectedNodes].join(' ');
+  }
+  return null;
 }

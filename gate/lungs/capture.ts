@@ -1,70 +1,154 @@
 /**
- * Reads what tcpdump wrote (pcap, Ethernet, IPv4). Each direction of a TCP connection becomes one piece again, so that
- * a text is found even where it begins in one packet and ends in the next.
+ * Parses captured network traffic, and searches that traffic for anything that an eavesdropper could learn. Tests use
+ * this to check that the traffic between members is really encrypted.
+ *
+ * The input is the output of tcpdump, which is a pcap file with Ethernet frames and IPv4 packets. The packets of each
+ * direction of a TCP connection are joined again, so that a text is found even if it spans two packets.
  */
 import { publicKeyOf } from '../../node/protocol/ids.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 
-interface Flow {
-  readonly ports: readonly [from: number, to: number];
+/** The payload that was sent in one direction of one TCP connection. */
+interface TcpFlow {
+  readonly ports: readonly [source: number, destination: number];
   readonly bytes: Buffer;
 }
 
-const FILE_HEADER_BYTES = 24;
-const PACKET_HEADER_BYTES = 16;
-const ETHERNET_BYTES = 14;
-const IPV4 = 0x0800;
-const TCP = 6;
-
-/** @param capture may end in the middle of a packet */
-export function flowsIn(capture: Buffer): readonly Flow[] {
-  const flows = new Map<string, { readonly ports: Flow['ports']; readonly pieces: Buffer[] }>();
-  for (const packet of packetsIn(capture)) {
-    if (packet.length < ETHERNET_BYTES + 40 || packet.readUInt16BE(12) !== IPV4) continue;
-    const ip = packet.subarray(ETHERNET_BYTES);
-    if (ip.readUInt8(9) !== TCP) continue;
-    const tcp = ip.subarray(4 * (ip.readUInt8() & 15), ip.readUInt16BE(2));
-    const ports = [tcp.readUInt16BE(), tcp.readUInt16BE(2)] as const;
-    const key = `${ip.toString('hex', 12, 20)} ${ports.join(' ')}`;
-    const flow = flows.get(key) ?? { ports, pieces: [] };
-    flow.pieces.push(tcp.subarray(4 * (tcp.readUInt8(12) >> 4)));
-    flows.set(key, flow);
-  }
-  return [...flows.values()].map(({ ports, pieces }) => ({ ports, bytes: Buffer.concat(pieces) }));
+/** One packet of a flow. */
+interface TcpSegment {
+  /** Identifies the flow by its addresses and ports. */
+  readonly flowKey: string;
+  readonly ports: TcpFlow['ports'];
+  readonly payload: Buffer;
 }
 
-function* packetsIn(capture: Buffer): Generator<Buffer, void, undefined> {
-  for (let at = FILE_HEADER_BYTES; at + PACKET_HEADER_BYTES <= capture.length;) {
-    const from = at + PACKET_HEADER_BYTES;
-    at = from + capture.readUInt32LE(at + 8);
-    if (at <= capture.length) yield capture.subarray(from, at);
+// The sizes and offsets of the headers, in bytes.
+const PCAP = { fileHeaderBytes: 24, packetHeaderBytes: 16, capturedLengthOffset: 8 };
+const ETHERNET = { headerBytes: 14, typeOffset: 12 };
+const IP = {
+  minHeaderBytes: 20,
+  totalLengthOffset: 2,
+  protocolOffset: 9,
+  addressesStart: 12,
+  addressesEnd: 20,
+};
+const TCP = { minHeaderBytes: 20, sourcePortOffset: 0, destinationPortOffset: 2, headerLengthOffset: 12 };
+
+const ETHERNET_TYPE_IPV4 = 0x0800;
+const IP_PROTOCOL_TCP = 6;
+/** IP and TCP state the lengths of their headers in words of this size. */
+const BYTES_PER_WORD = 4;
+
+/** The first bytes of an encrypted HTTP body, which differ between any two messages. */
+const MESSAGE_PREFIX_BYTES = 32;
+/** This many bytes after the prefix are compared between messages. */
+const CIPHERTEXT_SAMPLE_BYTES = 24;
+/** A sample with fewer bytes outside ASCII is taken for plain text, such as HTTP headers. */
+const MIN_NON_ASCII_BYTES = 8;
+/** The first byte of a request that repeats the end of the handshake (see docs/reference/protocol.md). */
+const HANDSHAKE_END_REQUEST_KIND = '\x02';
+
+/** A SHA-256 hash in hexadecimal, such as the Merkle root of a node's data. */
+const HASH_PATTERN = /^[0-9a-f]{64}$/;
+/** The id of every node begins with this text. */
+const NODE_ID_PREFIX = '12D3';
+
+/**
+ * Extracts the TCP flows from a capture.
+ *
+ * @param capture The content of a pcap file. It may end in the middle of a packet.
+ */
+export function flowsIn(capture: Buffer): readonly TcpFlow[] {
+  const flowsByKey = new Map<string, { readonly ports: TcpFlow['ports']; readonly payloads: Buffer[] }>();
+  for (const frame of iterateFrames(capture)) {
+    const segment = parseTcpSegment(frame);
+    if (segment === null) continue;
+
+    const flow = flowsByKey.get(segment.flowKey) ?? { ports: segment.ports, payloads: [] };
+    flow.payloads.push(segment.payload);
+    flowsByKey.set(segment.flowKey, flow);
   }
+  return [...flowsByKey.values()].map(({ ports, payloads }) => ({ ports, bytes: Buffer.concat(payloads) }));
 }
 
-/** @returns the secrets that can be read in these bytes */
-export function readableIn(heard: Buffer, secrets: Iterable<string>): readonly string[] {
-  return [...secrets].filter((secret) => formsOf(secret).some((form) => heard.includes(form)));
+/** Returns those of the secrets that appear unencrypted in the traffic. */
+export function readableIn(traffic: Buffer, secrets: Iterable<string>): readonly string[] {
+  return [...secrets].filter((secret) =>
+    listEncodings(secret).some((encoding) => traffic.includes(encoding)),
+  );
 }
 
 /**
- * Encrypted HTTP messages begin with nearly the same text. If two different ones have the same bytes there, they share
- * a keystream, and one reveals the other. A packet that TCP has sent twice is the same from its first byte on.
+ * Returns whether two different HTTP messages were encrypted with the same keystream, so that knowing one message
+ * would reveal the other.
+ *
+ * The plain texts of all messages begin with nearly the same bytes. Two messages with the same keystream therefore have
+ * equal ciphertext there. If their prefixes are equal too, TCP has only sent the same packet twice.
  */
 export function repeatsKeystream(streams: readonly Buffer[]): boolean {
-  const starts = new Map<string, string>();
-  for (const body of streams.flatMap((stream) => stream.toString('latin1').split('\r\n\r\n').slice(1))) {
-    const [start, encrypted] = [body.slice(0, 32), body.slice(32, 56)];
-    // Requests of kind 2 rightly repeat the end of the handshake (protocol.md), and headers are text.
-    if (start.startsWith('\x02') || encrypted.replaceAll(/[^\x80-\xFF]/g, '').length < 8) continue;
-    if ((starts.get(encrypted) ?? start) !== start) return true;
-    starts.set(encrypted, start);
+  const prefixBySample = new Map<string, string>();
+
+  for (const body of streams.flatMap(splitIntoHttpBodies)) {
+    const prefix = body.slice(0, MESSAGE_PREFIX_BYTES);
+    const sample = body.slice(MESSAGE_PREFIX_BYTES, MESSAGE_PREFIX_BYTES + CIPHERTEXT_SAMPLE_BYTES);
+
+    const repeatsHandshakeByDesign = prefix.startsWith(HANDSHAKE_END_REQUEST_KIND);
+    const nonAsciiByteCount = sample.replaceAll(/[^\x80-\xFF]/g, '').length;
+    if (repeatsHandshakeByDesign || nonAsciiByteCount < MIN_NON_ASCII_BYTES) continue;
+
+    const earlierPrefix = prefixBySample.get(sample);
+    if (earlierPrefix !== undefined && earlierPrefix !== prefix) return true;
+    prefixBySample.set(sample, prefix);
   }
   return false;
 }
 
-/** @returns the secret as text and, for a root or a node's id, as the bytes that it stands for */
-function formsOf(secret: string): readonly Buffer[] {
-  const text = Buffer.from(secret);
-  if (/^[0-9a-f]{64}$/.test(secret)) return [text, Buffer.from(secret, 'hex')];
-  return secret.startsWith('12D3') ? [text, Buffer.from(publicKeyOf(secret as NodeId))] : [text];
+/** Yields the complete Ethernet frames of a pcap file. */
+function* iterateFrames(capture: Buffer): Generator<Buffer, void, undefined> {
+  let headerStart = PCAP.fileHeaderBytes;
+  while (headerStart + PCAP.packetHeaderBytes <= capture.length) {
+    const frameStart = headerStart + PCAP.packetHeaderBytes;
+    const frameEnd = frameStart + capture.readUInt32LE(headerStart + PCAP.capturedLengthOffset);
+    if (frameEnd <= capture.length) yield capture.subarray(frameStart, frameEnd);
+    headerStart = frameEnd;
+  }
+}
+
+/** Parses an Ethernet frame. Returns null unless the frame contains TCP over IPv4. */
+function parseTcpSegment(frame: Buffer): TcpSegment | null {
+  if (frame.length < ETHERNET.headerBytes + IP.minHeaderBytes + TCP.minHeaderBytes) return null;
+  if (frame.readUInt16BE(ETHERNET.typeOffset) !== ETHERNET_TYPE_IPV4) return null;
+
+  const ipPacket = frame.subarray(ETHERNET.headerBytes);
+  if (ipPacket.readUInt8(IP.protocolOffset) !== IP_PROTOCOL_TCP) return null;
+
+  // The length of the IP header is in the lower four bits of its first byte.
+  const ipHeaderBytes = BYTES_PER_WORD * (ipPacket.readUInt8(0) & 0x0f);
+  const tcpPacket = ipPacket.subarray(ipHeaderBytes, ipPacket.readUInt16BE(IP.totalLengthOffset));
+
+  const sourcePort = tcpPacket.readUInt16BE(TCP.sourcePortOffset);
+  const destinationPort = tcpPacket.readUInt16BE(TCP.destinationPortOffset);
+  const ports = [sourcePort, destinationPort] as const;
+  const addresses = ipPacket.toString('hex', IP.addressesStart, IP.addressesEnd);
+
+  // The length of the TCP header is in the upper four bits of its byte.
+  const tcpHeaderBytes = BYTES_PER_WORD * (tcpPacket.readUInt8(TCP.headerLengthOffset) >> 4);
+  return { flowKey: `${addresses} ${ports.join(' ')}`, ports, payload: tcpPacket.subarray(tcpHeaderBytes) };
+}
+
+/**
+ * Returns the text after each empty line of an HTTP stream, with one character for each byte. Each result is a body,
+ * followed by the headers of the next message.
+ */
+function splitIntoHttpBodies(stream: Buffer): readonly string[] {
+  const [_firstHeaders, ...bodies] = stream.toString('latin1').split('\r\n\r\n');
+  return bodies;
+}
+
+/** Lists the forms in which a secret could appear. Hashes and node ids may be sent as text or as raw bytes. */
+function listEncodings(secret: string): readonly Buffer[] {
+  const textBytes = Buffer.from(secret);
+  if (HASH_PATTERN.test(secret)) return [textBytes, Buffer.from(secret, 'hex')];
+  if (secret.startsWith(NODE_ID_PREFIX)) return [textBytes, Buffer.from(publicKeyOf(secret as NodeId))];
+  return [textBytes];
 }

@@ -1,6 +1,10 @@
 /**
- * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
- * measured, because their times would mean nothing. Checkers compare the times with their budgets.
+ * Measures how quickly the nodes react to a fault, both while the fault is active and when it is healed. The
+ * measurements go into the run's history, where checkers compare them with their time budgets. Faults that overlap
+ * other faults are not measured, because their times would mean nothing.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP, and a node's mode names the lung that carries its
+ * data. A fact is an acknowledged write of a key that is never overwritten.
  */
 import { isCut } from 'aethel-chaos/plugin';
 import type { FaultSpec } from 'aethel-chaos/plugin';
@@ -8,106 +12,149 @@ import { BUDGETS_MS, formatFailoverMeasurementName } from '../budgets.ts';
 import { getAffectedLungs } from '../cluster/lungs.ts';
 import { waitUntilOrThrow } from '../steps.ts';
 import { longestUnseen } from '../store/unique-facts.ts';
-import type { Fact } from '../store/unique-facts.ts';
 import type { GateContext } from '../context.ts';
 
-/** Times on the history's clock. */
+/** A fault that has taken effect. All times are milliseconds on the history's clock. */
 export interface FaultInForce {
+  /** The number of the fault, which measurements store in their field `round`. */
   readonly id: number;
   readonly spec: FaultSpec;
-  /** in force somewhere */
+  /** When the fault took effect on the first node. */
   readonly begunAt: number;
-  /** in force everywhere */
+  /** When the fault was in effect on all nodes that it affects. */
   readonly completeAt: number;
-  /** a kill: all others count the node as gone; null: not asked */
+  /** For the kill of one node, when all other nodes considered that node gone. It is null if that was not measured. */
   readonly noticedAt: number | null;
 }
 
-const NOTICE_LIMIT_MS = 30_000;
+const KILL_NOTICE_LIMIT_MS = 30_000;
 
-/** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
+/**
+ * Waits until all other nodes consider a killed node gone.
+ *
+ * @returns The time at which that was the case, or null unless the fault kills exactly one node.
+ */
 export async function untilNoticed(context: GateContext, spec: FaultSpec): Promise<number | null> {
-  const [victim, ...more] = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
-  if (victim === undefined || more.length > 0) return null;
-  const others = context.members.filter(({ node }) => node.name !== victim);
-  return waitUntilOrThrow(context, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
-    others.every(
-      ({ node }) => (context.observer.findLatest(node.name)?.p2pAlive ?? others.length) < others.length,
-    ),
+  const killedNodes = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
+  if (killedNodes.length !== 1) return null;
+
+  const [killedNode] = killedNodes;
+  const survivors = context.members.filter(({ node }) => node.name !== killedNode);
+  const peerCountBeforeKill = survivors.length;
+  const hasLostPeer = (nodeName: string): boolean => {
+    const livePeerCount = context.observer.findLatest(nodeName)?.p2pAlive ?? peerCountBeforeKill;
+    return livePeerCount < peerCountBeforeKill;
+  };
+
+  return waitUntilOrThrow(
+    context,
+    `all other nodes to notice the end of ${killedNode}`,
+    KILL_NOTICE_LIMIT_MS,
+    () => survivors.every(({ node }) => hasLostPeer(node.name)),
   );
 }
 
+/** Records how long the nodes took to notice a kill, or to change their mode after a partition. */
 export function measureInForce(context: GateContext, fault: FaultInForce): void {
-  const { spec, begunAt: from, noticedAt, id: round } = fault;
-  if (noticedAt !== null)
+  if (fault.noticedAt !== null) {
     context.recordMeasurement({
       what: 'killed → noticed by all other nodes',
-      from,
-      ms: noticedAt - from,
+      from: fault.begunAt,
+      ms: fault.noticedAt - fault.begunAt,
       budgetMs: BUDGETS_MS.failureDetection,
-      round,
+      round: fault.id,
     });
-  const { grudges } = spec;
-  if (grudges === undefined || getAffectedLungs(spec) === 'http') return;
-  const [mode, budgetMs] =
-    getAffectedLungs(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
-  const names = context.members.map(({ node }) => node.name);
-  const isAlone = (node: string): boolean =>
-    names.every((other) => other === node || isCut(grudges, node, other));
-  for (const node of names.filter(isAlone)) {
-    const at = context.reachability.findModeReportTime(node, mode, from);
-    context.recordMeasurement({
-      what: formatFailoverMeasurementName(node, mode),
-      from,
-      ms: at - from,
-      budgetMs,
-      round,
-    });
-    if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
   }
+  measureModeChanges(context, fault);
 }
 
-/** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
-function measureFirstOverHttp(
-  context: GateContext,
-  { completeAt, begunAt: from, id: round }: FaultInForce,
-  node: string,
-): void {
-  const crossing = context.facts.facts.filter(({ invokedAt }) => invokedAt > completeAt);
-  const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
-  const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
-  const record = (what: string, times: readonly number[]): void =>
-    context.recordMeasurement({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
-  record('P2P cut → first write over HTTP, outgoing', outgoing);
-  record('P2P cut → first write over HTTP, incoming', incoming);
-}
-
-function arrivals({ seenAt }: Fact): readonly number[] {
-  return [...seenAt.values()];
-}
-
-export function measureLifted(
-  context: GateContext,
-  { spec, begunAt: from, id: round }: FaultInForce,
-  liftedAt: number,
-): void {
-  const { facts, history, members } = context;
-  if (spec.kind === 'kill')
+/** Records how long a killed node took to restart, or how long writes were delayed during the cut of one lung. */
+export function measureLifted(context: GateContext, fault: FaultInForce, liftedAt: number): void {
+  const { spec } = fault;
+  if (spec.kind === 'kill') {
     context.recordMeasurement({
       what: 'restarted → accepts requests',
       from: liftedAt,
-      ms: history.now() - liftedAt,
+      ms: context.history.now() - liftedAt,
       budgetMs: null,
-      round,
+      round: fault.id,
     });
-  // While every pair has one lung left, a write stays invisible no longer than the failover takes.
-  if (spec.kind !== 'partition' || getAffectedLungs(spec) === 'both') return;
-  const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
-  const names = members.map(({ node }) => node.name);
+  }
+
+  // While every pair of nodes has one lung left, a write may stay invisible only for as long as the failover takes.
+  const cutsOnlyOneLung = spec.kind === 'partition' && getAffectedLungs(spec) !== 'both';
+  if (cutsOnlyOneLung) measureWriteVisibility(context, fault, liftedAt);
+}
+
+/** Records the time until the mode change of each node that a partition has cut off from all its P2P peers. */
+function measureModeChanges(context: GateContext, fault: FaultInForce): void {
+  // `grudges` lists, for each node, the nodes whose packets it drops. Only partitions have this field.
+  const dropRules = fault.spec.grudges;
+  if (dropRules === undefined) return;
+
+  // Nodes prefer P2P, so a cut of only HTTP changes no mode.
+  const affectedLungs = getAffectedLungs(fault.spec);
+  if (affectedLungs === 'http') return;
+
+  const canFailOver = affectedLungs === 'p2p';
+  const expectedMode = canFailOver ? 'HTTP' : 'NONE';
+  const budgetMs = canFailOver ? BUDGETS_MS.failover : null;
+
+  const nodeNames = context.members.map(({ node }) => node.name);
+  const isCutOffFromAll = (nodeName: string): boolean =>
+    nodeNames.every((other) => other === nodeName || isCut(dropRules, nodeName, other));
+
+  for (const nodeName of nodeNames.filter(isCutOffFromAll)) {
+    const reportedAt = context.reachability.findModeReportTime(nodeName, expectedMode, fault.begunAt);
+    context.recordMeasurement({
+      what: formatFailoverMeasurementName(nodeName, expectedMode),
+      from: fault.begunAt,
+      ms: reportedAt - fault.begunAt,
+      budgetMs,
+      round: fault.id,
+    });
+    if (canFailOver) measureFirstWritesOverHttp(context, fault, nodeName);
+  }
+}
+
+/**
+ * Records the time until the first write left the cut-off node, and until the first write reached that node. Only the
+ * writes that began after the cut was complete count, because only HTTP can have carried those writes.
+ */
+function measureFirstWritesOverHttp(context: GateContext, fault: FaultInForce, nodeName: string): void {
+  const recordFirstArrival = (measurementName: string, arrivalTimes: readonly number[]): void =>
+    context.recordMeasurement({
+      what: measurementName,
+      from: fault.begunAt,
+      ms: Math.min(...arrivalTimes) - fault.begunAt,
+      budgetMs: null,
+      round: fault.id,
+    });
+
+  const factsAfterCut = context.facts.facts.filter(({ invokedAt }) => invokedAt > fault.completeAt);
+  const outgoingFacts = factsAfterCut.filter((fact) => fact.node === nodeName);
+  const outgoingArrivalTimes = outgoingFacts.flatMap((fact) => [...fact.seenAt.values()]);
+  const incomingArrivalTimes = factsAfterCut
+    .map((fact) => fact.seenAt.get(nodeName))
+    .filter((time) => time !== undefined);
+
+  recordFirstArrival('P2P cut → first write over HTTP, outgoing', outgoingArrivalTimes);
+  recordFirstArrival('P2P cut → first write over HTTP, incoming', incomingArrivalTimes);
+}
+
+/** Records the longest time that a write during the fault took to become readable on another node. */
+function measureWriteVisibility(context: GateContext, fault: FaultInForce, liftedAt: number): void {
+  const factsDuringFault = context.facts.facts.filter(
+    ({ ackedAt }) => ackedAt >= fault.begunAt && ackedAt < liftedAt,
+  );
+  const nodeNames = context.members.map(({ node }) => node.name);
+  const longestDelay = longestUnseen(factsDuringFault, nodeNames, context.history.now());
+
   context.recordMeasurement({
     what: 'longest time until a new write was visible',
-    ...(longestUnseen(during, names, history.now()) ?? { from, ms: 0 }),
+    from: longestDelay?.from ?? fault.begunAt,
+    ms: longestDelay?.ms ?? 0,
     budgetMs: BUDGETS_MS.writeVisibility,
-    round,
+    round: fault.id,
   });
 }

@@ -1,7 +1,10 @@
 /**
- * Measures which lung carries the writes of a node, and whether anybody can read them there. Heartbeats and polls keep
- * both lungs busy in every mode. So the node gets one value that outweighs them, and its traffic is captured until the
- * others have that value.
+ * Measures which lung carries the writes of a node, and whether an eavesdropper can read them. A lung is one of a
+ * node's two transports, P2P (libp2p) or HTTP, and a node's mode names the lung that should carry its data.
+ *
+ * Heartbeats and polls cause some traffic on both lungs in every mode. The test therefore writes one value that is much
+ * larger than that traffic, and captures what the node sends until the other nodes have the value.
+ * ./checkers/traffic.ts evaluates the result.
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
@@ -10,72 +13,116 @@ import { tryWaitUntil } from '../best-effort-wait.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { TrafficCapture } from '../observations.ts';
-import { capture } from './wire.ts';
+import { capture, type TrafficByLung } from './wire.ts';
 import type { Member } from '../member.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { GateContext } from '../context.ts';
 
 const VALUE_BYTES = 32_768;
-/** When a heartbeat is late, a node may rightly send a write over the other lung. That does not happen every time. */
-const ATTEMPTS = 3;
+/** Base64 encodes three bytes as four characters. */
+const BYTES_PER_BASE64_CHARACTER = 3 / 4;
+/** The traffic is searched for this many characters from the start of the value. */
+const VALUE_SAMPLE_LENGTH = 32;
+const MAX_REPORTED_SECRETS_PER_LUNG = 10;
 
-/** Records a `traffic` event, unless the node reaches nobody. @returns the mode, if the capture is complete */
+/**
+ * If a heartbeat is late, a correct node may send a write over the other lung. That does not happen every time, so the
+ * measurement is repeated before it counts as a failure.
+ */
+const MAX_ATTEMPTS = 3;
+
+/**
+ * Captures the member's traffic, and records a `traffic` event in the history. No event is recorded if the member
+ * reaches no other node.
+ *
+ * @returns The mode that the member had during the capture, or null if there is no complete capture.
+ */
 export async function measureTraffic(context: GateContext, member: Member): Promise<string | null> {
-  let line: TrafficCapture | null = null;
-  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    const next = await context.captureQueue.add(() => measureOnce(context, member));
-    if (next?.captured || !line?.captured) line = next;
-    if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
+  let result: TrafficCapture | null = null;
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+    const newResult = await context.captureQueue.add(() => measureOnce(context, member));
+
+    // A complete capture is never replaced by an incomplete capture.
+    if (isComplete(newResult) || !isComplete(result)) result = newResult;
+    if (result === null || isConclusive(result)) break;
   }
-  if (line !== null) context.history.add(LATTICE_EVENTS.traffic.createOp(line, member.node.name));
-  return line?.captured ? line.mode : null;
+  if (result === null) return null;
+
+  context.history.add(LATTICE_EVENTS.traffic.createOp(result, member.node.name));
+  return isComplete(result) ? result.mode : null;
 }
 
-async function measureOnce(
-  context: GateContext,
-  { node: { name: node }, client }: Member,
-): Promise<TrafficCapture | null> {
-  const { members, reachability, history } = context;
-  const situation = reachability.computeSnapshot(history.now());
-  const readers = members.filter((one) => situation.listExpectedReaders(node).includes(one.node.name));
-  const peer = readers.find((one) => situation.isReachable(node, one.node.name, 'http'))?.node.name;
-  const before = await client.fetchStatus().catch(() => null);
-  if (peer === undefined || before === null || before.sync_mode === 'NONE') return null;
+function isComplete(result: TrafficCapture | null): boolean {
+  return result !== null && result.captured !== null;
+}
 
-  const key = `${TRIAL_KEY_PREFIX}traffic/${node}`;
-  // It looks random, but a simulated run stays the same.
-  const value = createHash('shake256', { outputLength: (VALUE_BYTES * 3) / 4 })
-    .update(String(history.now()))
-    .digest('base64url');
-  // The node may end at any time, and its capture with it.
-  const failed = (error: unknown): null => {
-    context.reportProgress(`no capture of ${node}: ${getErrorMessage(error)}`);
+/** Another attempt is pointless if the value took the right lung, and must not hide a secret that was readable. */
+function isConclusive(result: TrafficCapture): boolean {
+  const readableSecrets = result.captured?.readable ?? [];
+  return isOnNamedLung(result) || readableSecrets.length > 0;
+}
+
+/** Writes one large value, and captures the traffic that replicates it. Returns null if the member reaches no node. */
+async function measureOnce(context: GateContext, member: Member): Promise<TrafficCapture | null> {
+  const { members, reachability, history } = context;
+  const { client } = member;
+  const nodeName = member.node.name;
+
+  const connectivity = reachability.computeSnapshot(history.now());
+  const readerNames = connectivity.listExpectedReaders(nodeName);
+  const readers = members.filter(({ node }) => readerNames.includes(node.name));
+  const httpPeer = readers.find(({ node }) => connectivity.isReachable(nodeName, node.name, 'http'));
+  const statusBefore = await client.fetchStatus().catch(() => null);
+  if (httpPeer === undefined || statusBefore === null || statusBefore.sync_mode === 'NONE') return null;
+
+  const key = `${TRIAL_KEY_PREFIX}traffic/${nodeName}`;
+  const value = createPseudoRandomValue(history.now());
+  const isReadableOnAllReaders = async (): Promise<boolean> => {
+    const entries = await Promise.all(readers.map((reader) => reader.client.get(key).catch(() => null)));
+    return entries.every((entry) => entry?.value === value);
+  };
+  // A failed capture does not fail the run, because a fault may stop the node and its capture at any time.
+  const handleCaptureError = (error: unknown): null => {
+    context.reportProgress(`no capture of ${nodeName}: ${getErrorMessage(error)}`);
     return null;
   };
-  const end = await capture(context.cluster, node, peer).catch(failed);
+
+  const stopCapture = await capture(context.cluster, nodeName, httpPeer.node.name).catch(handleCaptureError);
   const store = client.createKeyValueClient();
-  const written = await store.put(key, value).catch(() => null);
-  const haveIt = async (): Promise<boolean> => {
-    const found = await Promise.all(readers.map((reader) => reader.client.get(key).catch(() => null)));
-    return found.every((entry) => entry?.value === value);
-  };
-  const hasArrived = await tryWaitUntil(context, haveIt);
-  const after = await client.fetchStatus().catch(() => null);
-  const sent = (await end?.().catch(failed)) ?? null;
+  const writeResult = await store.put(key, value).catch(() => null);
+  const hasArrived = await tryWaitUntil(context, isReadableOnAllReaders);
+  const statusAfter = await client.fetchStatus().catch(() => null);
+  const traffic = (await stopCapture?.().catch(handleCaptureError)) ?? null;
+
+  // The large value is replaced by a small value, so that it does not stay in the store.
   await store.put(key, 0).catch(() => undefined);
 
-  const line = { mode: before.sync_mode, valueBytes: VALUE_BYTES };
-  if (sent === null || !hasArrived || after?.mode_since !== before.mode_since)
-    return { ...line, captured: null };
-  const roots = [before.merkle_root, written?.merkle_root, after.merkle_root].filter(
+  const mode = statusBefore.sync_mode;
+  const hasKeptMode = statusAfter !== null && statusAfter.mode_since === statusBefore.mode_since;
+  if (traffic === null || !hasArrived || !hasKeptMode)
+    return { mode, valueBytes: VALUE_BYTES, captured: null };
+
+  const merkleRoots = [statusBefore.merkle_root, writeResult?.merkle_root, statusAfter.merkle_root].filter(
     (root) => root !== undefined,
   );
-  const secrets = new Set([key, value.slice(0, 32), before.peer_id, ...roots]);
-  const readable = (['p2p', 'http'] as const).flatMap((lung) =>
-    readableIn(Buffer.concat(sent[lung].streams), secrets)
-      .slice(0, 10)
-      .map((text) => ({ lung, text })),
-  );
-  const repeats = repeatsKeystream(sent.http.streams) && { repeatsKeystream: true };
-  return { ...line, captured: { p2p: sent.p2p.bytes, http: sent.http.bytes, readable, ...repeats } };
+  const secrets = new Set([key, value.slice(0, VALUE_SAMPLE_LENGTH), statusBefore.peer_id, ...merkleRoots]);
+  return { mode, valueBytes: VALUE_BYTES, captured: analyzeTraffic(traffic, secrets) };
+}
+
+/** Creates a text of `VALUE_BYTES` that looks random. It depends only on the seed, so simulated runs are repeatable. */
+function createPseudoRandomValue(seed: number): string {
+  const hasher = createHash('shake256', { outputLength: VALUE_BYTES * BYTES_PER_BASE64_CHARACTER });
+  return hasher.update(String(seed)).digest('base64url');
+}
+
+/** Counts the bytes on each lung, and looks for the secrets and for a reused keystream. */
+function analyzeTraffic(traffic: TrafficByLung, secrets: ReadonlySet<string>): TrafficCapture['captured'] {
+  const lungs = ['p2p', 'http'] as const;
+  const readable = lungs.flatMap((lung) => {
+    const readableSecrets = readableIn(Buffer.concat(traffic[lung].streams), secrets);
+    return readableSecrets.slice(0, MAX_REPORTED_SECRETS_PER_LUNG).map((text) => ({ lung, text }));
+  });
+
+  const analysis = { p2p: traffic.p2p.bytes, http: traffic.http.bytes, readable };
+  return repeatsKeystream(traffic.http.streams) ? { ...analysis, repeatsKeystream: true } : analysis;
 }

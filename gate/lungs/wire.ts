@@ -1,4 +1,11 @@
-/** The network between the nodes, for the lab's eavesdropper and intruder: captures traffic, and dials ports. */
+/**
+ * Gives tests direct access to the network between the nodes. `startCapture` records a node's traffic, as an
+ * eavesdropper would. `sendRawBytes` connects to a node's port and sends arbitrary bytes, as an intruder would.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP. The method depends on where the nodes run. Each
+ * container has a sidecar that runs shell scripts in the container's network. Nodes that run as processes talk to each
+ * other through the test's TCP proxies. The simulator only counts bytes.
+ */
 import net from 'node:net';
 import { HTTP_PORT, P2P_PORT } from '../cluster/ports.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
@@ -9,127 +16,204 @@ import type { Lung } from '../cluster/lungs.ts';
 import type { OpenedCluster } from '../cluster/open.ts';
 
 /** What a node has sent to other nodes on one lung, without the headers of TCP and IP. */
-interface Sent {
+interface LungTraffic {
+  /** The total number of bytes. */
   readonly bytes: number;
-  /** one piece for each connection; none in the simulator, which only counts */
+  /** The data of each connection. The list is empty in the simulator, which only counts bytes. */
   readonly streams: readonly Buffer[];
 }
 
-/** Ends a capture. @returns null if it may have missed something */
-type EndCapture = () => Promise<Readonly<Record<Lung, Sent>> | null>;
+export type TrafficByLung = Readonly<Record<Lung, LungTraffic>>;
 
-const PORTS = { p2p: P2P_PORT, http: HTTP_PORT } as const;
-const ANSWER_SECONDS = 10;
-/** A capture of real nodes must show this request, which the lab sends last and in clear text. */
-const CONTROL = 'GET /health?asked-in-the-open HTTP/1.0\r\n\r\n';
+/** Stops a capture. Returns the captured traffic, or null if the capture may have missed some traffic. */
+type StopCapture = () => Promise<TrafficByLung | null>;
+
+/** Stops the recording of a real node's traffic, and returns the data of each connection on each lung. */
+type StopRecording = () => Promise<Readonly<Record<Lung, readonly Buffer[]>>>;
+
+/** A TCP connection from one node's network address to the port of one lung of another node. */
+interface Route {
+  readonly from: string;
+  readonly to: string;
+  readonly lung: Lung;
+}
+
+const PORT_BY_LUNG = { p2p: P2P_PORT, http: HTTP_PORT } as const;
+const RESPONSE_TIMEOUT_SECONDS = 10;
+/** The command `timeout` exits with this code if its time limit has passed. */
+const TIMEOUT_EXIT_CODE = '124';
 
 /**
- * Captures what this node sends to the others, from now on.
- *
- * @param peer a node that it reaches
+ * The test sends this unencrypted request at the end of each capture of a real node. If the capture contains the
+ * request, then the capture is complete, and is able to reveal unencrypted text.
  */
-export async function capture(cluster: OpenedCluster, node: string, peer: string): Promise<EndCapture> {
-  if (cluster.backend === 'simulated') return count(cluster, node);
-  const end = cluster.backend === 'containers' ? await tcpdump(cluster, node) : tapProxies(cluster, node);
+const CONTROL_REQUEST = 'GET /health?asked-in-the-open HTTP/1.0\r\n\r\n';
+
+/**
+ * Starts to capture what a node sends to the other nodes.
+ *
+ * @param peerName A node that the captured node reaches over HTTP. It receives the control request.
+ */
+export async function capture(
+  cluster: OpenedCluster,
+  nodeName: string,
+  peerName: string,
+): Promise<StopCapture> {
+  if (cluster.backend === 'simulated') return startCountingBytes(cluster, nodeName);
+
+  const stopRecording =
+    cluster.backend === 'containers'
+      ? await startTcpdump(cluster, nodeName)
+      : startProxyRecording(cluster, nodeName);
+
   return async () => {
-    const isSent =
-      (await dial(cluster, node, peer, 'http', Buffer.from(CONTROL), 1).catch(() => null)) !== null;
-    const streams = await end();
-    if (!isSent || !streams.http.some((stream) => stream.includes(CONTROL))) return null;
-    return { p2p: sentOf(streams.p2p), http: sentOf(streams.http) };
+    const controlBytes = Buffer.from(CONTROL_REQUEST);
+    const controlResponse = await dial(cluster, nodeName, peerName, 'http', controlBytes, 1).catch(
+      () => null,
+    );
+    const streams = await stopRecording();
+
+    const isComplete =
+      controlResponse !== null && streams.http.some((stream) => stream.includes(CONTROL_REQUEST));
+    if (!isComplete) return null;
+    return { p2p: toLungTraffic(streams.p2p), http: toLungTraffic(streams.http) };
   };
 }
 
 /**
- * Connects from one node's address to a port of another one, and sends these bytes.
+ * Connects from one node's network address to the port of one lung of another node, and sends the payload.
  *
- * @returns the first `wanted` bytes of the answer, or fewer if the node closed the connection; null: no answer
+ * @returns The first `maxResponseBytes` of the response, or fewer bytes if the node has closed the connection. The
+ *   result is null if the node has done neither in time.
  */
 export async function dial(
   cluster: ContainerCluster | ProcessCluster,
   from: string,
   to: string,
   lung: Lung,
-  bytes: Buffer,
-  wanted: number,
+  payload: Buffer,
+  maxResponseBytes: number,
 ): Promise<Buffer | null> {
-  if (cluster.backend === 'containers') {
-    const script = `exec 2>/dev/null 3<>/dev/tcp/${named(cluster.nodes, to).address}/${PORTS[lung]} || exit 0
-base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 -w0; echo ":\${PIPESTATUS[0]}"`;
-    const said = await named(cluster.nodes, from).sidecar.runScript(script, bytes.toString('base64'));
-    const [answer = '', exitCode] = said.split(':');
-    return exitCode === undefined || exitCode === '124' ? null : Buffer.from(answer, 'base64');
-  }
-  const link = cluster.links.all.find((one) => one.from === from && one.to === to && one.lung === lung);
+  const route = { from, to, lung };
+  if (cluster.backend === 'containers') return sendFromSidecar(cluster, route, payload, maxResponseBytes);
+  return sendThroughProxy(cluster, route, payload, maxResponseBytes);
+}
+
+async function sendFromSidecar(
+  cluster: ContainerCluster,
+  { from, to, lung }: Route,
+  payload: Buffer,
+  maxResponseBytes: number,
+): Promise<Buffer | null> {
+  const { address } = getNode(cluster.nodes, to);
+  const seconds = RESPONSE_TIMEOUT_SECONDS;
+
+  // The script opens a TCP connection as file descriptor 3, and prints nothing if that fails. It sends its argument,
+  // decoded from base64. It then prints the response as base64, a colon, and the exit code of `timeout`.
+  const script = `exec 2>/dev/null 3<>/dev/tcp/${address}/${PORT_BY_LUNG[lung]} || exit 0
+base64 -d <<<"$1" >&3; timeout ${seconds} head -c ${maxResponseBytes} <&3 | base64 -w0; echo ":\${PIPESTATUS[0]}"`;
+  const output = await getNode(cluster.nodes, from).sidecar.runScript(script, payload.toString('base64'));
+
+  const [encodedResponse = '', exitCode] = output.split(':');
+  const hasConnected = exitCode !== undefined;
+  if (!hasConnected || exitCode === TIMEOUT_EXIT_CODE) return null;
+  return Buffer.from(encodedResponse, 'base64');
+}
+
+function sendThroughProxy(
+  cluster: ProcessCluster,
+  { from, to, lung }: Route,
+  payload: Buffer,
+  maxResponseBytes: number,
+): Promise<Buffer | null> {
+  const link = cluster.links.all.find(
+    (candidate) => candidate.from === from && candidate.to === to && candidate.lung === lung,
+  );
+
   return new Promise((resolve) => {
-    let answer = Buffer.alloc(0);
-    const socket = net.connect(link?.proxy.port ?? 0, '127.0.0.1', () => socket.write(bytes));
-    socket.setTimeout(ANSWER_SECONDS * 1_000, () => {
+    let response = Buffer.alloc(0);
+    const socket = net.connect(link?.proxy.port ?? 0, '127.0.0.1', () => socket.write(payload));
+
+    socket.setTimeout(RESPONSE_TIMEOUT_SECONDS * 1_000, () => {
       resolve(null);
       socket.destroy();
     });
     socket.on('data', (chunk: Buffer) => {
-      answer = Buffer.concat([answer, chunk]);
-      if (answer.length >= wanted) socket.destroy();
+      response = Buffer.concat([response, chunk]);
+      if (response.length >= maxResponseBytes) socket.destroy();
     });
-    socket.on('error', () => undefined).on('close', () => resolve(answer.subarray(0, wanted)));
+    // An error needs no handling, because the event `close` follows it.
+    socket.on('error', () => undefined);
+    socket.on('close', () => resolve(response.subarray(0, maxResponseBytes)));
   });
 }
 
-type Streams = Readonly<Record<Lung, readonly Buffer[]>>;
+async function startTcpdump({ nodes }: ContainerCluster, nodeName: string): Promise<StopRecording> {
+  const { sidecar, address } = getNode(nodes, nodeName);
+  const peers = nodes.filter((node) => node.name !== nodeName && node.state !== 'stopped');
+  const destinationFilter = peers.map((peer) => `dst host ${peer.address}`).join(' or ');
+  const packetFilter = `tcp and src host ${address} and (${destinationFilter})`;
 
-async function tcpdump({ nodes }: ContainerCluster, name: string): Promise<() => Promise<Streams>> {
-  const { sidecar, address } = named(nodes, name);
-  const peers = nodes.filter((other) => other.name !== name && other.state !== 'stopped');
-  const filter = `tcp and src host ${address} and (${peers.map((peer) => `dst host ${peer.address}`).join(' or ')})`;
-  const file = await sidecar.runScript(
-    `f=$(mktemp); touch $f.log
+  // This script starts tcpdump in the background, with the packet filter as its argument. It waits until tcpdump is
+  // listening, and prints the path of the capture file. If tcpdump does not start, the script prints the log and fails.
+  const startScript = `f=$(mktemp); touch $f.log
 tcpdump -Z root -i eth0 -p --immediate-mode -U -B 32768 -w $f "$1" </dev/null >$f.log 2>&1 &
 echo $! >$f.pid
 for i in $(seq 1000); do grep -q listening $f.log && echo $f && exit; kill -0 $! || break; sleep 0.02; done
-cat $f.log; exit 1`,
-    filter,
-  );
-  return async () => {
-    // A tcpdump that is stopped drops the packets that it has not read yet.
-    const end = `for i in $(seq 250); do grep -qa asked-in-the-open $1 && break; sleep 0.02; done
+cat $f.log; exit 1`;
+  const captureFile = await sidecar.runScript(startScript, packetFilter);
+
+  // When tcpdump is stopped, it drops the packets that it has not read yet. So this script first waits until the file
+  // contains the control request. It then stops tcpdump, prints the file as base64, and removes the temporary files.
+  const stopScript = `for i in $(seq 250); do grep -qa asked-in-the-open $1 && break; sleep 0.02; done
 kill $(cat $1.pid); base64 -w0 $1; rm $1 $1.*`;
-    const flows = flowsIn(Buffer.from(await sidecar.runScript(end, file), 'base64'));
-    const on = (lung: Lung): readonly Buffer[] =>
-      flows.filter(({ ports }) => ports.includes(PORTS[lung])).map(({ bytes }) => bytes);
-    return { p2p: on('p2p'), http: on('http') };
+
+  return async () => {
+    const encodedCapture = await sidecar.runScript(stopScript, captureFile);
+    const flows = flowsIn(Buffer.from(encodedCapture, 'base64'));
+
+    const listStreams = (lung: Lung): readonly Buffer[] =>
+      flows.filter(({ ports }) => ports.includes(PORT_BY_LUNG[lung])).map(({ bytes }) => bytes);
+    return { p2p: listStreams('p2p'), http: listStreams('http') };
   };
 }
 
-function tapProxies({ links }: ProcessCluster, node: string): () => Promise<Streams> {
-  const taps = links.all
-    .filter(({ from, to }) => from === node || to === node)
-    .map(({ from, lung, proxy }) => ({
-      lung,
-      end: proxy.startRecording(from === node ? 'toTarget' : 'toDialler'),
-    }));
-  const on = (lung: Lung): readonly Buffer[] =>
-    taps.filter((tap) => tap.lung === lung).map(({ end }) => end());
-  return async () => ({ p2p: on('p2p'), http: on('http') });
+/** Records what the node sends through each of its proxies, whichever side has opened the connection. */
+function startProxyRecording({ links }: ProcessCluster, nodeName: string): StopRecording {
+  const nodeLinks = links.all.filter(({ from, to }) => from === nodeName || to === nodeName);
+  const recordings = nodeLinks.map(({ from, lung, proxy }) => {
+    const outgoingDirection = from === nodeName ? 'toTarget' : 'toDialler';
+    return { lung, stop: proxy.startRecording(outgoingDirection) };
+  });
+
+  const stopRecordings = (lung: Lung): readonly Buffer[] =>
+    recordings.filter((recording) => recording.lung === lung).map(({ stop }) => stop());
+  return async () => ({ p2p: stopRecordings('p2p'), http: stopRecordings('http') });
 }
 
-function count({ simulation: { traffic }, hosts }: SimulatedCluster, node: string): EndCapture {
-  const sent = { p2p: { bytes: 0, streams: [] }, http: { bytes: 0, streams: [] } };
-  traffic.tap = (_kind, bytes, from, _to, lung) => {
-    if (from === hosts.get(node)?.number) sent[lung].bytes += bytes;
+function startCountingBytes(cluster: SimulatedCluster, nodeName: string): StopCapture {
+  const hostNumber = cluster.hosts.get(nodeName)?.number;
+  const sentTraffic = { p2p: { bytes: 0, streams: [] }, http: { bytes: 0, streams: [] } };
+
+  // The simulator calls `tap` for every message.
+  const { traffic } = cluster.simulation;
+  traffic.tap = (_kind, byteCount, senderNumber, _receiverNumber, lung) => {
+    if (senderNumber === hostNumber) sentTraffic[lung].bytes += byteCount;
   };
+
   return async () => {
     traffic.tap = null;
-    return sent;
+    return sentTraffic;
   };
 }
 
-function sentOf(streams: readonly Buffer[]): Sent {
-  return { bytes: streams.reduce((sum, { length }) => sum + length, 0), streams };
+function toLungTraffic(streams: readonly Buffer[]): LungTraffic {
+  const totalBytes = streams.reduce((sum, stream) => sum + stream.length, 0);
+  return { bytes: totalBytes, streams };
 }
 
-function named<T extends { readonly name: string }>(nodes: readonly T[], name: string): T {
-  const node = nodes.find((one) => one.name === name);
+function getNode<T extends { readonly name: string }>(nodes: readonly T[], name: string): T {
+  const node = nodes.find((candidate) => candidate.name === name);
   if (node === undefined) throw new RangeError(`there is no ${name}`);
   return node;
 }

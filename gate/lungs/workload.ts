@@ -1,10 +1,19 @@
 /**
- * The workload `lungs`: watches how the nodes react to each fault, and which lung carries the store's writes. The
- * cluster has recovered when every node is on P2P again, and shows a write that each node accepted after the heal.
+ * Defines the workload `lungs`, which observes how the nodes react to each fault. A lung is one of a node's two
+ * transports, P2P (libp2p) or HTTP. A node's mode (`sync_mode`) names the lung that carries its data, and is P2P
+ * whenever P2P works.
+ *
+ * The workload also decides when the cluster has recovered from a fault. That is the case when every node is on P2P
+ * again, and a new write to each node is readable on all nodes.
+ *
+ * This is the main file of the folder. Read ./reaction-observer.ts next for what happens during a fault,
+ * ./measurements.ts for the times that are measured, and ./checkers/ for how the results are evaluated.
  */
 import { findBudgetMs, durationSchema, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type {
   Chapter,
+  Checker,
+  Op,
   RunClaims,
   WorkloadClients,
   FaultWatch,
@@ -28,26 +37,35 @@ import { getOrCreateContext } from '../context.ts';
 import { waitForMoreWrites, waitUntilOrThrow, waitForFactsOnAllNodes, writeNewFacts } from '../steps.ts';
 import type { GateContext } from '../context.ts';
 
-const RETURN_LIMIT_MS = 60_000;
-/** Clients go on for this long after the last recovery, and then for two more writes, so that a relapse shows. */
-const STABLE_MS = 2_000;
+const RETURN_TO_P2P_LIMIT_MS = 60_000;
+/**
+ * After the last recovery, the clients continue for this long and then for two more writes. That reveals a cluster that
+ * fails again soon after recovering.
+ */
+const COOL_DOWN_MS = 2_000;
 
-/** These judge only the scenarios that claim them. */
-const CHOICES = [budgets, ...PROBED];
+/** These checkers run only in the scenarios that list them among their claims. */
+const OPT_IN_CHECKERS = [budgets, ...PROBED];
+
+/** The claim `recovery` sets a time budget for each recovery. It is a duration, or `budget` for the standard value. */
+const RecoveryClaim = z
+  .union([z.literal('budget').transform(() => BUDGETS_MS.recovery), durationSchema])
+  .optional();
 
 export const lungsWorkload: TargetWorkload = {
   name: 'lungs',
   claims: {
-    ...Object.fromEntries(CHOICES.map(({ name }) => [name, OptInClaim])),
-    recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), durationSchema]).optional(),
+    ...Object.fromEntries(OPT_IN_CHECKERS.map(({ name }) => [name, OptInClaim])),
+    recovery: RecoveryClaim,
   },
   createCheckers: (claims) => [
     modeHonesty,
     modeTraffic,
     carried,
     privateTraffic,
-    ...CHOICES.filter((checker) => checker.name in claims || (checker === budgets && 'recovery' in claims)),
+    ...OPT_IN_CHECKERS.filter((checker) => isClaimed(checker, claims)),
   ],
+  // A lane is a row in the timeline of a run's report. This lane shows the mode of each node.
   lanes: [
     {
       name: 'sync_mode',
@@ -57,10 +75,10 @@ export const lungsWorkload: TargetWorkload = {
         NONE: { colour: 'red', meaning: 'NONE' },
         down: { colour: 'grey', meaning: 'does not answer' },
       },
-      findState: (op) =>
-        LATTICE_EVENTS.status.is(op) ? op.value.mode : LATTICE_EVENTS.unreachable.is(op) ? 'down' : null,
+      findState: findLaneState,
     },
   ],
+  // The timeline also marks each time that an operator forces a node to use one lung, or ends that.
   findMark(op) {
     if (!LATTICE_EVENTS.force.is(op)) return null;
     return op.value === null ? 'automatic again' : `${op.value} forced`;
@@ -68,17 +86,32 @@ export const lungsWorkload: TargetWorkload = {
   open: (lab, schedule) => new LungClients(getOrCreateContext(lab, schedule), schedule.claims),
 };
 
+function isClaimed(checker: Checker, claims: RunClaims): boolean {
+  const isNeededForRecoveryClaim = checker === budgets && 'recovery' in claims;
+  return checker.name in claims || isNeededForRecoveryClaim;
+}
+
+/** Returns the state that the timeline shows for a node after this operation, or null if the state does not change. */
+function findLaneState(op: Op): string | null {
+  if (LATTICE_EVENTS.status.is(op)) return op.value.mode;
+  if (LATTICE_EVENTS.unreachable.is(op)) return 'down';
+  return null;
+}
+
+/** The part of the workload that acts during one run. The chaos lab calls its methods in each phase of the run. */
 class LungClients implements WorkloadClients {
   readonly #context: GateContext;
-  readonly #reactions: Reactions;
+  readonly #reactionObserver: Reactions;
+  /** The claims of the current scenario. */
   #claims: RunClaims;
 
   constructor(context: GateContext, claims: RunClaims) {
     this.#context = context;
     this.#claims = claims;
-    this.#reactions = new Reactions(context);
+    this.#reactionObserver = new Reactions(context);
   }
 
+  /** Switches to the next scenario. If several scenarios share a cluster, each is one "chapter" of the run. */
   beginChapter({ claims, settings }: Chapter): void {
     this.#claims = claims;
     this.#context.observer.pollIntervalMs = ScenarioSettings.parse(settings)['status-every'];
@@ -88,48 +121,70 @@ class LungClients implements WorkloadClients {
     return waitForMoreWrites(this.#context, this.#context.members);
   }
 
-  /** Faults that overlap others are not measured, because their times would mean nothing. */
+  /** Prepares for a fault that is about to be injected, and returns the callbacks for its later phases. */
   async watch(injection: Injection): Promise<FaultWatch> {
+    // A fault is measured only if it is alone, because the times of overlapping faults would mean nothing.
     const { id, spec, isAlone } = injection;
     const context = this.#context;
-    const reaction = await this.#reactions.watch(injection, this.#claims);
-    // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
-    const noticing = isAlone() ? untilNoticed(context, spec) : Promise.resolve(null);
-    noticing.catch(() => undefined);
-    let fault: FaultInForce | null = null;
+    const reactionHooks = await this.#reactionObserver.watch(injection, this.#claims);
+
+    // This wait begins before the injection, because Docker may report the exit of a killed node long after the other
+    // nodes have noticed that exit.
+    const pendingNoticeTime = isAlone() ? untilNoticed(context, spec) : Promise.resolve(null);
+    // This prevents an unhandled rejection before `onActive` awaits the promise.
+    pendingNoticeTime.catch(() => undefined);
+
+    let activeFault: FaultInForce | null = null;
     return {
-      onActive: async ({ begunAt, completeAt, hold }) => {
-        fault = { id, spec, begunAt, completeAt, noticedAt: await noticing };
-        await hold();
-        await reaction.inForce();
-        if (isAlone()) measureInForce(context, fault);
+      onActive: async ({ begunAt, completeAt, hold: waitForFaultDuration }) => {
+        const noticedAt = await pendingNoticeTime;
+        activeFault = { id, spec, begunAt, completeAt, noticedAt };
+
+        await waitForFaultDuration();
+        await reactionHooks.onActive();
+        if (isAlone()) measureInForce(context, activeFault);
       },
-      onHealed: async (at) => {
-        if (isAlone() && fault !== null) measureLifted(context, fault, at);
-        await reaction.healed();
+      onHealed: async (healedAt) => {
+        if (isAlone() && activeFault !== null) measureLifted(context, activeFault, healedAt);
+        await reactionHooks.onHealed();
       },
     };
   }
 
   recover(healedAt: number): Promise<void> {
-    return this.#reactions.around(() => this.#recover(healedAt));
+    return this.#reactionObserver.around(() => this.#waitForRecovery(healedAt));
   }
 
-  async #recover(healedAt: number): Promise<void> {
+  async coolDown(): Promise<void> {
+    await this.#context.time.wait(COOL_DOWN_MS, this.#context.signal);
+    await this.#waitForAllP2pLinks();
+    await waitForMoreWrites(this.#context, this.#context.members);
+  }
+
+  /** Waits until the cluster has recovered, and records how long that took. */
+  async #waitForRecovery(healedAt: number): Promise<void> {
     const context = this.#context;
     const { members, observer, history } = context;
-    const fresh = await writeNewFacts(context, members);
-    const saysP2p = (name: string): boolean => {
-      const latest = observer.findLatest(name);
-      return latest !== null && latest.observedAt > healedAt && latest.status.sync_mode === 'P2P';
+    const hasReportedP2pSinceHeal = (nodeName: string): boolean => {
+      const observation = observer.findLatest(nodeName);
+      return (
+        observation !== null && observation.observedAt > healedAt && observation.status.sync_mode === 'P2P'
+      );
     };
-    const [backAt, seenAt] = await Promise.all([
-      waitUntilOrThrow(context, 'sync_mode P2P on all nodes', RETURN_LIMIT_MS, () =>
-        members.every(({ node }) => saysP2p(node.name)),
+
+    const newWrites = await writeNewFacts(context, members);
+    const [allOnP2pAt, writesReplicatedAt] = await Promise.all([
+      waitUntilOrThrow(context, 'sync_mode P2P on all nodes', RETURN_TO_P2P_LIMIT_MS, () =>
+        members.every(({ node }) => hasReportedP2pSinceHeal(node.name)),
       ),
-      waitForFactsOnAllNodes(context, fresh),
+      waitForFactsOnAllNodes(context, newWrites),
     ]);
-    const recoveredAt = history.add(LAB_EVENTS.mark.createOp('recovered'), Math.max(backAt, seenAt));
+
+    // `history.add` returns the time with which it has recorded the event.
+    const recoveredAt = history.add(
+      LAB_EVENTS.mark.createOp('recovered'),
+      Math.max(allOnP2pAt, writesReplicatedAt),
+    );
     context.recordMeasurement({
       what: RECOVERY_MEASUREMENT,
       from: healedAt,
@@ -138,22 +193,18 @@ class LungClients implements WorkloadClients {
       round: 0,
     });
     context.reportProgress('P2P and new writes everywhere');
-    await this.#untilLinked();
+
+    await this.#waitForAllP2pLinks();
   }
 
-  async #untilLinked(): Promise<void> {
+  /** Waits until every node has a P2P link to every other node. The mode P2P alone needs only one such link. */
+  async #waitForAllP2pLinks(): Promise<void> {
     const { members, observer } = this.#context;
-    await waitUntilOrThrow(this.#context, 'P2P between all nodes', RETURN_LIMIT_MS, () =>
+    await waitUntilOrThrow(this.#context, 'P2P between all nodes', RETURN_TO_P2P_LIMIT_MS, () =>
       members.every(({ node }) => {
         const status = observer.findLatest(node.name)?.status;
         return status?.sync_mode === 'P2P' && hasAllP2pLinks(status, members.length);
       }),
     );
-  }
-
-  async coolDown(): Promise<void> {
-    await this.#context.time.wait(STABLE_MS, this.#context.signal);
-    await this.#untilLinked();
-    await waitForMoreWrites(this.#context, this.#context.members);
   }
 }

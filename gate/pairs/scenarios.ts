@@ -50,13 +50,19 @@ const COMMON_DEFINITION = {
 export const pairsSample = defineScenario({
   ...COMMON_DEFINITION,
   name: 'pairs',
-  description: 'a sample of the pairs of faults that change state, while payments run: every promise holds',
+  description:
+    'injects a sample of the pairs of faults that change stored ' +
+    'state, while payments run: no guarantee is violated',
   planSteps(context) {
     requireLedgerNodes(context);
     const faults = shuffle(STATE_FAULTS, context.random).filter((fault) => isSupported(fault, context));
 
     const combinations = splitIntoPairs(faults);
-    if (combinations.length === 0) throw new ScenarioUnsupportedError('the pairs need real nodes');
+    if (combinations.length === 0)
+      throw new ScenarioUnsupportedError(
+        'this cluster supports too few faults that change stored ' +
+          'state; use --cluster processes or --cluster containers',
+      );
     return planRounds(combinations, context);
   },
 });
@@ -69,7 +75,8 @@ export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
   defineScenario({
     ...COMMON_DEFINITION,
     name: `pairs-${second.name}`,
-    description: 'each other fault that changes state, and then the one in the name, while payments run',
+    description:
+      'injects each other state-changing fault, followed by the fault that names the scenario, while payments run',
     planSteps(context) {
       requireLedgerNodes(context);
       const firstFaults = shuffle(STATE_FAULTS, context.random).filter((fault) => fault !== second);

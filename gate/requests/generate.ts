@@ -96,7 +96,7 @@ class RouteRequestGenerator {
 
     yield this.#createValid('', { isStream });
     if (this.#method === 'GET') yield this.#createValid('', { method: 'HEAD' });
-    yield this.#createInvalid('a method that it lacks', { method: 'PATCH' });
+    yield this.#createInvalid('an unsupported method', { method: 'PATCH' });
     yield this.#createInvalid('an unknown parameter', { path: this.#formatPathWith({ unknown: 1 }) });
 
     for (const parameter of parameters) {
@@ -110,7 +110,10 @@ class RouteRequestGenerator {
     // The route `getState` evaluates the consistency headers (`Aethel-…`) only when it lists entries.
     const needsListing = this.#operation.operationId === 'getState' && name.startsWith('Aethel');
     const path = this.#formatPathWith(needsListing ? LISTING_PARAMETERS : {});
-    return this.#createInvalid(`${name} is nonsense`, { path, headers: { [name]: '?'.repeat(256) } });
+    return this.#createInvalid(`${name} has an invalid value`, {
+      path,
+      headers: { [name]: '?'.repeat(256) },
+    });
   }
 
   *#varyUrlParameter(parameter: OpenApiParameter): Generator<Generated> {
@@ -155,9 +158,13 @@ class RouteRequestGenerator {
 
     yield this.#createInvalid('no body', { body: '' });
     yield this.#createInvalid('malformed JSON', { body: validBody.slice(0, -1) });
-    yield this.#createInvalid('a body that is no UTF-8', { body: invalidUtf8Body });
-    yield this.#createInvalid('a body that is no JSON', { headers: { 'content-type': 'text/plain' } });
-    yield this.#createInvalid('a body that is no gzip', { headers: { 'content-encoding': 'gzip' } });
+    yield this.#createInvalid('a body that is not valid UTF-8', { body: invalidUtf8Body });
+    yield this.#createInvalid('a body whose content type is not JSON', {
+      headers: { 'content-type': 'text/plain' },
+    });
+    yield this.#createInvalid('a body that is wrongly declared as gzip', {
+      headers: { 'content-encoding': 'gzip' },
+    });
   }
 
   #createValid(changeDescription: string, change: Partial<Generated>): Generated {

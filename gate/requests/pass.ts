@@ -160,7 +160,7 @@ async function runTestCase(testCase: TestCase, http: HttpCalls, fixture: Fixture
 
   // Status 500 indicates a bug in the node. Higher statuses, such as 503, mean that the node is unavailable.
   if (status > 500) throw new NodeUnreachableError(`${path}: ${status}`);
-  if (leaksData(data, caller)) return `${status} with data that it may not read`;
+  if (leaksData(data, caller)) return `${status} with data that this client is not authorised to read`;
 
   // The response to a HEAD request has no body that could be checked.
   const hasProblemType = response.type.startsWith('application/problem+json');
@@ -182,7 +182,9 @@ async function runTestCase(testCase: TestCase, http: HttpCalls, fixture: Fixture
 
   // A rejected write must not have changed anything.
   const entriesJson = await fetchEntriesJson(http, fixture.id);
-  return entriesJson === fixture.entriesJson ? outcome : `${status} and changed keys`;
+  return entriesJson === fixture.entriesJson
+    ? outcome
+    : `${status}, but the rejected request still changed stored keys`;
 }
 
 /** Returns whether a response reveals the fixture's value, or another workload's keys, to an unauthorised caller. */
@@ -197,7 +199,7 @@ function leaksData(responseBody: unknown, caller: Caller): boolean {
 async function createFixture(http: HttpCalls, id: string): Promise<Fixture> {
   const body = JSON.stringify({ key: insertFixtureId(KEY, id), value: SECRET_VALUE });
   const { status } = await http.send({ path: '/api/lattice/entry', body });
-  if (status >= 300) throw new NodeUnreachableError(`no fixture: ${status}`);
+  if (status >= 300) throw new NodeUnreachableError(`writing the test key failed with HTTP ${status}`);
 
   const entriesJson = await fetchEntriesJson(http, id);
   return { id, entriesJson };
@@ -207,7 +209,7 @@ async function createFixture(http: HttpCalls, id: string): Promise<Fixture> {
 async function fetchEntriesJson(http: HttpCalls, fixtureId: string): Promise<string> {
   const prefix = insertFixtureId(SCOPE, fixtureId);
   const { status, data } = await http.send({ path: `/api/lattice/state?entries=1&prefix=${prefix}` });
-  if (status !== 200) throw new NodeUnreachableError(`no listing: ${status}`);
+  if (status !== 200) throw new NodeUnreachableError(`listing the test keys failed with HTTP ${status}`);
 
   // `Object` turns a body that is not an object into an object without entries.
   const entries: unknown = Reflect.get(Object(data), 'entries');

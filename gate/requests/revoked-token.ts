@@ -61,14 +61,14 @@ export async function revokeToken(context: GateContext, member: Member): Promise
     }
   };
 
-  await waitForHttpStatus('a new token', '200');
+  await waitForHttpStatus('the HTTP status for a request with a new token', '200');
   const connections = new StreamConnections(member, headers);
   try {
     const streams = await connections.openAllStreams();
     recordStreamStates(streams, 'with a new token', 'open');
 
     await runTokenCommand('revoke', tokenName);
-    await waitForHttpStatus('a revoked token', '401');
+    await waitForHttpStatus('the HTTP status for a request with a revoked token', '401');
     await tryWaitUntil(context, () => streams.every(({ response }) => response?.closed));
     recordStreamStates(streams, 'after its token was revoked', 'closed');
   } finally {
@@ -90,7 +90,7 @@ class StreamConnections {
   /** Opens each streaming route as the first request of one connection, and as the second request of another. */
   async openAllStreams(): Promise<readonly EventStream[]> {
     const streamRequests = generateRequests().filter(({ isStream }) => isStream);
-    assert(streamRequests.length > 0, 'the OpenAPI document names the routes that stream');
+    assert(streamRequests.length > 0, 'the OpenAPI document must contain at least one streaming route');
 
     const pendingStreams = streamRequests.flatMap((request) => [
       this.#openStream(request, []),

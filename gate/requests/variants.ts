@@ -61,7 +61,7 @@ const SAMPLES_BY_TYPE: Readonly<Record<string, unknown>> = { boolean: false, str
 const KEY_VARIANTS: readonly Variant[] = [
   ['has 512 bytes', createKeyOfSize(512), true],
   ['has 513 bytes', createKeyOfSize(513), false],
-  ['is no UTF-8', `${KEY}\uD800`, false],
+  ['is not valid UTF-8', `${KEY}\uD800`, false],
 ];
 
 /**
@@ -150,7 +150,7 @@ function* generateObjectVariants(
   { properties = {}, required = [] }: Schema,
   sample: object,
 ): Generator<Variant> {
-  yield ['is the sample', sample, true];
+  yield ['is a valid example', sample, true];
   yield ['has an unknown field', { ...sample, unknown: 1 }, false];
   for (const fieldName of required)
     yield [`lacks ${fieldName}`, { ...sample, [fieldName]: undefined }, false];
@@ -201,7 +201,7 @@ function* generateStringVariants(schema: Schema, fieldName: string): Generator<V
   const { minLength, maxLength, pattern, description = '' } = schema;
   const sample = SAMPLES_BY_FIELD[fieldName];
   const isSampleValid = typeof sample === 'string' && new RegExp(pattern ?? '').test(sample);
-  if (isSampleValid) yield ['is the sample', sample, true];
+  if (isSampleValid) yield ['is a valid example', sample, true];
   for (const value of schema.enum ?? []) yield [`is ${String(value)}`, value, true];
 
   // Only invalid lengths are used, because an arbitrary string of a valid length may be invalid for other reasons.

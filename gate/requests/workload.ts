@@ -27,9 +27,15 @@ const FINAL_SEND_TIMING = { everyMs: 100, budgetMs: 30_000 };
 
 /** The ids P6, P7 and P10 name the guarantees that the checkers test (see ../promises.ts). */
 export const REQUEST_CHECKERS: readonly Checker[] = [
-  probed('bad-input', 'bad input gets a 4xx problem and changes nothing', 'P7'),
-  probed('write-access', 'exactly the callers with the right may write and operate', 'P6'),
-  omitPromisesIfReadsArePublic(probed('read-access', 'exactly the callers with the right may read', 'P10')),
+  probed('bad-input', 'an invalid request gets a 4xx error response and changes nothing', 'P7'),
+  probed(
+    'write-access',
+    'writes and operator requests succeed for authorised clients, and only for those',
+    'P6',
+  ),
+  omitPromisesIfReadsArePublic(
+    probed('read-access', 'reads succeed for authorised clients, and only for those', 'P10'),
+  ),
 ];
 
 export const requestsWorkload: TargetWorkload = {

@@ -7,7 +7,7 @@ const MAX_HOGS_PER_NODE = 16;
 
 export const busyMachine = defineScenario({
   name: 'busy-machine',
-  description: 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
+  description: 'keeps the machine at a load average of 40 for a minute: all nodes converge afterwards',
   // The cluster must recover within this many milliseconds after the overload.
   claims: { recovery: 30_000 },
   planSteps({ nodes }) {

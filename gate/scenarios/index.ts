@@ -104,7 +104,11 @@ export function readOwnScenario(
   const isExactCopy = scenario.source !== undefined && scenario.source === builtInScenario?.source;
   if (builtInScenario === undefined || isExactCopy) return scenario;
 
-  throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
+  throw new BadFileError(
+    `${file}: a built-in scenario is already named ` +
+      `${scenario.name}. Give the scenario in this file a different ` +
+      'name',
+  );
 }
 
 function readShippedScenario(name: string): Scenario {

@@ -37,7 +37,7 @@ export const LEDGER_SETTINGS = {
 export const ledgerFailures = defineScenario({
   name: 'ledger-failures',
   description:
-    'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
+    'fails each node, transport, ledger process and link between sites in turn: both sites keep settling payments',
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
   planSteps(context) {
@@ -50,7 +50,8 @@ export const ledgerFailures = defineScenario({
 export const ledger = defineScenario({
   name: 'ledger',
   description:
-    'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
+    'clients overspend and reuse payment ids during a sample of ' +
+    'single failures: both sites keep settling payments',
   claims: { ledger: true },
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   planSteps(context) {
@@ -63,7 +64,7 @@ export const ledger = defineScenario({
 export const ledgerRandom = defineScenario({
   name: 'ledger-random',
   isRandom: true,
-  description: "injects random faults for --duration, under the ledger's payers",
+  description: 'injects random faults for --duration, while clients send payments to the ledger',
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
   planSteps: planRandomRounds,
@@ -79,7 +80,9 @@ export function createCut(nodes: readonly string[], isolatedNodes: readonly stri
 /** Throws ScenarioUnsupportedError if the cluster has too few nodes for the ledger. */
 export function requireLedgerNodes({ layout }: PlanContext): void {
   if (layout.nodes.length < LEDGER_NODES_MIN)
-    throw new ScenarioUnsupportedError('the ledger needs five real nodes');
+    throw new ScenarioUnsupportedError(
+      'the ledger needs five real nodes; use --nodes 5 or more, with --cluster processes or --cluster containers',
+    );
 }
 
 /**

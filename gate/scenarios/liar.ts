@@ -11,7 +11,8 @@ const BEHAVIOUR_DURATION_MS = 3_000;
 
 export const liar = defineScenario({
   name: 'liar',
-  description: 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
+  description:
+    'a malicious member joins and forges many kinds of messages: nothing is lost, and the others agree and serve',
   claims: { 'no-forgery': true },
   planSteps: ({ random }) => [
     {

@@ -20,8 +20,14 @@ export function rollingUpgrade(oldImage: string | null): Scenario {
     description:
       'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
     planSteps: ({ nodes, rounds }) => {
-      if (oldImage === null) throw new ScenarioUnsupportedError('an upgrade needs --var from=IMAGE');
-      if (rounds > 1) throw new ScenarioUnsupportedError('a cluster can be upgraded only once');
+      if (oldImage === null)
+        throw new ScenarioUnsupportedError(
+          'an upgrade needs --var from=IMAGE, which names the Docker image to upgrade from',
+        );
+      if (rounds > 1)
+        throw new ScenarioUnsupportedError(
+          'a cluster can be upgraded only once, so run this scenario with a single round',
+        );
 
       return nodes.map((node, i) => ({
         spec: { kind: 'upgrade', nodes: [node], from: oldImage },
@@ -36,7 +42,10 @@ export function rollingUpgrade(oldImage: string | null): Scenario {
 function createScenarioFromVariables(variables: Readonly<Record<string, string>>): Scenario {
   const { from: oldImage = null, ...unknownVariables } = variables;
   if (Object.keys(unknownVariables).length > 0)
-    throw new UsageError('the only variable of rolling-upgrade is from');
+    throw new UsageError(
+      'rolling-upgrade accepts only --var from=IMAGE. Remove these ' +
+        `variables: ${Object.keys(unknownVariables).join(', ')}`,
+    );
 
   return rollingUpgrade(oldImage);
 }

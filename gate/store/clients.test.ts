@@ -64,13 +64,13 @@ describe('the clients', () => {
 describe('the root', () => {
   it('is verified with tombstones in it', () => {
     const spoil = withEntries((entries) => entries.filter(({ records }) => records[0]?.value !== null));
-    expect(detailOf(honestRoot, spoil)).toMatch(/^node2 reports root/);
+    expect(detailOf(honestRoot, spoil)).toMatch(/^node2 reports the Merkle root/);
   });
 
   it('must be the same in all answers', () => {
     expect(
       detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { told: ['00'] }) : op)),
-    ).toMatch(/root 00,/);
+    ).toMatch(/root \(hash of all data\) 00,/);
   });
 
   it('covers what the listing shows, and as many keys as the node says', () => {
@@ -79,10 +79,10 @@ describe('the root', () => {
         honestRoot,
         withEntries((entries) => entries.map((entry) => ({ ...entry, listed: [] }))),
       ),
-    ).toMatch(/^node2 lists/);
+    ).toMatch(/^the key listing of node2 /);
     expect(
       detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { counts: [1] }) : op)),
-    ).toMatch(/reports 1 keys/);
+    ).toMatch(/reports that it stores 1 keys/);
   });
 });
 
@@ -112,7 +112,11 @@ describe('a proof', () => {
     ],
     ['no records', ({ proof }) => ({ proof: { ...Object(proof), records: [] } }), /the document has 0/],
     ['another signer', () => ({ signer: 'somebody' }), /not by somebody/],
-    ['another answer', () => ({ found: { values: ['x'], conflict: false } }), /does not prove/],
+    [
+      'another answer',
+      () => ({ found: { values: ['x'], conflict: false } }),
+      /is for a different key or value/,
+    ],
   ])('fails with %s', (_, change, text) => {
     expect(
       detailOf(proofs, (op) =>

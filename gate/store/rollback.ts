@@ -68,14 +68,14 @@ async function backUpAndRollBack(context: GateContext, member: Member, directory
   const oldEntries = transitions.flatMap(({ key, oldState }) =>
     oldState === null ? [] : [{ key, ...oldState }],
   );
-  await writeEntries(context, member, 'the old states', oldEntries);
+  await writeEntries(context, member, 'the HTTP status of the batch write before the backup', oldEntries);
   await runCommand(context, member, directory, ['backup', BACKUP_FILE_NAME]);
 
   const changes = transitions.filter(({ oldState, newState }) => oldState !== newState);
   const newEntries = changes.map(({ key, newState }) =>
     newState === null ? { key, delete: true } : { key, ...newState },
   );
-  await writeEntries(context, member, 'the new states', newEntries);
+  await writeEntries(context, member, 'the HTTP status of the batch write after the backup', newEntries);
   await runCommand(context, member, directory, ['restore', BACKUP_FILE_NAME, '--cluster', '--delete-others']);
 
   await waitForEqualRoots(context);
@@ -136,7 +136,7 @@ async function recordRestoredStates(
   const recordProbe = recorder(context, reader, CHECKER_NAME);
   for (const { key, oldState, newState } of transitions) {
     recordProbe({
-      what: `a key that became ${JSON.stringify(newState)}`,
+      what: `the restored state of the key ${key}, which was changed to ${JSON.stringify(newState)} after the backup`,
       wanted: [JSON.stringify(oldState)],
       found: JSON.stringify(actualStates.get(key) ?? null),
     });

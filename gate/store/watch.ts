@@ -114,7 +114,11 @@ export class Watcher {
     await this.#watchDuring(member, async () => {
       const result = await poll(() => compareWithNode().catch(unanswered), FINAL_STATE_POLL_TIMING);
       if (result === null)
-        this.#recordFailure(member, openedAt, `never had the final state of ${differingKey}`);
+        this.#recordFailure(
+          member,
+          openedAt,
+          `did not deliver the node's final state of ${differingKey} in time`,
+        );
     });
   }
 
@@ -146,7 +150,7 @@ export class Watcher {
       const summary = { openedAt, markerInvokedAt: markerWrite.invokedAt, isResumed };
       this.#recordRound(member, [...hotKeys, ...oldMarkers], summary);
     } else {
-      this.#recordFailure(member, openedAt, `never had the write of ${marker}`);
+      this.#recordFailure(member, openedAt, `did not deliver the write of the key ${marker} in time`);
     }
     if (session.isHurried && !isResumed) throw new Abandoned();
   }

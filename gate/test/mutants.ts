@@ -94,7 +94,10 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'stops counting a silent member as soon as a stopped one',
     promise: 'P1',
     edits: [
-      { point: 'is-absent', code: () => 'const isAbsent = this.#getSilentMs(entry) > this.#options.stoppedMs;' },
+      {
+        point: 'is-absent',
+        code: () => 'const isAbsent = this.#getSilentMs(entry) > this.#options.stoppedMs;',
+      },
     ],
     scenario: 'small-limits',
     caughtBy: 'write-acks',
@@ -233,7 +236,9 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'accepts who is no member over HTTP',
     promise: 'P6',
-    edits: [{ point: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
+    edits: [
+      { point: 'member-keys', code: () => 'const listPsks = () => [getKeys().own.psk, new Uint8Array(32)];' },
+    ],
     scenario: 'intruder',
     caughtBy: 'members-only',
   },
@@ -285,8 +290,8 @@ export const MUTANTS: readonly Mutant[] = [
         point: 'member-keys',
         code: () => `
           const known = new Set<Uint8Array>();
-          const psks = (): readonly Uint8Array[] => {
-            for (const { psk } of acceptedOf(keys())) known.add(psk);
+          const listPsks = (): readonly Uint8Array[] => {
+            for (const { psk } of acceptedOf(getKeys())) known.add(psk);
             return [...known];
           };`,
       },
@@ -375,10 +380,9 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       {
         point: 'encrypt-part',
-        code: () =>
-          'parts.push(Buffer.concat([plain.subarray(from, from + PLAIN_BYTES), Buffer.alloc(TAG_BYTES)]));',
+        code: () => 'parts.push(Buffer.concat([plaintextPart, Buffer.alloc(TAG_BYTES)]));',
       },
-      { point: 'decrypt-part', code: () => 'const plain = part.subarray(0, -TAG_BYTES);' },
+      { point: 'decrypt-part', code: () => 'const plaintext = part.subarray(0, -TAG_BYTES);' },
     ],
     scenario: 'p2p-cut',
     caughtBy: 'private-traffic',
@@ -503,7 +507,10 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'writes half of a batch',
     promise: null,
     edits: [
-      { point: 'read-batch', code: () => 'const entries = readBatch(json).filter((_, i) => i % 2 === 0);' },
+      {
+        point: 'read-batch',
+        code: () => 'const entries = parseBatch(json, limits).filter((_, i) => i % 2 === 0);',
+      },
     ],
     scenario: 'p2p-cut',
     caughtBy: 'batches',
@@ -516,7 +523,7 @@ export const MUTANTS: readonly Mutant[] = [
         point: 'page-of-entries',
         code: () => `
           const { entries: more, unreadable, next } =
-            await api.entries(listed, limit + 1, pageBytesMax, isLenient(response.req));
+            await api.listEntries(selection, limit + 1, maxBytes, toleratesDamage);
           const entries = more.slice(0, limit);`,
       },
     ],
@@ -588,7 +595,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'the ledger needs all its witnesses',
     promise: null,
-    edits: [{ point: 'ledger-quorum', code: () => 'return witnesses;' }],
+    edits: [{ point: 'ledger-quorum', code: () => 'return witnessCount;' }],
     scenario: 'ledger',
     caughtBy: 'payments-go-on',
   },

@@ -1,52 +1,82 @@
-/** An account as the books of all sites show it. */
+/**
+ * Computes account balances for the ledger's HTTP API and for the audit.
+ *
+ * The money of an account is divided among the ledger's sites, and the part that one site holds is its share. Each site
+ * records its operations in its own chain of entries, and a book (book.ts) is the result of applying one such chain. A
+ * balance therefore combines the books of all sites. Amounts are in centavos.
+ */
 import type { Book } from './book.ts';
 import { sum } from './schema.ts';
 import { channelOf, EXCHANGES_MAX, inTransit } from './state.ts';
 
+/** An account and its balance, in the form in which the HTTP API returns it. */
 export interface Account {
   readonly name: string;
+  /** The sum of all shares and of the money in transit. */
   readonly balance: number;
-  /** by site */
+  /** The share that each site holds, keyed by the site's name. */
   readonly shares: Readonly<Record<string, number>>;
-  /** granted by one site, and not yet credited by the other */
+  /** Money that one site has granted to another site, which has not yet credited it to its own share. */
   readonly in_transit: number;
 }
 
-/** @param names default: all accounts */
+/**
+ * Computes the balances of accounts from the books of all sites.
+ *
+ * @param accountNames The accounts to compute. The default is every account that occurs in any book.
+ */
 export function accountsOf(
   books: readonly Book[],
-  names: Iterable<string> = namesIn(books),
+  accountNames: Iterable<string> = listAccountNames(books),
 ): readonly Account[] {
-  const grants = books.flatMap((donor) => books.flatMap(({ state }) => inTransit(donor.state, state)));
-  const travelling = Map.groupBy(grants, ({ account }) => account);
-  return Array.from(names, (name) => {
+  const grantsInTransit = books.flatMap((donor) =>
+    books.flatMap((requester) => inTransit(donor.state, requester.state)),
+  );
+  const grantsByAccount = Map.groupBy(grantsInTransit, (grant) => grant.account);
+
+  return Array.from(accountNames, (name) => {
     const shares = Object.fromEntries(books.map((book) => [book.state.site, book.shares.get(name) ?? 0]));
-    const amount = sum((travelling.get(name) ?? []).map((one) => one.amount));
-    return { name, balance: sum(Object.values(shares)) + amount, shares, in_transit: amount };
+    const grants = grantsByAccount.get(name) ?? [];
+    const amountInTransit = sum(grants.map((grant) => grant.amount));
+    const balance = sum(Object.values(shares)) + amountInTransit;
+    return { name, balance, shares, in_transit: amountInTransit };
   });
 }
 
-/** Chains are read one by one, so a book may have a credit before another has its grant. It then counts twice. */
+/**
+ * Returns whether the books agree about the money that has moved between sites.
+ *
+ * The chains are read independently, so one book may already contain a credit while another book still lacks the
+ * matching grant. That money is then counted twice. A book may also lag so far behind that the donor's book no longer
+ * lists all the grants that seem to be in transit.
+ */
 export function areConsistent(books: readonly Book[]): boolean {
-  return books.every(({ state: donor }) =>
-    books.every(({ state: requester }) => {
-      const open = channelOf(donor, requester.site).granted - channelOf(requester, donor.site).credited;
-      return open >= 0 && open <= EXCHANGES_MAX;
-    }),
-  );
+  return books.every((donor) => books.every((requester) => isChannelConsistent(donor, requester)));
 }
 
 /**
- * For how long these sites may have paid without the books showing it. An idle site writes no entry, so its age grows
- * as if it were cut off.
+ * Computes for how long the sites of these books may have made payments that the books do not show. An idle site writes
+ * no entries, so the age of its book grows just as if the site were unreachable.
  *
- * @returns the age of the oldest of their last entries in ms, or null if the time of one is unknown
+ * @returns The longest time since the last entry of any book, in ms, or null if the time of such an entry is unknown.
  */
 export function computeAgeMs(books: readonly Book[], nowMs: number): number | null {
-  const times = books.flatMap(({ time }) => time ?? []);
-  return times.length < books.length ? null : nowMs - Math.min(nowMs, ...times);
+  const lastEntryTimes = books.map((book) => book.time);
+  const knownTimes = lastEntryTimes.filter((time) => time !== undefined);
+  if (knownTimes.length < books.length) return null;
+
+  // Including `nowMs` keeps the age from being negative when the entries are dated in the future.
+  const oldestTime = Math.min(nowMs, ...knownTimes);
+  return nowMs - oldestTime;
 }
 
-function namesIn(books: readonly Book[]): ReadonlySet<string> {
+function isChannelConsistent(donor: Book, requester: Book): boolean {
+  const grantCount = channelOf(donor.state, requester.state.site).granted;
+  const creditCount = channelOf(requester.state, donor.state.site).credited;
+  const uncreditedCount = grantCount - creditCount;
+  return uncreditedCount >= 0 && uncreditedCount <= EXCHANGES_MAX;
+}
+
+function listAccountNames(books: readonly Book[]): ReadonlySet<string> {
   return new Set(books.flatMap(({ shares }) => [...shares.keys()]));
 }

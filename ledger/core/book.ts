@@ -1,173 +1,245 @@
 /**
- * One site's chain, applied: its state, its shares, and the outcomes of its recent ids.
+ * Defines the book of a ledger site. Each site records its operations in a hash chain of entries, and its book is the
+ * result of applying those entries in order. The book holds the site's state, its shares (the part of each account's
+ * money that the site holds), and the outcomes of recent transfers. Every process of the ledger keeps one book for each
+ * site, and the audit replays chains into books.
  *
- * The chain falls into segments, and each ends with a checkpoint. The book forgets a segment when all its deadlines
- * have passed and enough newer ones exist. That bounds the memory of a site and the time of its start.
+ * A chain is divided into segments, each of which ends with a checkpoint (a snapshot of the book). The book forgets a
+ * segment once the deadlines of all its transfers have passed and enough newer segments exist. This limits both the
+ * memory that a site needs and the time that it takes to start.
  */
 import { configOf, Draft, type Base } from './draft.ts';
 import { deadlineOf, sum } from './schema.ts';
 import type { Decision, Entry, Genesis, Sealed } from './schema.ts';
 import { oldestOf, type Segment, type State } from './state.ts';
 
-/** An entry takes as much memory, and as much of a start, as about this many transfers. */
+/**
+ * The size of a segment is measured as a weight, to which each operation adds 1 and each entry adds this value. An
+ * entry costs about as much memory and start-up time as this many transfers.
+ */
 const ENTRY_WEIGHT = 20;
-/** So that a payer who asks late still gets the outcome. */
-const SEGMENTS_KEPT = 5;
-/** About 70 MB. It allows 6,000 transfers a second at each site with deadlines of 40 s. */
-const WEIGHT_MAX = 250_000;
+/** The book keeps at least this many closed segments, so that a payer can still look up an outcome after a delay. */
+const MIN_RETAINED_SEGMENTS = 5;
+/**
+ * The limit on the total weight of the closed segments that cannot be forgotten yet. It corresponds to about 70 MB, and
+ * allows 6,000 transfers a second at each site if their deadlines are 40 s ahead.
+ */
+const MAX_RETAINED_WEIGHT = 250_000;
 
+/** The data from which a book can be created. A checkpoint stores it as JSON. */
 export interface Snapshot {
   readonly state: State;
   readonly shares: readonly (readonly [account: string, share: number])[];
-  /** The time of the last entry. The genesis and the checkpoints of release 2.0 have none. */
+  /**
+   * The time of the last entry, in ms since the epoch. It is missing before the first entry, and in the checkpoints of
+   * release 2.0.
+   */
   readonly time?: number | undefined;
 }
 
-/** An entry without its parsed operations, which would double the memory. */
+/** An entry as the book retains it. The parsed operations are left out, because they would double the memory. */
 export type Kept = Pick<Entry, 'sequence' | 'hash' | 'time' | 'sealed'>;
 
-/** Where an id was decided. */
+/** The place in the chain where the outcome of a transfer is recorded. */
 export interface Place {
   readonly entry: Kept;
+  /** The position of the decision among the entry's operations. */
   readonly index: number;
 }
 
 export class Book implements Base {
   readonly genesis: Genesis;
+  /** The site's share of each account, in centavos, keyed by the account's name. */
   readonly shares: Map<string, number>;
   state: State;
-  /** The time of the last entry in epoch ms, if that is known. */
+  /** The time of the last entry in ms since the epoch, or undefined if that time is unknown. */
   time: number | undefined;
-  /** from `oldestOf(state)` on; empty unless it keeps ids */
+  /** The entries that the book has not forgotten, oldest first. The list stays empty unless the book tracks ids. */
   readonly entries: Kept[] = [];
-  readonly #places = new Map<string, Place>();
-  readonly #keepsIds: boolean;
+  /** Maps transfer ids to their decisions. The map's insertion order is the order of the chain. */
+  readonly #decisionLocations = new Map<string, Place>();
+  readonly #tracksIds: boolean;
 
-  /** @param keepsIds false for another site's chain. Then it does not notice a repeated id */
-  constructor(genesis: Genesis, { state, shares, time }: Snapshot, keepsIds: boolean) {
-    [this.genesis, this.state, this.#keepsIds] = [genesis, state, keepsIds];
-    this.shares = new Map(shares);
-    this.time = time;
+  /**
+   * @param tracksIds Whether the book retains entries and their transfer ids. A process passes false for the chains of
+   *   other sites. Such a book does not notice when an entry repeats the id of an earlier entry.
+   */
+  constructor(genesis: Genesis, snapshot: Snapshot, tracksIds: boolean) {
+    this.genesis = genesis;
+    this.state = snapshot.state;
+    this.#tracksIds = tracksIds;
+    this.shares = new Map(snapshot.shares);
+    this.time = snapshot.time;
   }
 
   get snapshot(): Snapshot {
     return { state: this.state, shares: [...this.shares], time: this.time };
   }
 
-  /** Whether the last entry has ended a segment. */
+  /** Whether the last entry has closed a segment. */
   get isAtCheckpoint(): boolean {
     return this.state.head.sequence > 0 && this.state.tail.weight === 0;
   }
 
-  /** The entries of each segment that has its checkpoint. */
+  /** The retained entries up to the last checkpoint, with one list for each segment. */
   get closedSegments(): readonly (readonly Kept[])[] {
-    const { segments, tail } = this.state;
-    const at = ({ from }: Segment): number => from - oldestOf(this.state);
-    return segments.map((one, i) => this.entries.slice(at(one), at(segments[i + 1] ?? tail)));
+    const { segments, tail: openSegment } = this.state;
+    const oldestSequence = oldestOf(this.state);
+
+    return segments.map((segment, index) => {
+      const nextSegment = segments[index + 1] ?? openSegment;
+      return this.entries.slice(segment.from - oldestSequence, nextSegment.from - oldestSequence);
+    });
   }
 
+  /** Finds where a transfer was decided. Returns undefined if it is undecided, or if the book has forgotten it. */
   placeOf(id: string): Place | undefined {
-    return this.#places.get(id);
+    return this.#decisionLocations.get(id);
   }
 
   isUsed(id: string): boolean {
     return this.placeOf(id) !== undefined || deadlineOf(id) <= this.state.forgottenUntil;
   }
 
-  /** Whether no id may be decided before some deadlines have passed. */
-  isFull(now: number): boolean {
+  /**
+   * Returns whether the book has reached its memory limit. The site must then decide no more transfers until enough
+   * deadlines have passed for old segments to be forgotten.
+   */
+  isFull(nowMs: number): boolean {
     const { segments } = this.state;
-    return sum(segments.slice(forgettable(segments, now)).map(({ weight }) => weight)) >= WEIGHT_MAX;
+    const requiredSegments = segments.slice(countForgettableSegments(segments, nowMs));
+    const requiredWeight = sum(requiredSegments.map((segment) => segment.weight));
+    return requiredWeight >= MAX_RETAINED_WEIGHT;
   }
 
-  /** Applies all of the entry, or nothing. @returns what is wrong with it; null: it is applied */
+  /**
+   * Applies the next entry of the chain. An invalid entry changes nothing.
+   *
+   * @returns The reason why the entry is invalid, or null if it was applied.
+   */
   apply(entry: Entry): string | null {
-    const { sequence, previous, hash, time, key, operations } = entry;
-    const { head, tail } = this.state;
-    if (sequence !== head.sequence + 1 || previous !== head.hash)
-      return `it does not follow entry ${head.sequence}`;
+    const { sequence, previous: previousHash, hash, time, key, operations } = entry;
+    const { head, tail: openSegment } = this.state;
+    const isNextEntry = sequence === head.sequence + 1 && previousHash === head.hash;
+    if (!isNextEntry) return `it does not follow entry ${head.sequence}`;
+
+    // The operations are checked in a draft, which does not change the book.
     const draft = new Draft(this, time);
-    let { deadline } = tail;
+    let latestDeadline = openSegment.deadline;
     for (const operation of operations) {
       const problem = draft.add(operation);
       if (problem !== null) return problem;
-      if (operation.type === 'transfer') deadline = Math.max(deadline, deadlineOf(operation.id));
+      if (operation.type === 'transfer') latestDeadline = Math.max(latestDeadline, deadlineOf(operation.id));
     }
+    // The key is checked after the operations, because an entry that replaces the key is signed with the new key.
     if (key !== draft.state.key) return 'it lacks the signature of its site';
+
     for (const [account, share] of draft.shares) this.shares.set(account, share);
-    const weight = tail.weight + ENTRY_WEIGHT + operations.length;
-    this.state = { ...draft.state, head: { sequence, hash }, tail: { ...tail, weight, deadline } };
+    const weight = openSegment.weight + ENTRY_WEIGHT + operations.length;
+    this.state = {
+      ...draft.state,
+      head: { sequence, hash },
+      tail: { ...openSegment, weight, deadline: latestDeadline },
+    };
     this.time = time;
     this.remember(entry);
+
     if (weight >= this.genesis.checkpoint_every) this.#closeSegment(time);
     return null;
   }
 
-  /** A book that begins at a checkpoint gets the entries of its segments this way, in their order. */
+  /**
+   * Retains an entry and its transfer ids without applying it. A snapshot contains no entries, so whoever creates a
+   * book from a checkpoint calls this method for each entry of the checkpoint's segments, in the order of the chain.
+   */
   remember({ sequence, hash, time, sealed, operations }: Entry): void {
-    if (!this.#keepsIds) return;
+    if (!this.#tracksIds) return;
+
     const entry = { sequence, hash, time, sealed };
     this.entries.push(entry);
-    for (const [index, one] of operations.entries())
-      if (one.type === 'transfer') this.#places.set(one.id, { entry, index });
+    for (const [index, operation] of operations.entries()) {
+      if (operation.type === 'transfer') this.#decisionLocations.set(operation.id, { entry, index });
+    }
   }
 
-  #closeSegment(now: number): void {
-    const { head, tail, forgottenUntil } = this.state;
-    const segments = [...this.state.segments, tail];
-    const forgotten = segments.splice(0, forgettable(segments, now));
-    const before = oldestOf(this.state);
+  /** Closes the open segment, begins a new one, and forgets the old segments that are no longer needed. */
+  #closeSegment(nowMs: number): void {
+    const { head, tail: openSegment, forgottenUntil } = this.state;
+    const previousOldestSequence = oldestOf(this.state);
+
+    const closedSegments = [...this.state.segments, openSegment];
+    const forgottenCount = countForgettableSegments(closedSegments, nowMs);
+    const forgottenDeadlines = closedSegments.slice(0, forgottenCount).map((segment) => segment.deadline);
     this.state = {
       ...this.state,
-      segments,
+      segments: closedSegments.slice(forgottenCount),
       tail: { from: head.sequence + 1, weight: 0, deadline: 0 },
-      forgottenUntil: Math.max(forgottenUntil, ...forgotten.map(({ deadline }) => deadline)),
+      forgottenUntil: Math.max(forgottenUntil, ...forgottenDeadlines),
     };
-    const oldest = oldestOf(this.state);
-    this.entries.splice(0, oldest - before);
-    for (const [id, { entry }] of this.#places) {
+
+    const oldestSequence = oldestOf(this.state);
+    this.entries.splice(0, oldestSequence - previousOldestSequence);
+    for (const [id, { entry }] of this.#decisionLocations) {
       // mutation point: ledger-checkpoint
-      if (entry.sequence >= oldest) break;
-      this.#places.delete(id);
+      if (entry.sequence >= oldestSequence) break;
+      this.#decisionLocations.delete(id);
     }
   }
 }
 
-/** The sites of the genesis and those added since, each before its first entry. @param first the first site's state */
-export function beginnings(genesis: Genesis, hash: string, first?: State): readonly Snapshot[] {
-  const blank = {
-    head: { sequence: 0, hash },
+/**
+ * Creates the snapshot that each site has before its first entry.
+ *
+ * @param genesis The ledger's initial configuration, which lists the original sites and their shares.
+ * @param firstSiteState The state of the first site in the genesis, which records the sites that were added later. If
+ *   it is omitted, the result covers only the original sites.
+ */
+export function beginnings(
+  genesis: Genesis,
+  genesisHash: string,
+  firstSiteState?: State,
+): readonly Snapshot[] {
+  const emptyChainState = {
+    head: { sequence: 0, hash: genesisHash },
     epoch: 0,
     orders: 0,
     lastOrder: '',
     issued: 0,
     forgottenUntil: 0,
-  };
-  const empty = {
-    ...blank,
     added: [],
     channels: [],
     segments: [],
     tail: { from: 1, weight: 0, deadline: 0 },
   };
-  return [
-    ...genesis.sites.map(({ name: site, public_key: key, witnesses }, i) => ({
-      state: { site, key, witnesses, authority: null, ...empty },
-      shares: genesis.accounts.map(({ name, shares }) => [name, shares[i] ?? 0] as const),
-    })),
-    ...(first?.added ?? []).map((one) => ({
-      state: { site: one.order.name, ...configOf(one), ...empty },
-      shares: [],
-    })),
-  ];
+
+  const originalSiteSnapshots = genesis.sites.map(
+    ({ name: site, public_key: key, witnesses }, siteIndex) => ({
+      state: { site, key, witnesses, authority: null, ...emptyChainState },
+      shares: genesis.accounts.map((account) => [account.name, account.shares[siteIndex] ?? 0] as const),
+    }),
+  );
+
+  const addSiteOrders = firstSiteState?.added ?? [];
+  const addedSiteSnapshots = addSiteOrders.map((signedOrder) => ({
+    state: { site: signedOrder.order.name, ...configOf(signedOrder), ...emptyChainState },
+    shares: [],
+  }));
+
+  return [...originalSiteSnapshots, ...addedSiteSnapshots];
 }
 
+/** Parses the operation at this index of a stored entry. The operation must be the decision of a transfer. */
 export function decisionAt({ operations }: Sealed, index: number): Decision {
   return JSON.parse(operations[index] ?? '') as Decision;
 }
 
-/** How many of the oldest segments may go. */
-function forgettable(segments: readonly Segment[], now: number): number {
-  const count = segments.findIndex((one, i) => i >= segments.length - SEGMENTS_KEPT || one.deadline >= now);
-  return Math.max(0, count);
+/** Counts how many of the oldest segments the book may forget. */
+function countForgettableSegments(segments: readonly Segment[], nowMs: number): number {
+  const firstRequiredIndex = segments.findIndex((segment, index) => {
+    const isAmongNewest = index >= segments.length - MIN_RETAINED_SEGMENTS;
+    const hasOpenDeadline = segment.deadline >= nowMs;
+    return isAmongNewest || hasOpenDeadline;
+  });
+  // The index is -1 only if there are no segments.
+  return Math.max(0, firstRequiredIndex);
 }

@@ -1,68 +1,109 @@
 /**
- * The time of a site, which no single clock decides. A process may date an entry only while a majority of its witnesses
- * agrees with its own clock, and then it uses the median of all these clocks.
+ * Determines the time that a ledger site writes into its entries, in such a way that no single clock decides it. A site
+ * has several witnesses, which are the nodes that vote on its entries. A process of the site (site.ts) may create an
+ * entry only while a majority of the witnesses agrees with the process's own clock. The entry then gets the median of
+ * all these clocks.
  *
- * A witness's report is kept relative to the monotonic clock. So a jump of the process's wall clock shows at once, and
- * the report of a witness that has died stays usable. A fault of the machine's clock source moves both clocks at once,
- * and would move the reports with them. So all reports are discarded when the monotonic clock leaps.
+ * The time that a witness reports is stored as an offset from the process's monotonic clock. A jump of the process's
+ * wall clock is therefore noticed at once, and the report of a witness that has since died stays usable. However, a
+ * fault in the machine's clock source moves the wall clock and the monotonic clock together, and would shift the
+ * reports with them. All reports are therefore discarded when the monotonic clock jumps.
  *
- * @see Lamport and Melliar-Smith 1985: if fewer than half of the clocks are wrong, the median is between correct ones
+ * @see Lamport and Melliar-Smith 1985: if fewer than half of the clocks are wrong, the median lies between two correct
+ *   clocks.
  */
 import { quorumOf } from './state.ts';
 
-/** A witness's clock showed a time in this range, in epoch ms, at some moment between the request and the response. */
+/**
+ * The result of reading a witness's clock. At some moment between the request and the response, that clock showed a
+ * time between `earliestMs` and `latestMs`, both in ms since the epoch.
+ */
 export interface ClockReport {
   readonly earliestMs: number;
   readonly latestMs: number;
-  /** by the monotonic clock */
+  /** When the request was sent, in ms on the process's monotonic clock. */
   readonly requestedAt: number;
 }
 
+/** The result of comparing the process's clock with the clocks of the witnesses. */
 export type ClockVerdict =
+  /** A majority of the witnesses agrees with the process. `timeMs` is the median of the clocks. */
   | { readonly type: 'agreed'; readonly timeMs: number }
-  /** Too few witnesses have reported, and none disagrees. */
+  /** Too few witnesses have reported their time, and none of them disagrees. */
   | { readonly type: 'unknown' }
-  /** `aheadMs`: how far the process's clock is ahead of a witness that disagrees; negative if it is behind */
+  /**
+   * No majority agrees, and at least one witness disagrees. `aheadMs` is how far the process's clock is ahead of that
+   * witness, and is negative if the process's clock is behind.
+   */
   | { readonly type: 'disputed'; readonly aheadMs: number };
 
-/** Clocks that differ by more than this disagree. The median hides a smaller error, so this need not be tight. */
+/** The bounds of the difference between a witness's wall clock and this process's monotonic clock. */
+interface ClockOffset {
+  readonly minMs: number;
+  readonly maxMs: number;
+}
+
+/**
+ * Two clocks disagree if they differ by more than this. The limit need not be tight, because taking the median removes
+ * a smaller error.
+ */
 export const CLOCK_TOLERANCE_MS = 5_000;
-/** A slower response says too little about the time. */
-const ROUND_TRIP_MS_MAX = 2_500;
-/** A process steps several times a second. After a longer gap, it was frozen or its monotonic clock has jumped. */
-const STEP_GAP_MS_MAX = 2_500;
+/** A report that takes longer than this to arrive is too imprecise to use. */
+const MAX_ROUND_TRIP_MS = 2_500;
+/**
+ * The state machine of a process takes several steps each second. A longer gap between two steps means that the process
+ * was frozen, or that its monotonic clock has jumped.
+ */
+const MAX_STEP_GAP_MS = 2_500;
 
+/** Keeps the latest report of each witness. In all methods, `now` is the time on the monotonic clock, in ms. */
 export class WitnessClocks {
-  /** by witness: the bounds of its wall clock minus our monotonic clock */
-  readonly #leads = new Map<string, { readonly minMs: number; readonly maxMs: number }>();
-  #steppedAt = -Infinity;
+  readonly #offsetsByWitness = new Map<string, ClockOffset>();
+  #lastStepAt = -Infinity;
 
-  /** Call it at the start of every step, with the monotonic clock. */
+  /** Discards all reports if the monotonic clock has jumped. The process must call this at the start of every step. */
   advance(now: number): void {
-    if (now - this.#steppedAt > STEP_GAP_MS_MAX) this.#leads.clear();
-    this.#steppedAt = now;
+    if (now - this.#lastStepAt > MAX_STEP_GAP_MS) this.#offsetsByWitness.clear();
+    this.#lastStepAt = now;
   }
 
+  /** Stores a report that has just arrived, unless it took too long. */
   record(witness: string, { earliestMs, latestMs, requestedAt }: ClockReport, now: number): void {
-    if (now - requestedAt > ROUND_TRIP_MS_MAX) return;
-    this.#leads.set(witness, { minMs: earliestMs - now, maxMs: latestMs - requestedAt });
+    if (now - requestedAt > MAX_ROUND_TRIP_MS) return;
+    this.#offsetsByWitness.set(witness, { minMs: earliestMs - now, maxMs: latestMs - requestedAt });
   }
 
-  /** @param now the monotonic clock. @param wallMs the process's own wall clock */
+  /**
+   * Compares the process's clock with the clocks of these witnesses.
+   *
+   * @param wallMs The process's own wall clock, in ms since the epoch.
+   */
   evaluate(witnesses: readonly string[], now: number, wallMs: number): ClockVerdict {
-    const leads = witnesses.flatMap((witness) => this.#leads.get(witness) ?? []);
-    // Each witness counts with its possible time that is nearest to ours, so the delay of a response shifts nothing.
-    const times = leads.map(({ minMs, maxMs }) => Math.min(Math.max(wallMs, now + minMs), now + maxMs));
-    const disputing = times.filter((time) => Math.abs(time - wallMs) > CLOCK_TOLERANCE_MS);
+    const offsets = witnesses.flatMap((witness) => this.#offsetsByWitness.get(witness) ?? []);
+    // A report gives a range of possible times. Taking the time in that range that is closest to the process's own time
+    // prevents a slow response from shifting the result.
+    const witnessTimes = offsets.map(({ minMs, maxMs }) => clamp(wallMs, now + minMs, now + maxMs));
+    const disagreeingTimes = witnessTimes.filter((time) => Math.abs(time - wallMs) > CLOCK_TOLERANCE_MS);
 
-    if (times.length - disputing.length >= quorumOf(witnesses.length))
-      return { type: 'agreed', timeMs: Math.round(computeLowerMedian([wallMs, ...times])) };
-    const [other] = disputing;
-    return other === undefined ? { type: 'unknown' } : { type: 'disputed', aheadMs: wallMs - other };
+    const agreeingCount = witnessTimes.length - disagreeingTimes.length;
+    if (agreeingCount >= quorumOf(witnesses.length)) {
+      const medianMs = computeLowerMedian([wallMs, ...witnessTimes]);
+      return { type: 'agreed', timeMs: Math.round(medianMs) };
+    }
+
+    const [disagreeingTime] = disagreeingTimes;
+    if (disagreeingTime === undefined) return { type: 'unknown' };
+    return { type: 'disputed', aheadMs: wallMs - disagreeingTime };
   }
 }
 
+function clamp(value: number, min: number, max: number): number {
+  return Math.min(Math.max(value, min), max);
+}
+
+/** Computes the median. For an even number of values, the result is the lower of the two middle values. */
 function computeLowerMedian(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return sorted[Math.floor((sorted.length - 1) / 2)] ?? NaN;
+  const sortedValues = values.toSorted((a, b) => a - b);
+  const middleIndex = Math.floor((sortedValues.length - 1) / 2);
+  return sortedValues[middleIndex] ?? NaN;
 }

@@ -1,39 +1,51 @@
 /**
- * The rules for money, ids and orders. A draft is the next entry of a site, while it is written or checked. It depends
- * on that site's chain alone, and does not change its book.
+ * Enforces the ledger's rules for transfers, for moving money between sites, and for the operator's orders. Each site
+ * records its operations in a chain of entries. A draft is the next entry of such a chain, either while the site is
+ * composing it (proposal.ts) or while a reader is checking it (book.ts). A draft depends only on that site's chain, and
+ * collects its changes without modifying the site's book (the result of the earlier entries).
  *
- * A site pays only from its own shares. Money changes sites in three steps: request, grant and credit.
+ * A site pays only from its own shares, which are the parts of each account's money that it holds. Money moves between
+ * sites in three steps: one site requests it, the other site grants it, and the first site credits it to its share.
  *
- * @see O'Neil 1986, "The escrow transactional method"; Balegas et al. 2015, arxiv.org/abs/1503.09052
+ * @see O'Neil 1986, "The escrow transactional method"
+ * @see Balegas et al. 2015, arxiv.org/abs/1503.09052
  */
 import { deadlineOf, homeOf, ISSUED_MAX, SITES_MAX } from './schema.ts';
 import type { Decision, Exchange, Genesis, Operation, SignedOrder } from './schema.ts';
-import { channelOf, EXCHANGES_MAX, type State } from './state.ts';
+import { channelOf, EXCHANGES_MAX, type Channel, type State } from './state.ts';
 
-/** A checkpoint has them all, at about 25 bytes each. */
-const ACCOUNTS_MAX = 100_000;
+/** The number of accounts is limited because every checkpoint lists all of them, at about 25 bytes each. */
+const MAX_ACCOUNTS = 100_000;
 
+/** The read-only view of a site's book on which a draft builds. */
 export interface Base {
   readonly genesis: Genesis;
   readonly state: State;
+  /** The site's share of each account, in centavos, keyed by the account's name. */
   readonly shares: ReadonlyMap<string, number>;
-  /** Whether it has an outcome, or may have had one. */
+  /** Returns whether the transfer id has an outcome, or is so old that its outcome may have been forgotten. */
   isUsed(id: string): boolean;
 }
 
+/** The next entry of a site. Each method that checks an operation returns the rule that it breaks, or null. */
 export class Draft {
   readonly operations: Operation[] = [];
-  /** those that have changed */
+  /** The new value of each share that the operations have changed, keyed by the account's name. */
   readonly shares = new Map<string, number>();
+  /** The time of the entry, in ms since the epoch. */
   readonly time: number;
+  /** The site's state after the operations that have been added so far. */
   state: State;
   readonly #base: Base;
-  readonly #ids = new Set<string>();
+  readonly #decidedIds = new Set<string>();
 
   constructor(base: Base, time: number) {
-    [this.#base, this.state, this.time] = [base, base.state, time];
+    this.#base = base;
+    this.state = base.state;
+    this.time = time;
   }
 
+  /** Returns the site's share of the account after the operations that have been added so far. */
   shareOf(account: string): number {
     return this.shares.get(account) ?? this.#base.shares.get(account) ?? 0;
   }
@@ -43,104 +55,168 @@ export class Draft {
     return amount <= this.shareOf(account);
   }
 
+  /** Returns whether the entry's time is after the deadline that the transfer id contains. */
   isLate(id: string): boolean {
     // mutation point: ledger-deadline
     return this.time > deadlineOf(id);
   }
 
-  /** @returns why the operation may not come next; null: it was added */
+  /**
+   * Appends an operation to the draft if the rules allow it.
+   *
+   * @returns The reason why the operation is not allowed, or null if it was added.
+   */
   add(operation: Operation): string | null {
-    const problem =
-      operation.type === 'transfer'
-        ? this.#decide(operation)
-        : operation.type === 'order'
-          ? this.#obey(operation)
-          : this.#exchange(operation);
+    const problem = this.#applyOperation(operation);
     if (problem === null) this.operations.push(operation);
     return problem;
   }
 
-  #decide({ id, from, to, amount, outcome }: Decision): string | null {
+  #applyOperation(operation: Operation): string | null {
+    if (operation.type === 'transfer') return this.#applyDecision(operation);
+    if (operation.type === 'order') return this.#applyOrder(operation);
+    return this.#applyExchange(operation);
+  }
+
+  #applyDecision({ id, from, to, amount, outcome }: Decision): string | null {
     if (homeOf(id) !== this.state.site) return `${id} belongs to another site`;
-    if (this.#ids.has(id) || this.#base.isUsed(id)) return `${id} was decided before`;
+    if (this.#decidedIds.has(id) || this.#base.isUsed(id)) return `${id} was decided before`;
+
     if (outcome === 'settled') {
       if (this.isLate(id)) return `${id} is accepted after its deadline`;
       if (!this.canPay(from, amount)) return `${id} overdraws ${from}, whose share is ${this.shareOf(from)}`;
-      this.#change(from, -amount);
-      this.#change(to, amount);
+      this.#addToShare(from, -amount);
+      this.#addToShare(to, amount);
     }
-    this.#ids.add(id);
+
+    this.#decidedIds.add(id);
     return null;
   }
 
-  #exchange(operation: Exchange): string | null {
-    const { type, peer, number, account, amount } = operation;
-    const name = `${type} ${number} with ${peer}`;
+  /** Applies a request, grant or credit, which are the steps that move money between this site and another site. */
+  #applyExchange(exchange: Exchange): string | null {
+    const { type, peer, account, amount } = exchange;
     const channel = channelOf(this.state, peer);
-    const { requests, credited, grants, granted } = channel;
-    const last = { request: credited + requests.length, credit: credited, grant: granted }[type];
-    if (peer === this.state.site || number !== last + 1) return `${name} is repeated or out of order`;
-    if (type === 'request' && requests.length >= EXCHANGES_MAX) return `${name} is one too many`;
-    if (type === 'credit' && requests[0]?.account !== account) return `${name} answers no request`;
-    if (type === 'grant' && !this.canPay(account, amount)) return `${name} overdraws ${account}`;
-    if (type === 'grant') this.#change(account, -amount);
+    const problem = this.#findExchangeProblem(exchange, channel);
+    if (problem !== null) return problem;
+
+    if (type === 'grant') this.#addToShare(account, -amount);
     // mutation point: ledger-credit
-    if (type === 'credit') this.#change(account, amount);
-    const change = {
-      request: () => ({ requests: [...requests, operation] }),
-      credit: () => ({ requests: requests.slice(1), credited: number }),
-      grant: () => ({ grants: [...grants, operation].slice(-EXCHANGES_MAX), granted: number }),
-    }[type]();
-    const others = this.state.channels.filter((one) => one.peer !== peer);
-    this.state = { ...this.state, channels: [...others, { ...channel, ...change }] };
+    if (type === 'credit') this.#addToShare(account, amount);
+
+    const otherChannels = this.state.channels.filter((candidate) => candidate.peer !== peer);
+    const updatedChannel = applyExchangeToChannel(channel, exchange);
+    this.state = { ...this.state, channels: [...otherChannels, updatedChannel] };
     return null;
   }
 
-  #obey({ order, signature }: SignedOrder): string | null {
+  #findExchangeProblem(exchange: Exchange, channel: Channel): string | null {
+    const { type, peer, number, account, amount } = exchange;
+    const openRequests = channel.requests;
+    const label = `${type} ${number} with ${peer}`;
+
+    const isNextInSequence = number === getLastExchangeNumber(channel, type) + 1;
+    if (peer === this.state.site || !isNextInSequence) return `${label} is repeated or out of order`;
+    if (type === 'request' && openRequests.length >= EXCHANGES_MAX) return `${label} is one too many`;
+    if (type === 'credit' && openRequests[0]?.account !== account) return `${label} answers no request`;
+    if (type === 'grant' && !this.canPay(account, amount)) return `${label} overdraws ${account}`;
+    return null;
+  }
+
+  /** Applies an order of the operator. schema.ts describes the types of order. */
+  #applyOrder({ order, signature }: SignedOrder): string | null {
     const { state } = this;
-    const { genesis, shares } = this.#base;
+    const nextOrderNumber = state.orders + 1;
     if (order.site !== state.site) return `the order is for ${order.site}`;
-    if (order.number !== state.orders + 1) return `the next order has the number ${state.orders + 1}`;
-    const obeyed = (change: Partial<State>): null => {
-      this.state = { ...state, ...change, orders: order.number, lastOrder: signature };
-      return null;
-    };
+    if (order.number !== nextOrderNumber) return `the next order has the number ${nextOrderNumber}`;
+
+    let stateChanges: Partial<State> = {};
     switch (order.type) {
-      case 'open-accounts':
-        if (shares.size + order.names.length > ACCOUNTS_MAX)
-          return `a site has at most ${ACCOUNTS_MAX} accounts`;
-        for (const name of order.names) this.#change(name, 0);
-        return obeyed({});
-      case 'issue':
-        if (state.issued + order.amount > ISSUED_MAX) return `a site issues at most ${ISSUED_MAX} centavos`;
-        this.#change(order.account, order.amount);
-        return obeyed({ issued: state.issued + order.amount });
+      case 'open-accounts': {
+        const accountCount = this.#base.shares.size + order.names.length;
+        if (accountCount > MAX_ACCOUNTS) return `a site has at most ${MAX_ACCOUNTS} accounts`;
+        // Adding 0 creates the share of a new account, and leaves the share of an existing account unchanged.
+        for (const name of order.names) this.#addToShare(name, 0);
+        break;
+      }
+      case 'issue': {
+        const totalIssued = state.issued + order.amount;
+        if (totalIssued > ISSUED_MAX) return `a site issues at most ${ISSUED_MAX} centavos`;
+        this.#addToShare(order.account, order.amount);
+        stateChanges = { issued: totalIssued };
+        break;
+      }
       case 'add-site': {
-        const sites = [...genesis.sites, ...state.added.map((one) => one.order)];
-        if (state.site !== genesis.sites[0]?.name) return `only ${genesis.sites[0]?.name} adds sites`;
-        if (sites.some(({ name }) => name === order.name)) return `there is a site ${order.name} already`;
-        if (sites.length >= SITES_MAX) return `a ledger has at most ${SITES_MAX} sites`;
-        return obeyed({ added: [...state.added, { order, signature }] });
+        const problem = this.#findAddSiteProblem(order.name);
+        if (problem !== null) return problem;
+        stateChanges = { added: [...state.added, { order, signature }] };
+        break;
       }
       case 'recover':
         if (order.after !== state.head.hash) return `the chain has gone on to entry ${state.head.sequence}`;
         if (order.public_key === state.key) return 'a recovery needs a new key';
-        return obeyed({ ...configOf({ order, signature }), epoch: order.number });
+        stateChanges = { ...configOf({ order, signature }), epoch: order.number };
+        break;
       case 'configure':
-        return obeyed(configOf({ order, signature }));
+        stateChanges = configOf({ order, signature });
+        break;
     }
+
+    this.state = { ...state, ...stateChanges, orders: order.number, lastOrder: signature };
+    return null;
   }
 
-  #change(account: string, by: number): void {
-    this.shares.set(account, this.shareOf(account) + by);
+  #findAddSiteProblem(newSiteName: string): string | null {
+    const originalSites = this.#base.genesis.sites;
+    const addedSites = this.state.added.map((signedOrder) => signedOrder.order);
+    const allSites = [...originalSites, ...addedSites];
+    const firstSiteName = originalSites[0]?.name;
+
+    if (this.state.site !== firstSiteName) return `only ${firstSiteName} adds sites`;
+    if (allSites.some(({ name }) => name === newSiteName)) return `there is a site ${newSiteName} already`;
+    if (allSites.length >= SITES_MAX) return `a ledger has at most ${SITES_MAX} sites`;
+    return null;
+  }
+
+  #addToShare(account: string, amount: number): void {
+    this.shares.set(account, this.shareOf(account) + amount);
   }
 }
 
-type Naming = SignedOrder & {
-  readonly order: Genesis['sites'][number] | Omit<Genesis['sites'][number], 'name'>;
+/** A signed order that sets a site's key and its witnesses (the nodes that vote on its entries). */
+type SiteConfigOrder = SignedOrder & {
+  readonly order: Pick<Genesis['sites'][number], 'public_key' | 'witnesses'>;
 };
 
-/** @param authority an order that names the key and the witnesses of a site */
-export function configOf(authority: Naming): Pick<State, 'key' | 'witnesses' | 'authority'> {
-  return { key: authority.order.public_key, witnesses: authority.order.witnesses, authority };
+/** Returns the fields of a site's state that an `add-site`, `configure` or `recover` order sets. */
+export function configOf(signedOrder: SiteConfigOrder): Pick<State, 'key' | 'witnesses' | 'authority'> {
+  const { public_key: key, witnesses } = signedOrder.order;
+  return { key, witnesses, authority: signedOrder };
+}
+
+/** Returns the number of the channel's last exchange of this type, or 0 if there has been none. */
+function getLastExchangeNumber(channel: Channel, type: Exchange['type']): number {
+  switch (type) {
+    case 'request':
+      return channel.credited + channel.requests.length;
+    case 'credit':
+      return channel.credited;
+    case 'grant':
+      return channel.granted;
+  }
+}
+
+/** Returns a copy of the channel that includes the exchange. */
+function applyExchangeToChannel(channel: Channel, exchange: Exchange): Channel {
+  switch (exchange.type) {
+    case 'request':
+      return { ...channel, requests: [...channel.requests, exchange] };
+    case 'credit':
+      // A credit completes the oldest open request.
+      return { ...channel, requests: channel.requests.slice(1), credited: exchange.number };
+    case 'grant': {
+      const recentGrants = [...channel.grants, exchange].slice(-EXCHANGES_MAX);
+      return { ...channel, grants: recentGrants, granted: exchange.number };
+    }
+  }
 }

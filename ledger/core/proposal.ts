@@ -1,4 +1,12 @@
-/** What a site writes into its next entry. A proposal changes nothing: it counts only if its witnesses choose it. */
+/**
+ * Decides which operations a ledger site puts into the next entry of its chain. site.ts calls it whenever the site
+ * might have work. A proposal changes nothing by itself: it takes effect only if the site's witnesses (the nodes that
+ * vote on its entries) choose it.
+ *
+ * A site pays only from its own share of an account. If that share is too small, the site sends a request to a peer
+ * (another site), the peer responds with a grant, and the site credits the grant to its share. Each of these steps is
+ * an operation in an entry.
+ */
 import assert from 'node:assert/strict';
 import type { Book } from './book.ts';
 import { Draft } from './draft.ts';
@@ -6,105 +14,198 @@ import { sum } from './schema.ts';
 import type { Operation, Outcome, Transfer } from './schema.ts';
 import { channelOf, EXCHANGES_MAX, inTransit } from './state.ts';
 
-/** A transfer that has no outcome yet. */
+/** A transfer that has been submitted, but has no outcome yet. */
 export interface Waiting {
   readonly transfer: Transfer;
-  /** by peer: how many requests it had been sent when the transfer arrived */
+  /** Maps the name of each peer to the number of requests that this site had sent to it when the transfer arrived. */
   readonly requestsBefore: ReadonlyMap<string, number>;
 }
 
+/** Everything that a proposal depends on. */
 export interface Situation {
+  /** The book of this site, which is the result of applying its chain. */
   readonly book: Book;
+  /** The books of all other sites. */
   readonly peers: readonly Book[];
-  /** those that answer */
+  /** The books of the peers that currently respond to requests. */
   readonly reachable: readonly Book[];
-  /** oldest first; none of their ids is used */
+  /** The transfers to decide, oldest first. None of their ids has been used in the chain. */
   readonly waiting: Iterable<Waiting>;
+  /** The time of the entry, in ms since the epoch. */
   readonly now: number;
 }
 
-/** A value of the lattice has 64 KiB. Transfers leave a part of it, so that a busy site still answers its peers. */
-const BYTES_MAX = { transfers: 56_000, entry: 62_000 };
-/** An operation is stored as a string, in which its quotes are escaped. */
-const ESCAPES_MAX = 26;
+/** The requests that the site must send before it can decide a transfer. */
+interface FundsRequest {
+  readonly peerNames: readonly string[];
+  /** The amount to request from each peer. With an amount of 0, the site only waits for the peer's response. */
+  readonly amount: number;
+}
 
-export function propose(situation: Situation): Draft {
-  const { book, peers, waiting, now } = situation;
-  const draft = new Draft(book, now);
-  let bytes = 0;
-  const add = (operation: Operation): void => {
-    if (bytes > BYTES_MAX.entry) return;
-    bytes += JSON.stringify(operation).length + ESCAPES_MAX;
-    assert.equal(draft.add(operation), null, 'a site proposes only what its rules allow');
-  };
-  for (const { state } of peers)
-    for (const grant of inTransit(state, book.state)) {
-      // This process may have read the grant before the request, which a rival has written.
-      const [request] = channelOf(draft.state, state.site).requests;
-      if (request?.number === grant.number && request.account === grant.account)
-        add({ ...grant, type: 'credit', peer: state.site });
-    }
+/** An entry is stored as one value of the key-value store, which is limited to 64 KiB. */
+const MAX_ENTRY_BYTES = 62_000;
+/** Transfers may fill only a part of an entry, so that a busy site still has room to respond to its peers. */
+const MAX_TRANSFER_BYTES = 56_000;
+/** An operation is stored as a JSON string. Escaping the quotes in that string adds up to this many bytes. */
+const MAX_ESCAPE_BYTES = 26;
 
-  /** accounts whose money this site is collecting */
-  const collecting = new Set<string>();
-  for (const one of book.isFull(now) ? [] : waiting) {
-    if (bytes > BYTES_MAX.transfers) break;
-    const plan = planFor(one, draft, situation);
-    if (typeof plan === 'string') add({ type: 'transfer', ...one.transfer, outcome: plan });
-    else {
-      const { from: account } = one.transfer;
-      if (plan.amount > 0) collecting.add(account);
-      for (const peer of plan.peers) {
-        const { credited, requests } = channelOf(draft.state, peer);
-        if (requests.length < EXCHANGES_MAX && !requests.some((request) => request.account === account))
-          add({
-            type: 'request',
-            peer,
-            number: credited + requests.length + 1,
-            account,
-            amount: plan.amount,
-          });
-      }
-    }
+/** Creates the draft of the site's next entry. The draft has no operations if the site has nothing to do. */
+export function propose(context: Situation): Draft {
+  const builder = new DraftBuilder(new Draft(context.book, context.now));
+  addCredits(builder, context);
+  const accountsNeedingFunds = addTransfers(builder, context);
+  addGrants(builder, context, accountsNeedingFunds);
+  return builder.draft;
+}
+
+/** Adds operations to a draft, and keeps the draft within the size limit of an entry. */
+class DraftBuilder {
+  readonly draft: Draft;
+  usedBytes = 0;
+
+  constructor(draft: Draft) {
+    this.draft = draft;
   }
 
-  const { site } = book.state;
-  for (const { state } of peers)
-    for (const { number, account, amount: wanted } of channelOf(state, site).requests) {
-      if (number !== channelOf(draft.state, state.site).granted + 1) continue;
-      // If two sites collect the same money, the first by name keeps it. Else they would swap for ever.
-      const keeps = collecting.has(account) && site < state.site;
-      const share = draft.shareOf(account);
-      // At least half, so that the peer's next payments need no request.
-      const amount = keeps || wanted === 0 ? 0 : Math.min(share, Math.max(wanted, Math.floor(share / 2)));
-      add({ type: 'grant', peer: state.site, number, account, amount });
+  /** Adds the operation unless the entry is full. An operation that is left out is proposed again for a later entry. */
+  addUnlessFull(operation: Operation): void {
+    if (this.usedBytes > MAX_ENTRY_BYTES) return;
+
+    this.usedBytes += JSON.stringify(operation).length + MAX_ESCAPE_BYTES;
+    const problem = this.draft.add(operation);
+    assert.equal(problem, null, 'a site proposes only what its rules allow');
+  }
+}
+
+/** Credits the grants that peers have made to this site. */
+function addCredits(builder: DraftBuilder, { book, peers }: Situation): void {
+  for (const peer of peers) {
+    const peerName = peer.state.site;
+    for (const grant of inTransit(peer.state, book.state)) {
+      // Another process of this site may have written the request, and this process may have read the peer's grant
+      // before it has read that request.
+      const [oldestRequest] = channelOf(builder.draft.state, peerName).requests;
+      const matchesRequest =
+        oldestRequest?.number === grant.number && oldestRequest.account === grant.account;
+      if (matchesRequest) builder.addUnlessFull({ ...grant, type: 'credit', peer: peerName });
     }
-  return draft;
+  }
 }
 
 /**
- * The outcome of a transfer, or whom to ask for how much. It is rejected only after every reachable peer has answered a
- * later request, because that peer may have just settled a payment to the payer.
+ * Decides the pending transfers that can be decided now, and requests money for the others.
+ *
+ * @returns The accounts for which this site is collecting money from its peers.
  */
-function planFor(
-  { transfer: { id, from, amount }, requestsBefore }: Waiting,
-  draft: Draft,
-  { book, peers, reachable }: Situation,
-): Outcome | { readonly peers: readonly string[]; readonly amount: number } {
+function addTransfers(builder: DraftBuilder, context: Situation): ReadonlySet<string> {
+  const accountsNeedingFunds = new Set<string>();
+  if (context.book.isFull(context.now)) return accountsNeedingFunds;
+
+  for (const pendingTransfer of context.waiting) {
+    if (builder.usedBytes > MAX_TRANSFER_BYTES) break;
+
+    const { transfer } = pendingTransfer;
+    const plan = planTransfer(pendingTransfer, builder.draft, context);
+    const isOutcome = typeof plan === 'string';
+    if (isOutcome) {
+      builder.addUnlessFull({ type: 'transfer', ...transfer, outcome: plan });
+    } else {
+      if (plan.amount > 0) accountsNeedingFunds.add(transfer.from);
+      addRequests(builder, transfer.from, plan);
+    }
+  }
+  return accountsNeedingFunds;
+}
+
+/** Requests money of an account from each of the peers, unless a request for that account is already open there. */
+function addRequests(builder: DraftBuilder, account: string, { peerNames, amount }: FundsRequest): void {
+  for (const peer of peerNames) {
+    const { credited: creditedCount, requests: openRequests } = channelOf(builder.draft.state, peer);
+    if (openRequests.length >= EXCHANGES_MAX) continue;
+    if (openRequests.some((request) => request.account === account)) continue;
+
+    const number = creditedCount + openRequests.length + 1;
+    builder.addUnlessFull({ type: 'request', peer, number, account, amount });
+  }
+}
+
+/** Responds with a grant to each request that a peer has sent to this site. */
+function addGrants(
+  builder: DraftBuilder,
+  context: Situation,
+  accountsNeedingFunds: ReadonlySet<string>,
+): void {
+  const { draft } = builder;
+  const siteName = context.book.state.site;
+
+  for (const peer of context.peers) {
+    const peerName = peer.state.site;
+    for (const request of channelOf(peer.state, siteName).requests) {
+      const { number, account } = request;
+      const nextGrantNumber = channelOf(draft.state, peerName).granted + 1;
+      if (number !== nextGrantNumber) continue;
+
+      // If two sites collect the money of the same account, the site whose name sorts first keeps its share. Otherwise
+      // they would swap their shares for ever.
+      const shouldKeepShare = accountsNeedingFunds.has(account) && siteName < peerName;
+      const amount = shouldKeepShare ? 0 : computeGrantAmount(request.amount, draft.shareOf(account));
+      builder.addUnlessFull({ type: 'grant', peer: peerName, number, account, amount });
+    }
+  }
+}
+
+/**
+ * Computes how much to grant. A peer that needs money gets at least half of the share, so that its next payments need
+ * no request.
+ */
+function computeGrantAmount(requestedAmount: number, share: number): number {
+  if (requestedAmount === 0) return 0;
+
+  const desiredAmount = Math.max(requestedAmount, Math.floor(share / 2));
+  return Math.min(share, desiredAmount);
+}
+
+/**
+ * Returns the outcome of a transfer, or the requests that the site must send before it can decide the transfer.
+ *
+ * A transfer is rejected for lack of funds only after every reachable peer has responded to a request that was sent
+ * after the transfer arrived. The reason is that a peer may have just settled a payment to the payer.
+ */
+function planTransfer(pendingTransfer: Waiting, draft: Draft, context: Situation): Outcome | FundsRequest {
+  const { id, from: payer, amount } = pendingTransfer.transfer;
   if (draft.isLate(id)) return 'expired';
-  if (draft.canPay(from, amount)) return 'settled';
-  const heldAt = (peer: Book): number => {
-    const coming = [book, ...peers].flatMap(({ state }) => inTransit(state, peer.state));
-    return (peer.shares.get(from) ?? 0) + sum(coming.map((one) => (one.account === from ? one.amount : 0)));
+  if (draft.canPay(payer, amount)) return 'settled';
+
+  const computeFundsAt = (peer: Book): number => computePeerFunds(peer, payer, context);
+  const hasResponded = (peer: Book): boolean => {
+    const peerName = peer.state.site;
+    const earlierRequestCount = pendingTransfer.requestsBefore.get(peerName) ?? 0;
+    return channelOf(draft.state, peerName).credited > earlierRequestCount;
   };
-  const hasAnswered = ({ state: { site } }: Book): boolean =>
-    channelOf(draft.state, site).credited > (requestsBefore.get(site) ?? 0);
-  const shortfall = amount - draft.shareOf(from);
-  const isCovered = sum(reachable.map(heldAt)) >= shortfall;
-  // What we know of an unreachable peer is old, so `no-funds` might be untrue.
-  if (!isCovered && reachable.every(hasAnswered))
-    return reachable.length < peers.length ? 'funds-unreachable' : 'no-funds';
-  // A payment that cannot succeed asks for nothing, so that it leaves the shares where they are.
-  const asked = reachable.filter((peer) => (isCovered ? heldAt(peer) > 0 : !hasAnswered(peer)));
-  return { peers: asked.map(({ state }) => state.site), amount: isCovered ? shortfall : 0 };
+
+  const shortfall = amount - draft.shareOf(payer);
+  const reachableFunds = sum(context.reachable.map(computeFundsAt));
+  if (reachableFunds >= shortfall) {
+    const peersWithFunds = context.reachable.filter((peer) => computeFundsAt(peer) > 0);
+    return { peerNames: peersWithFunds.map((peer) => peer.state.site), amount: shortfall };
+  }
+
+  // A payment that cannot succeed requests an amount of 0, so that the shares stay where they are.
+  const awaitedPeers = context.reachable.filter((peer) => !hasResponded(peer));
+  if (awaitedPeers.length > 0) return { peerNames: awaitedPeers.map((peer) => peer.state.site), amount: 0 };
+
+  // The book of an unreachable peer is out of date, so the outcome `no-funds` might be untrue.
+  const hasUnreachablePeers = context.reachable.length < context.peers.length;
+  return hasUnreachablePeers ? 'funds-unreachable' : 'no-funds';
+}
+
+/** Computes how much of an account's money a peer holds, including the grants that it has yet to credit. */
+function computePeerFunds(peer: Book, account: string, { book, peers }: Situation): number {
+  const allBooks = [book, ...peers];
+  const incomingGrants = allBooks.flatMap((donor) => inTransit(donor.state, peer.state));
+  const accountGrants = incomingGrants.filter((grant) => grant.account === account);
+  const incomingAmount = sum(accountGrants.map((grant) => grant.amount));
+
+  const share = peer.shares.get(account) ?? 0;
+  return share + incomingAmount;
 }

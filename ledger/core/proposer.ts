@@ -1,96 +1,153 @@
 /**
- * Multi-Paxos for the entries of one site. An acceptor is one key at one witness, its register. The proposer reads it,
- * applies the acceptor's rule itself, and writes the result if the version is still the same.
+ * Implements the proposer of Multi-Paxos, by which the processes of one ledger site agree on the next entry of the
+ * site's chain. It does no I/O: site.ts fetches the calls to make, and passes their results back.
  *
- * There is no leader election and no lease. Whichever process has work takes a higher ballot, which fences the others.
- * A register holds one entry, so the caller proposes the next only after it has published the one before.
+ * The acceptors are passive. Each witness (a node of the key-value store that votes for the site) stores the state of
+ * one acceptor under one key, called its register. The proposer reads the register, applies the acceptor's rule itself,
+ * and writes the result on the condition that the key's version is unchanged.
  *
- * A witness that loses records gets a new incarnation, and its register is lost: it has no vote, whatever copy the
- * lattice has returned to it. A proposer that sees this takes a new ballot, and marks the other registers with it. Once
- * a quorum of them has promised, it writes their newest entry into the lost register. A rival may still hold a vote
- * that the witness has forgotten, so every proposer gives up its ballot when it sees a new mark or a new incarnation.
+ * There is no leader election and no lease. Whichever process has work takes a higher ballot, which fences off the
+ * site's other processes, its rivals. A register holds only one entry, so the caller proposes the next entry only after
+ * it has published the previous one.
  *
- * model/register.pml checks all this, for witnesses that do not change.
+ * A witness's store gets a new incarnation (a random name) whenever it loses records. The witness's register then
+ * counts as lost and has no vote, even if replication has returned a copy of it. A proposer that sees a lost register
+ * restores it in two steps:
  *
- * @see Lamport 2001, "Paxos made simple"; Chockler and Malkhi 2005, "Active Disk Paxos"
+ * 1. The proposer takes a new ballot, and writes it into the other registers as a restoration mark.
+ * 2. Once a quorum of those registers has promised the ballot, it copies their newest entry into the lost register.
+ *
+ * A rival may still be counting a vote that the witness has forgotten. Every proposer therefore gives up its ballot
+ * when it sees a new restoration mark or a new incarnation.
+ *
+ * The Spin model in ledger/model/register.pml checks this protocol for a fixed set of witnesses.
+ *
+ * @see Lamport 2001, "Paxos made simple"
+ * @see Chockler and Malkhi 2005, "Active Disk Paxos"
  * @see Michael, Ports, Sharma and Szekeres 2017, "Recovering shared objects without stable storage"
  */
 import type { Entry } from './schema.ts';
 import { quorumOf } from './state.ts';
 
-/** Ballots are compared as text. The empty one is below all others. */
+/** The state of one acceptor. Ballots are compared as strings, so the empty string is lower than every ballot. */
 export interface Register {
+  /** The acceptor has promised to accept no ballot lower than this one. */
   readonly promised: string;
+  /** The last proposal that the acceptor has accepted, or null if it has accepted none. */
   readonly accepted: { readonly ballot: string; readonly entry: Entry } | null;
-  /** the mark: the last ballot whose proposer knew of a lost register; '': there was none */
+  /** The restoration mark: the last ballot whose proposer knew of a lost register. It is empty if there was none. */
   readonly restoration: string;
 }
 
 export const BLANK_REGISTER: Register = { promised: '', accepted: null, restoration: '' };
 
+/** The result of reading a register at its witness. */
 export interface Reading {
   readonly register: Register;
-  /** null: the key has no value */
+  /** The version of the register's key, or null if the key has no value. */
   readonly version: string | null;
-  /** this witness has just stored it for us. Anything else may be a copy, or not be on its disk yet */
+  /**
+   * Whether the witness has just stored this value for this proposer. Only such a value counts as a vote, because any
+   * other value may be a replicated copy, or may not be on the witness's disk yet.
+   */
   readonly isVote: boolean;
-  /** of the witness's store; '': it has never lost records; null: unknown, because the key has no value */
+  /**
+   * The incarnation of the witness's store. It is empty if the store has never lost records. It is null if the key has
+   * no value, because the incarnation is then unknown.
+   */
   readonly incarnation: string | null;
-  /** the key has a value, but none that was written at this witness in this incarnation. `register` is blank */
+  /**
+   * Whether the key has only values that were written at another node or in an earlier incarnation of this witness.
+   * `register` is then blank.
+   */
   readonly isLost: boolean;
 }
 
-/** Writes, unless `write` is null, and then reads. @see Proposer.answered */
-export interface Call {
-  readonly type: 'call';
-  /** the register's name */
-  readonly acceptor: string;
-  /** `incarnation`: the register is valid only while the witness has this one */
-  readonly write: (Pick<Reading, 'register' | 'version'> & { readonly incarnation: string }) | null;
+/** A conditional write of a register. */
+interface RegisterWrite {
+  readonly register: Register;
+  /** The version that the key must still have. Null requires that the key has no value. */
+  readonly version: string | null;
+  /** The written register is valid only while the witness has this incarnation. */
+  readonly incarnation: string;
 }
 
-/** What a witness's readings have shown about losses. It outlasts failed calls. */
+/** An instruction to write a register and then to read it. The result goes to `Proposer.handleCallResult`. */
+export interface Call {
+  readonly type: 'call';
+  /** The name of the register. */
+  readonly acceptor: string;
+  /** What to write, or null if the register is only to be read. */
+  readonly write: RegisterWrite | null;
+}
+
+/** What the readings of a register have shown about lost records. Unlike a reading, it is kept when a call fails. */
 interface LossHistory {
   readonly incarnation: string;
   readonly restoration: string;
   readonly isLost: boolean;
 }
 
-interface Acceptor {
-  /** null: unknown */
+/** What the proposer knows about one acceptor. */
+interface AcceptorStatus {
+  /** The result of the last call, or null if the register's content is unknown. */
   reading: Reading | null;
-  /** when its open call began; null: it has none */
-  calledAt: number | null;
-  hasFailed: boolean;
+  /** When the call that is in progress began, or null if no call is in progress. */
+  callStartedAt: number | null;
+  hasLastCallFailed: boolean;
+  /** The earliest time for the next call. */
   retryAt: number;
 }
 
-/**
- * A fenced process yields until its rival has got an entry through, or for one to two turns. A turn lasts as long as so
- * many calls, or else two slow processes would fence each other for ever. It doubles while neither succeeds.
- */
-const TURN = { calls: 5, msMin: 100, msMax: 1_500 };
-const RETRY_MS = 250;
+/** The pause that a proposer takes after a rival has fenced it off. The pause ends early if the rival succeeds. */
+interface Backoff {
+  readonly endsAt: number;
+  /** The hash of the proposal that this proposer had to abandon, or an empty string if it had none. */
+  readonly abandonedEntryHash: string;
+}
 
+const NO_BACKOFF: Backoff = { endsAt: 0, abandonedEntryHash: '' };
+
+/**
+ * The base duration of a backoff is the time that this many calls take. With a fixed duration, two slow processes would
+ * fence each other off for ever. The base duration doubles with each defeat until the chain advances, within the limits
+ * below, and the actual backoff is a random time between one and two base durations.
+ */
+const BACKOFF_CALL_COUNT = 5;
+const MIN_BASE_BACKOFF_MS = 100;
+const MAX_BASE_BACKOFF_MS = 1_500;
+
+/** The delay before the next call to a register that is lost, or whose last call has failed. */
+const RETRY_DELAY_MS = 250;
+/** Each successful call moves the average duration by one part in this many towards its own duration. */
+const CALL_DURATION_SMOOTHING = 8;
+/** A ballot has the form `<round>.<random digits>`. Both parts have this many digits, so ballots sort as strings. */
+const BALLOT_PART_DIGITS = 16;
+
+/** The Paxos proposer of one process. In all methods, `now` is the time on a monotonic clock, in ms. */
 export class Proposer {
-  /** how many it has taken */
+  /** The number of ballots that this proposer has taken. */
   ballots = 0;
   readonly #random: () => number;
-  readonly #acceptors = new Map<string, Acceptor>();
-  readonly #histories = new Map<string, LossHistory>();
-  #names: readonly string[] = [];
-  /** by name: the incarnation for which a register is first written */
+  /** The status of each acceptor, keyed by the name of its register. */
+  readonly #acceptors = new Map<string, AcceptorStatus>();
+  readonly #lossHistories = new Map<string, LossHistory>();
+  /** The registers that decide the next entry. */
+  #registerNames: readonly string[] = [];
+  /** The incarnation for which each register is first written, keyed by the name of the register. */
   #firstIncarnations: ReadonlyMap<string, string> = new Map();
   #ballot: string | null = null;
   #proposal: Entry | null = null;
-  /** the recent mean of those that succeeded */
-  #callMs = 0;
-  /** since the chain last advanced */
-  #defeats = 0;
-  /** `entry`: the hash of our last proposal, which the rival may finish first */
-  #yielding = { until: 0, entry: '' };
+  /** The moving average of the durations of successful calls. */
+  #averageCallMs = 0;
+  /** How often a rival has fenced this proposer off since the chain last advanced. */
+  #defeatCount = 0;
+  #backoff = NO_BACKOFF;
 
-  /** @param random 0 ≤ x < 1, different in each process: it makes ballots unique */
+  /**
+   * @param random Returns a number from 0 up to, but not including, 1. The numbers must differ between processes,
+   *   because they make the ballots unique.
+   */
   constructor(random: () => number) {
     this.#random = random;
   }
@@ -103,166 +160,222 @@ export class Proposer {
     return this.#proposal;
   }
 
-  /** Whether a quorum has promised to accept no lower ballot. */
+  /** Whether a quorum has promised to accept no ballot lower than this proposer's ballot. */
   get isPrepared(): boolean {
-    return this.#isQuorum(
-      ({ reading }) => reading?.isVote === true && reading.register.promised === this.#ballot,
-    );
+    return this.#hasQuorumOfVotes((register) => register.promised === this.#ballot);
   }
 
-  /** Whether a quorum has accepted the proposal, which is then final. */
+  /** Whether a quorum has accepted the proposal, which makes the proposal final. */
   get isChosen(): boolean {
-    return this.#isQuorum(({ reading }) => reading?.isVote === true && this.#hasProposal(reading.register));
+    return this.#hasQuorumOfVotes((register) => this.#hasAcceptedProposal(register));
   }
 
-  /** The witnesses whose last call has not failed. */
+  /** The number of witnesses whose last call has not failed. */
   get reachable(): number {
-    return this.#current().filter(({ hasFailed }) => !hasFailed).length;
+    return this.#listAcceptors().filter((acceptor) => !acceptor.hasLastCallFailed).length;
   }
 
   /** The names of the registers that have no vote until they are restored. */
   get lost(): readonly string[] {
-    return this.#names.filter((name) => this.#histories.get(name)?.isLost === true);
+    return this.#registerNames.filter((name) => this.#lossHistories.get(name)?.isLost === true);
   }
 
-  /** Whether a register is lost, or has no value. Only a write shows whether such a register is lost or new. */
+  /**
+   * Whether any register is lost or has no value. A register without a value may be either lost or new, and only a
+   * write shows which it is.
+   */
   get needsRestoration(): boolean {
-    return this.lost.length > 0 || this.#current().some(({ reading }) => reading?.version === null);
+    return this.lost.length > 0 || this.#listAcceptors().some(({ reading }) => reading?.version === null);
   }
 
-  /** The reachable witnesses whose registers are not lost. */
+  /** The number of witnesses that can vote, because they are reachable and their registers are not lost. */
   get voters(): number {
-    const { lost } = this;
-    return this.#names.filter(
-      (name) => !lost.includes(name) && this.#acceptors.get(name)?.hasFailed === false,
-    ).length;
+    const lostNames = this.lost;
+    const canVote = (name: string): boolean =>
+      !lostNames.includes(name) && this.#acceptors.get(name)?.hasLastCallFailed === false;
+    return this.#registerNames.filter(canVote).length;
   }
 
-  /** Of the accepted entries with the highest sequence, that of the highest ballot. It may be final. */
+  /** The newest entry that any register has accepted, or null if there is none. That entry may already be final. */
   get newest(): Entry | null {
     return this.#findNewestAccepted()?.entry ?? null;
   }
 
   /**
-   * Names the registers that decide the next entry. Promises of others do not count for it.
+   * Sets the registers that decide the next entry. If they differ from the previous registers, the proposer gives up
+   * its ballot, because the promises of the previous registers no longer count.
    *
-   * @param firstIncarnations by name: the incarnation in which the witness may lack the register without having lost it
+   * @param firstIncarnations Maps the name of each register to the incarnation that its witness had when it became a
+   *   witness. In that incarnation, a missing register is new and not lost.
    */
   use(firstIncarnations: ReadonlyMap<string, string>): void {
     const names = [...firstIncarnations.keys()];
+    const haveRegistersChanged = names.join() !== this.#registerNames.join();
+    if (haveRegistersChanged) this.release();
     this.#firstIncarnations = firstIncarnations;
-    if (names.join() !== this.#names.join()) this.release();
-    this.#names = names;
-    for (const name of names)
-      if (!this.#acceptors.has(name))
-        this.#acceptors.set(name, { reading: null, calledAt: null, hasFailed: false, retryAt: 0 });
+    this.#registerNames = names;
+
+    for (const name of names) {
+      if (this.#acceptors.has(name)) continue;
+      this.#acceptors.set(name, { reading: null, callStartedAt: null, hasLastCallFailed: false, retryAt: 0 });
+    }
   }
 
-  /** Takes a ballot, unless it has one or must yield. It begins with the time, so a first try usually wins. */
+  /**
+   * Takes a new ballot, unless the proposer already has one or is backing off.
+   *
+   * @param wallMs The time in ms since the epoch. The ballot's round is at least this value, so that the first attempt
+   *   is usually higher than all earlier ballots.
+   */
   prepare(now: number, wallMs: number): void {
-    if (this.#ballot !== null || now < this.#yielding.until) return;
-    const seen = this.#current().map(({ reading }) => Math.floor(Number(reading?.register.promised ?? '')));
-    const round = Math.max(wallMs, ...seen.map((one) => one + 1));
-    this.#ballot = `${String(round).padStart(16, '0')}${this.#random().toFixed(16).slice(1)}`;
+    if (this.#ballot !== null || now < this.#backoff.endsAt) return;
+
+    const promisedBallots = this.#listAcceptors().map(({ reading }) => reading?.register.promised ?? '');
+    const higherRounds = promisedBallots.map((ballot) => parseRound(ballot) + 1);
+    const round = Math.max(wallMs, ...higherRounds);
+    this.#ballot = formatBallot(round, this.#random());
     this.ballots += 1;
   }
 
-  /** Call it once for a sequence, while `isPrepared`. */
+  /**
+   * Proposes an entry. The caller may do so only once for each sequence number, and only while `isPrepared` is true.
+   */
   propose(entry: Entry): void {
     this.#proposal = entry;
   }
 
-  /** The chain has got its next entry, from whichever process. */
-  advanced(hash: string): void {
-    if (hash !== this.#yielding.entry) this.#yielding = { until: 0, entry: '' };
-    [this.#proposal, this.#defeats] = [null, 0];
+  /** Notifies the proposer that the chain has a new last entry, no matter which process has proposed it. */
+  advanced(entryHash: string): void {
+    // A rival may have to finish this proposer's abandoned entry first. The backoff then continues, so that the rival
+    // has time for an entry of its own.
+    if (entryHash !== this.#backoff.abandonedEntryHash) this.#backoff = NO_BACKOFF;
+    this.#proposal = null;
+    this.#defeatCount = 0;
   }
 
+  /** Gives up the ballot, together with any proposal. */
   release(): void {
-    [this.#ballot, this.#proposal] = [null, null];
+    this.#ballot = null;
+    this.#proposal = null;
   }
 
-  /** Makes it read all registers again. */
+  /** Discards the readings of all registers, so that the next calls read them again. */
   forget(): void {
-    for (const acceptor of this.#current()) acceptor.reading = null;
+    for (const acceptor of this.#listAcceptors()) acceptor.reading = null;
   }
 
-  /** @param reading null: the call has failed */
+  /**
+   * Processes the result of a call to the register with this name.
+   *
+   * @param reading What the call has read, or null if the call has failed.
+   */
   answered(name: string, reading: Reading | null, now: number): void {
     const hasFailed = reading === null;
-    const tookMs = now - (this.#acceptors.get(name)?.calledAt ?? now);
-    if (!hasFailed) this.#callMs += (tookMs - this.#callMs) / 8;
+    const callStartedAt = this.#acceptors.get(name)?.callStartedAt ?? now;
+    const shouldDelayNextCall = hasFailed || reading.isLost;
     this.#acceptors.set(name, {
       reading,
-      calledAt: null,
-      hasFailed,
-      retryAt: hasFailed || reading.isLost ? now + RETRY_MS : 0,
+      callStartedAt: null,
+      hasLastCallFailed: hasFailed,
+      retryAt: shouldDelayNextCall ? now + RETRY_DELAY_MS : 0,
     });
-    if (reading === null) return;
+    if (hasFailed) return;
+
+    const callMs = now - callStartedAt;
+    this.#averageCallMs += (callMs - this.#averageCallMs) / CALL_DURATION_SMOOTHING;
 
     const hasNewLoss = this.#recordLosses(name, reading);
-    if (this.#ballot !== null && this.#isFencedBy(reading.register)) this.#yield(now);
+    if (this.#ballot !== null && this.#isFencedBy(reading.register)) this.#backOff(now);
     if (hasNewLoss) this.release();
   }
 
-  /** @returns whether the reading shows a loss or a rival's restoration that was unknown when the ballot was taken */
-  #recordLosses(name: string, { register: { restoration }, incarnation, isLost }: Reading): boolean {
-    const known = this.#histories.get(name) ?? {
+  /**
+   * Updates the loss history of a register from a new reading.
+   *
+   * @returns Whether the reading reveals a loss, or a rival's restoration mark, that was not known before.
+   */
+  #recordLosses(name: string, reading: Reading): boolean {
+    const previous = this.#lossHistories.get(name) ?? {
       incarnation: this.#getFirstIncarnation(name),
       restoration: '',
       isLost: false,
     };
-    const current = { incarnation: incarnation ?? known.incarnation, restoration, isLost };
-    this.#histories.set(name, current);
+    const current = {
+      incarnation: reading.incarnation ?? previous.incarnation,
+      restoration: reading.register.restoration,
+      isLost: reading.isLost,
+    };
+    this.#lossHistories.set(name, current);
 
-    const isNewLoss = current.incarnation !== known.incarnation || (isLost && !known.isLost);
-    const isNewMark = restoration !== known.restoration && restoration !== this.#ballot;
-    return isNewLoss || isNewMark;
+    const hasNewIncarnation = current.incarnation !== previous.incarnation;
+    const isNewlyLost = current.isLost && !previous.isLost;
+    const hasNewRivalMark =
+      current.restoration !== previous.restoration && current.restoration !== this.#ballot;
+    return hasNewIncarnation || isNewlyLost || hasNewRivalMark;
   }
 
-  #yield(now: number): void {
-    const turnMs = Math.min(
-      Math.max(TURN.msMin, TURN.calls * this.#callMs) * 2 ** this.#defeats++,
-      TURN.msMax,
-    );
-    this.#yielding = { until: now + turnMs * (1 + this.#random()), entry: this.#proposal?.hash ?? '' };
+  /** Gives up the ballot, and takes no new ballot for a while, so that the rival can finish its entry. */
+  #backOff(now: number): void {
+    const initialMs = Math.max(MIN_BASE_BACKOFF_MS, BACKOFF_CALL_COUNT * this.#averageCallMs);
+    const baseMs = Math.min(initialMs * 2 ** this.#defeatCount, MAX_BASE_BACKOFF_MS);
+    this.#defeatCount += 1;
+
+    const backoffMs = baseMs * (1 + this.#random());
+    this.#backoff = { endsAt: now + backoffMs, abandonedEntryHash: this.#proposal?.hash ?? '' };
     this.release();
   }
 
   /**
-   * The calls that bring each register to our ballot and proposal. A witness gets one at a time.
+   * Returns the calls that bring each register up to date with this proposer's ballot and proposal, and notes that they
+   * are in progress. Each register has at most one call in progress.
    *
-   * @param mayRestore false: a lost register is only read
+   * @param mayRestore Whether lost registers may be written. If false, they are only read.
    */
   calls(now: number, mayRestore = true): readonly Call[] {
-    return this.#names.flatMap((name): Call | [] => {
+    const newCalls: Call[] = [];
+    for (const name of this.#registerNames) {
       const acceptor = this.#acceptors.get(name);
-      if (acceptor?.calledAt !== null || now < acceptor.retryAt) return [];
+      if (acceptor === undefined) continue;
+      const isCallInProgress = acceptor.callStartedAt !== null;
+      if (isCallInProgress || now < acceptor.retryAt) continue;
+
       const { reading } = acceptor;
       const isWritable = reading !== null && (mayRestore || !reading.isLost);
-      const write = isWritable ? this.#writeAfter(name, reading) : null;
-      // A lost register is read again and again, because a rival may restore it.
-      if (reading?.isLost === false && write === null) return [];
-      acceptor.calledAt = now;
-      return { type: 'call', acceptor: name, write };
-    });
+      const write = isWritable ? this.#computeNextWrite(name, reading) : null;
+      // A lost register is read repeatedly, because a rival may restore it.
+      const needsRead = reading === null || reading.isLost;
+      if (write === null && !needsRead) continue;
+
+      acceptor.callStartedAt = now;
+      newCalls.push({ type: 'call', acceptor: name, write });
+    }
+    return newCalls;
   }
 
-  #writeAfter(name: string, reading: Reading): Call['write'] {
+  /** Applies the acceptor's rule to a reading. Returns null if the register need not, or must not, be written. */
+  #computeNextWrite(name: string, reading: Reading): RegisterWrite | null {
     const { register, version, isVote, isLost } = reading;
-    const [ballot, entry] = [this.#ballot, this.#proposal];
+    const ballot = this.#ballot;
+    const proposal = this.#proposal;
     if (ballot === null || this.#isFencedBy(register)) return null;
-    if (isVote && register.promised === ballot && (entry === null || this.#hasProposal(register)))
-      return null;
-    if (isLost && !this.isPrepared) return null;
-    // A quorum of former witnesses need not show that the chain has gone on, so a proposal can be out of date.
-    if (entry !== null && (register.accepted?.entry.sequence ?? 0) > entry.sequence) return null;
 
-    const earlier = isLost ? this.#findNewestAccepted() : register.accepted;
+    const hasPromised = isVote && register.promised === ballot;
+    const isUpToDate = hasPromised && (proposal === null || this.#hasAcceptedProposal(register));
+    if (isUpToDate) return null;
+
+    // A lost register is restored only after a quorum of the other registers has promised.
+    if (isLost && !this.isPrepared) return null;
+
+    // After the operator has replaced witnesses, a quorum of the former witnesses may not know the newest entries. The
+    // proposal can then be out of date, and must not overwrite a later entry.
+    const acceptedSequence = register.accepted?.entry.sequence ?? 0;
+    if (proposal !== null && acceptedSequence > proposal.sequence) return null;
+
+    const previouslyAccepted = isLost ? this.#findNewestAccepted() : register.accepted;
     return {
       register: {
         promised: ballot,
-        accepted: entry === null ? earlier : { ballot, entry },
+        accepted: proposal === null ? previouslyAccepted : { ballot, entry: proposal },
         restoration: this.lost.length > 0 ? ballot : register.restoration,
       },
       version,
@@ -274,26 +387,48 @@ export class Proposer {
     return this.#firstIncarnations.get(name) ?? '';
   }
 
+  /** Finds the accepted proposal with the highest sequence number. Among several, the highest ballot wins. */
   #findNewestAccepted(): Register['accepted'] {
-    const accepted = this.#current().flatMap(({ reading }) => reading?.register.accepted ?? []);
-    accepted.sort((a, b) => b.entry.sequence - a.entry.sequence || (a.ballot < b.ballot ? 1 : -1));
-    return accepted[0] ?? null;
+    const proposals = this.#listAcceptors().flatMap(({ reading }) => reading?.register.accepted ?? []);
+    proposals.sort((a, b) => {
+      if (a.entry.sequence !== b.entry.sequence) return b.entry.sequence - a.entry.sequence;
+      return a.ballot < b.ballot ? 1 : -1;
+    });
+    return proposals[0] ?? null;
   }
 
+  /** Returns whether the register has promised a higher ballot than this proposer's ballot. */
   #isFencedBy({ promised }: Register): boolean {
     // mutation point: ledger-fencing
     return promised > (this.#ballot ?? '');
   }
 
-  #hasProposal({ accepted }: Register): boolean {
+  #hasAcceptedProposal({ accepted }: Register): boolean {
     return accepted?.ballot === this.#ballot && accepted.entry.hash === this.#proposal?.hash;
   }
 
-  #isQuorum(holds: (acceptor: Acceptor) => boolean): boolean {
-    return this.#current().filter(holds).length >= quorumOf(this.#names.length);
+  /** Returns whether a quorum of the registers has votes that satisfy the predicate. */
+  #hasQuorumOfVotes(isMatch: (register: Register) => boolean): boolean {
+    const voters = this.#listAcceptors().filter(
+      ({ reading }) => reading?.isVote === true && isMatch(reading.register),
+    );
+    return voters.length >= quorumOf(this.#registerNames.length);
   }
 
-  #current(): readonly Acceptor[] {
-    return this.#names.flatMap((name) => this.#acceptors.get(name) ?? []);
+  /** Lists the acceptors that decide the next entry. */
+  #listAcceptors(): readonly AcceptorStatus[] {
+    return this.#registerNames.flatMap((name) => this.#acceptors.get(name) ?? []);
   }
+}
+
+/** Returns the round of a ballot, which is the part before the decimal point. The empty ballot has the round 0. */
+function parseRound(ballot: string): number {
+  return Math.floor(Number(ballot));
+}
+
+function formatBallot(round: number, randomFraction: number): string {
+  const roundDigits = String(round).padStart(BALLOT_PART_DIGITS, '0');
+  // Removing the leading zero of the fraction leaves the decimal point and the digits after it.
+  const randomSuffix = randomFraction.toFixed(BALLOT_PART_DIGITS).slice(1);
+  return `${roundDigits}${randomSuffix}`;
 }

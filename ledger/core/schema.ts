@@ -1,16 +1,25 @@
-/** What the sites agree on: the genesis, the operator's orders, and entries. Amounts are centavos, times epoch ms. */
+/**
+ * Defines the data that all sites of the ledger share: the genesis (the ledger's initial configuration), the operator's
+ * orders, and the entries of each site's hash chain. Amounts are in centavos, and times are in ms since the epoch.
+ *
+ * A site is a location that makes payments on its own. It holds a share of each account's money, and its witnesses are
+ * the nodes of the key-value store that vote on its entries.
+ */
 import { z } from 'zod';
 
 export const SITES_MAX = 16;
-/** What the genesis, and later each site, may issue. So all money stays below 2^53. */
+/**
+ * The most money that the genesis may create, and that each site may issue later. This limit keeps the sum of all money
+ * below 2^53, so that it is always exact as a JavaScript number.
+ */
 export const ISSUED_MAX = Math.floor(Number.MAX_SAFE_INTEGER / (SITES_MAX + 1));
 
 const SiteName = z.string().regex(/^[a-z][a-z0-9]{0,19}$/, 'must be 1–20 lower-case letters and digits');
 const AccountName = z.string().regex(/^[A-Za-z0-9][\w-]{0,31}$/, 'must be 1–32 letters, digits, _ and -');
 const Centavos = z.int().min(0);
 const Hash = z.string().regex(/^[0-9a-f]{64}$/);
-const Count = z.int().min(1);
-/** Ed25519 */
+const PositiveInteger = z.int().min(1);
+/** An Ed25519 public key, whose 32 bytes take 43 characters. */
 const PublicKey = z.base64url().length(43);
 /** The peer ids of the nodes that decide a site's entries by majority. */
 const Witnesses = z
@@ -19,28 +28,31 @@ const Witnesses = z
   .max(7, 'a site needs 3 to 7 witnesses')
   .refine(areDistinct, 'the witnesses must be different nodes');
 /**
- * By peer id: the incarnations of witnesses that lost records before they got their first register. Such a loss cannot
- * concern a vote.
+ * Maps the peer ids of witnesses to the incarnations of their stores. An incarnation is a random name that a node's
+ * store gets whenever it loses records. The map lists the nodes that lost records before they became witnesses. Such a
+ * loss is harmless, because the node had not voted yet.
  */
 const Incarnations = z.record(z.string().max(64), z.string().max(64)).optional();
-const SiteEntry = z.strictObject({
+const SiteDefinition = z.strictObject({
   name: SiteName,
   public_key: PublicKey,
   witnesses: Witnesses,
   incarnations: Incarnations,
 });
 
-/** `shares` has one amount for each site, in their order. `checkpoint_every` counts operations: see book.ts. */
+/** The ledger's initial configuration. Its hash identifies the ledger. */
 export const Genesis = z
   .strictObject({
     version: z.literal(2, 'must be 2; a ledger of release 1.0 needs the program of that release'),
     operator_key: PublicKey,
+    /** Roughly the number of operations between two checkpoints of a site. book.ts has the exact measure. */
     checkpoint_every: z.int().min(1).max(40_000),
-    sites: z.array(SiteEntry).min(1).max(SITES_MAX),
+    sites: z.array(SiteDefinition).min(1).max(SITES_MAX),
+    /** The `shares` of an account have one amount for each site, in the order of `sites`. */
     accounts: z.array(z.strictObject({ name: AccountName, shares: z.array(Centavos) })).max(10_000),
   })
   .refine(
-    ({ sites, accounts }) => [sites, accounts].every((all) => areDistinct(all.map(({ name }) => name))),
+    ({ sites, accounts }) => hasDistinctNames(sites) && hasDistinctNames(accounts),
     'names must be distinct',
   )
   .refine(
@@ -53,28 +65,42 @@ export const Genesis = z
   );
 export type Genesis = z.infer<typeof Genesis>;
 
-/** `number` counts the orders to one site from 1, so that none is carried out twice. */
-const addressed = { site: SiteName, number: Count };
+/** The fields that every order has. The orders to one site are numbered from 1, so that no order is executed twice. */
+const commonOrderFields = { site: SiteName, number: PositiveInteger };
 
 /**
- *     open-accounts   other sites know the accounts once they have read the entry
- *     issue           new money, in this site's share of the account
- *     add-site        only the first site of the genesis takes this order, so a name has one meaning
- *     configure       from the next entry on, these witnesses decide. The new key signs this entry already
- *     recover         the same for a site whose witnesses are lost. New ones decide this entry, which follows `after`
+ * An instruction from the ledger's operator to one site. There are these types:
+ *
+ * - `open-accounts` creates accounts. Other sites learn of the accounts when they read the entry with the order.
+ * - `issue` creates new money in this site's share of an account.
+ * - `add-site` adds a site. Only the first site of the genesis accepts it, so that no name is given to two sites.
+ * - `configure` replaces the site's key and witnesses. The new key already signs the entry with the order, whereas the
+ *   new witnesses vote from the next entry on.
+ * - `recover` replaces the key and witnesses of a site whose witnesses are lost. The new witnesses already vote on the
+ *   entry with the order. That entry follows the entry whose hash is `after`.
  */
 export const Order = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('open-accounts'),
-    ...addressed,
+    ...commonOrderFields,
     names: z.array(AccountName).min(1).max(1_000),
   }),
-  z.strictObject({ type: z.literal('issue'), ...addressed, account: AccountName, amount: Centavos.min(1) }),
-  z.strictObject({ type: z.literal('add-site'), ...addressed, ...SiteEntry.shape }),
-  z.strictObject({ type: z.literal('configure'), ...addressed, public_key: PublicKey, witnesses: Witnesses }),
+  z.strictObject({
+    type: z.literal('issue'),
+    ...commonOrderFields,
+    account: AccountName,
+    amount: Centavos.min(1),
+  }),
+  z.strictObject({ type: z.literal('add-site'), ...commonOrderFields, ...SiteDefinition.shape }),
+  z.strictObject({
+    type: z.literal('configure'),
+    ...commonOrderFields,
+    public_key: PublicKey,
+    witnesses: Witnesses,
+  }),
   z.strictObject({
     type: z.literal('recover'),
-    ...addressed,
+    ...commonOrderFields,
     public_key: PublicKey,
     witnesses: Witnesses,
     incarnations: Incarnations,
@@ -83,13 +109,16 @@ export const Order = z.discriminatedUnion('type', [
 ]);
 export type Order = z.infer<typeof Order>;
 
-/** `signature`: the operator's, in base64 */
+/** An order together with the operator's signature of it. */
 export const SignedOrder = z.strictObject({ order: Order, signature: z.base64().length(88) });
 export type SignedOrder = z.infer<typeof SignedOrder>;
 
 /**
- * An id names the site that decides it, or both sides of a cut could settle it. It also has its deadline, in seconds
- * since the epoch, or a site would have to remember it for ever.
+ * A payment that a client submits. Its id has the form `SITE.DEADLINE.NAME`.
+ *
+ * The id names the site that decides the transfer, because otherwise both sides of a network partition could settle it.
+ * The id also contains a deadline, in seconds since the epoch, because otherwise the site would have to remember the id
+ * for ever.
  */
 export const Transfer = z.strictObject({
   id: z
@@ -104,29 +133,33 @@ export const Transfer = z.strictObject({
 });
 export type Transfer = z.infer<typeof Transfer>;
 
+/** The result of a transfer. Every outcome other than `settled` is a rejection. */
 const Outcome = z.enum(['settled', 'no-funds', 'funds-unreachable', 'expired']);
 export type Outcome = z.infer<typeof Outcome>;
 
-/** A settled transfer moves money between two shares of its site. */
+/** The operation that records a transfer's outcome. A settled transfer moves money between two shares of one site. */
 export const Decision = z.strictObject({ type: z.literal('transfer'), ...Transfer.shape, outcome: Outcome });
 export type Decision = z.infer<typeof Decision>;
 
 /**
- * `peer`: the other site. `number` counts the requests of one site to one other site, from 1.
+ * One of the three steps that move an account's money between two sites:
  *
- *     request    this site asks a peer for a part of its share. An amount of 0 asks only for an answer
- *     grant      this site answers a request, and gives up that amount, which may be 0
- *     credit     this site adds a grant to its own share
+ * - With a `request`, this site requests a part of the peer's share. An amount of 0 requests only a response.
+ * - With a `grant`, this site responds to a request of the peer, and gives up the amount, which may be 0.
+ * - With a `credit`, this site adds a grant of the peer to its own share.
  */
 const Exchange = z.strictObject({
   type: z.enum(['request', 'grant', 'credit']),
+  /** The other site. */
   peer: SiteName,
-  number: Count,
+  /** The number of the request to which the step belongs. The requests of one site to one peer count from 1. */
+  number: PositiveInteger,
   account: AccountName,
   amount: Centavos,
 });
 export type Exchange = z.infer<typeof Exchange>;
 
+/** One item of an entry. */
 export const Operation = z.discriminatedUnion('type', [
   Decision,
   Exchange,
@@ -134,22 +167,27 @@ export const Operation = z.discriminatedUnion('type', [
 ]);
 export type Operation = z.infer<typeof Operation>;
 
-/**
- * What a site signs of an entry. `previous`: the hash of the header before, or that of the genesis. `root`: of the
- * Merkle tree over its `count` operations. `key`: the one that signs it
- */
+/** The part of an entry that its site signs. */
 export const Header = z.strictObject({
   site: SiteName,
-  sequence: Count,
+  /** The entry's position in the site's chain. */
+  sequence: PositiveInteger,
+  /** The hash of the previous entry's header. The first entry has the hash of the genesis here. */
   previous: Hash,
-  time: Count,
+  time: PositiveInteger,
+  /** The root of the Merkle tree over the entry's operations. */
   root: Hash,
-  count: Count,
+  /** The number of operations. */
+  count: PositiveInteger,
+  /** The key with which the entry is signed. */
   key: PublicKey,
 });
 export type Header = z.infer<typeof Header>;
 
-/** An entry as it is stored. `header` and each operation are JSON text, so their hashes need no canonical form. */
+/**
+ * An entry in its signed and stored form. The header and each operation are kept as JSON text, so that their hashes can
+ * be verified without a canonical encoding.
+ */
 export const Sealed = z.strictObject({
   header: z.string(),
   signature: z.string(),
@@ -157,39 +195,56 @@ export const Sealed = z.strictObject({
 });
 export type Sealed = z.infer<typeof Sealed>;
 
-/** An entry whose signatures and root hold. Only its chain tells whether `key` is that of its site. */
+/**
+ * A parsed entry whose signatures and Merkle root have been verified. Whether `key` really belongs to the site can only
+ * be checked against the earlier entries of the chain.
+ */
 export interface Entry extends Header {
+  /** The hash of the entry's header. */
   readonly hash: string;
   readonly operations: readonly Operation[];
   readonly sealed: Sealed;
 }
 
+/** The fields from which a new entry is created and signed. */
 export type EntryBody = Pick<Entry, 'site' | 'sequence' | 'previous' | 'time' | 'key' | 'operations'>;
 
-/** The site that decides this id. */
+/** Returns the name of the site that decides the transfer with this id. */
 export function homeOf(id: string): string {
   return id.slice(0, id.indexOf('.'));
 }
 
-/** The last moment at which a site may accept this id for a vote; NaN if it is no id. */
+/**
+ * Returns the last moment at which a site may accept the transfer with this id, in ms since the epoch. The result is
+ * NaN if the string is not a transfer id.
+ */
 export function deadlineOf(id: string): number {
-  return 1_000 * Number(id.split('.', 2)[1]);
+  const [, deadlineSeconds] = id.split('.', 2);
+  return 1_000 * Number(deadlineSeconds);
 }
 
 export function isSameTransfer(a: Transfer, b: Transfer): boolean {
   return a.id === b.id && a.from === b.from && a.to === b.to && a.amount === b.amount;
 }
 
-export function isRecovery({ operations: [first] }: Entry): boolean {
-  return first?.type === 'order' && first.order.type === 'recover';
+/** Returns whether the entry contains a `recover` order. An order is always the only operation of its entry. */
+export function isRecovery(entry: Entry): boolean {
+  const [operation] = entry.operations;
+  return operation?.type === 'order' && operation.order.type === 'recover';
 }
 
-export function isConfiguration({ operations: [first] }: Entry): boolean {
-  return first?.type === 'order' && first.order.type === 'configure';
+/** Returns whether the entry contains a `configure` order. */
+export function isConfiguration(entry: Entry): boolean {
+  const [operation] = entry.operations;
+  return operation?.type === 'order' && operation.order.type === 'configure';
 }
 
 export function sum(amounts: readonly number[]): number {
   return amounts.reduce((total, amount) => total + amount, 0);
+}
+
+function hasDistinctNames(items: readonly { readonly name: string }[]): boolean {
+  return areDistinct(items.map((item) => item.name));
 }
 
 function areDistinct(names: readonly string[]): boolean {

@@ -1,6 +1,20 @@
 /**
- * One process of a site, as a pure state machine: `step` takes an input and returns effects. It follows the chains of
- * all sites, and appends to its own. Any number of such processes may run at once.
+ * Implements one process of a ledger site as a pure state machine: `step` takes an input and returns effects, which
+ * ledger/service.ts performs. This folder is the ledger's core, and does no I/O.
+ *
+ * The ledger is a payment system that stores its data in the lattice, a replicated key-value store. It consists of
+ * sites, each of which records its payments in its own hash chain of entries. An entry is final once a majority of the
+ * site's witnesses (nodes of the lattice) has voted for it. The entry is then published in the lattice for all other
+ * processes to read. A process follows the chains of all sites, and appends to the chain of its own site. A site may
+ * run any number of processes at once, which are called rivals here.
+ *
+ * Read these files next:
+ *
+ * - schema.ts defines entries, transfers and the operator's orders, and draft.ts has the rules for them.
+ * - book.ts applies a chain. The result is the book of that site.
+ * - proposal.ts decides what goes into the next entry.
+ * - proposer.ts gets an entry chosen by Paxos. Each witness stores its vote in one key, called its register.
+ * - clocks.ts determines the time of an entry.
  */
 import assert from 'node:assert/strict';
 import { beginnings, Book, type Kept, type Snapshot } from './book.ts';
@@ -13,46 +27,52 @@ import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.
 import { channelOf, getFirstIncarnation, quorumOf, type State } from './state.ts';
 
 export interface SiteModules {
+  /** The ledger's initial configuration. */
   readonly genesis: Genesis;
   readonly genesisHash: string;
-  /** Whether this process has the private key. */
+  /** Returns whether this process has the private key that belongs to this public key. */
   readonly hasKey: (publicKey: string) => boolean;
+  /** Creates an entry and signs it with the site's key. */
   readonly seal: (body: EntryBody) => Entry;
-  /** 0 ≤ x < 1 */
+  /** Returns a random number from 0 up to, but not including, 1. */
   readonly random: () => number;
 }
 
+/** An event that the state machine processes. */
 export type Input =
-  /** ids of this site, between accounts that exist */
+  /** Clients have submitted transfers. The caller has checked that they are for this site and their accounts exist. */
   | { readonly type: 'submit'; readonly transfers: readonly Transfer[] }
-  /** with the operator's signature; it replaces one that waits */
+  /** The operator has sent an order, whose signature the caller has verified. It replaces any pending order. */
   | { readonly type: 'order'; readonly order: SignedOrder }
-  /** published entries of a chain, in their order. Some may be missing, or no entries of that site */
+  /** Published entries of a chain were read, in order. The list may have gaps, and may contain forged entries. */
   | { readonly type: 'read'; readonly site: string; readonly entries: readonly Entry[] }
+  /** A book was loaded from a site's checkpoint, which is a signed snapshot of the book. */
   | { readonly type: 'checkpoint'; readonly book: Book }
-  /** this entry of our chain is missing, and no checkpoint replaces it */
+  /** This entry of the site's own chain is missing, and no checkpoint makes up for it. */
   | { readonly type: 'gap'; readonly sequence: number }
-  /** ends a `call`; null: it has failed */
+  /** A `call` effect has ended. `reading` is null if the call has failed. */
   | { readonly type: 'answered'; readonly acceptor: string; readonly reading: Reading | null }
-  /** ends a `read-clock` that has succeeded */
+  /** A `read-clock` effect has succeeded. */
   | { readonly type: 'clock'; readonly witness: string; readonly report: ClockReport }
-  /** ends a `publish` */
+  /** A `publish` effect has succeeded. */
   | { readonly type: 'published'; readonly sequence: number }
-  /** another final entry has the sequence of one of ours */
+  /** The lattice holds a final entry that differs from this process's entry with the same sequence number. */
   | { readonly type: 'forked'; readonly sequence: number }
-  /** every `TICK_MS` */
+  /** The caller sends a tick every `TICK_INTERVAL_MS`. */
   | { readonly type: 'tick' };
 
+/** An action that the caller of `step` must perform. */
 export type Effect =
   | Call
-  /** Stores a final entry in the lattice, on this many nodes. */
+  /** Stores a final entry in the lattice, on at least `copies` nodes. */
   | { readonly type: 'publish'; readonly entry: Kept; readonly copies: number }
-  /** Reads the entries after the head of this chain. */
+  /** Reads the entries of this site's chain that follow the last applied entry. */
   | { readonly type: 'read'; readonly site: string }
   /** Requests the time of this witness. */
   | { readonly type: 'read-clock'; readonly witness: string }
-  /** Our chain has advanced. `entry`: null at a checkpoint that was read */
+  /** Reports that the site's own chain has advanced. `entry` is null if the book was loaded from a checkpoint. */
   | { readonly type: 'advanced'; readonly entry: Entry | null }
+  /** Archives the entries of these segments of the site's own chain, and stores the snapshot as a checkpoint. */
   | {
       readonly type: 'checkpoint';
       readonly snapshot: Snapshot;
@@ -60,12 +80,14 @@ export type Effect =
     };
 
 /**
- *     starting     it reads the chains, and asks its witnesses where its own ends
- *     paused       too few witnesses answer or have a vote, or its last entry does not reach enough nodes
- *     incomplete   its chain has an entry that it cannot read or apply
- *     wrong-clock  its clock disagrees with those of its witnesses, or is far behind the time of its chain
- *     no-key       it lacks the private key that the chain names
- *     forked       the chain has gone on without it; it never decides again
+ * Whether the process can decide payments. Any status other than `serving` comes with a reason for the operator.
+ *
+ * - `starting`: The process is reading the chains, and querying its witnesses to learn where its own chain ends.
+ * - `paused`: Too few witnesses respond or have a vote, or the last entry does not reach enough nodes.
+ * - `incomplete`: The site's chain has an entry that the process cannot read or apply.
+ * - `wrong-clock`: The process's clock disagrees with the witnesses' clocks, or is far behind the time of the chain.
+ * - `no-key`: The process lacks the private key that the chain requires.
+ * - `forked`: The chain has continued with different entries than this process has. It never decides payments again.
  */
 export type Status =
   | { readonly status: 'serving' }
@@ -75,159 +97,217 @@ export type Status =
     };
 
 export const TICK_MS = 150;
-/** A chain is read at every tick while this process waits for it. Polls are most of what an idle ledger costs. */
-const READ_EVERY_MS = { peer: 450, own: 900 };
-/**
- * A peer is unreachable after this many reads of its chain without an answer to a request. Reads are counted instead of
- * time, so a process that was frozen, or could not read, does not blame its peers.
- */
-const SILENT_READS_MAX = 20;
-/** Transfers without an outcome: a few seconds of full load. */
+/** The limit on transfers without an outcome. It corresponds to a few seconds of full load. */
 export const WAITING_MAX = 20_000;
-/** A process that has not written the last entry leaves grants and credits to its rival for this long. */
-const DEFER_MS = 1_000;
-/** Then it gives up its ballot. So a site that lost its quorum while idle proposes nothing, and its payments expire. */
-const IDLE_MS = 700;
-/** An idle process reads the registers, for its status and for an entry that a dead process has not published. */
-const INSPECT_EVERY_MS = 3_000;
-/** An idle process tries to restore a lost register, and pauses in between so that it does not fence a busy rival. */
-const RESTORE = { everyMs: 4_000, forMs: 2_000 };
-/** The witnesses' clocks are read more often while they do not confirm ours. */
-const READ_CLOCKS_EVERY_MS = { agreed: 3_000, otherwise: 450 };
-/** An entry usually takes 20 to 100 ms. */
-const STUCK_MS = 2_000;
 
+/**
+ * How often the process reads the chain of a peer (another site) and its own chain. These polls are most of the load
+ * that an idle ledger causes. While the process is waiting for an entry, it reads that chain at every tick instead.
+ */
+const CHAIN_READ_INTERVAL_MS = { peer: 450, own: 900 };
+/** How often the process reads the witnesses' clocks while they agree with its own clock, and while they do not. */
+const CLOCK_READ_INTERVAL_MS = { agreed: 3_000, otherwise: 450 };
+/**
+ * A peer counts as unreachable once this many reads of its chain have shown no response to a request for money. The
+ * limit counts reads instead of time, so that a process that was frozen or could not read does not blame its peers.
+ */
+const MAX_READS_WITHOUT_RESPONSE = 20;
+/** A process that did not write the last entry waits this long for its rival to do work that is not urgent. */
+const DEFER_TO_RIVAL_MS = 1_000;
+/**
+ * A process gives up its ballot after it has been idle for this long. If the site loses its quorum while it is idle,
+ * the process therefore proposes nothing, and new payments expire instead of remaining in doubt.
+ */
+const IDLE_TIMEOUT_MS = 700;
+/**
+ * How often an idle process reads the registers. This keeps its status current, and finds any entry that a rival got
+ * accepted but did not publish before it died.
+ */
+const REGISTER_READ_INTERVAL_MS = 3_000;
+/**
+ * An idle process begins an attempt to restore a lost register at this interval. It pauses between the attempts, so
+ * that its ballots do not keep interrupting a busy rival.
+ */
+const RESTORATION_INTERVAL_MS = 4_000;
+const RESTORATION_ATTEMPT_MS = 2_000;
+/** The site counts as stuck if work has been pending for this long. An entry usually takes 20 to 100 ms. */
+const STUCK_TIMEOUT_MS = 2_000;
+
+/** One process of a site. All parameters named `now`, and all stored times, are in ms on a monotonic clock. */
 export class Site {
   readonly name: string;
-  /** by site; it lacks its own until it has read the order that adds it */
+  /**
+   * The book of each site, keyed by the site's name. If this site is not in the genesis, its own book is missing until
+   * the process has read the order that adds the site.
+   */
   readonly books = new Map<string, Book>();
-  /** by site: why its chain cannot be followed */
+  /** For each site whose chain has an invalid next entry, a description of the problem. */
   readonly troubles = new Map<string, string>();
   readonly proposer: Proposer;
-  /** It has had its whole chain once, so its balances lack no payment from before its start. */
+  /** Whether the process has reached the end of its chain once, so that its book has all payments before its start. */
   hasStarted = false;
-  readonly #modules: SiteModules;
-  readonly #waiting = new Map<string, Waiting>();
-  /** by peer: the reads since it last answered, while a request was open */
-  readonly #silentReads = new Map<string, number>();
-  readonly #readAt = new Map<string, number>();
+  readonly #dependencies: SiteModules;
+  /** The transfers that have no outcome yet, keyed by id, oldest first. */
+  readonly #pendingTransfers = new Map<string, Waiting>();
+  /** For each peer with an open request, how often its chain has been read since its last response. */
+  readonly #readsWithoutResponse = new Map<string, number>();
+  /** For each site, when a tick last began a read of its chain. */
+  readonly #chainReadTimes = new Map<string, number>();
   readonly #clocks = new WitnessClocks();
-  /** the witnesses that decide the next entry */
+  /** The witnesses that decide the next entry. */
   #witnesses: readonly string[] = [];
   #clocksReadAt = -Infinity;
-  /** the wall clock minus the monotonic clock, at the last step */
-  #wallLeadMs = 0;
-  #order: SignedOrder | null = null;
+  /** The wall clock minus the monotonic clock, as of the last step. */
+  #wallClockOffsetMs = 0;
+  #pendingOrder: SignedOrder | null = null;
+  /** The effects of the current step. */
   #effects: Effect[] = [];
-  /** the highest sequence that we have seen published under our key */
-  #seen = 0;
-  #gap = 0;
-  #published = 0;
+  /** The highest sequence number of any entry that the process has read and that is signed with the site's key. */
+  #highestSeenSequence = 0;
+  /** The sequence number from the last `gap` input. */
+  #missingSequence = 0;
+  /** The sequence number of the last entry that this process has published. */
+  #publishedSequence = 0;
   #isPublishing = false;
+  /** Whether this process, and not a rival, got the chain's last entry chosen. */
   #isLastWriter = false;
-  #forkedAt: number | null = null;
-  /** since when there is work that no entry has done */
-  #dueSince = Infinity;
-  #workedAt = 0;
-  /** when a read of our chain last ended */
-  #informedAt = -Infinity;
-  #inspectedAt = 0;
-  /** when it last began to restore a register while it was idle */
-  #restoringSince = -Infinity;
+  /** The sequence number at which the chain has forked, or null if it has not forked. */
+  #forkSequence: number | null = null;
+  /** Since when there has been work for a new entry. The value is Infinity while there is no work. */
+  #workPendingSince = Infinity;
+  /** The last time at which there was work. */
+  #lastBusyAt = 0;
+  /** When the result of a read of the site's own chain last arrived. */
+  #ownChainReceivedAt = -Infinity;
+  #registersReadAt = 0;
+  /** When the process, while idle, last began an attempt to restore a lost register. */
+  #restorationStartedAt = -Infinity;
 
-  constructor(modules: SiteModules, name: string) {
-    [this.#modules, this.name] = [modules, name];
-    this.proposer = new Proposer(modules.random);
-    this.#addBooks();
+  constructor(dependencies: SiteModules, name: string) {
+    this.#dependencies = dependencies;
+    this.name = name;
+    this.proposer = new Proposer(dependencies.random);
+    this.#addMissingBooks();
   }
 
+  /** The site's own book, or undefined until the process has read the order that adds this site. */
   get book(): Book | undefined {
     return this.books.get(this.name);
   }
 
+  /** The number of submitted transfers that have no outcome yet. */
   get waiting(): number {
-    return this.#waiting.size;
+    return this.#pendingTransfers.size;
   }
 
+  /** Returns whether the site responds to requests for money, as far as this process knows. */
   isReachable(site: string): boolean {
-    return (this.#silentReads.get(site) ?? 0) < SILENT_READS_MAX;
+    const readCount = this.#readsWithoutResponse.get(site) ?? 0;
+    return readCount < MAX_READS_WITHOUT_RESPONSE;
   }
 
-  /** The time on which this process and its witnesses agree, in epoch ms; null: they do not. */
+  /** Returns the time on which the process and its witnesses agree, in ms since the epoch, or null if there is none. */
   getAgreedTime(now: number): number | null {
     const verdict = this.#evaluateClocks(now);
     return verdict.type === 'agreed' ? verdict.timeMs : null;
   }
 
-  /** The time of an entry that is drafted now, which is never before that of the last; null: none may be drafted. */
+  /**
+   * Returns the time for a new entry, in ms since the epoch. It is never earlier than the time of the last entry. The
+   * result is null if the clocks do not allow a new entry.
+   */
   getEntryTime(now: number): number | null {
     const agreedMs = this.getAgreedTime(now);
-    const chainMs = this.#getChainTime();
-    if (agreedMs === null || chainMs > agreedMs + CLOCK_TOLERANCE_MS) return null;
-    return Math.max(agreedMs, chainMs);
+    if (agreedMs === null) return null;
+
+    const lastEntryMs = this.#getLastEntryTime();
+    const isLastEntryInFuture = lastEntryMs > agreedMs + CLOCK_TOLERANCE_MS;
+    if (isLastEntryInFuture) return null;
+    return Math.max(agreedMs, lastEntryMs);
   }
 
-  /** Whether it has this id, but no outcome for it yet. */
+  /** Returns whether the transfer with this id has been submitted to this process, and has no outcome yet. */
   isWaiting(id: string): boolean {
-    return this.#waiting.has(id);
+    return this.#pendingTransfers.has(id);
   }
 
   statusAt(now: number): Status {
     const state = this.book?.state;
     if (state === undefined) return { status: 'starting', reason: `No order has added a site ${this.name}.` };
-    if (this.#forkedAt !== null)
-      return {
-        status: 'forked',
-        reason: `The lattice has another entry ${this.#forkedAt}. Stop this process.`,
-      };
-    const isStuck = now - this.#dueSince > STUCK_MS;
-    const missing = `Entry ${Math.max(this.#gap, state.head.sequence + 1)} of ${this.name} is missing or damaged.`;
-    if (isStuck && this.#isBehind(state))
-      return { status: 'incomplete', reason: this.troubles.get(this.name) ?? missing };
-    if (this.proposer.reachable < quorumOf(state.witnesses.length))
-      return {
-        status: 'paused',
-        reason: `Only ${this.proposer.reachable} of ${state.witnesses.length} witnesses answer.`,
-      };
-    if (this.proposer.voters < quorumOf(state.witnesses.length))
+
+    if (this.#forkSequence !== null) {
+      const reason = `The lattice has another entry ${this.#forkSequence}. Stop this process.`;
+      return { status: 'forked', reason };
+    }
+
+    const isStuck = now - this.#workPendingSince > STUCK_TIMEOUT_MS;
+    if (isStuck && this.#isBehind(state)) {
+      const sequence = Math.max(this.#missingSequence, state.head.sequence + 1);
+      const defaultReason = `Entry ${sequence} of ${this.name} is missing or damaged.`;
+      return { status: 'incomplete', reason: this.troubles.get(this.name) ?? defaultReason };
+    }
+
+    const quorumSize = quorumOf(state.witnesses.length);
+    if (this.proposer.reachable < quorumSize) {
+      const reason = `Only ${this.proposer.reachable} of ${state.witnesses.length} witnesses answer.`;
+      return { status: 'paused', reason };
+    }
+    if (this.proposer.voters < quorumSize)
       return { status: 'paused', reason: this.#describeLostVotes(state) };
+
     if (!this.hasStarted) return { status: 'starting', reason: 'The site is reading its chain.' };
-    if (!this.#modules.hasKey(state.key))
+    if (!this.#dependencies.hasKey(state.key)) {
       return { status: 'no-key', reason: `No key file has ${state.key}.` };
-    if (this.getEntryTime(now) === null) return this.#describeClocks(now);
-    return isStuck
-      ? { status: 'paused', reason: 'The next entry has not become final.' }
-      : { status: 'serving' };
+    }
+    if (this.getEntryTime(now) === null) return this.#describeClockProblem(now);
+    if (isStuck) return { status: 'paused', reason: 'The next entry has not become final.' };
+    return { status: 'serving' };
   }
 
-  /** @param now a monotonic clock, for all waits. @param wallMs since the epoch; the witnesses must confirm it */
+  /**
+   * Processes one input, and returns the effects that the caller must perform.
+   *
+   * @param now The time on a monotonic clock, which is used for all intervals and timeouts.
+   * @param wallMs The wall clock, in ms since the epoch. It is used for entries only if the witnesses confirm it.
+   */
   step(input: Input, now: number, wallMs: number): readonly Effect[] {
-    this.#wallLeadMs = wallMs - now;
+    this.#wallClockOffsetMs = wallMs - now;
     this.#clocks.advance(now);
-    this.#take(input, now);
+    this.#handleInput(input, now);
+
     const { book } = this;
-    if (book !== undefined && this.#forkedAt === null) {
-      this.#work(book, now);
-      if (input.type === 'answered' && this.#isBehind(book.state))
+    if (book !== undefined && this.#forkSequence === null) {
+      this.#workOnNextEntry(book, now);
+
+      // A register may have revealed that the chain has entries that this process lacks.
+      if (input.type === 'answered' && this.#isBehind(book.state)) {
         this.#effects.push({ type: 'read', site: this.name });
-      this.#effects.push(...this.proposer.calls(now, this.#mayRestore(book.state)));
+      }
+
+      const registerCalls = this.proposer.calls(now, this.#mayRestoreRegisters(book.state));
+      this.#effects.push(...registerCalls);
     }
-    return this.#effects.splice(0);
+
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
   }
 
   #evaluateClocks(now: number): ClockVerdict {
-    return this.#clocks.evaluate(this.#witnesses, now, now + this.#wallLeadMs);
+    const wallMs = now + this.#wallClockOffsetMs;
+    return this.#clocks.evaluate(this.#witnesses, now, wallMs);
   }
 
-  #getChainTime(): number {
+  #getLastEntryTime(): number {
     return this.book?.entries.at(-1)?.time ?? 0;
   }
 
-  /** Explains why no entry may be drafted. */
-  #describeClocks(now: number): Status {
+  /** Returns the status that explains why the clocks do not allow a new entry. */
+  #describeClockProblem(now: number): Status {
     const verdict = this.#evaluateClocks(now);
-    if (verdict.type === 'unknown')
+    if (verdict.type === 'unknown') {
       return { status: 'starting', reason: 'Too few witnesses have reported their clocks.' };
+    }
 
     if (verdict.type === 'disputed') {
       const direction = verdict.aheadMs > 0 ? 'ahead of' : 'behind';
@@ -236,279 +316,451 @@ export class Site {
       return { status: 'wrong-clock', reason };
     }
 
-    const seconds = Math.round((this.#getChainTime() - verdict.timeMs) / 1_000);
+    const seconds = Math.round((this.#getLastEntryTime() - verdict.timeMs) / 1_000);
     const remedy = 'If the clocks are right, wait that long or give the order `recover`.';
     return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
   #describeLostVotes({ witnesses }: State): string {
-    const { lost } = this.proposer;
-    const canRestore = witnesses.length - lost.length >= quorumOf(witnesses.length);
+    const lostCount = this.proposer.lost.length;
+    const canRestore = witnesses.length - lostCount >= quorumOf(witnesses.length);
     const remedy = canRestore
       ? 'Start the other witnesses, which restore them.'
       : 'Too few are left to restore them. The operator must give the order `recover`.';
-    return `${lost.length} of ${witnesses.length} witnesses have lost their votes. ${remedy}`;
+    return `${lostCount} of ${witnesses.length} witnesses have lost their votes. ${remedy}`;
   }
 
-  #take(input: Input, now: number): void {
+  #handleInput(input: Input, now: number): void {
     switch (input.type) {
       case 'submit':
-        return this.#wait(input.transfers);
+        this.#enqueueTransfers(input.transfers);
+        return;
       case 'order':
-        this.#order = input.order;
+        this.#pendingOrder = input.order;
         return;
       case 'read':
-        if (input.site === this.name) this.#informedAt = now;
-        return this.#follow(input.site, input.entries);
-      case 'checkpoint':
-        return this.#jump(input.book);
-      case 'gap':
-        this.#gap = input.sequence;
+        if (input.site === this.name) this.#ownChainReceivedAt = now;
+        this.#handleReadEntries(input.site, input.entries);
         return;
-      case 'answered':
-        return this.proposer.answered(input.acceptor, this.#excuseLoss(input), now);
+      case 'checkpoint':
+        this.#adoptCheckpoint(input.book);
+        return;
+      case 'gap':
+        this.#missingSequence = input.sequence;
+        return;
+      case 'answered': {
+        const reading = this.#ignoreLossKnownToOrder(input.acceptor, input.reading);
+        this.proposer.answered(input.acceptor, reading, now);
+        return;
+      }
       case 'clock':
-        return this.#clocks.record(input.witness, input.report, now);
+        this.#clocks.record(input.witness, input.report, now);
+        return;
       case 'published':
-        [this.#published, this.#isPublishing] = [input.sequence, false];
+        this.#publishedSequence = input.sequence;
+        this.#isPublishing = false;
         return;
       case 'forked':
-        this.#forkedAt = input.sequence;
+        this.#forkSequence = input.sequence;
         return;
       case 'tick':
-        return this.#tick(now);
+        this.#readChainsIfDue(now);
+        this.#readClocksIfDue(now);
+        this.#readRegistersIfDue(now);
+        return;
     }
   }
 
   /**
-   * A repeated order `recover` has the same number, and so the same registers, as a try that has failed. Such a
-   * register counts as blank if the order names the incarnation that its witness has now.
+   * Returns the reading with `isLost` cleared if the pending `recover` order already accounts for the loss.
+   *
+   * When the operator repeats a failed `recover` order, the new order has the same number, and therefore uses the same
+   * registers. One of those registers may have been lost since the first attempt. It counts as blank instead of lost if
+   * the new order lists the current incarnation of its witness (the name that a store gets at each loss of records).
    */
-  #excuseLoss({ acceptor, reading }: Extract<Input, { type: 'answered' }>): Reading | null {
-    const order = this.#order?.order;
+  #ignoreLossKnownToOrder(registerName: string, reading: Reading | null): Reading | null {
+    const order = this.#pendingOrder?.order;
     if (reading?.isLost !== true || order?.type !== 'recover') return reading;
 
-    const isNamed = Object.entries(order.incarnations ?? {}).some(
+    const listedIncarnations = Object.entries(order.incarnations ?? {});
+    const isLossKnown = listedIncarnations.some(
       ([witness, incarnation]) =>
-        acceptor === `${order.number}/${witness}` && incarnation === reading.incarnation,
+        registerName === formatRegisterName(order.number, witness) && incarnation === reading.incarnation,
     );
-    return { ...reading, isLost: !isNamed };
+    return { ...reading, isLost: !isLossKnown };
   }
 
-  #tick(now: number): void {
-    const { book, name, proposer } = this;
+  #readChainsIfDue(now: number): void {
     for (const site of this.books.keys()) {
-      const isOwn = site === name;
-      const isAwaited = isOwn
-        ? this.#dueSince <= now && !proposer.hasBallot
-        : this.#isAsked(site) && this.isReachable(site);
-      const isDue = now - (this.#readAt.get(site) ?? -Infinity) >= READ_EVERY_MS[isOwn ? 'own' : 'peer'];
-      if (!isDue && !isAwaited && !(isOwn && book !== undefined && this.#isBehind(book.state))) continue;
-      this.#readAt.set(site, now);
+      const intervalMs = CHAIN_READ_INTERVAL_MS[site === this.name ? 'own' : 'peer'];
+      const lastReadAt = this.#chainReadTimes.get(site) ?? -Infinity;
+      const isDue = now - lastReadAt >= intervalMs;
+      if (!isDue && !this.#isExpectingEntry(site, now)) continue;
+
+      this.#chainReadTimes.set(site, now);
       this.#effects.push({ type: 'read', site });
     }
-    this.#readClocks(now);
-    if (proposer.hasBallot || now - this.#inspectedAt < INSPECT_EVERY_MS) return;
-    this.#inspectedAt = now;
-    proposer.forget();
   }
 
-  #readClocks(now: number): void {
-    const everyMs = READ_CLOCKS_EVERY_MS[this.getAgreedTime(now) === null ? 'otherwise' : 'agreed'];
-    if (this.#witnesses.length === 0 || now - this.#clocksReadAt < everyMs) return;
+  /** Returns whether this process is waiting for an entry that another process writes to this site's chain. */
+  #isExpectingEntry(site: string, now: number): boolean {
+    if (site !== this.name) return this.#hasOpenRequestTo(site) && this.isReachable(site);
+
+    const isWaitingForRival = this.#workPendingSince <= now && !this.proposer.hasBallot;
+    if (isWaitingForRival) return true;
+    return this.book !== undefined && this.#isBehind(this.book.state);
+  }
+
+  #readClocksIfDue(now: number): void {
+    const doClocksAgree = this.getAgreedTime(now) !== null;
+    const intervalMs = CLOCK_READ_INTERVAL_MS[doClocksAgree ? 'agreed' : 'otherwise'];
+    if (this.#witnesses.length === 0 || now - this.#clocksReadAt < intervalMs) return;
+
     this.#clocksReadAt = now;
     for (const witness of this.#witnesses) this.#effects.push({ type: 'read-clock', witness });
   }
 
-  #isAsked(peer: string): boolean {
+  #readRegistersIfDue(now: number): void {
+    if (this.proposer.hasBallot || now - this.#registersReadAt < REGISTER_READ_INTERVAL_MS) return;
+
+    this.#registersReadAt = now;
+    // At the end of this step, the proposer reads every register for which it has no reading.
+    this.proposer.forget();
+  }
+
+  #hasOpenRequestTo(peer: string): boolean {
     return this.book !== undefined && channelOf(this.book.state, peer).requests.length > 0;
   }
 
-  /** The first content of an id waits. Whoever sends another one learns that from the outcome. */
-  #wait(transfers: readonly Transfer[]): void {
+  /**
+   * Queues the transfers whose ids are new. If different transfers have the same id, only the first is queued. The
+   * senders of the others learn of the conflict from the recorded outcome.
+   */
+  #enqueueTransfers(transfers: readonly Transfer[]): void {
     const { book } = this;
     assert(book !== undefined, 'a site takes transfers only after its start');
+
     const requestsBefore = new Map(
-      book.state.channels.map((one) => [one.peer, one.credited + one.requests.length]),
+      book.state.channels.map((channel) => [channel.peer, channel.credited + channel.requests.length]),
     );
-    for (const transfer of transfers)
-      if (!this.#waiting.has(transfer.id) && !book.isUsed(transfer.id))
-        this.#waiting.set(transfer.id, { transfer, requestsBefore });
+    for (const transfer of transfers) {
+      const isNewId = !this.#pendingTransfers.has(transfer.id) && !book.isUsed(transfer.id);
+      if (isNewId) this.#pendingTransfers.set(transfer.id, { transfer, requestsBefore });
+    }
   }
 
-  #follow(site: string, entries: readonly Entry[]): void {
+  /** Applies the entries that were read from a site's chain, up to the first gap. */
+  #handleReadEntries(site: string, entries: readonly Entry[]): void {
     const book = this.books.get(site);
     if (book === undefined) return;
-    for (const [sequence, all] of Map.groupBy(entries, (entry) => entry.sequence)) {
+
+    const entriesBySequence = Map.groupBy(entries, (entry) => entry.sequence);
+    for (const [sequence, competingEntries] of entriesBySequence) {
       const { head, key } = book.state;
-      // A recovery outranks what the lost site may have written after all.
-      const recovery = all.filter((entry) => isRecovery(entry) && entry.previous === head.hash);
-      const rivals = recovery.length > 0 ? recovery : all.filter((entry) => this.#mayBeOf(book.state, entry));
-      const [entry] = rivals;
+      const candidates = selectCandidateEntries(book.state, competingEntries);
+      const [entry] = candidates;
       if (sequence <= head.sequence || entry === undefined) continue;
-      if (book === this.book && entry.key === key) this.#seen = Math.max(this.#seen, sequence);
-      if (sequence > head.sequence + 1) break;
-      const problem = rivals.some(({ hash }) => hash !== entry.hash)
-        ? 'it has a rival'
-        : this.#apply(book, entry);
+
+      if (book === this.book && entry.key === key) {
+        this.#highestSeenSequence = Math.max(this.#highestSeenSequence, sequence);
+      }
+      const isAfterGap = sequence > head.sequence + 1;
+      if (isAfterGap) break;
+
+      const isContested = candidates.some((candidate) => candidate.hash !== entry.hash);
+      const problem = isContested ? 'it has a rival' : this.#applyEntry(book, entry);
       if (problem !== null) this.troubles.set(site, `Entry ${sequence} of ${site} is wrong: ${problem}.`);
     }
-    this.#silentReads.set(site, this.#isAsked(site) ? (this.#silentReads.get(site) ?? 0) + 1 : 0);
+
+    const previousReadCount = this.#readsWithoutResponse.get(site) ?? 0;
+    this.#readsWithoutResponse.set(site, this.#hasOpenRequestTo(site) ? previousReadCount + 1 : 0);
   }
 
-  /** Anybody can sign an entry with a key of their own. Only an order brings a new key into a chain. */
-  #mayBeOf({ key, head }: State, entry: Entry): boolean {
-    return entry.key === key || (entry.previous === head.hash && entry.operations[0]?.type === 'order');
-  }
-
-  #apply(book: Book, entry: Entry): string | null {
+  /** Applies a final entry to a book. Returns the reason why the entry is invalid, or null if it was applied. */
+  #applyEntry(book: Book, entry: Entry): string | null {
     const problem = book.apply(entry);
     if (problem !== null) return problem;
-    if (book === this.book)
-      for (const one of entry.operations) {
-        if (one.type === 'transfer') this.#waiting.delete(one.id);
-        if (one.type === 'credit') this.#silentReads.delete(one.peer);
-      }
-    else if (entry.operations.some((one) => one.type === 'grant' && one.peer === this.name))
-      this.#silentReads.delete(entry.site);
-    if (book === this.book && isRecovery(entry)) this.#seen = 0;
-    this.#advanced(book, entry);
+
+    if (book === this.book) this.#handleOwnEntry(entry);
+    else this.#handlePeerEntry(entry);
+    this.#handleBookAdvanced(book, entry);
     return null;
   }
 
-  #jump(book: Book): void {
-    const { site, epoch, head } = book.state;
-    const known = this.books.get(site)?.state;
-    if (known === undefined || (epoch - known.epoch || head.sequence - known.head.sequence) <= 0) return;
-    this.books.set(site, book);
-    if (book === this.book) this.#seen = 0;
-    this.#advanced(book, null);
-  }
-
-  #advanced(book: Book, entry: Entry | null): void {
-    this.troubles.delete(book.state.site);
-    if (book.state.added.some(({ order }) => !this.books.has(order.name))) this.#addBooks(book.state);
-    if (book !== this.book) return;
-    [this.#isLastWriter, this.#dueSince] = [this.proposer.isChosen, Infinity];
-    this.proposer.advanced(book.state.head.hash);
-    this.#effects.push({ type: 'advanced', entry });
-    if (!book.isAtCheckpoint) return;
-    for (const id of this.#waiting.keys()) if (book.isUsed(id)) this.#waiting.delete(id);
-    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.closedSegments });
-  }
-
-  #addBooks(first?: State): void {
-    const { genesis, genesisHash } = this.#modules;
-    for (const snapshot of beginnings(genesis, genesisHash, first)) {
-      const { site } = snapshot.state;
-      if (!this.books.has(site)) this.books.set(site, new Book(genesis, snapshot, site === this.name));
+  #handleOwnEntry(entry: Entry): void {
+    for (const operation of entry.operations) {
+      if (operation.type === 'transfer') this.#pendingTransfers.delete(operation.id);
+      // A credit shows that the peer has responded to a request.
+      if (operation.type === 'credit') this.#readsWithoutResponse.delete(operation.peer);
     }
+    // A recovery abandons any later entries that were signed with the old key.
+    if (isRecovery(entry)) this.#highestSeenSequence = 0;
   }
 
-  #work(book: Book, now: number): void {
-    const { proposer } = this;
-    if (proposer.proposal !== null && proposer.isChosen) {
-      assert.equal(this.#apply(book, proposer.proposal), null, 'a chosen entry keeps the rules');
-      this.#publish(book);
-    }
-    const ordered = this.#ordered(book);
-    const isRecovering = ordered !== null && ordered.state.epoch > book.state.epoch;
-    const deciding = isRecovering ? ordered.state : book.state;
-    const { epoch, witnesses } = deciding;
-    proposer.use(
-      new Map(witnesses.map((one) => [`${epoch}/${one}`, getFirstIncarnation(book.genesis, deciding, one)])),
+  #handlePeerEntry(entry: Entry): void {
+    const hasResponded = entry.operations.some(
+      (operation) => operation.type === 'grant' && operation.peer === this.name,
     );
-    this.#witnesses = witnesses;
-    if (proposer.proposal !== null) return;
+    if (hasResponded) this.#readsWithoutResponse.delete(entry.site);
+  }
 
-    // Only a recovery may take a chain back from a time in the future, which release 2.0 could write.
-    const time = this.getEntryTime(now) ?? (isRecovering ? this.getAgreedTime(now) : null);
+  /** Replaces a site's book with a book that was loaded from a checkpoint, if the loaded book is newer. */
+  #adoptCheckpoint(book: Book): void {
+    const { site } = book.state;
+    const currentState = this.books.get(site)?.state;
+    if (currentState === undefined || !isNewerState(book.state, currentState)) return;
 
-    const isBehind = !isRecovering && this.#isBehind(book.state);
-    const { newest } = proposer;
-    const unfinished = newest?.sequence === book.state.head.sequence + 1 ? newest : null;
-    this.hasStarted ||= proposer.isPrepared && !isBehind && unfinished === null;
-    const draft = time === null ? null : this.#draftNext(book, time);
-    const body =
-      draft !== null && draft.operations.length > 0 && this.#modules.hasKey(draft.state.key) ? draft : null;
-    if (this.hasStarted && !isBehind && unfinished === null && body === null) {
-      this.#dueSince = Infinity;
-      return this.#idle(now);
-    }
-    [this.#dueSince, this.#workedAt] = [Math.min(this.#dueSince, now), now];
-    const isUrgent = !this.hasStarted || this.#isLastWriter || this.#waiting.size > 0 || ordered !== null;
-    // A rival may have done the work already, and a ballot would only disturb it.
-    const isInformed = this.#isLastWriter || this.#informedAt >= this.#dueSince;
-    if (!isInformed && this.#dueSince === now) this.#effects.push({ type: 'read', site: this.name });
-    if (isInformed && (isUrgent || (!isBehind && now - this.#dueSince > DEFER_MS)))
-      proposer.prepare(now, time ?? 0);
-    if (!proposer.hasBallot || isBehind) return;
-    // The next vote overwrites the head in the registers, and whoever chose it may have died before publishing it.
-    this.#publish(book, witnesses.length);
-    if (!proposer.isPrepared || this.#published < book.state.head.sequence) return;
-    const entry = unfinished ?? (body && this.#seal(body));
-    if (entry !== null) proposer.propose(entry);
+    this.books.set(site, book);
+    if (book === this.book) this.#highestSeenSequence = 0;
+    this.#handleBookAdvanced(book, null);
   }
 
   /**
-   * Whether the other registers have every vote that a lost one may have had. The order `configure` breaks that in two
-   * ways. Former witnesses lack the votes after the order, and a process that is behind still uses them. New witnesses
-   * may lack the vote for the order itself, until they have accepted the entry after it.
+   * Updates the process after any book has advanced.
+   *
+   * @param entry The entry that was applied, or null if the book was loaded from a checkpoint.
    */
-  #mayRestore({ head }: State): boolean {
-    const { newest } = this.proposer;
-    if (newest === null) return head.sequence === 0;
-    return newest.hash === head.hash || (newest.previous === head.hash && !isConfiguration(newest));
+  #handleBookAdvanced(book: Book, entry: Entry | null): void {
+    this.troubles.delete(book.state.site);
+    const hasAddedUnknownSite = book.state.added.some(({ order }) => !this.books.has(order.name));
+    if (hasAddedUnknownSite) this.#addMissingBooks(book.state);
+    if (book !== this.book) return;
+
+    this.#isLastWriter = this.proposer.isChosen;
+    this.#workPendingSince = Infinity;
+    this.proposer.advanced(book.state.head.hash);
+    this.#effects.push({ type: 'advanced', entry });
+    if (!book.isAtCheckpoint) return;
+
+    // The skipped entries of a loaded checkpoint may have decided pending transfers, and other ids may now be too old.
+    for (const id of this.#pendingTransfers.keys()) {
+      if (book.isUsed(id)) this.#pendingTransfers.delete(id);
+    }
+    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.closedSegments });
   }
 
-  /** A ballot restores lost registers, also without an entry. */
-  #idle(now: number): void {
+  /**
+   * Creates a book for each site that has none yet.
+   *
+   * @param firstSiteState The state of the first site in the genesis, which records the sites that were added later.
+   */
+  #addMissingBooks(firstSiteState?: State): void {
+    const { genesis, genesisHash } = this.#dependencies;
+    for (const snapshot of beginnings(genesis, genesisHash, firstSiteState)) {
+      const { site } = snapshot.state;
+      const tracksIds = site === this.name;
+      if (!this.books.has(site)) this.books.set(site, new Book(genesis, snapshot, tracksIds));
+    }
+  }
+
+  /** Does whatever is possible now towards the next entry: taking a ballot, proposing the entry, or applying it. */
+  #workOnNextEntry(book: Book, now: number): void {
+    const { proposer } = this;
+    this.#applyProposalIfChosen(book);
+
+    // The new witnesses of a `recover` order already vote on the entry that contains the order.
+    const orderDraft = this.#draftPendingOrder(book);
+    const isRecovering = orderDraft !== null && orderDraft.state.epoch > book.state.epoch;
+    const votingState = isRecovering ? orderDraft.state : book.state;
+    this.#setWitnesses(book.genesis, votingState);
+    if (proposer.proposal !== null) return;
+
+    // Release 2.0 could date an entry in the future. Only a recovery may set the time of such a chain back.
+    let entryTime = this.getEntryTime(now);
+    if (entryTime === null && isRecovering) entryTime = this.getAgreedTime(now);
+
+    const isBehind = !isRecovering && this.#isBehind(book.state);
+    const unfinishedEntry = this.#findUnfinishedEntry(book.state);
+    const isAtEndOfChain = !isBehind && unfinishedEntry === null;
+    if (isAtEndOfChain && proposer.isPrepared) this.hasStarted = true;
+
+    const draft = entryTime === null ? null : this.#draftSignableEntry(book, entryTime);
+    const isIdle = this.hasStarted && isAtEndOfChain && draft === null;
+    if (isIdle) {
+      this.#workPendingSince = Infinity;
+      this.#handleIdleStep(now);
+      return;
+    }
+
+    this.#workPendingSince = Math.min(this.#workPendingSince, now);
+    this.#lastBusyAt = now;
+    this.#competeForBallot({ hasOrder: orderDraft !== null, isBehind, entryTime }, now);
+    if (!proposer.hasBallot || isBehind) return;
+
+    // The next vote overwrites the last entry in the registers, and the rival that got that entry chosen may have died
+    // before publishing it. This process therefore publishes the last entry before it proposes another.
+    this.#publishLastEntry(book, votingState.witnesses.length);
+    if (!proposer.isPrepared || this.#publishedSequence < book.state.head.sequence) return;
+
+    if (unfinishedEntry !== null) proposer.propose(unfinishedEntry);
+    else if (draft !== null) proposer.propose(this.#signDraft(draft));
+  }
+
+  #applyProposalIfChosen(book: Book): void {
+    const { proposal } = this.proposer;
+    if (proposal === null || !this.proposer.isChosen) return;
+
+    const problem = this.#applyEntry(book, proposal);
+    assert.equal(problem, null, 'a chosen entry keeps the rules');
+    this.#publishLastEntry(book, book.state.witnesses.length);
+  }
+
+  /** Makes the witnesses of this state the voters for the next entry. */
+  #setWitnesses(genesis: Genesis, state: State): void {
+    const firstIncarnations = new Map<string, string>();
+    for (const witness of state.witnesses) {
+      const registerName = formatRegisterName(state.epoch, witness);
+      firstIncarnations.set(registerName, getFirstIncarnation(genesis, state, witness));
+    }
+
+    this.proposer.use(firstIncarnations);
+    this.#witnesses = state.witnesses;
+  }
+
+  /**
+   * Finds an entry that a witness has already accepted as the next entry of the chain. Such an entry may be final, so
+   * Paxos requires proposing it instead of a new entry.
+   */
+  #findUnfinishedEntry({ head }: State): Entry | null {
+    const acceptedEntry = this.proposer.newest;
+    return acceptedEntry?.sequence === head.sequence + 1 ? acceptedEntry : null;
+  }
+
+  /** Takes a ballot for the pending work, unless the process should leave that work to a rival for now. */
+  #competeForBallot(
+    work: { readonly hasOrder: boolean; readonly isBehind: boolean; readonly entryTime: number | null },
+    now: number,
+  ): void {
+    // A rival may have done the work already, and a new ballot would only interrupt that rival. Unless this process
+    // wrote the last entry, it therefore reads the chain first.
+    const isChainFresh = this.#isLastWriter || this.#ownChainReceivedAt >= this.#workPendingSince;
+    if (!isChainFresh) {
+      const isWorkNew = this.#workPendingSince === now;
+      if (isWorkNew) this.#effects.push({ type: 'read', site: this.name });
+      return;
+    }
+
+    // Grants and credits are not urgent, because every process of the site can see that they are due.
+    const isUrgent =
+      !this.hasStarted || this.#isLastWriter || this.#pendingTransfers.size > 0 || work.hasOrder;
+    const hasWaitedForRival = !work.isBehind && now - this.#workPendingSince > DEFER_TO_RIVAL_MS;
+    if (isUrgent || hasWaitedForRival) this.proposer.prepare(now, work.entryTime ?? 0);
+  }
+
+  /**
+   * Returns whether a lost register may be restored from the other registers. That is safe only if they have every vote
+   * that the lost register may have had. After a `configure` order has replaced witnesses, there are two cases in which
+   * they may not:
+   *
+   * - A process that is behind still uses the former witnesses, which lack the votes that came after the order.
+   * - The new witnesses may lack the vote for the order itself, until they have accepted the entry after it.
+   */
+  #mayRestoreRegisters({ head }: State): boolean {
+    const acceptedEntry = this.proposer.newest;
+    if (acceptedEntry === null) return head.sequence === 0;
+
+    const isLastEntry = acceptedEntry.hash === head.hash;
+    const isNextEntry = acceptedEntry.previous === head.hash;
+    return isLastEntry || (isNextEntry && !isConfiguration(acceptedEntry));
+  }
+
+  /** Restores lost registers, or else gives up the ballot after a while. A restoration needs a ballot but no entry. */
+  #handleIdleStep(now: number): void {
     const { proposer } = this;
     const { needsRestoration } = proposer;
-    if (needsRestoration && now - this.#restoringSince > RESTORE.everyMs) this.#restoringSince = now;
+    const isAttemptDue = now - this.#restorationStartedAt > RESTORATION_INTERVAL_MS;
+    if (needsRestoration && isAttemptDue) this.#restorationStartedAt = now;
 
-    if (needsRestoration && now - this.#restoringSince < RESTORE.forMs)
+    const isAttemptRunning = now - this.#restorationStartedAt < RESTORATION_ATTEMPT_MS;
+    if (needsRestoration && isAttemptRunning) {
       proposer.prepare(now, this.getAgreedTime(now) ?? 0);
-    else if (now - this.#workedAt > IDLE_MS) proposer.release();
+    } else if (now - this.#lastBusyAt > IDLE_TIMEOUT_MS) {
+      proposer.release();
+    }
   }
 
-  #draftNext(book: Book, time: number): Draft | null {
-    return this.#ordered(book, time) ?? (this.hasStarted ? this.#draft(book, time) : null);
+  /** Drafts the next entry. Returns null if there is nothing to write, or if the process lacks the key to sign it. */
+  #draftSignableEntry(book: Book, entryTime: number): Draft | null {
+    let draft = this.#draftPendingOrder(book, entryTime);
+    if (draft === null && this.hasStarted) draft = this.#draftPayments(book, entryTime);
+
+    if (draft === null || draft.operations.length === 0) return null;
+    return this.#dependencies.hasKey(draft.state.key) ? draft : null;
   }
 
-  /** An order has an entry of its own. One that the rules refuse by now is dropped. No rule depends on its time. */
-  #ordered(book: Book, time = 0): Draft | null {
-    const draft = new Draft(book, time);
-    if (this.#order !== null && draft.add({ type: 'order', ...this.#order }) === null) return draft;
-    return (this.#order = null);
+  /**
+   * Drafts an entry that contains only the pending order, or returns null if there is no valid order. An order that the
+   * rules no longer allow, for example because it has been executed, is dropped.
+   *
+   * @param entryTime May be omitted if the draft only serves to check the order, because no rule for orders uses it.
+   */
+  #draftPendingOrder(book: Book, entryTime = 0): Draft | null {
+    if (this.#pendingOrder === null) return null;
+
+    const draft = new Draft(book, entryTime);
+    const problem = draft.add({ type: 'order', ...this.#pendingOrder });
+    if (problem === null) return draft;
+
+    this.#pendingOrder = null;
+    return null;
   }
 
-  #draft(book: Book, now: number): Draft {
-    const peers = [...this.books.values()].filter((one) => one !== book);
-    const reachable = peers.filter(({ state }) => this.isReachable(state.site));
-    return propose({ book, peers, reachable, waiting: this.#waiting.values(), now });
+  /** Drafts an entry that decides pending transfers and exchanges money with other sites. */
+  #draftPayments(book: Book, entryTime: number): Draft {
+    const peers = [...this.books.values()].filter((candidate) => candidate !== book);
+    const reachable = peers.filter((peer) => this.isReachable(peer.state.site));
+    return propose({ book, peers, reachable, waiting: this.#pendingTransfers.values(), now: entryTime });
   }
 
-  #seal({ state: { site, head, key }, time, operations }: Draft): Entry {
-    return this.#modules.seal({
-      site,
-      sequence: head.sequence + 1,
-      previous: head.hash,
+  #signDraft({ state, time, operations }: Draft): Entry {
+    return this.#dependencies.seal({
+      site: state.site,
+      sequence: state.head.sequence + 1,
+      previous: state.head.hash,
       time,
-      key,
+      key: state.key,
       operations,
     });
   }
 
-  #publish({ state, entries }: Book, witnesses = state.witnesses.length): void {
-    const entry = entries.at(-1);
-    if (entry === undefined || this.#isPublishing || this.#published >= entry.sequence) return;
+  /** Publishes the book's last entry, unless this process has already published it or is still publishing an entry. */
+  #publishLastEntry(book: Book, witnessCount: number): void {
+    const entry = book.entries.at(-1);
+    if (entry === undefined || this.#isPublishing || this.#publishedSequence >= entry.sequence) return;
+
     this.#isPublishing = true;
-    this.#effects.push({ type: 'publish', entry, copies: quorumOf(witnesses) });
+    this.#effects.push({ type: 'publish', entry, copies: quorumOf(witnessCount) });
   }
 
-  /** Whether the chain has a final entry that we lack. The entry before an accepted one is final. */
+  /** Returns whether the site's own chain has a final entry that this process has not applied. */
   #isBehind({ head }: State): boolean {
-    return Math.max(this.#seen, (this.proposer.newest?.sequence ?? 0) - 1) > head.sequence;
+    // If a witness has accepted an entry, the entry before that one must be final.
+    const acceptedSequence = this.proposer.newest?.sequence ?? 0;
+    const highestFinalSequence = Math.max(this.#highestSeenSequence, acceptedSequence - 1);
+    return highestFinalSequence > head.sequence;
   }
+}
+
+/** Returns the name of a witness's register. Each recovery of a site begins a new epoch, with new registers. */
+function formatRegisterName(epoch: number, witness: string): string {
+  return `${epoch}/${witness}`;
+}
+
+/** Selects, among entries with the same sequence number, the entries that may belong to the chain with this state. */
+function selectCandidateEntries(state: State, entries: readonly Entry[]): readonly Entry[] {
+  // A recovery takes precedence over anything that the site's old processes may still have written.
+  const recoveries = entries.filter((entry) => isRecovery(entry) && entry.previous === state.head.hash);
+  if (recoveries.length > 0) return recoveries;
+
+  // Anybody can sign an entry with a key of their own. Only an order of the operator brings a new key into a chain.
+  return entries.filter((entry) => {
+    const isOrderAfterHead = entry.previous === state.head.hash && entry.operations[0]?.type === 'order';
+    return entry.key === state.key || isOrderAfterHead;
+  });
+}
+
+/** Compares two states of one site. A later epoch is newer even if its chain is shorter. */
+function isNewerState(state: State, otherState: State): boolean {
+  if (state.epoch !== otherState.epoch) return state.epoch > otherState.epoch;
+  return state.head.sequence > otherState.head.sequence;
 }

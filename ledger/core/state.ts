@@ -1,82 +1,117 @@
-/** What follows from one site's chain, apart from its shares and ids. It is plain data, and a checkpoint has it all. */
+/**
+ * Defines the state of a ledger site, and helpers that read it. The state results from applying the site's chain of
+ * entries. It covers everything except the site's money and the ids of its decided transfers, which book.ts keeps. The
+ * state is plain data, and a checkpoint stores all of it as JSON, so its field names must not change.
+ */
 import type { Exchange, Genesis, Order, SignedOrder } from './schema.ts';
 
-/** A site has at most this many open requests to one peer. So that peer need not remember older grants. */
+/**
+ * A site may have at most this many open requests for money to one peer (another site). The peer therefore needs to
+ * remember only this many of its most recent grants.
+ */
 export const EXCHANGES_MAX = 200;
 
+/** An order of the operator that has added a site to the ledger. */
+type SignedAddSiteOrder = SignedOrder & { readonly order: Extract<Order, { type: 'add-site' }> };
+
 export interface State {
+  /** The name of the site. */
   readonly site: string;
-  /** the last entry; sequence 0 is the genesis */
+  /** The last entry of the chain. Sequence 0 stands for the genesis, which is the ledger's initial configuration. */
   readonly head: { readonly sequence: number; readonly hash: string };
+  /** The public key with which the site signs its entries. */
   readonly key: string;
+  /** The peer ids of the nodes that vote on the site's entries. */
   readonly witnesses: readonly string[];
-  /** the order that named the key; null: the genesis did */
+  /** The operator's order that has set the key and the witnesses, or null if they come from the genesis. */
   readonly authority: SignedOrder | null;
-  /** the number of the order that last recovered the site, or 0. Each epoch has its own registers */
+  /**
+   * The number of the last `recover` order, or 0 if the site has never been recovered. In each epoch, the witnesses
+   * store their votes under new keys.
+   */
   readonly epoch: number;
-  /** how many it has carried out */
+  /** The number of orders that the site has executed. */
   readonly orders: number;
-  /** its signature */
+  /** The signature of the last executed order, or an empty string if there was none. */
   readonly lastOrder: string;
-  /** centavos, by orders */
+  /** The total amount, in centavos, that `issue` orders have created at this site. */
   readonly issued: number;
-  readonly added: readonly (SignedOrder & { readonly order: Extract<Order, { type: 'add-site' }> })[];
+  /** The `add-site` orders that this site has executed. */
+  readonly added: readonly SignedAddSiteOrder[];
   readonly channels: readonly Channel[];
-  /** The entries whose ids the site remembers, oldest first. Each ends with a checkpoint. */
+  /** The closed segments whose transfer ids the site still remembers, oldest first. Each ends with a checkpoint. */
   readonly segments: readonly Segment[];
-  /** the entries since the last checkpoint */
+  /** The open segment, which has the entries since the last checkpoint. */
   readonly tail: Segment;
-  /** An id with this deadline or an earlier one may have had an outcome that only the archive knows. */
+  /**
+   * The latest deadline of any transfer that the site has forgotten, in ms since the epoch. A transfer with this
+   * deadline or an earlier one may have an outcome that is recorded only in the archive.
+   */
   readonly forgottenUntil: number;
 }
 
-/** What this site has asked of one peer, and given to it. */
+/**
+ * This site's record of the money that it exchanges with one peer. Money moves in three steps: one site requests it,
+ * the other site grants it, and the first site credits it. Each kind of step is numbered from 1.
+ */
 export interface Channel {
   readonly peer: string;
-  /** ours that are not credited yet, in their order */
+  /** This site's requests that it has not credited yet, oldest first. */
   readonly requests: readonly Exchange[];
-  /** the number of our last credit */
+  /** The number of this site's last credit. */
   readonly credited: number;
-  /** our last ones */
+  /** This site's most recent grants to the peer, oldest first. */
   readonly grants: readonly Exchange[];
-  /** the number of our last grant */
+  /** The number of this site's last grant. */
   readonly granted: number;
 }
 
+/** A summary of the consecutive entries between two checkpoints. */
 export interface Segment {
-  /** its first sequence */
+  /** The sequence number of the segment's first entry. */
   readonly from: number;
-  /** its operations, and `ENTRY_WEIGHT` for each entry */
+  /** The size of the segment. Each operation counts as 1, and each entry adds `ENTRY_WEIGHT` (see book.ts). */
   readonly weight: number;
-  /** the latest of its ids */
+  /** The latest deadline of any transfer in the segment, in ms since the epoch. */
   readonly deadline: number;
 }
 
+/** Returns the site's channel with a peer. The channel is empty if the two sites have exchanged nothing yet. */
 export function channelOf({ channels }: State, peer: string): Channel {
-  const blank = { peer, requests: [], credited: 0, grants: [], granted: 0 };
-  return channels.find((one) => one.peer === peer) ?? blank;
+  const emptyChannel = { peer, requests: [], credited: 0, grants: [], granted: 0 };
+  return channels.find((channel) => channel.peer === peer) ?? emptyChannel;
 }
 
-/** The grants of `donor` that `requester` has not credited, as far as these two states know. */
+/** Lists the grants from `donor` to `requester` that the requester has not credited, according to these two states. */
 export function inTransit(donor: State, requester: State): readonly Exchange[] {
-  const { credited } = channelOf(requester, donor.site);
-  return channelOf(donor, requester.site).grants.filter(({ number }) => number > credited);
+  const lastCreditedNumber = channelOf(requester, donor.site).credited;
+  const { grants } = channelOf(donor, requester.site);
+  return grants.filter((grant) => grant.number > lastCreditedNumber);
 }
 
-/** The first entry that the site remembers. */
+/** Returns the sequence number of the oldest entry that the site still remembers. */
 export function oldestOf({ segments, tail }: State): number {
-  return (segments[0] ?? tail).from;
+  const oldestSegment = segments[0] ?? tail;
+  return oldestSegment.from;
 }
 
-/** The incarnation in which a witness may lack a register without having lost it. '': it had never lost records. */
+/**
+ * Returns the incarnation that a node's store had when the node became a witness. An incarnation is a random name that
+ * changes whenever the store loses records. While the witness still has its first incarnation, it has lost no votes.
+ *
+ * @returns The incarnation, or an empty string if no earlier loss of records was recorded for the witness.
+ */
 export function getFirstIncarnation(genesis: Genesis, { site, authority }: State, witness: string): string {
-  const naming = authority?.order ?? genesis.sites.find(({ name }) => name === site);
-  const incarnations = naming !== undefined && 'incarnations' in naming ? naming.incarnations : undefined;
-  return incarnations?.[witness] ?? '';
+  const siteDefinition = authority?.order ?? genesis.sites.find(({ name }) => name === site);
+  if (siteDefinition === undefined || !('incarnations' in siteDefinition)) return '';
+  return siteDefinition.incarnations?.[witness] ?? '';
 }
 
-/** Any two majorities share a witness. Those of an even number share two, and so survive one rolled-back disk. */
-export function quorumOf(witnesses: number): number {
+/**
+ * Returns the size of a majority of the witnesses. Any two majorities have a witness in common. If the number of
+ * witnesses is even, they have two in common, so the site stays safe even if the disk of one witness is rolled back.
+ */
+export function quorumOf(witnessCount: number): number {
   // mutation point: ledger-quorum
-  return Math.floor(witnesses / 2) + 1;
+  return Math.floor(witnessCount / 2) + 1;
 }

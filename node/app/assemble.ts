@@ -1,9 +1,14 @@
 /**
- * The composition root. Only the files of this folder name concrete classes; everything else knows the interfaces of
- * ports.ts.
+ * Builds a node from its modules. This folder is the composition root: only its files create the concrete classes, and
+ * all other modules know each other through the interfaces in ports.ts. main.ts and create-node.ts call this file.
  *
- * A start: open the state directory and restore the core → make the lungs → connect the driver between core, store and
- * lungs → mount the API. Nothing runs before the caller starts the returned lifecycle.
+ * Assembling a node takes these steps. Nothing runs until the caller starts the returned node.
+ *
+ * 1. Open the state directory, and load the stored records into the core, which is the protocol's state machine
+ *    (node-state.ts).
+ * 2. Create the lungs, which are the node's two transports, libp2p and HTTP (lungs.ts and peer-discovery.ts).
+ * 3. Create the driver, which feeds inputs to the core and performs its effects on the store and the lungs.
+ * 4. Create the health checks (conditions.ts) and the HTTP API.
  */
 import { join } from 'node:path';
 import type { Config } from '../config/config.ts';
@@ -16,7 +21,7 @@ import { watchProtections } from './protections.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
 import { armFailpoints } from './failpoints.ts';
-import { createApp } from '../http/app.ts';
+import { createApp, type AppModules } from '../http/app.ts';
 import type { HttpServer, ServedApp } from '../http/server/server.ts';
 import { askerOf } from '../lungs/http/server/askers.ts';
 import { isSync } from '../lungs/http/member.ts';
@@ -29,6 +34,7 @@ import type { NodeLogger } from '../observe/logger.ts';
 import { meteredApi, NodeMetrics } from '../observe/metrics.ts';
 import type { Traces } from '../observe/traces.ts';
 import type { BatchWriter, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
+import type { ReachFailpoint } from '../protocol/failpoints.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { auditEndIn, auditEndKey } from '../protocol/members/audit-end.ts';
@@ -46,73 +52,69 @@ import { MemberFile } from '../storage/member-file.ts';
 import { endRecovery, markJoined, removeLoss } from '../storage/state-directory.ts';
 
 /**
- * Time in which a stopping node may finish acknowledged work, in ms. The contract allows five seconds for the whole
- * stop.
+ * How long a stopping node may take to finish the work that it has accepted. A node promises that its whole shutdown
+ * takes at most five seconds.
  */
-const DRAIN_MS = 2_000;
+const DRAIN_TIMEOUT_MS = 2_000;
 
-/** What the process that runs a node provides: main.ts, or a program that calls `createNode`. */
+/** What the program that hosts a node provides to it. The host is main.ts, or a program that calls `createNode`. */
 export interface NodeHost {
   readonly logger: NodeLogger;
-  /** already listening; the app takes over when the node starts */
+  /** An HTTP server that is already listening. The node attaches its API to the server when it starts. */
   readonly server: HttpServer;
-  /** the configuration in force, which a reload may change, and why the last reload failed */
+  /** The current configuration, which a reload may change, and the result of the last reload. */
   readonly settings: CheckedParts['settings'];
-  /** the paths of the files with secrets; a reload may change them */
+  /** A getter for the path of each file that may hold a secret. A reload may change the paths. */
   readonly secretFiles: readonly (() => string | null)[];
-  /** by path: the versions of these files when the settings were read */
+  /** The version that each of those files had when the settings were read, keyed by the file's path. */
   readonly fileVersions: ReadonlyMap<string, string | null>;
+  /** Is called when a file with a secret has changed. */
   readonly onSecretChange: () => void;
-  /** ends the process, as SIGTERM does */
+  /** Shuts the node down in the same way as SIGTERM. The node calls it after it has left the cluster. */
   readonly end: () => void;
 }
 
-/** A node whose modules are connected. Nothing runs before `start`. */
+/** A node whose modules are connected. Nothing runs until `start` is called. */
 export interface AssembledNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lungs, 'changeKeys'> {
-  /** notes what an operator did */
+  /** Appends an administrative action to the audit log. */
   readonly audit: (action: OperatorAction) => void;
   readonly peerId: NodeId;
 }
 
 /**
- * Opens the state and builds the node around it.
+ * Opens the state directory, and builds a node around it.
  *
- * @throws StartError, and the system's own errors
+ * @throws StartError, or an error of the operating system, if the state cannot be opened.
  */
 export async function assembleNode(config: Config, host: NodeHost): Promise<AssembledNode> {
   const state = await openState(config, host.logger);
   try {
-    return connect(state, host, await loadTraces(config, state.identity.id, host.logger));
+    const traces = await loadTraces(config, state.identity.id, host.logger);
+    return connectModules(state, host, traces);
   } catch (error) {
     await state.storage.close();
     throw error;
   }
 }
 
-/** Parts that need each other receive functions. These run only after all parts exist. */
-function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
-  const { logger, server, settings, end } = host;
-  const {
-    config,
-    identity,
-    storage,
-    stateWatch,
-    core,
-    reserve,
-    loss,
-    isJoining,
-    recovery,
-    savedCertificates,
-  } = state;
-  const options = runtimeOptionsOf(config, logger);
+/**
+ * Creates the node's modules and connects them. Many modules depend on each other, so a module often gets a callback
+ * that uses a module which is created further down. Such callbacks run only after all modules exist.
+ */
+function connectModules(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
+  const { logger, server, settings } = host;
+  const { config, identity, storage, core, stateWatch } = state;
+  const runtimeOptions = createRuntimeOptions(config, logger);
   const failpoint = config.test.failpoints ? armFailpoints(config.stateDir, logger) : undefined;
   const metrics = new NodeMetrics({
     status: () => api.status(),
-    checks: () => conditions.checks,
+    checks: () => conditionWatch.checks,
     certificates: () => settings.config.certificates,
     dropped: () => logger.dropped(),
     logger,
   });
+
+  // The lungs connect the node to the other members of the cluster.
   const lungs = makeLungs(config, {
     identity,
     logger,
@@ -122,56 +124,38 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     listMembers: () => knownMembers(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),
     hasMemberList: () => core.hasMemberList,
-    onWanted: (peer) => wanted(peer),
+    onWanted: (peer) => peerDiscovery.wanted(peer),
     p2pRestarted: (error) => lifecycle.p2pRestarted(error),
   });
   const { http, p2p } = lungs;
 
-  const events = new EventLog({ logger, clock, metrics, urlOf: (peer) => http.urlOf(peer) });
+  // The node's events feed the log, the metrics and the health checks.
+  const eventLog = new EventLog({ logger, clock, metrics, urlOf: (peer) => http.urlOf(peer) });
   const incidents = new Incidents(clock);
-  events.subscribe(({ event }) => incidents.observe(event));
-  server.onProblem = (problem, from) => {
+  eventLog.subscribe(({ event }) => incidents.observe(event));
+  server.onProblem = (problem, clientAddress) => {
     metrics.observeProblem(problem.slug);
-    incidents.observeProblem(problem, from);
+    incidents.observeProblem(problem, clientAddress);
   };
-  const emit = (event: LatticeEvent): void => {
-    events.publish(event);
-    if (event.type === 'caught_up') endCatchUp().catch((error: unknown) => crash(logger, error));
-    if (event.type === 'recovered') finishRecovery().catch((error: unknown) => crash(logger, error));
-    // If HTTP reaches the peer again, P2P may work again too.
-    if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
-      p2p?.current.healed(event.peer);
-  };
-  // The fetched records must be durable first. If they are not, the next start catches up again.
-  const endCatchUp = async (): Promise<void> => {
-    if (!(await driver.flushed())) return;
-    if (loss !== null) removeLoss(config.stateDir);
-    if (core.hasMemberList) await finishJoining();
-    else isJoinPending = true;
-    audit.publishRestore(getPublishedAuditEnd());
-  };
-  // Empty nodes catch up with each other before they have the member list. Their next start must still fetch it.
-  let isJoinPending = false;
-  const finishJoining = async (): Promise<void> => {
-    isJoinPending = false;
-    if (!(await driver.flushed())) return;
-    await memberFile.save();
-    await markJoined(config.stateDir);
-  };
-  const finishRecovery = async (): Promise<void> => {
-    if (!(await driver.flushed())) return;
-    await memberFile.save();
-    endRecovery(config.stateDir);
-  };
+
   const memberFile = new MemberFile(core, config.stateDir);
-  const batchWriter: BatchWriter = {
-    writeRecords: async (batch) => {
-      if (stateWatch.failure !== null) throw stateWatch.failure;
-      // A revocation is confirmed only when it would also survive the loss of the store.
-      await Promise.all([storage.writeRecords(batch), memberFile.save()]);
-    },
+  const progressRecorder = new CatchUpProgressRecorder(state, {
+    memberFile,
+    logger,
+    waitForFlush: () => driver.flushed(),
+    onCatchUpRecorded: () => auditLog.publishRestore(findPublishedAuditHash(state)),
+  });
+  const emit = (event: LatticeEvent): void => {
+    eventLog.publish(event);
+    progressRecorder.handleEvent(event);
+    // If HTTP reaches a peer again, the network may have recovered, so P2P should retry that peer soon.
+    const isPeerBackOverHttp = event.type === 'peer' && event.lung === 'http' && event.to === 'alive';
+    if (isPeerBackOverHttp) p2p?.current.healed(event.peer);
   };
-  const driver = new Driver(
+
+  // The driver runs the core. The change log keeps the recent durable changes for clients that watch keys.
+  const batchWriter = createBatchWriter(state, memberFile);
+  const driver: Driver = new Driver(
     {
       core,
       batchWriter: traces?.around(batchWriter) ?? batchWriter,
@@ -182,94 +166,92 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       lungs: p2p === null ? { http } : { http, p2p },
       stepped: (seconds) => {
         metrics.observeStep(seconds);
-        if (isJoinPending && core.hasMemberList)
-          finishJoining().catch((error: unknown) => crash(logger, error));
+        progressRecorder.handleCoreStep();
       },
       onFlushed: (seconds) => {
         metrics.observeFlush(seconds);
         incidents.observeFlush(seconds);
       },
-      onDurable: (group) => changes.onDurable(group),
+      onDurable: (group) => changeLog.onDurable(group),
       failpoint,
-      isWatched: (): boolean => changes.isWatched,
-      seeds: (): number => (core.initialSync === 'done' && core.hasMemberList ? 0 : seeds()),
+      isWatched: (): boolean => changeLog.isWatched,
+      seeds: (): number => {
+        // The configured addresses matter to the core only until the node has joined the cluster.
+        const hasJoined = core.initialSync === 'done' && core.hasMemberList;
+        return hasJoined ? 0 : peerDiscovery.seeds();
+      },
     },
-    options.driver,
+    runtimeOptions.driver,
   );
-  const changes = new ChangeLog({ clock, durable: (key) => driver.durable(key) }, options.changeLog);
+  const changeLog = new ChangeLog({ clock, durable: (key) => driver.durable(key) }, runtimeOptions.changeLog);
 
-  const { met, wanted, lookups, addresses, discovery, seeds } = makePeerDiscovery(
-    config,
-    core,
-    identity.id,
-    lungs,
-  );
+  // The intake queues and verifies the messages of other members, and then passes them to the driver.
+  const peerDiscovery = makePeerDiscovery(config, core, identity.id, lungs);
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
   const scheduler = new FairScheduler({ clock }, FAIR_SCHEDULER_DEFAULTS);
   const intake = new Intake(
-    { driver, core, verifier, emit, met, scheduler, clock, logger },
+    { driver, core, verifier, emit, met: peerDiscovery.met, scheduler, clock, logger },
     VERIFICATION_DEFAULTS,
   );
-  const leaving = new Leaving({ driver, core, clock, end });
 
-  reserve.follow(driver);
+  // The API object has the operations that the HTTP routes call.
+  const departure = new Leaving({ driver, core, clock, end: host.end });
+  state.reserve.follow(driver);
   const api = new Api({
     driver,
-    reserve,
+    reserve: state.reserve,
     core,
     identity,
-    leaving,
-    changes,
+    leaving: departure,
+    changes: changeLog,
     storage,
     clock,
     surroundings: {
       name: config.nodeName,
       slot: state.slot,
-      p2p: (): NodeStatus['p2p'] => ({
-        enabled: config.p2p.enabled,
-        started: p2p?.isStarted ?? false,
-        error: lifecycle.p2pError,
-        topic: config.p2p.topic,
-        listenMultiaddrs: p2p?.current.listenMultiaddrs() ?? [],
-        bootstrapPeers: config.p2p.bootstrap,
-      }),
+      p2p: (): NodeStatus['p2p'] => getP2pStatus(config, lungs, lifecycle.p2pError),
       httpUrls: () => http.urls(),
       urlOf: (peer) => http.urlOf(peer),
-      conditions: () => conditions.current(),
-      subscribe: (listener) => events.subscribe(listener),
-      expectsOthers: () => seeds() > 0,
+      conditions: () => conditionWatch.current(),
+      subscribe: (listener) => eventLog.subscribe(listener),
+      expectsOthers: () => peerDiscovery.seeds() > 0,
       operator: config.operator,
       storeFailure: () => stateWatch.failure,
     },
   });
-  const getPublishedAuditEnd = (): string | null =>
-    auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value);
-  const audit = new AuditLog(join(config.stateDir, AUDIT_FILE), {
-    identity,
+  const auditLog: AuditLog = createAuditLog(state, { driver, logger, metrics });
+
+  // The health checks inspect nearly all modules.
+  const healthChecks = checksOf({
+    ...state,
+    driver,
+    leaving: departure,
+    lungs,
+    settings,
+    verifier,
     logger,
-    published: getPublishedAuditEnd(),
-    // If the node cannot write now, it publishes the end of the log with the next action.
-    ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
-    noted: (action) => metrics.observeAudit(action),
+    audit: auditLog,
+    traces,
+    discovery: peerDiscovery.discovery,
+    incidents,
+    addresses: peerDiscovery.addresses,
+    memberFile,
+    lostProtections: watchProtections(config.stateDir, settings, logger),
   });
-  const parts = { driver, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
-  const lostProtections = watchProtections(config.stateDir, settings, logger);
-  const checks = checksOf({ ...state, ...parts, incidents, addresses, memberFile, lostProtections });
-  const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checks);
-  const app = mount(state, lungs, {
+  const conditionWatch: ConditionWatch = new ConditionWatch({ clock, logger }, healthChecks);
+
+  const app = createHttpApp(state, lungs, {
     api: meteredApi(api, metrics, traces),
     metrics,
     logger,
     settings,
     server,
     traces,
-    audit,
+    auditLog,
   });
 
-  const secretWatches = host.secretFiles.map(
-    (file) =>
-      new SecretWatch({ clock, file, changed: host.onSecretChange }, host.fileVersions.get(file() ?? '')),
-  );
+  // The lifecycle starts and stops the modules in the right order.
+  const secretWatches = createSecretWatches(host);
   const lifecycle = new Lifecycle(
     {
       driver,
@@ -281,66 +263,146 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
           server.serve(app);
           return server.port;
         },
-        awaitDrained: (limitMs) => server.awaitDrained(limitMs),
+        awaitDrained: (timeoutMs) => server.awaitDrained(timeoutMs),
         close: () => server.close(),
       },
       http,
       p2p,
-      lookups,
-      loss,
-      isJoining,
-      recovery,
-      savedCertificates,
+      lookups: peerDiscovery.lookups,
+      loss: state.loss,
+      isJoining: state.isJoining,
+      recovery: state.recovery,
+      savedCertificates: state.savedCertificates,
       reachable: () => core.members().reachable,
-      watches: [stateWatch, conditions, addresses, ...secretWatches],
-      discovery,
+      watches: [stateWatch, conditionWatch, peerDiscovery.addresses, ...secretWatches],
+      discovery: peerDiscovery.discovery,
     },
     {
       peerId: identity.id,
       httpPeers: config.latticeNodes.length,
       discoveryName: config.discoveryDns,
-      drainMs: DRAIN_MS,
+      drainMs: DRAIN_TIMEOUT_MS,
     },
   );
+
   return {
     peerId: identity.id,
     start: async () => {
-      const starting = lifecycle.start();
-      if (state.isRecoveryOverridden)
-        audit.append({ action: 'accept-loss', by: 'the file accept-loss', from: null, detail: {} });
-      // The core has now read the member list. A store of an earlier version has no copy of that list yet.
-      await Promise.all([starting, memberFile.save()]);
+      const lifecycleStart = lifecycle.start();
+      if (state.isRecoveryOverridden) {
+        auditLog.append({ action: 'accept-loss', by: 'the file accept-loss', from: null, detail: {} });
+      }
+      // The core has read the member list by now. A state directory from an earlier release lacks the file with a copy
+      // of that list, so the file is written here.
+      await Promise.all([lifecycleStart, memberFile.save()]);
     },
     stop: async () => {
-      // First, so that members still learn where the log ends. Later actions must not delay the stop.
-      await audit.flush();
+      // The audit log is flushed first, so that its latest hash still reaches the other members. The shutdown does not
+      // wait for the same to happen with actions that come later.
+      await auditLog.flush();
       await lifecycle.stop();
-      // Requests are answered until the server has closed, and may have added lines.
-      await audit.close();
+      // The audit log is closed last, because requests can append to it until the server has closed.
+      await auditLog.close();
     },
-    audit: (action) => audit.append(action),
+    audit: (action) => auditLog.append(action),
     changeKeys: (keys) => {
-      if (failpoint === undefined) return lungs.changeKeys(keys);
-      // A later change may overtake one that sleeps, so the newest keys count.
-      void failpoint('before-key-change')
-        .then(() => lungs.changeKeys(settings.config))
-        .then(() => failpoint('after-key-change'));
+      if (failpoint === undefined) lungs.changeKeys(keys);
+      else void changeKeysAtFailpoints(failpoint, lungs, settings);
     },
   };
 }
 
-/** The defaults, or the small limits of a test. The core gets its part of them in core-options.ts. */
-function runtimeOptionsOf(
-  { test: { limitsSeed: seed } }: Config,
+interface CatchUpProgressDependencies {
+  /** The copy of the member list that is kept outside the store. */
+  readonly memberFile: MemberFile;
+  readonly logger: NodeLogger;
+  /** Waits until everything that the core has received so far is on disk. The result is false if that has failed. */
+  readonly waitForFlush: () => boolean | Promise<boolean>;
+  /** Is called after the end of the catch-up has been recorded. */
+  readonly onCatchUpRecorded: () => void;
+}
+
+/**
+ * Records in the state directory that the node has caught up with the other members, has joined the cluster, or has
+ * recovered from a loss of records. Each milestone is recorded only after the fetched records are durable. If they
+ * cannot be stored, nothing is recorded, and the next start repeats the work.
+ */
+class CatchUpProgressRecorder {
+  readonly #state: OpenState;
+  readonly #dependencies: CatchUpProgressDependencies;
+  /**
+   * Whether the node has caught up, but cannot count as joined until it has the member list. This happens when empty
+   * nodes catch up with each other. If such a node restarts, it must still fetch the list.
+   */
+  #isWaitingForMemberList = false;
+
+  constructor(state: OpenState, dependencies: CatchUpProgressDependencies) {
+    this.#state = state;
+    this.#dependencies = dependencies;
+  }
+
+  handleEvent(event: LatticeEvent): void {
+    if (event.type === 'caught_up') this.#crashOnRejection(this.#recordCatchUp());
+    if (event.type === 'recovered') this.#crashOnRejection(this.#recordRecovery());
+  }
+
+  handleCoreStep(): void {
+    if (this.#isWaitingForMemberList && this.#state.core.hasMemberList) {
+      this.#crashOnRejection(this.#recordJoin());
+    }
+  }
+
+  async #recordCatchUp(): Promise<void> {
+    const { config, core, loss } = this.#state;
+    const isDurable = await this.#dependencies.waitForFlush();
+    if (!isDurable) return;
+
+    if (loss !== null) removeLoss(config.stateDir);
+    if (core.hasMemberList) await this.#recordJoin();
+    else this.#isWaitingForMemberList = true;
+    this.#dependencies.onCatchUpRecorded();
+  }
+
+  async #recordJoin(): Promise<void> {
+    this.#isWaitingForMemberList = false;
+    const isDurable = await this.#dependencies.waitForFlush();
+    if (!isDurable) return;
+
+    await this.#dependencies.memberFile.save();
+    await markJoined(this.#state.config.stateDir);
+  }
+
+  async #recordRecovery(): Promise<void> {
+    const isDurable = await this.#dependencies.waitForFlush();
+    if (!isDurable) return;
+
+    await this.#dependencies.memberFile.save();
+    endRecovery(this.#state.config.stateDir);
+  }
+
+  #crashOnRejection(task: Promise<void>): void {
+    task.catch((error: unknown) => crash(this.#dependencies.logger, error));
+  }
+}
+
+/**
+ * Returns the runtime's default options, or the small limits that a test has selected with a seed. core-options.ts
+ * applies the part of those limits that concerns the core.
+ */
+function createRuntimeOptions(
+  config: Config,
   logger: NodeLogger,
 ): { readonly driver: DriverOptions; readonly changeLog: ChangeLogOptions } {
+  const seed = config.test.limitsSeed;
   if (seed === null) return { driver: DRIVER_DEFAULTS, changeLog: CHANGE_LOG_DEFAULTS };
+
   const limits = smallLimitsOf(seed);
   logger.warn('TEST MODE: the limits are small, and unsafe for real data', {
     tag: 'STARTUP',
     seed,
     ...limits,
   });
+
   const { stepEntriesMax, wholeBytesMax, changeLogBytes } = limits;
   return {
     driver: {
@@ -351,53 +413,126 @@ function runtimeOptionsOf(
   };
 }
 
-async function loadTraces(
-  { traces, nodeName }: Config,
-  self: NodeId,
-  logger: NodeLogger,
-): Promise<Traces | null> {
-  const { url, percent } = traces;
+/** Loads the tracing module if tracing is configured. Returns null if it is not. */
+async function loadTraces(config: Config, nodeId: NodeId, logger: NodeLogger): Promise<Traces | null> {
+  const { url, percent } = config.traces;
   if (url === null) return null;
+
   const tracing = await import('../observe/traces.ts');
-  return new tracing.Traces({ clock, logger }, { url, share: percent / 100, self, name: nodeName });
+  return new tracing.Traces(
+    { clock, logger },
+    { url, share: percent / 100, self: nodeId, name: config.nodeName },
+  );
 }
 
-interface AppParts extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
+/** Creates a writer that stores each batch, and at the same time updates the copy of the member list. */
+function createBatchWriter({ storage, stateWatch }: OpenState, memberFile: MemberFile): BatchWriter {
+  return {
+    writeRecords: async (batch) => {
+      if (stateWatch.failure !== null) throw stateWatch.failure;
+      // Waiting for both ensures that the revocation of a member is confirmed only once it would survive the loss of
+      // the store.
+      await Promise.all([storage.writeRecords(batch), memberFile.save()]);
+    },
+  };
+}
+
+function getP2pStatus(config: Config, { p2p }: Lungs, startError: string | null): NodeStatus['p2p'] {
+  return {
+    enabled: config.p2p.enabled,
+    started: p2p?.isStarted ?? false,
+    error: startError,
+    topic: config.p2p.topic,
+    listenMultiaddrs: p2p?.current.listenMultiaddrs() ?? [],
+    bootstrapPeers: config.p2p.bootstrap,
+  };
+}
+
+/** Creates the log of administrative actions. It publishes the hash of its last line in the replicated state. */
+function createAuditLog(
+  state: OpenState,
+  dependencies: { readonly driver: Driver; readonly logger: NodeLogger; readonly metrics: NodeMetrics },
+): AuditLog {
+  const { driver, logger, metrics } = dependencies;
+  return new AuditLog(join(state.config.stateDir, AUDIT_FILE), {
+    identity: state.identity,
+    logger,
+    published: findPublishedAuditHash(state),
+    ends: (lastLineHash) => {
+      // If the node cannot write now, the error is ignored, because the next action publishes a newer hash.
+      driver.auditEndsWith(lastLineHash).catch(() => undefined);
+    },
+    noted: (action) => metrics.observeAudit(action),
+  });
+}
+
+/** Finds the hash that this node has last published for its audit log, or returns null if it has published none. */
+function findPublishedAuditHash({ core, identity }: OpenState): string | null {
+  const [record] = core.state.live(auditEndKey(identity.id));
+  return auditEndIn(record?.value);
+}
+
+function createSecretWatches(host: NodeHost): readonly SecretWatch[] {
+  return host.secretFiles.map((getPath) => {
+    const versionAtStart = host.fileVersions.get(getPath() ?? '');
+    return new SecretWatch({ clock, file: getPath, changed: host.onSecretChange }, versionAtStart);
+  });
+}
+
+/** Changes the cluster keys between two failpoints, at which a test can delay or crash the node. */
+async function changeKeysAtFailpoints(
+  reachFailpoint: ReachFailpoint,
+  lungs: Lungs,
+  settings: NodeHost['settings'],
+): Promise<void> {
+  await reachFailpoint('before-key-change');
+  // A later change may have overtaken this one during the delay, so the keys are taken from the current settings.
+  lungs.changeKeys(settings.config);
+  await reachFailpoint('after-key-change');
+}
+
+interface HttpAppDependencies extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
   readonly traces: Traces | null;
-  readonly audit: AuditLog;
+  readonly auditLog: AuditLog;
   readonly api: LatticeApi;
   readonly metrics: NodeMetrics;
 }
 
-/** The public API, behind the routes on which the HTTP lung answers members. */
-function mount({ config, identity, core, incarnation }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
-  const { api, metrics, logger, settings, traces, audit } = parts;
-  const { http, duplicateIds, memberKeys } = lungs;
+/** Creates the HTTP application. It serves the clients' API, and the routes that other members' HTTP lungs call. */
+function createHttpApp(state: OpenState, lungs: Lungs, dependencies: HttpAppDependencies): ServedApp {
+  const { config, identity, core, incarnation } = state;
+  const { api, metrics, logger, settings, server, traces, auditLog } = dependencies;
+
+  const routesForMembers = memberRoutes({
+    self: identity.id,
+    keys: lungs.memberKeys,
+    clock,
+    sink: lungs.http.sink,
+    isOutsider: (member) => core.isOutsider(member),
+    records: () => core.state.recordCount(),
+    flags: () => core.syncFlags,
+    onAsker: (member, host, port) => lungs.http.askedBy(member, host, port),
+    onBytes: metrics.bytesOf('http'),
+    duplicateIds: lungs.duplicateIds,
+    sign: (bytes) => identity.sign(bytes),
+  });
+  const tracingHook: Pick<AppModules, 'began'> =
+    traces === null ? {} : { began: (request) => traces.began(request) };
+
   return createApp(
     {
       api,
-      admission: parts.server.admission,
+      admission: server.admission,
       metricsText: () => metrics.text(),
       logger,
-      extensions: memberRoutes({
-        self: identity.id,
-        keys: memberKeys,
-        clock,
-        sink: http.sink,
-        isOutsider: (member) => core.isOutsider(member),
-        records: () => core.state.recordCount(),
-        flags: () => core.syncFlags,
-        onAsker: (member, host, port) => http.askedBy(member, host, port),
-        onBytes: metrics.bytesOf('http'),
-        duplicateIds,
-        sign: (bytes) => identity.sign(bytes),
-      }),
-      onProblem: parts.server.onProblem,
+      extensions: routesForMembers,
+      onProblem: server.onProblem,
       claimsMember: isSync,
       isForMember: (response) => askerOf(response) !== null,
-      audit: (action) => audit.append(action),
-      ...(traces !== null && { began: (request) => traces.began(request) }),
+      audit: (action) => auditLog.append(action),
+      ...tracingHook,
     },
+    // The options that a reload can change are getters.
     {
       get apiToken() {
         return settings.config.api.token;

@@ -1,7 +1,14 @@
 /**
- * Everything that can be wrong with a running node, each with its remedy. Whatever the node refuses or has stopped
- * doing has a row here. This one table feeds `/ready`, the status, the log, the metrics and `aethel doctor`.
- * docs/how-to/monitor.md lists the names.
+ * Defines the node's health checks. Each check detects one problem that a running node can have, called a condition,
+ * and gives the operator a remedy for it. Everything that the node refuses to do, or has stopped doing, has a check
+ * here.
+ *
+ * observe/condition-watch.ts runs the checks. Their results feed `/ready`, the status, the log, the metrics and `aethel
+ * doctor`. docs/how-to/monitor.md lists the names of the conditions.
+ *
+ * In this file, the core is the protocol's state machine, and a lung is one of the node's two transports, libp2p (P2P)
+ * or HTTP. A node is "healing" while its store lacks records that it has lost, and "recovering" from that loss until it
+ * counts for quorums again.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +18,8 @@ import { expiring, notValid } from '../config/tls.ts';
 import type { Check } from '../observe/condition-watch.ts';
 import type { Incidents } from '../observe/incidents.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
-import type { ReadView } from '../protocol/read-view.ts';
+import type { NodeId } from '../protocol/ids.ts';
+import type { PeerReport, ReadView } from '../protocol/read-view.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
 import type { Driver } from '../runtime/driver.ts';
@@ -19,130 +27,176 @@ import type { Leaving } from '../runtime/leaving.ts';
 import type { Lungs } from './lungs.ts';
 import { isAlone, summaryOf, type OpenState } from './open-state.ts';
 
-/** A part that the node can run without. `failure`: why it does not work now; null: it works. */
-interface Fallible {
+/** A module whose failure does not stop the node. */
+interface FailureReporter {
+  /** The reason why the module currently does not work, or null if it works. */
   readonly failure: string | null;
 }
 
-/** The parts of a node that the health checks read. */
+/** The modules of a node that the health checks inspect. */
 export interface CheckedParts extends OpenState {
   readonly driver: Driver;
   readonly leaving: Leaving;
   readonly lungs: Lungs;
-  readonly settings: Fallible & {
+  /** The current settings. Their `failure` is the reason why the last reload failed. */
+  readonly settings: FailureReporter & {
     readonly config: Config;
-    /** names of settings that a reload could not apply */
+    /** The names of the changed settings that take effect only after a restart. */
     readonly unapplied: readonly string[];
   };
+  /** Recent refusals and slow flushes. */
   readonly incidents: Incidents;
-  readonly addresses: Fallible;
-  readonly memberFile: Fallible;
-  readonly verifier: Fallible;
-  readonly logger: Fallible;
-  readonly audit: Fallible;
-  readonly traces: Fallible | null;
-  readonly discovery: Fallible | null;
+  /** The module that saves the addresses of the other members. */
+  readonly addresses: FailureReporter;
+  /** The module that saves a copy of the member list. */
+  readonly memberFile: FailureReporter;
+  /** The threads that verify signatures. */
+  readonly verifier: FailureReporter;
+  readonly logger: FailureReporter;
+  /** The audit log. */
+  readonly audit: FailureReporter;
+  /** The exporter of traces, or null if tracing is off. */
+  readonly traces: FailureReporter | null;
+  /** The discovery of members by DNS, or null if no DNS name is configured. */
+  readonly discovery: FailureReporter | null;
+  /** Lists the security features that the node had at an earlier time, and no longer has. */
   readonly lostProtections: () => readonly string[];
 }
 
-/** Three times as long as one lung takes to introduce a member to the other. */
-const NETWORK_PATIENCE_MS = 30_000;
-/** Longer than a start needs to meet the members. */
-const START_PATIENCE_MS = 5_000;
-/** Many sessions of anti-entropy, and rounds of the collection. A guess. */
-const SYNC_PATIENCE_MS = 60_000;
-/** A text names at most this many members. */
-const NAMED_MAX = 5;
-const SALVAGE =
-  'stop the nodes, then `aethel salvage` and `aethel restore --replace` (docs/how-to/recover.md)';
-const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls init` renews what it made.';
+/**
+ * How long a network problem must last before it is reported. This is three times as long as it takes until a member
+ * that one lung has found is also known to the other lung.
+ */
+const NETWORK_GRACE_MS = 30_000;
+/** How long a problem that is normal during a start must last. A starting node contacts the members in less time. */
+const STARTUP_GRACE_MS = 5_000;
+/**
+ * How long replication must be stalled before that is reported. The value is an estimate that allows for many rounds of
+ * synchronisation and of garbage collection.
+ */
+const SYNC_GRACE_MS = 60_000;
+/** The most member ids that one message lists. */
+const MAX_LISTED_MEMBERS = 5;
 
-/** All health checks: first those that block readiness, then the warnings. */
-export function checksOf(parts: CheckedParts): readonly Check[] {
-  const blocking = reasonsOf(parts).map((check): Check => ({ ...check, blocksReadiness: true }));
+const SALVAGE_REMEDY =
+  'stop the nodes, copy the intact records to a backup with `aethel salvage`, and load that backup with `aethel restore --replace` (see docs/how-to/recover.md)';
+const RENEWAL_REMEDY =
+  'Renew the certificate and replace its file; no restart is needed. If `aethel tls init` created the certificate, run that command again to renew it.';
+const OFFLINE_MEMBERS_REMEDY =
+  'Start the offline members, or check the network. If a member is permanently gone, remove it with `aethel member forget ID`.';
+
+/** Creates all health checks. The checks that block readiness come first, followed by the warnings. */
+export function checksOf(dependencies: CheckedParts): readonly Check[] {
+  const blockingChecks = createReadinessChecks(dependencies).map((check): Check => ({
+    ...check,
+    blocksReadiness: true,
+  }));
   return [
-    ...blocking,
-    ...createRecoveryChecks(parts),
-    ...warningsOf(parts),
-    ...suspensionsOf(parts),
-    ...refusalsOf(parts),
+    ...blockingChecks,
+    ...createRecoveryChecks(dependencies),
+    ...createCapacityChecks(dependencies),
+    ...createDamageChecks(dependencies),
+    ...createOperationChecks(dependencies),
+    ...createDelayedWorkChecks(dependencies),
+    ...createRefusalChecks(dependencies),
   ];
 }
 
-/** Why a node is not ready: clients are better off at another one. */
-function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedParts): readonly Check[] {
+/** Creates the checks for conditions in which the node is not ready, and clients should use another node. */
+function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
+  const { config, core, driver, loss, leaving, stateWatch } = dependencies;
   return [
-    { name: 'stopping', find: () => !driver.acceptsWrites && 'stopping', remedy: 'Use another node.' },
+    {
+      name: 'stopping',
+      find: () => (driver.acceptsWrites ? null : 'stopping'),
+      remedy: 'This node is shutting down. Send requests to another node.',
+    },
     {
       name: 'healing',
       find: () => {
         if (!core.isHealing) return null;
-        const reached = reachedBy(core);
-        const isAll = reached.length > 0 && reached.every(({ isHealing }) => isHealing);
-        const others = isAll
-          ? 'every member that it reaches has lost records too'
-          : 'waiting for a member that knew it';
-        return `healing: this node has lost records (${summaryOf(loss?.lost ?? [])}); ${others}`;
+
+        const peers = listReachablePeers(core);
+        const areAllPeersHealing = peers.length > 0 && peers.every((peer) => peer.isHealing);
+        const outlook = areAllPeersHealing
+          ? 'every reachable member has lost records too'
+          : 'it is waiting to fetch them from a member that it was in contact with before the loss';
+        return `healing: this node has lost records (${summaryOf(loss?.lost ?? [])}); ${outlook}`;
       },
       remedy: () =>
-        `Start a sound member from before the loss; new nodes do not help. If there is none: ${SALVAGE}. To go on ` +
-        `without the records instead, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart.`,
+        `Start an undamaged member that was in the cluster before the loss; new nodes cannot restore the records. If there is no such member, ${SALVAGE_REMEDY}. ` +
+        `To continue without the lost records instead, create the empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart this node.`,
     },
     {
       name: 'store',
-      find: () => prefixed('store', (stateWatch.failure ?? driver.failure)?.message),
-      remedy: 'Look at the disk: free space, permissions, errors of the kernel.',
+      find: () => {
+        const error = stateWatch.failure ?? driver.failure;
+        return describeIfPresent('store', error?.message);
+      },
+      remedy:
+        'Check the free space and permissions of the state directory, and look for disk errors in the kernel log. If the state directory has disappeared, put it back before you stop the node (see docs/how-to/recover.md).',
     },
     {
       name: 'identity',
-      find: () => prefixed('identity', core.retirement),
-      remedy: 'Two processes run with one identity. Stop one of them, and empty its state directory.',
+      find: () => describeIfPresent('identity', core.retirement),
+      remedy:
+        'Two processes are running with the same node key, usually because a state directory was copied. Stop one of them, and empty its state directory so that it gets a new key (see docs/how-to/recover.md).',
     },
     {
       name: 'members',
-      find: () =>
-        leaving.isUnderWay
-          ? 'members: this node is leaving the cluster'
-          : // A lost store has lost the admissions too.
-            !core.isHealing &&
-            !core.members().isMember &&
-            'members: the operator has revoked this node, or has not admitted it',
-      remedy: 'Use another node, or admit this one: aethel member admit ID --operator DIR.',
+      find: () => {
+        if (leaving.isUnderWay) return 'members: this node is leaving the cluster';
+        // A healing node may have lost the record of its own admission, so it cannot know whether it is a member.
+        if (core.isHealing || core.members().isMember) return null;
+        return 'members: this node is not a cluster member, because the operator has revoked it or has not admitted it';
+      },
+      remedy:
+        'Send requests to another node, or admit this node with `aethel member admit ID --operator DIR`.',
     },
     {
       name: 'clock',
-      find: () => !core.clock().isSane && `clock: ${describeClock(core.clock())}`,
+      find: () => (core.clock().isSane ? null : `clock: ${describeClock(core.clock())}`),
       remedy: 'Correct the clock of this machine, for example with NTP.',
     },
     {
       name: 'lungs',
-      find: () => !isAlone(config) && core.mode().mode === 'NONE' && 'no lung reaches a member',
+      find: () => {
+        const isIsolated = !isAlone(config) && core.mode().mode === 'NONE';
+        return isIsolated ? 'this node cannot reach any other cluster member over P2P or HTTP' : null;
+      },
       remedy:
-        'Start other members (compose: --scale node=5). ' +
-        'Check AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS, and the firewall.',
+        'Start the other members (with Docker Compose, use --scale node=5). If they are running, ' +
+        'check the firewall, and the addresses in AETHEL_LATTICE_NODES, AETHEL_P2P_BOOTSTRAP or AETHEL_DISCOVERY_DNS.',
     },
     {
       name: 'catching_up',
-      find: () =>
-        core.initialSync !== 'done' &&
-        !core.isHealing &&
-        'catching up: members may have records that this node lacks',
-      remedy: 'Wait, or start the other members. If they are gone for good: aethel member forget ID.',
+      find: () => {
+        if (core.initialSync === 'done' || core.isHealing) return null;
+        return 'catching up: other members may have records that this node has not fetched since it started';
+      },
+      remedy:
+        'Wait for the node to catch up, and start any members that are offline. If a member is permanently gone, remove it with `aethel member forget ID`.',
     },
   ];
 }
 
-/** The rule for a node that has lost records. Such a node serves reads and plain writes, so it may be ready. */
+/**
+ * Creates the checks for a node that is recovering from a loss of records, or is waiting for the member list. They do
+ * not block readiness, because such a node serves reads and unconditional writes.
+ */
 function createRecoveryChecks({ config, core, memberFile }: CheckedParts): readonly Check[] {
   const describeRemedy = (): string => {
-    const awaited = core.getRecoveryReport()?.awaited.slice(0, NAMED_MAX) ?? [];
-    const members = awaited.length > 0 ? `these members: ${awaited.join(' ')}` : 'the other members';
-    const remedy = `Start or reconnect ${members}. If they are gone for good: aethel member forget ID.`;
-    if (core.countsForQuorum)
-      return `${remedy} Or admit this new node again while it runs. If it is the only member, admit a second one.`;
+    const awaitedIds = core.getRecoveryReport()?.awaited.slice(0, MAX_LISTED_MEMBERS) ?? [];
+    const members = awaitedIds.length > 0 ? `these members: ${awaitedIds.join(' ')}` : 'the other members';
+    const remedy = `Start or reconnect ${members}. If a member is permanently gone, remove it with \`aethel member forget ID\`.`;
+
+    // A node that waits although it counts for quorums is new, and has lost nothing.
+    if (core.countsForQuorum) {
+      return `${remedy} Alternatively, run \`aethel member admit\` for this new node again while it is running. If this node is the only member, admit a second member.`;
+    }
     return (
-      `${remedy} To override this, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart. ` +
-      'In both cases, confirmed writes and revocations may then be missing (docs/how-to/recover.md).'
+      `${remedy} To stop waiting instead, create the empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart this node. ` +
+      'If you remove a member or stop waiting, confirmed writes and revocations may be missing afterwards (see docs/how-to/recover.md).'
     );
   };
 
@@ -151,24 +205,25 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
       name: 'recovering',
       find: () => {
         if (core.countsForQuorum) return null;
+
         const report = core.getRecoveryReport();
         const progress =
           report?.stage === 'records'
             ? `it has caught up with ${report.received} of the ${report.needed} members that it needs`
-            : 'it is waiting for the member list';
-        return `this node has lost records, so it counts for no quorum and refuses conditional writes; ${progress}`;
+            : 'it is waiting for other members to send the member list';
+        return `this node has lost records, so it does not count towards write quorums and refuses conditional writes until it has recovered; ${progress}`;
       },
       remedy: describeRemedy,
     },
     {
       name: 'member_list',
-      afterMs: START_PATIENCE_MS,
+      afterMs: STARTUP_GRACE_MS,
       find: () => {
         const report = core.getRecoveryReport();
-        // A node that the operator has not admitted reports `members` instead.
+        // A node that the operator has not admitted reports the condition `members` instead.
         if (report?.stage !== 'member_list' || !core.members().isMember) return null;
         return (
-          'this node takes no records from members until it has the member list; ' +
+          'this node accepts no records from other members until it has received the cluster’s member list; ' +
           `${report.received} of the ${report.needed} members that it needs have sent their lists`
         );
       },
@@ -176,296 +231,413 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
     },
     {
       name: 'member_file',
-      find: () => prefixed('the copy of the member list cannot be written', memberFile.failure),
+      find: () => describeIfPresent('this node cannot save its copy of the member list', memberFile.failure),
       remedy: 'Check free space and the permissions of members.json in the state directory.',
     },
   ];
 }
 
-/** What has stopped working, or soon will. A full node is ready: all fill up together, and deletes must reach them. */
-function warningsOf(parts: CheckedParts): readonly Check[] {
-  const { core, reserve, lungs, settings, verifier, logger, audit, traces, discovery } = parts;
-  const quota = (of: 'memory' | 'store', setting: string): Check => ({
-    name: `${of}_quota`,
+/**
+ * Creates the warnings about a lack of space. A full node stays ready, because all nodes hold the same records and fill
+ * up together, and clients must still be able to send them deletes.
+ */
+function createCapacityChecks({ core, reserve }: CheckedParts): readonly Check[] {
+  const createQuotaCheck = (resource: 'memory' | 'store', settingName: string): Check => ({
+    name: `${resource}_quota`,
     find: () => {
-      const { bytes, bytesMax } = core.usage()[of];
+      const { bytes, bytesMax } = core.usage()[resource];
+      const isNearlyFull = bytes >= NEARLY_FULL * bytesMax;
+      if (!isNearlyFull) return null;
+
       const percent = Math.round((100 * bytes) / bytesMax);
-      return (
-        bytes >= NEARLY_FULL * bytesMax && `records take ${percent} % of ${setting}; writes end at 100 %`
-      );
+      return `records use ${percent} % of the limit ${settingName}; at 100 %, this node refuses writes`;
     },
-    remedy: () => `${core.howToFreeSpace()} Or raise ${setting}.`,
+    remedy: () => `${core.howToFreeSpace()} Alternatively, raise ${settingName}.`,
   });
+
   return [
-    quota('memory', 'AETHEL_STATE_BYTES_MAX'),
-    quota('store', 'AETHEL_STORE_BYTES_MAX'),
+    createQuotaCheck('memory', 'AETHEL_STATE_BYTES_MAX'),
+    createQuotaCheck('store', 'AETHEL_STORE_BYTES_MAX'),
     {
       name: 'disk',
-      find: () => reserve.isNearlyFull && 'the disk is nearly full, and writes may get 507',
-      remedy: () => `${core.howToFreeSpace()} Or enlarge the disk.`,
+      find: () =>
+        reserve.isNearlyFull
+          ? 'the disk is nearly full, so writes may be refused with HTTP status 507'
+          : null,
+      remedy: () => `${core.howToFreeSpace()} Alternatively, enlarge the disk.`,
     },
     {
       name: 'missing_records',
-      find: () =>
-        core.usage().isShort && 'this node is full, and other members have records that are missing here',
-      remedy: 'Make room, and it fetches them. Until then, reads and backups at this node lack them.',
-    },
-    {
-      name: 'damaged_values',
       find: () => {
-        const values = core.damagedValues.lost + core.damagedValues.unreachable;
-        return values > 0 && `${values} values are damaged in the store`;
+        if (!core.usage().isShort) return null;
+        return 'this node is out of space, and other members have records that are missing here';
       },
-      remedy: () =>
-        core.damagedValues.unreachable > 0
-          ? 'A page of the database is damaged. Run `aethel backup` while the node runs; it names these keys. ' +
-            'Then restart it if members have the data, else `aethel restore --replace` (docs/how-to/recover.md).'
-          : 'Check the disk. If no member returns them, write these keys again; `aethel list` names them.',
-    },
-    {
-      name: 'store_set_aside',
-      find: () => {
-        const files = core.isHealing ? [] : parts.setAside.filter((file) => existsSync(file));
-        return files.length > 0 && `writes that no other member had may be left in ${files.join(', ')}`;
-      },
-      remedy: `Delete the file if you have salvaged it, or do not need them. To get them back: ${SALVAGE}.`,
-    },
-    {
-      name: 'member_healing',
-      find: () => {
-        const ids = core.isHealing
-          ? []
-          : reachedBy(core).flatMap(({ id, isHealing }) => (isHealing ? id : []));
-        return (
-          ids.length > 0 &&
-          `these members have lost records, which may be missing here too: ${summaryOf(ids)}`
-        );
-      },
-      remedy: 'If it lasts, run `aethel doctor` at those members.',
-    },
-    {
-      name: 'threads',
-      find: () => verifier.failure,
-      remedy: 'Check the limits on memory, threads and open files, then restart the node.',
-    },
-    {
-      name: 'lost_protection',
-      find: () => prefixed('this node now runs without', parts.lostProtections().join(', ') || null),
       remedy:
-        'Start it with its former settings; with compose, check COMPOSE_FILE in .env, and use no -f. If this is ' +
-        'intended, delete the file `protections` in its state directory, and restart it.',
-    },
-    {
-      name: 'test_settings',
-      find: () =>
-        findTestSettings(parts.config.test)
-          .map(({ name, risk }) => `the test setting ${name} is on: ${risk}`)
-          .join('; '),
-      remedy: 'Unless this node is part of a test, remove the setting and restart the node.',
-    },
-    { name: 'certificate_expiring', find: () => expiring(settings.config.certificates), remedy: RENEW },
-    { name: 'certificate_invalid', find: () => notValid(settings.config.certificates), remedy: RENEW },
-    {
-      name: 'reload',
-      find: () => prefixed('the last reload failed, so the old settings stay', settings.failure),
-      remedy:
-        'Correct what the log or `aethel config check` names, then send SIGHUP. A restart may fail until then.',
-    },
-    {
-      name: 'second_lung',
-      afterMs: NETWORK_PATIENCE_MS,
-      find: () => deadLung(core, lungs),
-      remedy: 'Allow TCP between the members on both ports (8000 and 9000 by default).',
-    },
-    {
-      name: 'discovery',
-      afterMs: NETWORK_PATIENCE_MS,
-      find: () => discovery?.failure && `AETHEL_DISCOVERY_DNS ${discovery.failure}`,
-      remedy: 'Check the name and the DNS server.',
-    },
-    {
-      name: 'invented_members',
-      find: () =>
-        core
-          .members()
-          .suspects.map(({ id, members }) => `${id} admitted ${members} members that this node never heard`)
-          .join('; '),
-      remedy: () => {
-        const ids = core.members().suspects.map(({ id }) => id);
-        return `So w=majority fails. If they do not exist, run at each node: aethel member revoke ${ids.join(' ')}`;
-      },
-    },
-    {
-      name: 'log',
-      find: () => prefixed('log lines cannot be written', logger.failure),
-      remedy: 'Check the reader of standard output, and the disk and permissions of AETHEL_LOG_FILE.',
-    },
-    {
-      name: 'audit_log',
-      find: () => prefixed('the last line of the audit log was not written', audit.failure),
-      remedy: 'Check free space and the permissions of audit.jsonl. The log of the node has the lost lines.',
-    },
-    {
-      name: 'traces',
-      find: () => prefixed('traces are lost', traces?.failure),
-      remedy: 'Check the receiver at AETHEL_TRACES_URL.',
+        'Delete keys, enlarge the disk, or raise the limit that was reached (AETHEL_STATE_BYTES_MAX or AETHEL_STORE_BYTES_MAX). The node then fetches the missing records. Until then, reads and backups at this node are incomplete.',
     },
   ];
 }
 
-/** Work that the node has put off, mostly because it waits for members. */
-function suspensionsOf({ core, settings, incidents, addresses }: CheckedParts): readonly Check[] {
-  const startOrForget =
-    'Start them, or check the network. If they are gone for good: aethel member forget ID.';
+/** Creates the warnings about damaged stores, at this node and at other members. */
+function createDamageChecks(dependencies: CheckedParts): readonly Check[] {
+  const { core } = dependencies;
+  return [
+    {
+      name: 'damaged_values',
+      find: () => {
+        const damagedCount = core.damagedValues.lost + core.damagedValues.unreachable;
+        return damagedCount > 0
+          ? `${damagedCount} values are damaged on this node’s disk and cannot be read`
+          : null;
+      },
+      remedy: () => {
+        const hasDamagedPage = core.damagedValues.unreachable > 0;
+        if (!hasDamagedPage) {
+          return 'Check the disk for errors. The node tries to fetch the values from other members. If the warning stays, run `aethel list` to see the affected keys, and write those keys again.';
+        }
+        return (
+          'A page of the database is damaged. Run `aethel backup` before you stop the node; the command lists the affected keys. ' +
+          'If other members have the data, then restart the node. Otherwise, stop the node and load the backup with `aethel restore --replace` (see docs/how-to/recover.md).'
+        );
+      },
+    },
+    {
+      name: 'store_set_aside',
+      find: () => {
+        if (core.isHealing) return null;
+
+        const remainingFiles = dependencies.setAside.filter((file) => existsSync(file));
+        if (remainingFiles.length === 0) return null;
+        return `this node has replaced a damaged database file; writes that had not reached another member may exist only in ${remainingFiles.join(', ')}`;
+      },
+      remedy: `To recover those writes, ${SALVAGE_REMEDY}. If you have already done so, or do not need the writes, delete the damaged file.`,
+    },
+    {
+      name: 'member_healing',
+      find: () => {
+        if (core.isHealing) return null;
+
+        const healingPeers = listReachablePeers(core).filter((peer) => peer.isHealing);
+        if (healingPeers.length === 0) return null;
+        const healingIds = healingPeers.map((peer) => peer.id);
+        return `these members have lost records, which may be missing on this node too: ${summaryOf(healingIds)}`;
+      },
+      remedy:
+        'Those members normally fetch the records again by themselves. If the warning stays, run `aethel doctor` on them.',
+    },
+  ];
+}
+
+/** Creates the warnings about unsafe settings, and about parts of the node that have stopped working or soon will. */
+function createOperationChecks(dependencies: CheckedParts): readonly Check[] {
+  const { core, lungs, settings, verifier, logger, audit, traces, discovery } = dependencies;
+  return [
+    {
+      name: 'threads',
+      find: () => verifier.failure,
+      remedy: 'Check the process’s limits on memory, threads and open files, then restart the node.',
+    },
+    {
+      name: 'lost_protection',
+      find: () => {
+        const protectionNames = dependencies.lostProtections();
+        if (protectionNames.length === 0) return null;
+        return describeIfPresent(
+          'security features that were enabled earlier are off, and this node now runs without',
+          protectionNames.join(', '),
+        );
+      },
+      remedy:
+        'Restart the node with its former settings. With Docker Compose, check COMPOSE_FILE in .env, and do not pass -f, which overrides it. If the change is ' +
+        'intended, delete the file `protections` in the node’s state directory, and restart the node.',
+    },
+    {
+      name: 'test_settings',
+      find: () => {
+        const testSettings = findTestSettings(dependencies.config.test);
+        if (testSettings.length === 0) return null;
+        return testSettings.map(({ name, risk }) => `the test setting ${name} is on: ${risk}`).join('; ');
+      },
+      remedy: 'Unless this node is part of a test, remove the setting and restart the node.',
+    },
+    {
+      name: 'certificate_expiring',
+      find: () => expiring(settings.config.certificates),
+      remedy: RENEWAL_REMEDY,
+    },
+    {
+      name: 'certificate_invalid',
+      find: () => notValid(settings.config.certificates),
+      remedy: RENEWAL_REMEDY,
+    },
+    {
+      name: 'reload',
+      find: () =>
+        describeIfPresent(
+          'the last reload of the settings failed, so the old settings remain in effect',
+          settings.failure,
+        ),
+      remedy:
+        'Correct the errors that the log or `aethel config check` reports, then send SIGHUP to the node to reload its settings. Until then, a restart may fail.',
+    },
+    {
+      name: 'second_lung',
+      afterMs: NETWORK_GRACE_MS,
+      find: () => describeFailedLung(core, lungs),
+      remedy:
+        'Allow TCP connections between the members on both the HTTP port (8000 by default) and the P2P port (9000 by default).',
+    },
+    {
+      name: 'discovery',
+      afterMs: NETWORK_GRACE_MS,
+      find: () => (discovery?.failure ? `AETHEL_DISCOVERY_DNS ${discovery.failure}` : null),
+      remedy:
+        'Check the host name in AETHEL_DISCOVERY_DNS, and the records that the DNS server returns for it.',
+    },
+    {
+      // A suspect is a member that may have admitted nodes that do not exist.
+      name: 'invented_members',
+      find: () => {
+        const { suspects } = core.members();
+        if (suspects.length === 0) return null;
+        return suspects
+          .map(
+            ({ id, members }) =>
+              `member ${id} admitted ${members} members from which this node has never received a message`,
+          )
+          .join('; ');
+      },
+      remedy: () => {
+        const ids = core.members().suspects.map(({ id }) => id);
+        return `Those members count towards the majority, so writes with w=majority fail. If they do not exist, revoke the member that admitted them by running this command on each node: aethel member revoke ${ids.join(' ')}`;
+      },
+    },
+    {
+      name: 'log',
+      find: () => describeIfPresent('log lines cannot be written', logger.failure),
+      remedy:
+        'Check that the program that collects the node’s standard output is still reading. If AETHEL_LOG_FILE is set, check the free space and permissions for that file.',
+    },
+    {
+      name: 'audit_log',
+      find: () => describeIfPresent('the latest entry of the audit log could not be written', audit.failure),
+      remedy:
+        'Check free space and the permissions of audit.jsonl. The missing entries are in the node’s regular log.',
+    },
+    {
+      name: 'traces',
+      find: () => describeIfPresent('traces are lost because they cannot be exported', traces?.failure),
+      remedy: 'Check that the trace collector at AETHEL_TRACES_URL is running and reachable.',
+    },
+  ];
+}
+
+/** Creates the warnings about work that is delayed, mostly because the node is waiting for other members. */
+function createDelayedWorkChecks({ core, settings, incidents, addresses }: CheckedParts): readonly Check[] {
   return [
     {
       name: 'absent_members',
-      afterMs: NETWORK_PATIENCE_MS,
+      afterMs: NETWORK_GRACE_MS,
       find: () => {
-        const { counted, reachable, majority } = core.members();
-        const refused = reachable < majority ? 'w=majority and w=all' : 'w=all';
-        return (
-          reachable < counted &&
-          `${reachable} of ${counted} members answer, so writes with ${refused} are refused`
-        );
+        const { counted: memberCount, reachable: reachableCount, majority } = core.members();
+        if (reachableCount >= memberCount) return null;
+
+        const refusedQuorums = reachableCount < majority ? 'w=majority and w=all' : 'w=all';
+        return `only ${reachableCount} of ${memberCount} members are reachable, so writes with ${refusedQuorums} are refused`;
       },
-      remedy: `\`aethel members\` names the others. ${startOrForget}`,
+      remedy: `Run \`aethel members\` to see which members are offline. ${OFFLINE_MEMBERS_REMEDY}`,
     },
     {
       name: 'expiry',
-      afterMs: START_PATIENCE_MS,
+      afterMs: STARTUP_GRACE_MS,
       find: () =>
-        prefixed('expiry is suspended, so values outlive their time-to-live', core.expirySuspension),
-      remedy: `Check the clock. The node must be ready and hear other members. ${startOrForget}`,
+        describeIfPresent('expiry is suspended, so values outlive their time-to-live', core.expirySuspension),
+      remedy: `Check this machine’s clock. A node expires values only while it is ready and other members confirm its time. ${OFFLINE_MEMBERS_REMEDY}`,
     },
     {
+      // A tombstone is the record of a delete. It can be discarded only after all members have received it.
       name: 'tombstones',
-      afterMs: SYNC_PATIENCE_MS,
+      afterMs: SYNC_GRACE_MS,
       find: () => {
-        const awaited = core.awaitedByTombstones().slice(0, NAMED_MAX).join(' ');
-        return awaited && `tombstones are not collected while these members are away: ${awaited}`;
+        const awaitedIds = core.awaitedByTombstones().slice(0, MAX_LISTED_MEMBERS);
+        if (awaitedIds.length === 0) return null;
+        return `deleted keys keep using space, because their deletion markers (tombstones) cannot be purged while these members are offline: ${awaitedIds.join(' ')}`;
       },
-      remedy: startOrForget,
+      remedy: OFFLINE_MEMBERS_REMEDY,
     },
     {
       name: 'sync',
-      afterMs: SYNC_PATIENCE_MS,
+      afterMs: SYNC_GRACE_MS,
       restartsOnChange: true,
-      find: () => laggard(core),
-      remedy: 'Look for [RECONCILIATION] in the log, and run `aethel doctor` at that member.',
+      find: () => describeLaggingPeer(core),
+      remedy:
+        'Look for lines tagged [RECONCILIATION] in this node’s log, and run `aethel doctor` on that member.',
     },
     {
       name: 'slow_disk',
       find: () =>
-        prefixed(
-          'the disk is slow, and writes and reads wait for it. Last slow flush',
+        describeIfPresent(
+          'the disk is slow, which delays writes and reads. Last slow flush',
           incidents.last('slow_flush')?.detail,
         ),
-      remedy: 'Check the disk, and what else uses it. Until then, send clients to another node.',
+      remedy:
+        'Check the health of the disk, and whether other programs are using it heavily. In the meantime, send requests to another node.',
     },
     {
       name: 'addresses',
       find: () =>
-        prefixed(
-          "the members' addresses cannot be stored, so a restart may not find them",
+        describeIfPresent(
+          "this node cannot save the other members' addresses, so it may not find those members after a restart",
           addresses.failure,
         ),
       remedy: 'Check free space and the permissions of addresses.json in the state directory.',
     },
     {
       name: 'restart_needed',
-      find: () =>
-        settings.unapplied.length > 0 &&
-        `changed settings are not in force: ${settings.unapplied.join(', ')}`,
-      remedy: 'Restart the node, or change them back and send SIGHUP.',
+      find: () => {
+        if (settings.unapplied.length === 0) return null;
+        return `these changed settings take effect only after a restart: ${settings.unapplied.join(', ')}`;
+      },
+      remedy:
+        'Restart the node. Alternatively, undo the changes and send SIGHUP to the node to reload its settings.',
     },
   ];
 }
 
-/** What the node has refused lately. Each text ends with the last case. */
-function refusalsOf({ core, incidents }: CheckedParts): readonly Check[] {
-  const lately = (kind: Parameters<Incidents['last']>[0], what: string) => () =>
-    prefixed(what, incidents.last(kind)?.detail);
+type IncidentKind = Parameters<Incidents['last']>[0];
+
+/** Creates the warnings about peers, messages and clients that the node has recently refused. */
+function createRefusalChecks({ core, incidents }: CheckedParts): readonly Check[] {
+  /** Returns the summary followed by the latest incident of this kind, or null if there was no recent incident. */
+  const describeIncident = (kind: IncidentKind, summary: string): string | null =>
+    describeIfPresent(summary, incidents.last(kind)?.detail);
+
   return [
     {
       name: 'refused_members',
       find: () => {
-        const { peer = null, detail } = incidents.last('outsider') ?? {};
-        return (
-          peer !== null &&
-          !core.isHealing &&
-          !core.counting().includes(peer) &&
-          prefixed('a node is refused as a member', detail)
+        const incident = incidents.last('outsider');
+        const refusedPeer = incident?.peer ?? null;
+        // A healing node may have lost the record of the peer's admission.
+        if (refusedPeer === null || core.isHealing) return null;
+
+        const hasBeenAdmittedSince = core.counting().includes(refusedPeer);
+        if (hasBeenAdmittedSince) return null;
+        return describeIfPresent(
+          'this node refuses to accept another node as a cluster member',
+          incident?.detail,
         );
       },
-      remedy: 'Stop that node, or admit it (aethel member admit ID). Check its clock and AETHEL_MEMBERS_MAX.',
+      remedy:
+        'If that node does not belong to the cluster, stop it. Otherwise, admit it with `aethel member admit ID`, check its clock, and check that the cluster has not reached AETHEL_MEMBERS_MAX.',
     },
     {
       name: 'refused_strangers',
-      find: lately('stranger', 'a node that has another cluster key, topic or cluster name is refused'),
-      remedy: 'If it is a member, give it the settings of this node. See docs/how-to/secure.md.',
+      find: () =>
+        describeIncident(
+          'stranger',
+          'this node refuses connections from a node that has a different cluster key, topic or cluster name',
+        ),
+      remedy:
+        'If that node should be a member, give it the same cluster key, AETHEL_P2P_TOPIC and AETHEL_CLUSTER_NAME as this node. See docs/how-to/secure.md.',
     },
     {
       name: 'refused_records',
-      find: lately('record', 'records of members are refused'),
+      find: () => describeIncident('record', 'this node refuses records that another member sends'),
       remedy:
-        'For stamps that are ahead, correct the clocks. Revoke a member that keeps sending bad signatures.',
+        'If the records have timestamps in the future, correct the clocks of the machines. If a member keeps sending invalid signatures, revoke it with `aethel member revoke ID`.',
     },
     {
       name: 'refused_messages',
-      find: lately('message', 'messages of members are refused'),
-      remedy: 'Check the load on this node and its disk, and the version of that member.',
+      find: () => describeIncident('message', 'this node refuses messages that another member sends'),
+      remedy:
+        'Check the load on this node and its disk, and check that the other member runs a compatible version.',
     },
     {
       name: 'message_size',
-      find: lately('size_limit', 'large messages are dropped on their way, so some records may not be sent'),
-      remedy: 'Raise the limit on request bodies in the proxy between the members, and check the MTU.',
+      find: () =>
+        describeIncident(
+          'size_limit',
+          'large messages between members are being dropped, so some records may not be replicated',
+        ),
+      remedy:
+        'If there is a proxy between the members, raise its size limit for request bodies. Also check the MTU of the network.',
     },
     {
       name: 'overloaded',
-      find: lately('overload', 'clients are refused because this node is at a limit'),
-      remedy: 'Spread the clients over more nodes, or let them send less at once.',
+      find: () => describeIncident('overload', 'this node is overloaded and refuses client requests'),
+      remedy:
+        'Spread the clients over more nodes, or reduce the number and size of their concurrent requests.',
     },
     {
       name: 'refused_clients',
-      find: lately('unauthorized', 'clients keep being refused'),
-      remedy: 'Check their tokens or certificates, and AETHEL_HTTP_NAMES.',
+      find: () => describeIncident('unauthorized', 'client requests are repeatedly refused as unauthorized'),
+      remedy:
+        'Check the clients’ API tokens or TLS certificates, and that AETHEL_HTTP_NAMES includes the host name that they use.',
     },
   ];
 }
 
-/** The reachable member with another root that has confirmed least. Its text changes with each confirmation. */
-function laggard(core: ReadView): string | null {
+/**
+ * Describes the peer that is furthest behind, among the reachable peers whose Merkle root differs from this node's.
+ * The text changes whenever that peer confirms more records, so only a peer that makes no progress gets reported.
+ *
+ * @returns The description, or null if no such peer exists.
+ */
+function describeLaggingPeer(core: ReadView): string | null {
   const { activeView } = core.members();
-  const [last] = core
-    .peers()
-    .filter(
-      ({ id, p2p, http }) =>
-        (p2p.state === 'alive' || http.state === 'alive') && (activeView?.includes(id) ?? true),
-    )
-    .filter(({ root }) => root !== null && root !== core.state.root())
-    .toSorted((a, b) => a.stableSerial - b.stableSerial);
-  if (last === undefined) return null;
-  return `${last.id} answers, but its state stays different; it has confirmed ${last.stableSerial} records`;
+  const activePeers = listReachablePeers(core).filter((peer) => isInActiveView(activeView, peer.id));
+  const differingPeers = activePeers.filter(({ root }) => root !== null && root !== core.state.root());
+
+  const [slowestPeer] = differingPeers.toSorted((a, b) => a.stableSerial - b.stableSerial);
+  if (slowestPeer === undefined) return null;
+  const { id, stableSerial: confirmedCount } = slowestPeer;
+  return `replication to member ${id} is stalled: the member responds, but its data still differs from this node’s; it has confirmed ${confirmedCount} records`;
 }
 
-function reachedBy(core: ReadView): ReturnType<ReadView['peers']> {
+/** Describes the problem if only one of the two lungs reaches other members. Otherwise returns null. */
+function describeFailedLung(core: ReadView, { http, p2p }: Lungs): string | null {
+  // Members outside the active view are rarely polled, so their last response may be out of date.
+  const { activeView } = core.members();
+  const isHttpWorking = http.answering.some((peer) => isInActiveView(activeView, peer));
+  if (p2p === null) return null;
+
+  const isP2pWorking = core.peers().some((peer) => peer.p2p.state === 'alive');
+  if (isHttpWorking === isP2pWorking) return null;
+
+  const failedLung = isHttpWorking ? 'P2P' : 'HTTP';
+  const workingLung = isHttpWorking ? 'HTTP' : 'P2P';
+  const proxyHint = isHttpWorking ? '' : formatProxyHint(http.proxiesInUse());
+  return (
+    `no other member is reachable over ${failedLung}, so replication depends on ${workingLung} alone: ` +
+    `if ${workingLung} fails too, this node will be isolated${proxyHint}`
+  );
+}
+
+/**
+ * Formats advice about the HTTP lung's proxies, or returns an empty string if it uses none. When only HTTP fails, the
+ * usual cause is that the container has inherited HTTP_PROXY, and that the proxy drops the requests to other members.
+ */
+function formatProxyHint(proxies: readonly string[]): string {
+  if (proxies.length === 0) return '';
+  return `. HTTP requests go through the proxy ${proxies.join(', ')}; add members on this node's own network to NO_PROXY`;
+}
+
+/** Lists the peers that at least one lung currently reaches. */
+function listReachablePeers(core: ReadView): readonly PeerReport[] {
   return core.peers().filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
 }
 
-function prefixed(prefix: string, detail: string | null = null): string | null {
-  return detail === null ? null : `${prefix}: ${detail}`;
+/**
+ * Returns whether this node keeps a link with the member. In a large cluster, it links only with the members in its
+ * active view. In a small cluster, the active view is null, and the node links with all members.
+ */
+function isInActiveView(activeView: readonly NodeId[] | null, member: NodeId): boolean {
+  return activeView?.includes(member) ?? true;
 }
 
-/** The usual cause: the container inherited HTTP_PROXY, and the proxy swallows requests to members. */
-function deadLung(core: ReadView, { http, p2p }: Lungs): string | null {
-  // Passive members are rarely asked, so their last answer is stale.
-  const { activeView } = core.members();
-  const overHttp = http.answering.some((peer) => activeView?.includes(peer) ?? true);
-  if (p2p === null || overHttp === core.peers().some((peer) => peer.p2p.state === 'alive')) return null;
-  const [dead, other] = overHttp ? ['P2P', 'HTTP'] : ['HTTP', 'P2P'];
-  const proxies = overHttp ? '' : http.proxiesInUse().join(', ');
-  const through =
-    proxies && `. It uses the proxy ${proxies}; add members on this node's own network to NO_PROXY`;
-  return `${dead} reaches no member, but ${other} does: if ${other} fails, this node is isolated${through}`;
+/** Joins a summary and its detail into one text. Returns null, which means no problem, if there is no detail. */
+function describeIfPresent(summary: string, detail: string | null | undefined): string | null {
+  if (detail === null || detail === undefined) return null;
+  return `${summary}: ${detail}`;
 }

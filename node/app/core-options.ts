@@ -1,14 +1,17 @@
 /**
- * The core's options for a node's settings. Operators set three durations: the heartbeat, the suspicion and the HTTP
- * poll. The failure detector's other timings are derived from them here.
+ * Derives the options of the core (the protocol's state machine) from a node's settings. Operators configure only three
+ * durations for failure detection: the heartbeat interval, the suspicion timeout, and the HTTP poll interval. This file
+ * computes the failure detector's other timings from them.
+ *
+ * The failure detector marks a silent peer first as suspect, and as dead once the suspicion timeout has passed.
  */
 import type { Config } from '../config/config.ts';
 import { memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
-
 import { CORE_DEFAULTS, type CoreOptions } from '../protocol/defaults.ts';
 import { smallLimitsOf, withSmallLimits } from '../protocol/small-limits.ts';
 
-type Settings = Pick<
+/** The part of the configuration on which the core's options depend. */
+type CoreSettings = Pick<
   Config,
   | 'heartbeatIntervalMs'
   | 'suspicionMs'
@@ -24,62 +27,98 @@ type Settings = Pick<
   | 'test'
 >;
 
-/** The core's defaults, with the operator's settings and the limits that follow from this machine's memory. */
-export function coreOptionsOf(settings: Settings): CoreOptions {
-  const { heartbeatIntervalMs, suspicionMs, httpPollIntervalMs, memberAbsenceMs, membersMax, operator } =
-    settings;
-  const { stateBytesMax, storeBytesMax, memoryMax } = settings;
-  const memoryBytes = memoryLimitBytes(memoryMax);
-  const { restBeatMs, suspectMs, restingSuspectMs, httpWarmMs } = deriveTimings(settings);
-  const options: CoreOptions = {
-    ...CORE_DEFAULTS,
-    stateBytesMax: stateBytesMax ?? stateBytesMaxOf(memoryBytes),
-    ...(storeBytesMax === null ? {} : { storeBytesMax }),
-    policy: {
-      ...CORE_DEFAULTS.policy,
-      beatMs: heartbeatIntervalMs,
-      restBeatMs,
-      warmPollMs: httpPollIntervalMs,
-      absenceMs: memberAbsenceMs,
-      admission: 'key',
-      membersMax,
-      fullMeshMax: settings.fullMeshMax,
-      operator,
-      zone: settings.zone,
-    },
-    detector: { ...CORE_DEFAULTS.detector, suspicionMs, suspectMs, restingSuspectMs, httpWarmMs },
-  };
-  const { limitsSeed } = settings.test;
-  return limitsSeed === null ? options : withSmallLimits(options, smallLimitsOf(limitsSeed));
-}
+type TimingSettings = Pick<CoreSettings, 'heartbeatIntervalMs' | 'suspicionMs' | 'httpPollIntervalMs'>;
 
-interface Timings {
-  /** between two heartbeats of a resting node, ms */
+interface DerivedTimings {
+  /** The interval between the heartbeats of an idle node. */
   readonly restBeatMs: number;
-  /** silence after which a peer is suspect, ms */
+  /** How long a peer may be silent before it is suspect. */
   readonly suspectMs: number;
-  /** the same for a resting peer, whose heartbeats are further apart, ms */
+  /** How long an idle peer, whose heartbeats are further apart, may be silent before it is suspect. */
   readonly restingSuspectMs: number;
-  /** how long one answered poll proves a member alive over HTTP, ms */
+  /** For how long one successful poll counts as proof that a member is alive over HTTP. */
   readonly httpWarmMs: number;
 }
 
+/** An idle node's heartbeat interval is up to this many times as long as the normal interval. */
+const IDLE_HEARTBEAT_FACTOR = 2;
+/** A peer normally becomes suspect after this fraction of the suspicion timeout. */
+const DEFAULT_SUSPECT_FRACTION = 0.6;
 /**
- *   restBeatMs       = 2 heartbeats, at most half of the suspicion, at least 1 heartbeat
- *   suspectMs        = 60 % of the suspicion, or 2.4 heartbeats where that is more: two may be lost
- *   restingSuspectMs = suspectMs, or 1.4 resting heartbeats where that is more
- *   httpWarmMs       = 2.5 polls
- *
- * A peer is always suspect before it is dead: both suspect times are at most 80 % of the suspicion.
+ * A peer becomes suspect after this fraction of the suspicion timeout at the latest, and therefore always before it
+ * counts as dead.
  */
-export function deriveTimings({
-  heartbeatIntervalMs,
-  suspicionMs,
-  httpPollIntervalMs,
-}: Pick<Settings, 'heartbeatIntervalMs' | 'suspicionMs' | 'httpPollIntervalMs'>): Timings {
-  const suspectMsMax = suspicionMs * 0.8;
-  const restBeatMs = Math.max(heartbeatIntervalMs, Math.min(2 * heartbeatIntervalMs, suspicionMs / 2));
-  const suspectMs = Math.min(suspectMsMax, Math.max(suspicionMs * 0.6, heartbeatIntervalMs * 2.4));
-  const restingSuspectMs = Math.min(suspectMsMax, Math.max(suspectMs, restBeatMs * 1.4));
-  return { restBeatMs, suspectMs, restingSuspectMs, httpWarmMs: httpPollIntervalMs * 2.5 };
+const MAX_SUSPECT_FRACTION = 0.8;
+/** Where possible, a peer may be silent for this many heartbeat intervals, which allows for two lost heartbeats. */
+const TOLERATED_HEARTBEAT_INTERVALS = 2.4;
+/** Where possible, an idle peer may be silent for this many of its longer heartbeat intervals. */
+const TOLERATED_IDLE_HEARTBEAT_INTERVALS = 1.4;
+/** A successful poll counts for this many poll intervals. */
+const TOLERATED_POLL_INTERVALS = 2.5;
+
+/** Combines the core's defaults with the operator's settings, and with the limit that this machine's memory imposes. */
+export function coreOptionsOf(settings: CoreSettings): CoreOptions {
+  const { stateBytesMax, storeBytesMax } = settings;
+  const machineMemoryBytes = memoryLimitBytes(settings.memoryMax);
+  const timings = deriveTimings(settings);
+  const storeLimit: Pick<CoreOptions, 'storeBytesMax'> = storeBytesMax === null ? {} : { storeBytesMax };
+
+  const options: CoreOptions = {
+    ...CORE_DEFAULTS,
+    stateBytesMax: stateBytesMax ?? stateBytesMaxOf(machineMemoryBytes),
+    ...storeLimit,
+    policy: {
+      ...CORE_DEFAULTS.policy,
+      beatMs: settings.heartbeatIntervalMs,
+      restBeatMs: timings.restBeatMs,
+      warmPollMs: settings.httpPollIntervalMs,
+      absenceMs: settings.memberAbsenceMs,
+      admission: 'key',
+      membersMax: settings.membersMax,
+      fullMeshMax: settings.fullMeshMax,
+      operator: settings.operator,
+      zone: settings.zone,
+    },
+    detector: {
+      ...CORE_DEFAULTS.detector,
+      suspicionMs: settings.suspicionMs,
+      suspectMs: timings.suspectMs,
+      restingSuspectMs: timings.restingSuspectMs,
+      httpWarmMs: timings.httpWarmMs,
+    },
+  };
+
+  // A test can replace the limits with small ones that are generated from a seed.
+  const { limitsSeed } = settings.test;
+  if (limitsSeed === null) return options;
+  return withSmallLimits(options, smallLimitsOf(limitsSeed));
+}
+
+/** Computes the failure detector's timings from the three durations that the operator configures. */
+export function deriveTimings(settings: TimingSettings): DerivedTimings {
+  const { heartbeatIntervalMs, suspicionMs, httpPollIntervalMs } = settings;
+
+  // The idle interval is at most half of the suspicion timeout, but is never shorter than the normal interval.
+  const cappedIdleIntervalMs = Math.min(IDLE_HEARTBEAT_FACTOR * heartbeatIntervalMs, suspicionMs / 2);
+  const idleIntervalMs = Math.max(heartbeatIntervalMs, cappedIdleIntervalMs);
+
+  const maxSilenceMs = suspicionMs * MAX_SUSPECT_FRACTION;
+  const desiredSilenceMs = Math.max(
+    suspicionMs * DEFAULT_SUSPECT_FRACTION,
+    heartbeatIntervalMs * TOLERATED_HEARTBEAT_INTERVALS,
+  );
+  const allowedSilenceMs = Math.min(maxSilenceMs, desiredSilenceMs);
+
+  const desiredIdleSilenceMs = Math.max(
+    allowedSilenceMs,
+    idleIntervalMs * TOLERATED_IDLE_HEARTBEAT_INTERVALS,
+  );
+  const allowedIdleSilenceMs = Math.min(maxSilenceMs, desiredIdleSilenceMs);
+
+  return {
+    restBeatMs: idleIntervalMs,
+    suspectMs: allowedSilenceMs,
+    restingSuspectMs: allowedIdleSilenceMs,
+    httpWarmMs: httpPollIntervalMs * TOLERATED_POLL_INTERVALS,
+  };
 }

@@ -1,21 +1,30 @@
 /**
- * Ends the process after an internal error. The state in memory may hold half a change, so no more code may run that
- * could sign, store or send it. Everything acknowledged is on disk, as after SIGKILL.
+ * Ends the node's process after an internal error. The state in memory may contain a half-finished change, so no
+ * further code may run that could sign, store or send that state. All acknowledged writes are already on disk, just as
+ * they would be after SIGKILL.
  */
 import { endProcess } from '../system/end-process.ts';
 import { EXIT } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 
-/** Time for Node's thread pool to write the last log lines, while this thread is blocked. A guess. */
-const FLUSH_MS = 200;
+/** The time that the thread pool of Node.js gets to write the last log lines. The value is an estimate. */
+const LOG_FLUSH_WAIT_MS = 200;
 
-/** Logs the error and exits with 1. It blocks the thread for 200 ms, so that the log can be written. */
+/** Logs the error, waits briefly for the log to be written, and exits with the code 1. */
 export function crash(logger: Logger & { flush(): void }, error: unknown): never {
   try {
-    logger.error('crashed', { tag: 'STARTUP', error: error instanceof Error ? error.stack : String(error) });
+    const errorText = error instanceof Error ? error.stack : String(error);
+    logger.error('crashed', { tag: 'STARTUP', error: errorText });
     logger.flush();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FLUSH_MS);
+    blockThread(LOG_FLUSH_WAIT_MS);
   } finally {
     endProcess(EXIT.crash);
   }
+}
+
+/** Sleeps without returning to the event loop, so that no other code of the node can run in the meantime. */
+function blockThread(durationMs: number): void {
+  // Nothing ever notifies this cell, so the wait always lasts until its timeout.
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  Atomics.wait(cell, 0, 0, durationMs);
 }

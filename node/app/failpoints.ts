@@ -1,11 +1,17 @@
 /**
- * Failpoints for tests (`AETHEL_TEST_FAILPOINTS`). Each start takes the first line out of the file `failpoints` in the
- * state directory, so one file arms a sequence of starts. Nothing arms a node that runs.
+ * Implements failpoints, which are named places in the node's code at which a test can delay or crash the node. They
+ * are active only if `AETHEL_TEST_FAILPOINTS` is set.
+ *
+ * Each time the node starts, it removes the first line from the file `failpoints` in its state directory, and follows
+ * that line. One file can therefore configure a sequence of starts. The failpoints of a running node cannot be changed.
+ *
+ * A line names one failpoint, followed by one action for each time that the node reaches it:
  *
  *     before-flush sleep:300 crash:300
  *
- * A line names a point, and one action for each time that the node reaches it. Both actions hold up the operation for
- * that many ms, while the rest of the node works: an answer that came too early gets out. `crash` then sends SIGKILL.
+ * Both actions delay the operation by the given number of milliseconds, and `crash` then kills the process with
+ * SIGKILL. The rest of the node keeps working during the delay. If the node sends a response before it should, that
+ * response therefore reaches the client, where the test can detect it.
  *
  * @see https://github.com/etcd-io/gofail
  */
@@ -16,36 +22,51 @@ import { ConfigError } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE, type ReachFailpoint } from '../protocol/failpoints.ts';
 
-const LINE = new RegExp(`^(${Object.keys(FAILPOINTS).join('|')})( (sleep|crash):\\d{1,6})+$`);
+const FAILPOINT_NAMES = Object.keys(FAILPOINTS);
+const LINE_PATTERN = new RegExp(`^(${FAILPOINT_NAMES.join('|')})( (sleep|crash):\\d{1,6})+$`);
 
-/** @throws ConfigError if the line is wrong */
+/**
+ * Consumes the next line of the failpoints file, and returns the function that the node calls at each failpoint.
+ *
+ * @param kill Performs the `crash` action. Unit tests replace it.
+ * @throws ConfigError if the line is malformed.
+ */
 export function armFailpoints(
   stateDir: string,
   logger: Pick<Logger, 'warn'>,
-  kill = (): void => void process.kill(process.pid, 'SIGKILL'),
+  kill: () => void = killThisProcess,
 ): ReachFailpoint {
-  const line = takeLine(join(stateDir, FAILPOINTS_FILE));
-  if (line !== '' && !LINE.test(line)) {
+  const line = takeFirstLine(join(stateDir, FAILPOINTS_FILE));
+  if (line !== '' && !LINE_PATTERN.test(line)) {
     const problem = `the file ${FAILPOINTS_FILE} needs lines like "before-flush sleep:300 crash:300"`;
     throw new ConfigError([{ name: 'AETHEL_TEST_FAILPOINTS', problem }]);
   }
   logger.warn(FAILPOINT_LOG.on, { tag: 'STARTUP', armed: line });
-  const [armed, ...actions] = line.split(' ');
+
+  const [armedPoint, ...remainingActions] = line.split(' ');
   return async (point) => {
-    const action = point === armed ? actions.shift() : undefined;
+    if (point !== armedPoint) return;
+    const action = remainingActions.shift();
     if (action === undefined) return;
+
     logger.warn(FAILPOINT_LOG.fires, { point, action });
-    const [kind, ms] = action.split(':');
-    await sleep(Number(ms));
-    if (kind === 'crash') kill();
+    const [actionType, delayMs] = action.split(':');
+    await sleep(Number(delayMs));
+    if (actionType === 'crash') kill();
   };
 }
 
-/** @returns '' if there is none */
-function takeLine(file: string): string {
+function killThisProcess(): void {
+  process.kill(process.pid, 'SIGKILL');
+}
+
+/** Removes the first line from the file and returns it. Returns an empty string if the file is missing or empty. */
+function takeFirstLine(file: string): string {
   if (!existsSync(file)) return '';
-  const [line = '', ...rest] = readFileSync(file, 'utf8').trim().split('\n');
+
+  const lines = readFileSync(file, 'utf8').trim().split('\n');
+  const [firstLine = '', ...remainingLines] = lines;
   rmSync(file);
-  if (rest.length > 0) writeFileSync(file, rest.join('\n'), { flush: true });
-  return line.trim();
+  if (remainingLines.length > 0) writeFileSync(file, remainingLines.join('\n'), { flush: true });
+  return firstLine.trim();
 }

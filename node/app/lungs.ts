@@ -1,4 +1,7 @@
-/** Builds both lungs of a node from its settings. */
+/**
+ * Creates a node's two lungs from its settings, for node-assembly.ts. A lung is a transport over which the node
+ * exchanges data with the other members of its cluster. One lung uses libp2p (called P2P), and the other uses HTTP.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Config } from '../config/config.ts';
 import { fingerprintOf } from '../config/key-file.ts';
@@ -15,47 +18,60 @@ import type { NodeId } from '../protocol/ids.ts';
 import { RestartingLung } from '../runtime/restarting-lung.ts';
 import { systemClock as clock } from './machine.ts';
 
-/** ms until a failed start of P2P is repeated. */
-const P2P_RETRY_MS = 5_000;
+/** The delay before a failed start of the P2P lung is retried. */
+const P2P_RETRY_DELAY_MS = 5_000;
+/** The length of the random id that distinguishes this process from any other process with the same identity. */
+const INSTANCE_ID_BYTES = 16;
 
 export interface LungsModules {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly metrics: NodeMetrics;
+  /** Returns the factor by which this node currently lengthens its timeouts because it is overloaded. */
   readonly health: Health;
-  /** the port on which this node answers HTTP */
+  /** Returns the port on which this node listens for HTTP. */
   readonly httpPort: () => number;
-  /** the members that this node knows, for members that ask */
+  /** Lists the members that this node knows, with their addresses, when another member requests them. */
   readonly listMembers: () => readonly ToldMember[];
-  /** whether the operator has revoked this peer, or never admitted it */
+  /** Returns whether the cluster's operator has revoked this peer, or has never admitted it. */
   readonly isOutsider: (peer: NodeId) => boolean;
+  /** Returns whether this node has received the list of the cluster's members. */
   readonly hasMemberList: () => boolean;
-  /** called when a member enters the active view */
+  /** Is called when a member enters the active view, which is the set of members that this node keeps links with. */
   readonly onWanted: (peer: NodeId) => void;
-  /** called when a repeated start of P2P has ended */
+  /** Is called after each retry of the P2P lung's start, with null if the retry has succeeded. */
   readonly p2pRestarted: (error: Error | null) => void;
 }
 
+/** The cluster keys as the operator has configured them, before the keys for this particular cluster are derived. */
+type ConfiguredKeys = Pick<Config, 'clusterKey' | 'acceptedKey'>;
+
+/** Both lungs, and the objects that they share with the HTTP routes for other members. */
 export interface Lungs {
   readonly http: HttpLung;
-  /** null: P2P is disabled */
+  /** The P2P lung, or null if P2P is disabled. */
   readonly p2p: RestartingLung<P2pLung> | null;
-  /** detects other processes with this node's identity */
+  /** Detects other processes that run with this node's identity. */
   readonly duplicateIds: DuplicateIdDetector;
+  /** Returns the current keys with which members authenticate each other over HTTP. */
   readonly memberKeys: () => MemberKeys;
-  /** @param keys as configured, before they are scoped */
-  readonly changeKeys: (keys: Pick<Config, 'clusterKey' | 'acceptedKey'>) => void;
+  /** Switches both lungs to new cluster keys. */
+  readonly changeKeys: (keys: ConfiguredKeys) => void;
 }
 
-export function makeLungs(config: Config, modules: LungsModules): Lungs {
-  const { identity, logger, metrics, health, httpPort } = modules;
-  const keys = scopedKeysOf(config);
-  const network = new PrivateNetwork(keys, clock, Math.random);
-  let memberKeys = memberKeysOf(keys);
-  const listen = (): { host: string; port: number } => ({ host: config.http.host, port: httpPort() });
-  const duplicateIds = new DuplicateIdDetector({
+export function makeLungs(config: Config, dependencies: LungsModules): Lungs {
+  const { identity, logger, metrics, health } = dependencies;
+  const initialKeys = scopedKeysOf(config);
+  const privateNetwork = new PrivateNetwork(initialKeys, clock, Math.random);
+  let currentMemberKeys = deriveMemberKeys(initialKeys);
+  const getHttpAddress = (): { host: string; port: number } => ({
+    host: config.http.host,
+    port: dependencies.httpPort(),
+  });
+
+  const duplicateIdDetector = new DuplicateIdDetector({
     self: identity.id,
-    instance: randomBytes(16).toString('hex'),
+    instance: randomBytes(INSTANCE_ID_BYTES).toString('hex'),
     sinceMs: clock.wallMs(),
     sign: (bytes) => identity.sign(bytes),
     clock,
@@ -63,19 +79,20 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
   const http = new HttpLung(
     {
       self: identity.id,
-      keys: () => memberKeys,
+      keys: () => currentMemberKeys,
       clock,
       health,
       logger,
-      duplicateIds,
+      duplicateIds: duplicateIdDetector,
       sign: (bytes) => identity.sign(bytes),
       onBytes: metrics.bytesOf('http'),
-      listen,
+      listen: getHttpAddress,
     },
     { urls: config.latticeNodes, proxies: config.proxies },
   );
-  const { enabled, topic, bootstrap, startTimeoutMs } = config.p2p;
-  const newP2pLung = (): P2pLung =>
+
+  // Each attempt to start P2P needs a new lung.
+  const createP2pLung = (): P2pLung =>
     new P2pLung(
       {
         identity,
@@ -84,37 +101,51 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
         logger,
         rng: Math.random,
         onBytes: metrics.bytesOf('p2p'),
-        httpListen: listen,
-        listMembers: modules.listMembers,
-        isOutsider: modules.isOutsider,
-        hasMemberList: modules.hasMemberList,
-        onWanted: modules.onWanted,
+        httpListen: getHttpAddress,
+        listMembers: dependencies.listMembers,
+        isOutsider: dependencies.isOutsider,
+        hasMemberList: dependencies.hasMemberList,
+        onWanted: dependencies.onWanted,
       },
       {
         listen: config.p2p.listen,
-        topic,
-        clusterKey: keys.own,
-        network,
-        bootstrap,
-        startTimeoutMs,
+        topic: config.p2p.topic,
+        clusterKey: initialKeys.own,
+        network: privateNetwork,
+        bootstrap: config.p2p.bootstrap,
+        startTimeoutMs: config.p2p.startTimeoutMs,
       },
     );
-  const p2p = enabled
+  const p2p = config.p2p.enabled
     ? new RestartingLung(
-        { make: newP2pLung, clock, restarted: modules.p2pRestarted },
-        { name: 'p2p', retryMs: P2P_RETRY_MS },
+        { make: createP2pLung, clock, restarted: dependencies.p2pRestarted },
+        { name: 'p2p', retryMs: P2P_RETRY_DELAY_MS },
       )
     : null;
-  const changeKeys: Lungs['changeKeys'] = (given) => {
-    const [uses, accepts] = [given.clusterKey, given.acceptedKey].map((key) => key && fingerprintOf(key));
-    logger.info('The cluster keys have changed', { tag: 'STARTUP', uses, accepts });
-    const changed = scopedKeysOf({ ...config, ...given });
-    memberKeys = memberKeysOf(changed);
-    network.change(changed);
+
+  const changeKeys = (configuredKeys: ConfiguredKeys): void => {
+    logKeyChange(logger, configuredKeys);
+    const newKeys = scopedKeysOf({ ...config, ...configuredKeys });
+    currentMemberKeys = deriveMemberKeys(newKeys);
+    privateNetwork.change(newKeys);
   };
-  return { http, p2p, duplicateIds, memberKeys: () => memberKeys, changeKeys };
+
+  return { http, p2p, duplicateIds: duplicateIdDetector, memberKeys: () => currentMemberKeys, changeKeys };
 }
 
-function memberKeysOf({ own, accepted }: ClusterKeys): MemberKeys {
-  return { own: memberKeyOf(own), accepted: accepted && memberKeyOf(accepted) };
+/** Logs the fingerprints of the new keys. The keys themselves are secret. */
+function logKeyChange(logger: Logger, { clusterKey, acceptedKey }: ConfiguredKeys): void {
+  logger.info('The cluster keys have changed', {
+    tag: 'STARTUP',
+    uses: fingerprintOf(clusterKey),
+    accepts: acceptedKey === null ? null : fingerprintOf(acceptedKey),
+  });
+}
+
+/** Derives the HTTP lung's keys from the cluster keys. */
+function deriveMemberKeys(clusterKeys: ClusterKeys): MemberKeys {
+  return {
+    own: memberKeyOf(clusterKeys.own),
+    accepted: clusterKeys.accepted === null ? null : memberKeyOf(clusterKeys.accepted),
+  };
 }

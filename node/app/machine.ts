@@ -1,4 +1,7 @@
-/** What the machine gives a node: a clock, processors, addresses and names. */
+/**
+ * Gives a node access to the machine on which it runs: the clock, the number of processors, the network addresses, and
+ * DNS. The other files in this folder pass these functions to the node's modules, so that tests can replace them.
+ */
 import { lookup, Resolver } from 'node:dns/promises';
 import { availableParallelism, networkInterfaces } from 'node:os';
 import type { Clock } from '../ports.ts';
@@ -7,31 +10,38 @@ import type { Clock } from '../ports.ts';
 export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  after: (ms, run) => {
-    const timer = setTimeout(run, ms);
+  after: (delayMs, callback) => {
+    const timer = setTimeout(callback, delayMs);
     return () => clearTimeout(timer);
   },
 };
 
-/** Three threads verify about as many signatures as the node's own thread can merge. */
-const VERIFYING_THREADS_MAX = 3;
+/** Three threads verify signatures about as fast as the main thread can merge the verified records. */
+const MAX_VERIFIER_THREADS = 3;
 
-/** One processor stays free for the node's own thread. */
+/** Computes how many threads should verify signatures. If possible, one processor is left for the main thread. */
 export function verifyingThreads(): number {
-  return Math.min(Math.max(1, availableParallelism() - 1), VERIFYING_THREADS_MAX);
+  const spareProcessors = availableParallelism() - 1;
+  return Math.min(Math.max(1, spareProcessors), MAX_VERIFIER_THREADS);
 }
 
-/** The IP addresses of all interfaces, the loopback included. */
+/** Lists the IP addresses of all network interfaces, including the loopback interface. */
 export function ownAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap((list) => list?.map(({ address }) => address) ?? []);
+  const assignedAddresses = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  return assignedAddresses.map(({ address }) => address);
 }
 
-/** All IP addresses of a name, by the system's resolver. Rejects if the name does not resolve. */
-export async function addressesOf(name: string): Promise<readonly string[]> {
-  return (await lookup(name, { all: true })).map(({ address }) => address);
+/** Resolves a host name to all its IP addresses with the system's resolver. Rejects if the name does not resolve. */
+export async function addressesOf(hostName: string): Promise<readonly string[]> {
+  const results = await lookup(hostName, { all: true });
+  return results.map(({ address }) => address);
 }
 
-/** Asks the DNS server. `reverse` would read /etc/hosts first, which names the container only. */
+/**
+ * Looks up the host names of an IPv4 address by querying the DNS server directly. `dns.reverse` is unsuitable, because
+ * it reads /etc/hosts first, which has only the container's host name and not the name that Docker's DNS server knows.
+ */
 export function namesOf(address: string): Promise<readonly string[]> {
-  return new Resolver().resolvePtr(`${address.split('.').toReversed().join('.')}.in-addr.arpa`);
+  const reversedAddress = address.split('.').toReversed().join('.');
+  return new Resolver().resolvePtr(`${reversedAddress}.in-addr.arpa`);
 }

@@ -1,7 +1,13 @@
 /**
- * Takes the node's state directory and loads the identity, the store, and a core with the stored records. A store
- * that lost records keeps the sound ones, and the node is healing until a member or the operator ends the loss. A node
- * without members refuses to start after a loss. Every kind of loss also starts a recovery (protocol/sync/recovery.ts).
+ * Opens a node's state directory at the start, for node-assembly.ts. It loads the node's identity key, opens the store,
+ * and loads the stored records into the core, which is the protocol's state machine.
+ *
+ * It also deals with a store that has lost records:
+ *
+ * - The node keeps the intact records, and is "healing" until another member returns the lost records or the operator
+ *   accepts the loss.
+ * - A node that has no other members refuses to start after a loss, because nobody could return the records.
+ * - Every kind of loss also begins a recovery, during which the node counts for no quorum (protocol/sync/recovery.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -35,6 +41,7 @@ import {
   RESTORED_SLOT,
   STORE_DIR,
   writeLoss,
+  type StateDirectory,
   type StoredLoss,
 } from '../storage/state-directory.ts';
 import { logSlot } from '../storage/slot-report.ts';
@@ -45,208 +52,334 @@ import { yieldToRequests } from '../system/event-loop.ts';
 import { coreOptionsOf } from './core-options.ts';
 import { namesOf, ownAddresses, systemClock } from './machine.ts';
 
+/** The opened state directory of a node, and what was found in it. */
 export interface OpenState {
-  /** its state directory is the one that was taken */
+  /** The configuration. On a shared volume, its `stateDir` is the directory that this node has acquired. */
   readonly config: Config;
-  /** the slot of a shared volume; null: the node has a directory of its own */
+  /** The number of the node's state directory on a shared volume, or null if the node has its own directory. */
   readonly slot: number | null;
   readonly identity: Identity;
   readonly storage: Storage & BatchWriter & Pick<LmdbStorage, 'commitLog'>;
+  /** Refuses writes before the disk is completely full. */
   readonly reserve: DiskReserve;
+  /** Detects when the identity file or the store's file disappears while the node runs. */
   readonly stateWatch: StateWatch;
   readonly core: Core;
-  /** the loss that is open at the start */
+  /** The loss of records that is unresolved at this start, or null if there is none. */
   readonly loss: StoredLoss | null;
-  /** changes whenever the store loses records; null: it never has */
+  /** A random id that changes whenever the store loses records. It is null if the store has never lost any. */
   readonly incarnation: string | null;
-  /** null unless the node must recover from a loss of records */
+  /** How the node must recover from a loss of records, or null if it need not recover. */
   readonly recovery: RecoveryPlan | null;
-  /** the certificates to put back into a store that has lost records */
+  /** The membership certificates to put back into a store that has lost records. */
   readonly savedCertificates: readonly VerifiedRecord[];
-  /** the operator has ended a recovery at this start, with the file `accept-loss` */
+  /** Whether the operator has cancelled a recovery at this start, by creating the file `accept-loss`. */
   readonly isRecoveryOverridden: boolean;
-  /** the node has never caught up */
+  /** Whether the node has yet to fetch the other members' records for the first time. */
   readonly isJoining: boolean;
-  /** the damaged files that were set aside, now or earlier */
+  /** The paths of the damaged store files that were moved aside, at this start or an earlier one. */
   readonly setAside: readonly string[];
 }
 
-/** @throws StartError, and the system's own errors */
-export async function openState(given: Config, logger: Logger): Promise<OpenState> {
-  assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
-  const { config, slot } = await acquireDirectory(given, logger);
-  const { stateDir } = config;
-  const directory = inspectStateDirectory(stateDir);
-  const { hadStore, hadIdentity, acceptsLoss } = directory;
-  // The members may return the lost records, or the operator has given them up.
-  const maySetAside = !isAlone(config) || acceptsLoss;
-  // A key that was put into an empty directory may have had a store elsewhere.
-  if (!hadIdentity && existsSync(join(stateDir, IDENTITY_FILE))) {
-    renewIncarnation(stateDir);
-    beginRecovery(stateDir, null);
-  }
-  const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
-  const storage = await LmdbStorage.open(join(stateDir, STORE_DIR), {
-    maySetAside,
-    isExpected: hadStore,
+/** What the steps that follow the opening of the store have in common. */
+interface StoreContext {
+  readonly config: Config;
+  /** The marker files that the state directory had before this start changed anything. */
+  readonly directoryStatus: StateDirectory;
+  readonly identity: Identity;
+  readonly storage: LmdbStorage;
+  readonly logger: Logger;
+}
+
+/** The most items that `formatTruncatedList` spells out. The log and the file `store.lost` have the complete list. */
+const MAX_LISTED_ITEMS = 5;
+
+/**
+ * Acquires the state directory, and loads its content.
+ *
+ * @throws StartError, or an error of the operating system, if the directory cannot be used.
+ */
+export async function openState(initialConfig: Config, logger: Logger): Promise<OpenState> {
+  const { stateSlots } = initialConfig;
+  const restoreTargetDir = stateSlots === null ? initialConfig.stateDir : join(stateSlots, RESTORED_SLOT);
+  assertNoRestore(restoreTargetDir);
+
+  const { config, slot } = await acquireDirectory(initialConfig, logger);
+  const directoryStatus = inspectStateDirectory(config.stateDir);
+  const identity = await openIdentity(config.stateDir, directoryStatus);
+
+  const storage = await LmdbStorage.open(join(config.stateDir, STORE_DIR), {
+    maySetAside: canStartAfterLoss(config, directoryStatus),
+    isExpected: directoryStatus.hadStore,
     logger,
   });
-  for (const repair of storage.repairs)
-    logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });
+  for (const repair of storage.repairs) {
+    logger.error(
+      'the store was damaged; check the disk, and run `aethel doctor` to see whether the node needs help to recover',
+      { tag: 'STARTUP', detail: repair },
+    );
+  }
+
   try {
-    const ground = { stateDir, storage, logger };
-    mark(ground, !hadIdentity);
-    const reserve: DiskReserve = new DiskReserve({
-      space: () => storage.space(),
-      howToFreeSpace: () => core.howToFreeSpace(),
-      hasKey: (key) => core.state.live(key, 'stub').length > 0,
-      clock: systemClock,
-    });
-    const modules = {
-      storage,
-      newCore: () => newCore(config, identity, storage, reserve),
-      clock: systemClock,
-      turn: yieldToRequests,
-    };
-    let { core, faults } = await restore(modules);
-    let loss = readLoss(stateDir);
-    const lost = [...(loss?.lost ?? []), ...faults.map(describeLoss)];
-    if (!maySetAside && lost.length > 0)
-      throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lost)}` });
-
-    const saved = readSavedMembers(stateDir);
-    if (saved?.isCopy === true || isRollbackReported(stateDir)) renewIncarnation(stateDir);
-    const hasLostRecords = lost.length > 0 || saved?.isCopy === true || isRecovering(stateDir);
-    const recovery = hasLostRecords && !acceptsLoss ? beginRecovery(stateDir, saved) : null;
-    const authority = config.operator ?? identity.id;
-    const savedCertificates = hasLostRecords ? verifySavedCertificates(saved, authority) : [];
-
-    if (faults.length > 0) {
-      loss = await dropDamaged(ground, faults, { ...loss, lost }, saved);
-      ({ core, faults } = await restore(modules));
-    }
-    const incarnation = loadIncarnation(stateDir);
-    if (acceptsLoss) endRecovery(stateDir);
-    const record = acceptsLoss ? acceptLoss(stateDir, new Date()) : null;
-    if (record !== null) {
-      logger.error('the operator accepted the loss of damaged records', { tag: 'STARTUP', record });
-      loss = null;
-    }
-    const setAside = setAsideIn(join(stateDir, STORE_DIR));
-    const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
-    const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    const isRecoveryOverridden = hasLostRecords && acceptsLoss;
-    // A node that has caught up only with other empty nodes has not joined the cluster yet.
-    const isJoining = directory.isJoining || (!hasLostRecords && core.state.recordCount() === 0);
-    const found = {
-      loss,
-      incarnation,
-      recovery,
-      savedCertificates,
-      isRecoveryOverridden,
-      isJoining,
-      setAside,
-    };
-    return { config, slot, identity, storage, reserve, stateWatch, core, ...found };
+    return await loadStoredState({ config, directoryStatus, identity, storage, logger }, slot);
   } catch (error) {
     await storage.close();
     throw error;
   }
 }
 
-function verifySavedCertificates(saved: SavedMembers | null, authority: NodeId): readonly VerifiedRecord[] {
-  return saved?.certificates.flatMap((bytes) => readCertificate(bytes, authority) ?? []) ?? [];
+/** Joins the first few items with semicolons, and appends how many more there are. */
+export function summaryOf(items: readonly string[]): string {
+  const omittedCount = items.length - MAX_LISTED_ITEMS;
+  const suffix = omittedCount > 0 ? `; and ${omittedCount} more` : '';
+  return items.slice(0, MAX_LISTED_ITEMS).join('; ') + suffix;
 }
 
-/** Faults named in a message. Further ones are counted; the log and `store.lost` name all. */
-const NAMED_MAX = 5;
-
-/** The first few of these sentences, as one. */
-export function summaryOf(lost: readonly string[]): string {
-  const more = lost.length > NAMED_MAX ? `; and ${lost.length - NAMED_MAX} more` : '';
-  return lost.slice(0, NAMED_MAX).join('; ') + more;
-}
-
-/** No other member is configured, so the node waits for none and cannot heal from any. */
+/**
+ * Returns whether no other members are configured. Such a node waits for no member, and no member can return records
+ * that it has lost.
+ */
 export function isAlone({ latticeNodes, p2p, discoveryDns }: Config): boolean {
   return latticeNodes.length === 0 && p2p.bootstrap.length === 0 && discoveryDns === null;
 }
 
-/** Replicas that share a volume each take one slot of it and hold it until they exit. */
+/** A node may start without some of its records if other members can return them, or the operator accepts the loss. */
+function canStartAfterLoss(config: Config, directoryStatus: StateDirectory): boolean {
+  return !isAlone(config) || directoryStatus.acceptsLoss;
+}
+
+/**
+ * Determines the state directory. Replicas that share a volume each lock one numbered directory on it, called a slot,
+ * and hold that lock until they exit.
+ */
 async function acquireDirectory(
   config: Config,
   logger: Logger,
 ): Promise<{ readonly config: Config; readonly slot: number | null }> {
   const { stateSlots, discoveryDns, clusterKeyFile } = config;
   if (stateSlots === null) return { config, slot: null };
-  const [service = null] = discoveryDns?.split('.') ?? [];
-  const number =
-    service === null ? null : await replicaNumber({ namesOf, addresses: ownAddresses() }, service);
-  const slot = await acquireSlot({ dir: stateSlots, place: number === null ? null : number - 1 });
-  const keyMadeAt = clusterKeyFile === null ? null : statSync(clusterKeyFile).mtimeMs;
-  logSlot(logger, slot, keyMadeAt, Date.now());
+
+  // A replica of a Docker Compose service prefers the slot that matches its replica number. Replicas are numbered from
+  // 1, and slots from 0.
+  const serviceName = discoveryDns?.split('.')[0];
+  let preferredSlotNumber: number | null = null;
+  if (serviceName !== undefined) {
+    const replica = await replicaNumber({ namesOf, addresses: ownAddresses() }, serviceName);
+    if (replica !== null) preferredSlotNumber = replica - 1;
+  }
+  const slot = await acquireSlot({ dir: stateSlots, place: preferredSlotNumber });
+
+  const keyFileModifiedAtMs = clusterKeyFile === null ? null : statSync(clusterKeyFile).mtimeMs;
+  logSlot(logger, slot, keyFileModifiedAtMs, Date.now());
   return { config: { ...config, stateDir: slot.dir }, slot: slot.number };
 }
 
-interface Ground {
-  readonly stateDir: string;
-  readonly storage: Storage;
-  readonly logger: Logger;
+/** Loads the node's identity key, or creates one if the directory is new or the operator has accepted its loss. */
+async function openIdentity(stateDir: string, directoryStatus: StateDirectory): Promise<Identity> {
+  const { hadIdentity, acceptsLoss } = directoryStatus;
+
+  // If somebody has put a key into an unused directory, that identity may have had a store elsewhere. The records of
+  // that store are missing here.
+  const isImportedKey = !hadIdentity && existsSync(join(stateDir, IDENTITY_FILE));
+  if (isImportedKey) {
+    renewIncarnation(stateDir);
+    beginRecovery(stateDir, null);
+  }
+
+  return loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
+}
+
+/** Loads the stored records into a new core, and handles any loss of records. */
+async function loadStoredState(context: StoreContext, slot: number | null): Promise<OpenState> {
+  const { config, directoryStatus, identity, storage, logger } = context;
+  const { stateDir } = config;
+  const { acceptsLoss } = directoryStatus;
+  markDirectoryAsUsed(context);
+
+  // The disk reserve and the core depend on each other. The callbacks use the core that is loaded below.
+  const reserve: DiskReserve = new DiskReserve({
+    space: () => storage.space(),
+    howToFreeSpace: () => core.howToFreeSpace(),
+    // Requesting stubs avoids reading the values from the disk.
+    hasKey: (key) => core.state.live(key, 'stub').length > 0,
+    clock: systemClock,
+  });
+  const loadCoreFromStore = () =>
+    restore({
+      storage,
+      newCore: () => createEmptyCore(config, identity, storage, reserve),
+      clock: systemClock,
+      turn: yieldToRequests,
+    });
+  const firstLoad = await loadCoreFromStore();
+  let core: Core = firstLoad.core;
+
+  // The damage that was just found adds to any unresolved loss from an earlier start.
+  let loss = readLoss(stateDir);
+  const earlierLossDescriptions = loss?.lost ?? [];
+  const lossDescriptions = [...earlierLossDescriptions, ...firstLoad.faults.map(describeLoss)];
+  if (lossDescriptions.length > 0 && !canStartAfterLoss(config, directoryStatus)) {
+    throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lossDescriptions)}` });
+  }
+
+  // A directory that was copied or rolled back may lack records too, even though its store is intact.
+  const savedMembers = readSavedMembers(stateDir);
+  const isCopiedDirectory = savedMembers?.isCopy === true;
+  if (isCopiedDirectory || isRollbackReported(stateDir)) renewIncarnation(stateDir);
+  const hasLostRecords = lossDescriptions.length > 0 || isCopiedDirectory || isRecovering(stateDir);
+  const recovery = hasLostRecords && !acceptsLoss ? beginRecovery(stateDir, savedMembers) : null;
+  const certificateSigner = config.operator ?? identity.id;
+  const savedCertificates = hasLostRecords ? verifySavedCertificates(savedMembers, certificateSigner) : [];
+
+  // Repairing the store changes its metadata, so the core must be loaded again.
+  if (firstLoad.faults.length > 0) {
+    loss = await recordLossAndRepair(
+      context,
+      firstLoad.faults,
+      { ...loss, lost: lossDescriptions },
+      savedMembers,
+    );
+    const secondLoad = await loadCoreFromStore();
+    core = secondLoad.core;
+  }
+
+  const incarnation = loadIncarnation(stateDir);
+  if (acceptsLoss) {
+    endRecovery(stateDir);
+    const archivedLossFile = acceptLoss(stateDir, new Date());
+    if (archivedLossFile !== null) {
+      logger.error('the operator accepted the loss of damaged records', {
+        tag: 'STARTUP',
+        record: archivedLossFile,
+      });
+      loss = null;
+    }
+  }
+
+  const setAside = setAsideIn(join(stateDir, STORE_DIR));
+  const watchedFiles = [resolve(stateDir, IDENTITY_FILE), storage.file];
+  const stateWatch = new StateWatch({ clock: systemClock, logger }, watchedFiles);
+  // A node that has no records has at most caught up with other empty nodes, and has not joined the cluster yet.
+  const isJoining = directoryStatus.isJoining || (!hasLostRecords && core.state.recordCount() === 0);
+
+  return {
+    config,
+    slot,
+    identity,
+    storage,
+    reserve,
+    stateWatch,
+    core,
+    loss,
+    incarnation,
+    recovery,
+    savedCertificates,
+    isRecoveryOverridden: hasLostRecords && acceptsLoss,
+    isJoining,
+    setAside,
+  };
 }
 
 /**
- * The mark tells later starts that a store belongs in this directory. A new store must be marked. An existing store is
- * used even if marking fails, because its disk may be full.
+ * Writes the marker file from which later starts know that this directory must contain a store. A new store may not be
+ * used without the marker. An existing store is used even if the marker cannot be written, because a node must be able
+ * to start on a full disk.
  */
-function mark({ stateDir, storage, logger }: Ground, isFirstStart: boolean): void {
+function markDirectoryAsUsed({ config, directoryStatus, storage, logger }: StoreContext): void {
   try {
-    markStore(stateDir, isFirstStart);
+    const isFirstStart = !directoryStatus.hadIdentity;
+    markStore(config.stateDir, isFirstStart);
   } catch (error) {
-    if (storage.load().meta === null) throw error;
-    logger.warn('the file store.made could not be written; a later loss of the store would go unnoticed', {
-      tag: 'STARTUP',
-      error: String(error),
-    });
+    const isNewStore = storage.load().meta === null;
+    if (isNewStore) throw error;
+    logger.warn(
+      'the marker file store.made could not be written, so the node would not notice if its database were deleted; check the free space and permissions of the state directory',
+      {
+        tag: 'STARTUP',
+        error: String(error),
+      },
+    );
   }
 }
 
+/** Returns the certificates from the saved member list that have a valid signature of `signer`. */
+function verifySavedCertificates(
+  savedMembers: SavedMembers | null,
+  signer: NodeId,
+): readonly VerifiedRecord[] {
+  if (savedMembers === null) return [];
+
+  const certificates = savedMembers.certificates.map((bytes) => readCertificate(bytes, signer));
+  return certificates.filter((certificate) => certificate !== null);
+}
+
 /**
- * Records the loss, and then makes the store sound. Its version vector goes too, because it would tell members that
- * nothing is missing.
+ * Records the loss in the state directory, and then removes the damaged records from the store. The store's version
+ * vector (the set of records that the node has seen) is removed too, because the other members would conclude from it
+ * that this node lacks nothing.
  *
- * @param open with the facts of an earlier loss that has not ended
+ * @param knownLoss The descriptions of all damage. If an earlier loss is still unresolved, it also has the time and the
+ *   members of that loss, which are kept.
+ * @param savedMembers The copy of the member list that is kept outside the store, or null if there is none.
  */
-async function dropDamaged(
-  { stateDir, storage, logger }: Ground,
+async function recordLossAndRepair(
+  { config, storage, logger }: StoreContext,
   faults: readonly StoreFault[],
-  open: Partial<StoredLoss> & Pick<StoredLoss, 'lost'>,
-  saved: SavedMembers | null,
+  knownLoss: Partial<StoredLoss> & Pick<StoredLoss, 'lost'>,
+  savedMembers: SavedMembers | null,
 ): Promise<StoredLoss> {
-  for (const fault of faults)
-    logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
-  const { metadata, ...meta } = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
-  const storedMembers = metadata === null ? [] : decodeMetadata(metadata).members;
-  const heardByStore = storedMembers.filter(({ heardAtMs }) => heardAtMs > 0).map(({ id }) => id);
-  // A restored store names only the members that were met after the restore.
-  const everHeard = [...new Set([...heardByStore, ...(saved?.heard ?? [])])];
-  // The members in a store that replaces a lost one were met after the loss.
-  const members = faults.some(({ isTotal }) => isTotal) ? (saved?.heard ?? null) : everHeard;
-  const loss = { atMs: Date.now(), members, ...open };
-  renewIncarnation(stateDir);
-  writeLoss(stateDir, loss);
-  await storage.dropDamaged({ ...meta, metadata: metadata && membersOnly(metadata) });
+  for (const fault of faults) {
+    logger.error('the store lost a record; check the disk, and run `aethel doctor` to follow the recovery', {
+      tag: 'STARTUP',
+      ...describeFault(fault),
+    });
+  }
+
+  const storeMeta = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
+  const { metadata } = storeMeta;
+  const members = listMembersBeforeLoss(metadata, faults, savedMembers);
+  const loss = { atMs: Date.now(), members, ...knownLoss };
+  renewIncarnation(config.stateDir);
+  writeLoss(config.stateDir, loss);
+
+  const remainingMetadata = metadata === null ? null : membersOnly(metadata);
+  await storage.dropDamaged({ ...storeMeta, metadata: remainingMetadata });
   return loss;
 }
 
-function newCore(config: Config, identity: Identity, bodies: Storage, disk: DiskReserve): Core {
+/** Lists the members that this node had been in contact with before the loss, or returns null if they are unknown. */
+function listMembersBeforeLoss(
+  storeMetadata: Uint8Array | null,
+  faults: readonly StoreFault[],
+  savedMembers: SavedMembers | null,
+): readonly NodeId[] | null {
+  const storedMembers = storeMetadata === null ? [] : decodeMetadata(storeMetadata).members;
+
+  // A store that has replaced a lost store knows only the members that the node has seen after the loss.
+  const wasWholeStoreLost = faults.some((fault) => fault.isTotal);
+  if (wasWholeStoreLost) return savedMembers?.heard ?? null;
+
+  // The saved list is added because a store from a backup knows only the members that were seen after the restore.
+  const seenMembers = storedMembers.filter((member) => member.heardAtMs > 0);
+  const idsFromStore = seenMembers.map((member) => member.id);
+  const idsFromSavedList = savedMembers?.heard ?? [];
+  return [...new Set([...idsFromStore, ...idsFromSavedList])];
+}
+
+function createEmptyCore(
+  config: Config,
+  identity: Identity,
+  storage: Storage,
+  diskReserve: DiskReserve,
+): Core {
   // mutation point: new-core
   return new Core(
     {
       self: identity.id,
       sign: (bytes) => identity.sign(bytes),
       rng: Math.random,
-      bodies,
-      disk,
+      bodies: storage,
+      disk: diskReserve,
     },
     coreOptionsOf(config),
   );

@@ -1,7 +1,11 @@
 /**
- * How members find each other beyond the configured addresses. A member met over one lung is introduced to the other
- * lung. Members tell each other about further members. A DNS name may list them all. The node also remembers
- * where each member was.
+ * Sets up the mechanisms by which a node finds members of its cluster beyond the configured addresses. The node has two
+ * lungs (transports), libp2p (called P2P) and HTTP, and each lung needs its own address for a member.
+ *
+ * - When one lung connects to a member, the node requests that member's address for the other lung.
+ * - Members send each other the addresses of the members that they know.
+ * - A DNS name may resolve to the addresses of all members.
+ * - The node saves the members' addresses, so that it finds them again after a restart.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Config } from '../config/config.ts';
@@ -18,160 +22,252 @@ import { addressFileIn } from '../storage/state-directory.ts';
 import type { Lungs } from './lungs.ts';
 import { addressesOf, ownAddresses, systemClock as clock } from './machine.ts';
 
+/** The limits of the interval between two lookups of the DNS name. */
+const MIN_DNS_INTERVAL_MS = 500;
+const MAX_DNS_INTERVAL_MS = 5_000;
+const DEFAULT_P2P_PORT = '9000';
+
 export interface PeerDiscovery {
-  /** called when a link to a member has come up over this lung */
+  /** Must be called when a link to a member has come up over this lung. */
   readonly met: (peer: NodeId, lung: LungName) => void;
-  /** called when a member enters the active view */
+  /** Must be called when a member enters the active view, which is the set of members that this node links with. */
   readonly wanted: (peer: NodeId) => void;
+  /** The background lookups, which must be stopped when the node stops. */
   readonly lookups: readonly { readonly stop: () => void }[];
+  /** Saves the members' addresses in the state directory. */
   readonly addresses: KnownAddresses;
-  /** null: no DNS name is configured */
+  /** The discovery by DNS, or null if no DNS name is configured. */
   readonly discovery: Discovery | null;
-  /** how many other nodes the known addresses may lead to */
+  /** Estimates how many other nodes the known addresses lead to. */
   readonly seeds: () => number;
 }
 
-export function makePeerDiscovery(config: Config, core: Core, self: NodeId, lungs: Lungs): PeerDiscovery {
+export function makePeerDiscovery(config: Config, core: Core, ownId: NodeId, lungs: Lungs): PeerDiscovery {
   const { http, p2p } = lungs;
-  const putOffMs = (): number => headStartMs(core.healthAt(clock.monotonicMs()));
-  const toP2p = new AddressLookup(
+  const p2pAddressLookup = createP2pAddressLookup(core, lungs);
+  const httpAddressLookup = createHttpAddressLookup(core, lungs);
+  const memberLookup = createMemberLookup(core, ownId, lungs);
+  const dnsDiscovery = createDnsDiscovery(config, lungs);
+
+  return {
+    met: (peer, lung) => {
+      if (p2p !== null) {
+        const otherLungLookup = lung === 'http' ? p2pAddressLookup : httpAddressLookup;
+        otherLungLookup.met(peer);
+      }
+      memberLookup.met(peer);
+    },
+    wanted: (peer) => {
+      // The member's P2P addresses are requested over HTTP, which needs its URL.
+      if (http.urlOf(peer) !== null) p2pAddressLookup.met(peer);
+    },
+    lookups: [p2pAddressLookup, httpAddressLookup, memberLookup],
+    addresses: createKnownAddresses(config, core, lungs),
+    discovery: dnsDiscovery,
+    seeds: () => {
+      const bootstrapPeerCount = countBootstrapPeers(config, ownId, lungs);
+      // A DNS name that has not been resolved yet may lead to at least one other node.
+      const unresolvedNameCount = dnsDiscovery?.hasResolved === false ? 1 : 0;
+      return Math.max(http.others, bootstrapPeerCount, unresolvedNameCount);
+    },
+  };
+}
+
+/** Lists the members that this node reaches, with their addresses, in response to another member's request. */
+export function knownMembers(core: Core, lungs: Lungs): readonly ToldMember[] {
+  // A response may not have room for all passive members. Their list is rotated by a random offset, so that different
+  // responses include different members.
+  const passiveMembers = listPassiveMembers(core, lungs);
+  const offset = Math.floor(Math.random() * passiveMembers.length);
+  const rotatedPassiveMembers = [...passiveMembers.slice(offset), ...passiveMembers.slice(0, offset)];
+
+  const allMembers = new Set([...listReachableMembers(core), ...rotatedPassiveMembers]);
+  const includedMembers = [...allMembers].slice(0, TOLD_MEMBERS_MAX);
+  return includedMembers.map((peer) => ({ peer, addresses: listAddressesToShare(peer, lungs) }));
+}
+
+function listAddressesToShare(member: NodeId, lungs: Lungs): readonly string[] {
+  const { http, p2p } = lungs;
+  const allP2pAddresses = p2p?.current.addressesOf(member) ?? [];
+  // One place in the list is reserved for the HTTP URL.
+  const p2pAddresses = allP2pAddresses.slice(0, TOLD_ADDRESSES_MAX - 1);
+  const httpUrls = http.isAnswering(member) ? listHttpUrls(member, lungs) : [];
+  return [...p2pAddresses, ...httpUrls];
+}
+
+/** Returns a list with the member's URL, or an empty list if the URL is unknown. */
+function listHttpUrls(member: NodeId, { http }: Lungs): readonly string[] {
+  const url = http.urlOf(member);
+  return url === null ? [] : [url];
+}
+
+/** Lists the members that at least one lung currently reaches. */
+function listReachableMembers(core: Core): readonly NodeId[] {
+  const reachablePeers = core
+    .peers()
+    .filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
+  return reachablePeers.map((peer) => peer.id);
+}
+
+/**
+ * Lists the passive members that responded to their last HTTP request. A member is passive if it is outside this node's
+ * active view. Only large clusters have passive members, because a node in a small cluster links with all members.
+ */
+function listPassiveMembers(core: Core, { http }: Lungs): readonly NodeId[] {
+  const { activeView } = core.members();
+  if (activeView === null) return [];
+  return http.answering.filter((peer) => !activeView.includes(peer) && !core.isOutsider(peer));
+}
+
+/** Counts the configured P2P bootstrap addresses, without those that belong to this node itself. */
+function countBootstrapPeers(config: Config, ownId: NodeId, { p2p }: Lungs): number {
+  if (p2p === null) return 0;
+
+  const listenAddresses = p2p.current.listenMultiaddrs();
+  const isOwnAddress = (address: string): boolean =>
+    address.endsWith(ownId) || listenAddresses.includes(`${address}/p2p/${ownId}`);
+  return config.p2p.bootstrap.filter((address) => !isOwnAddress(address)).length;
+}
+
+/** Computes the extra time for which this node delays a lookup because it is overloaded. */
+function computeOverloadDelayMs(core: Core): number {
+  const healthMultiplier = core.healthAt(clock.monotonicMs());
+  return headStartMs(healthMultiplier);
+}
+
+/** Creates the lookup that requests a member's P2P addresses over HTTP. */
+function createP2pAddressLookup(core: Core, { http, p2p }: Lungs): AddressLookup {
+  return new AddressLookup(
     {
       clock,
-      isKnown: (peer) =>
-        p2p?.current.wants(peer) === false ||
-        core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
-      addressesOf: (peer) => http.p2pAddressesOf(peer),
-      introduce: (address, source) => p2p?.addAddress(address, false, source),
-      putOffMs,
+      isKnown: (member) => {
+        // No address is needed for a member that the P2P lung does not want to link with.
+        if (p2p?.current.wants(member) === false) return true;
+        return core.peers().some((peer) => peer.id === member && peer.p2p.state === 'alive');
+      },
+      addressesOf: (member) => http.p2pAddressesOf(member),
+      introduce: (address, source) => {
+        const isSecondHand = false;
+        p2p?.addAddress(address, isSecondHand, source);
+      },
+      putOffMs: () => computeOverloadDelayMs(core),
     },
     ADDRESS_LOOKUP_DEFAULTS,
   );
-  const toHttp = new AddressLookup(
+}
+
+/** Creates the lookup that requests a member's HTTP URLs over P2P. */
+function createHttpAddressLookup(core: Core, { http, p2p }: Lungs): AddressLookup {
+  return new AddressLookup(
     {
       clock,
-      isKnown: (peer) => http.isAnswering(peer),
-      addressesOf: async (peer) => (await p2p?.current.httpUrlsOf(peer)) ?? null,
+      isKnown: (member) => http.isAnswering(member),
+      addressesOf: async (member) => {
+        const urls = await p2p?.current.httpUrlsOf(member);
+        return urls ?? null;
+      },
       introduce: (url) => http.addAddress(url),
-      putOffMs,
+      putOffMs: () => computeOverloadDelayMs(core),
     },
     ADDRESS_LOOKUP_TO_HTTP,
   );
-  const memberLookup = new MemberLookup(
+}
+
+/** Creates the lookup that requests the addresses of further members from the members that this node reaches. */
+function createMemberLookup(core: Core, ownId: NodeId, lungs: Lungs): MemberLookup {
+  const { http, p2p } = lungs;
+  return new MemberLookup(
     {
       clock,
       rng: Math.random,
-      self,
-      reached: () => reachedOf(core),
-      passive: () => passiveOf(core, lungs),
-      isMissing: () => core.members().absent.some(({ countsUntilMs }) => countsUntilMs !== null),
-      ask: async (peer) => (await p2p?.current.membersOf(peer)) ?? (await http.membersOf(peer)),
+      self: ownId,
+      reached: () => listReachableMembers(core),
+      passive: () => listPassiveMembers(core, lungs),
+      // An offline member matters only while it still counts for quorums.
+      isMissing: () => core.members().absent.some((member) => member.countsUntilMs !== null),
+      ask: async (peer) => {
+        const membersFromP2p = await p2p?.current.membersOf(peer);
+        return membersFromP2p ?? (await http.membersOf(peer));
+      },
       introduce: (address, source) => {
-        if (address.startsWith('/')) p2p?.addAddress(address, true, source);
-        else http.addAddress(address, true);
+        const isSecondHand = true;
+        const isMultiaddr = address.startsWith('/');
+        if (isMultiaddr) p2p?.addAddress(address, isSecondHand, source);
+        else http.addAddress(address, isSecondHand);
       },
     },
     MEMBER_LOOKUP_DEFAULTS,
   );
-  const discovery = newDiscovery(config, lungs);
-  return {
-    met: (peer, lung) => {
-      if (p2p !== null) (lung === 'http' ? toP2p : toHttp).met(peer);
-      memberLookup.met(peer);
-    },
-    wanted: (peer) => {
-      if (http.urlOf(peer) !== null) toP2p.met(peer);
-    },
-    lookups: [toP2p, toHttp, memberLookup],
-    addresses: newKnownAddresses(config, core, lungs),
-    discovery,
-    seeds: () => {
-      const own = p2p?.current.listenMultiaddrs() ?? [];
-      const isOther = (address: string): boolean =>
-        !address.endsWith(self) && !own.includes(`${address}/p2p/${self}`);
-      const bootstrap = p2p === null ? 0 : config.p2p.bootstrap.filter(isOther).length;
-      return Math.max(http.others, bootstrap, Number(discovery?.hasResolved === false));
-    },
-  };
 }
 
-/** The members that this node reaches now, with their addresses, for members that ask. */
-export function knownMembers(core: Core, lungs: Lungs): readonly ToldMember[] {
+function createKnownAddresses({ stateDir }: Config, core: Core, lungs: Lungs): KnownAddresses {
   const { http, p2p } = lungs;
-  // An answer has room for 64 members. Each answer includes a random subset of the passive ones.
-  const passive = passiveOf(core, lungs);
-  const first = Math.floor(Math.random() * passive.length);
-  const members = new Set([...reachedOf(core), ...passive.slice(first), ...passive.slice(0, first)]);
-  return [...members].slice(0, TOLD_MEMBERS_MAX).map((peer) => ({
-    peer,
-    addresses: [
-      ...(p2p?.current.addressesOf(peer) ?? []).slice(0, TOLD_ADDRESSES_MAX - 1),
-      ...(http.isAnswering(peer) ? [http.urlOf(peer) ?? []].flat() : []),
-    ],
-  }));
-}
+  const addressSources = new Map<LungName, AddressedLung>();
 
-/** Members that at least one lung reaches now. */
-function reachedOf(core: Core): readonly NodeId[] {
-  return core
-    .peers()
-    .filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive')
-    .map(({ id }) => id);
-}
-
-/** In a large lattice: members outside the active view that answered when they were last asked. */
-function passiveOf(core: Core, { http }: Lungs): readonly NodeId[] {
-  const { activeView } = core.members();
-  return activeView === null
-    ? []
-    : http.answering.filter((peer) => !activeView.includes(peer) && !core.isOutsider(peer));
-}
-
-function newKnownAddresses({ stateDir }: Config, core: Core, { http, p2p }: Lungs): KnownAddresses {
-  const lungs = new Map<LungName, AddressedLung>();
-  lungs.set('http', {
-    addressesOf: (member) => [http.urlOf(member) ?? []].flat(),
+  addressSources.set('http', {
+    addressesOf: (member) => listHttpUrls(member, lungs),
     isMissing: (member) => !http.isAnswering(member),
     addAddress: (url) => http.addAddress(url),
   });
-  // A large cluster links with a few members only.
-  if (p2p !== null)
-    lungs.set('p2p', {
+
+  if (p2p !== null) {
+    // In a large cluster, the P2P lung links with only a few members. The addresses of the others are not needed.
+    addressSources.set('p2p', {
       addressesOf: (member) => (p2p.current.wants(member) ? p2p.current.ownEndpointsOf(member) : []),
       isMissing: (member) => p2p.current.wants(member) && !p2p.current.meshPeers().includes(member),
       addAddress: (address) => p2p.current.addAddress(address),
     });
-  return new KnownAddresses({ clock, file: addressFileIn(stateDir), lungs, counting: () => core.counting() });
+  }
+
+  return new KnownAddresses({
+    clock,
+    file: addressFileIn(stateDir),
+    lungs: addressSources,
+    counting: () => core.counting(),
+  });
 }
 
-/** Replicas of one service share their ports, so a member's address is its IP and this node's own ports. */
-function newDiscovery(config: Config, { http, p2p }: Lungs): Discovery | null {
+/** Creates the discovery by DNS, or returns null if no DNS name is configured. */
+function createDnsDiscovery(config: Config, { http, p2p }: Lungs): Discovery | null {
   if (config.discoveryDns === null) return null;
-  const found = (ip: string): void => {
-    p2p?.addAddress(`/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${p2pPortOf(config)}`);
-    http.addAddress(`http://${isIPv6(ip) ? `[${ip}]` : ip}:${config.http.port}`);
+
+  // DNS returns only IP addresses. The replicas of one service use the same ports, so this node's own ports apply.
+  const addPeerAddresses = (ip: string): void => {
+    const ipVersion = isIPv6(ip) ? 6 : 4;
+    p2p?.addAddress(`/ip${ipVersion}/${ip}/tcp/${getP2pPort(config)}`);
+
+    const urlHost = isIPv6(ip) ? `[${ip}]` : ip;
+    http.addAddress(`http://${urlHost}:${config.http.port}`);
   };
+
   return new Discovery(
     {
       clock,
       resolve: addressesOf,
       ownAddresses: () => new Set(ownAddresses()),
-      found,
-      onlyIpv4: onlyIpv4(config),
+      found: addPeerAddresses,
+      onlyIpv4: listIpv4OnlySettings(config),
     },
-    { name: config.discoveryDns, intervalMinMs: 500, intervalMaxMs: 5_000 },
+    { name: config.discoveryDns, intervalMinMs: MIN_DNS_INTERVAL_MS, intervalMaxMs: MAX_DNS_INTERVAL_MS },
   );
 }
 
-/** The settings that limit this node to IPv4. A host name can resolve to either family. */
-function onlyIpv4({ http, p2p }: Config): readonly string[] {
-  return [
-    ...(isIPv4(http.host) ? ['AETHEL_HTTP_HOST'] : []),
-    ...(p2p.enabled && p2p.listen.every((address) => address.startsWith('/ip4/'))
-      ? ['AETHEL_P2P_LISTEN']
-      : []),
-  ];
+/**
+ * Lists the names of the settings that make this node listen on IPv4 only. A setting with a host name is not listed,
+ * because a host name can also resolve to an IPv6 address.
+ */
+function listIpv4OnlySettings({ http, p2p }: Config): readonly string[] {
+  const settingNames: string[] = [];
+  if (isIPv4(http.host)) settingNames.push('AETHEL_HTTP_HOST');
+
+  const isP2pIpv4Only = p2p.enabled && p2p.listen.every((address) => address.startsWith('/ip4/'));
+  if (isP2pIpv4Only) settingNames.push('AETHEL_P2P_LISTEN');
+  return settingNames;
 }
 
-function p2pPortOf({ p2p }: Config): string {
-  return /\/tcp\/(\d+)/.exec(p2p.listen[0] ?? '')?.[1] ?? '9000';
+/** Returns the TCP port in the first address on which the P2P lung listens. */
+function getP2pPort({ p2p }: Config): string {
+  const firstListenAddress = p2p.listen[0] ?? '';
+  const portMatch = /\/tcp\/(\d+)/.exec(firstListenAddress);
+  return portMatch?.[1] ?? DEFAULT_P2P_PORT;
 }

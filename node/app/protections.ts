@@ -1,6 +1,10 @@
 /**
- * Remembers in the state directory how a node has been protected. A start with a forgotten file of settings opens the
- * node, and everything else looks healthy.
+ * Detects when a node runs without a security feature, called a protection, that it used to have. This can happen when
+ * somebody restarts the node and forgets one of its settings files. The node is then open to anybody, yet looks
+ * healthy.
+ *
+ * The file `protections` in the state directory lists every protection that the node has ever had. The health check
+ * `lost_protection` in conditions.ts reports those that are now missing.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +13,10 @@ import { messageOf } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
-/** The file has one of these names on each line, so they must not change. */
+/**
+ * Maps the name of each protection to a function that returns whether it is enabled. The names are stored in the file,
+ * one on each line, so they must not change.
+ */
 const PROTECTIONS: Readonly<Record<string, (config: Config) => boolean>> = {
   'a token for writes': ({ api }) => api.token !== null || api.tokens !== null,
   'a tokens file': ({ api }) => api.tokens !== null,
@@ -19,30 +26,57 @@ const PROTECTIONS: Readonly<Record<string, (config: Config) => boolean>> = {
   'client certificates': ({ tls }) => tls.clientCa !== null,
   'an operator': ({ operator }) => operator !== null,
 };
-const NAMES = Object.keys(PROTECTIONS);
+const PROTECTION_NAMES = Object.keys(PROTECTIONS);
 
-/** @returns a function that names the lost protections. It reads and updates the file now, and after each reload */
+/**
+ * Compares the node's protections with the file, and returns a function that lists the lost protections. That function
+ * repeats the comparison whenever a reload has replaced the configuration.
+ */
 export function watchProtections(
   stateDir: string,
   settings: { readonly config: Config },
   logger: Logger,
 ): () => readonly string[] {
   const file = join(stateDir, 'protections');
-  const compare = (config: Config) => {
-    const has = NAMES.filter((name) => PROTECTIONS[name]?.(config));
-    let had: readonly string[] = [];
-    try {
-      if (existsSync(file)) had = readFileSync(file, 'utf8').split('\n');
-      const lines = `${NAMES.filter((name) => had.includes(name) || has.includes(name)).join('\n')}\n`;
-      if (has.some((name) => !had.includes(name)) && !createFile(file, lines)) replaceFile(file, lines);
-    } catch (error) {
-      logger.warn('a loss of protections may go unnoticed', { tag: 'HEALTH', error: messageOf(error) });
-    }
-    return { config, lost: NAMES.filter((name) => had.includes(name) && !has.includes(name)) };
-  };
-  let last = compare(settings.config);
+  let comparedConfig = settings.config;
+  let lostNames = compareAndUpdateFile(file, comparedConfig, logger);
+
   return () => {
-    if (last.config !== settings.config) last = compare(settings.config);
-    return last.lost;
+    if (comparedConfig !== settings.config) {
+      comparedConfig = settings.config;
+      lostNames = compareAndUpdateFile(file, comparedConfig, logger);
+    }
+    return lostNames;
   };
+}
+
+/** Adds any new protections to the file, and returns the protections in the file that the configuration lacks. */
+function compareAndUpdateFile(file: string, config: Config, logger: Logger): readonly string[] {
+  const enabledNames = PROTECTION_NAMES.filter((name) => PROTECTIONS[name]?.(config));
+  let recordedNames: readonly string[] = [];
+
+  try {
+    if (existsSync(file)) recordedNames = readFileSync(file, 'utf8').split('\n');
+
+    const hasNewProtection = enabledNames.some((name) => !recordedNames.includes(name));
+    if (hasNewProtection) {
+      const allNames = PROTECTION_NAMES.filter(
+        (name) => recordedNames.includes(name) || enabledNames.includes(name),
+      );
+      writeProtectionsFile(file, allNames);
+    }
+  } catch (error) {
+    logger.warn(
+      'the file `protections` could not be read or written, so the node may not warn if a security feature is turned off; check the free space and permissions of the state directory',
+      { tag: 'HEALTH', error: messageOf(error) },
+    );
+  }
+
+  return PROTECTION_NAMES.filter((name) => recordedNames.includes(name) && !enabledNames.includes(name));
+}
+
+function writeProtectionsFile(file: string, names: readonly string[]): void {
+  const content = `${names.join('\n')}\n`;
+  const wasCreated = createFile(file, content);
+  if (!wasCreated) replaceFile(file, content);
 }

@@ -1,6 +1,9 @@
 /**
- * A reload (SIGHUP) applies the log's settings, the API's tokens and the cluster's keys. Every other setting needs a
- * restart, and the log names the ones that changed. When a file with secrets changes, the secrets alone are reloaded.
+ * Decides which settings a running node takes over when it reloads its configuration. main.ts applies the result.
+ *
+ * A reload on SIGHUP applies the settings of the log and the secrets, which are the API tokens, the cluster keys and
+ * the TLS certificates. Every other setting needs a restart, and the node reports which of those settings have changed.
+ * When a file with a secret changes, the node reloads only the secrets.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '../config/config.ts';
@@ -8,94 +11,138 @@ import { LOOKS_CUT_OFF } from '../config/key-file.ts';
 import { ConfigError } from '../errors.ts';
 
 export interface ReloadPlan {
-  /** the configuration that runs from now on */
+  /** The configuration that is in effect after the reload. */
   readonly config: Config;
-  /** names of settings that were changed and taken over; the log's file is opened anew in any case */
+  /** The names of the changed settings that the reload applies. The log file is reopened even if there are none. */
   readonly changed: readonly string[];
-  /** names of settings that were changed and keep their old values until a restart */
+  /** The names of the changed settings that keep their old values until the node restarts. */
   readonly needRestart: readonly string[];
 }
 
+/** Matches the name of a setting. The only digit that occurs in such names is the 2 of P2P. */
+const SETTING_NAME_PATTERN = /^AETHEL_[A-Z2_]+$/;
+
 /**
- * @param running what the node runs with
- * @param read what the environment says now
+ * Computes the result of a reload, without applying it.
+ *
+ * @param current The configuration with which the node is running.
+ * @param requested The configuration that has just been read from the environment and the files.
+ * @throws ConfigError if a new secret seems to be truncated.
  */
-export function planReload(running: Config, read: Config): ReloadPlan {
-  const config: Config = { ...withSecretsOf(running, read), log: read.log };
+export function planReload(current: Config, requested: Config): ReloadPlan {
+  const config: Config = { ...withSecretsOf(current, requested), log: requested.log };
   return {
     config,
-    changed: differences(running, config),
-    needRestart: differences(config, read),
+    changed: listChangedSettings(current, config),
+    needRestart: listChangedSettings(config, requested),
   };
-}
-
-/** The running configuration with the newly read secrets. @throws ConfigError for a half-written one */
-export function withSecretsOf(running: Config, read: Config): Config {
-  assertWhole(running, read);
-  const { clusterKey, acceptedKey, clusterKeyFile, warnings } = read;
-  // Turning TLS on or off takes a restart. So does dropping client certificates, which would open up the node.
-  const isOpening = running.tls.clientCa !== null && read.tls.clientCa === null;
-  const { tls, certificates } =
-    running.tls.cert === null || read.tls.cert === null || isOpening ? running : read;
-  return {
-    ...running,
-    clusterKey,
-    acceptedKey,
-    clusterKeyFile,
-    tls,
-    certificates,
-    warnings,
-    api: withTokensOf(running.api, read.api),
-  };
-}
-
-/** A part of a key or token is a valid secret too, but it would lock out the members or the clients. */
-function assertWhole(running: Config, read: Config): void {
-  const cut = read.warnings.filter(({ problem }) => problem === LOOKS_CUT_OFF);
-  if (cut.length > 0 && changesKeys(differences(running, read))) throw new ConfigError(cut);
-  const { token, tokenFile } = read.api;
-  if (token === null || token === running.api.token || running.api.token?.startsWith(token) !== true) return;
-  const name = tokenFile === null ? SETTINGS.api.token : SETTINGS.api.tokenFile;
-  throw new ConfigError([{ name, problem: 'looks cut off: it is the beginning of the token in use' }]);
 }
 
 /**
- * A reload may close reads, as a first tokens file does. Opening them or giving up all tokens takes a restart, so that
- * a slip cannot do it.
+ * Returns a copy of the current configuration with the secrets of the requested configuration.
+ *
+ * @throws ConfigError if a new secret seems to be truncated.
  */
-function withTokensOf(running: Config['api'], read: Config['api']): Config['api'] {
-  const { token, tokenFile, tokens, tokensFile } =
-    read.token === null && read.tokens === null ? running : read;
-  const closedReads = running.closedReads || read.closedReads;
-  const closedMetrics = running.closedMetrics || read.closedMetrics;
-  return { ...running, token, tokenFile, tokens, tokensFile, closedReads, closedMetrics };
+export function withSecretsOf(current: Config, requested: Config): Config {
+  assertKeysNotTruncated(current, requested);
+  assertTokenNotTruncated(current, requested);
+
+  // Turning TLS on or off needs a restart. So does dropping client certificates, which would let any client connect.
+  const isTlsOnInBoth = current.tls.cert !== null && requested.tls.cert !== null;
+  const dropsClientCertificates = current.tls.clientCa !== null && requested.tls.clientCa === null;
+  const tlsSource = isTlsOnInBoth && !dropsClientCertificates ? requested : current;
+
+  return {
+    ...current,
+    clusterKey: requested.clusterKey,
+    acceptedKey: requested.acceptedKey,
+    clusterKeyFile: requested.clusterKeyFile,
+    tls: tlsSource.tls,
+    certificates: tlsSource.certificates,
+    warnings: requested.warnings,
+    api: mergeApiSettings(current.api, requested.api),
+  };
 }
 
-/** Whether a reload changed the keys themselves, by the names of the settings. */
-export function changesKeys(changed: readonly string[]): boolean {
-  return changed.some((name) => name === SETTINGS.clusterKey || name === SETTINGS.acceptedKey);
+/** Rejects a key from a half-written file. Such a key may be valid, but using it would lock out the other members. */
+function assertKeysNotTruncated(current: Config, requested: Config): void {
+  const truncationWarnings = requested.warnings.filter(({ problem }) => problem === LOOKS_CUT_OFF);
+  if (truncationWarnings.length === 0) return;
+
+  const changedNames = listChangedSettings(current, requested);
+  if (changesKeys(changedNames)) throw new ConfigError(truncationWarnings);
 }
 
-/** Why a reload failed, for clients of the API: names only, because a problem may quote a value. */
+/** Rejects a token from a half-written file. Such a token may be valid, but using it would lock out the clients. */
+function assertTokenNotTruncated(current: Config, requested: Config): void {
+  const currentToken = current.api.token;
+  const newToken = requested.api.token;
+  if (currentToken === null || newToken === null) return;
+
+  const isTruncated = newToken !== currentToken && currentToken.startsWith(newToken);
+  if (!isTruncated) return;
+
+  const name =
+    requested.api.tokenFile === null
+      ? SETTING_NAMES_BY_FIELD.api.token
+      : SETTING_NAMES_BY_FIELD.api.tokenFile;
+  throw new ConfigError([
+    {
+      name,
+      problem:
+        'looks cut off: the new token is only the beginning of the current token. Write the complete token, and reload the settings again',
+    },
+  ]);
+}
+
+/**
+ * Takes over the new API tokens. A reload may begin to require a token for reads or metrics, as happens when a tokens
+ * file is first added. Lifting such a requirement, or removing all tokens, needs a restart, so that an accidental edit
+ * cannot expose a running node.
+ */
+function mergeApiSettings(current: Config['api'], requested: Config['api']): Config['api'] {
+  const removesAllTokens = requested.token === null && requested.tokens === null;
+  const { token, tokenFile, tokens, tokensFile } = removesAllTokens ? current : requested;
+
+  const closedReads = current.closedReads || requested.closedReads;
+  const closedMetrics = current.closedMetrics || requested.closedMetrics;
+  return { ...current, token, tokenFile, tokens, tokensFile, closedReads, closedMetrics };
+}
+
+/**
+ * Returns whether these changed settings include a cluster key. A change of only the key file's path does not count.
+ */
+export function changesKeys(changedNames: readonly string[]): boolean {
+  return changedNames.some(
+    (name) => name === SETTING_NAMES_BY_FIELD.clusterKey || name === SETTING_NAMES_BY_FIELD.acceptedKey,
+  );
+}
+
+/**
+ * Describes a failed reload for the clients of the API. The description has only the names of the invalid settings,
+ * because the text of a problem may quote a setting's value.
+ */
 export function wrongSettingsOf(error: unknown): string {
-  const names = error instanceof ConfigError ? error.problems.map(({ name }) => name) : [];
-  return names.filter((name) => /^AETHEL_[A-Z2_]+$/.test(name)).join(', ') || 'see the log';
+  const problems = error instanceof ConfigError ? error.problems : [];
+  // The name of a problem can also be the path of a file.
+  const settingNames = problems.map(({ name }) => name).filter((name) => SETTING_NAME_PATTERN.test(name));
+  return settingNames.length > 0 ? settingNames.join(', ') : 'see the log';
 }
 
+/** The fields of the configuration that the operator sets. The remaining fields are by-products of loading it. */
+type SettableField = Exclude<keyof Config, 'envFile' | 'warnings' | 'certificates'>;
+/** The type of a field that holds one setting, as opposed to a group of settings. */
+type SettingValue = string | number | boolean | null | Uint8Array | readonly unknown[];
+
+/** A type with the same structure as the configuration, in which each value is replaced by the name of its setting. */
 type SettingNames = {
-  readonly [K in Exclude<keyof Config, 'envFile' | 'warnings' | 'certificates'>]: Config[K] extends
-    | string
-    | number
-    | boolean
-    | null
-    | Uint8Array
-    | readonly unknown[]
+  readonly [Field in SettableField]: Config[Field] extends SettingValue
     ? string
-    : { readonly [J in keyof Config[K]]: string };
+    : { readonly [NestedField in keyof Config[Field]]: string };
 };
 
-/** The setting behind each field of the configuration. The type makes sure that none is missing. */
-const SETTINGS: SettingNames = {
+/** The name of the setting for each field of the configuration. The type ensures that no field is missing. */
+const SETTING_NAMES_BY_FIELD: SettingNames = {
   nodeName: 'AETHEL_NODE_NAME',
   http: {
     host: 'AETHEL_HTTP_HOST',
@@ -158,16 +205,25 @@ const SETTINGS: SettingNames = {
   test: { limitsSeed: 'AETHEL_TEST_LIMITS_SEED', failpoints: 'AETHEL_TEST_FAILPOINTS' },
 };
 
-function differences(a: Config, b: Config): readonly string[] {
-  return Object.entries(SETTINGS).flatMap(([field, names]: [string, string | Record<string, string>]) => {
-    const [one, other] = [valueAt(a, field), valueAt(b, field)];
-    if (typeof names === 'string') return isDeepStrictEqual(one, other) ? [] : [names];
-    return Object.entries(names)
-      .filter(([inner]) => !isDeepStrictEqual(valueAt(one, inner), valueAt(other, inner)))
-      .map(([, name]) => name);
-  });
+/** Lists the names of the settings whose values differ between two configurations. */
+function listChangedSettings(oldConfig: Config, newConfig: Config): readonly string[] {
+  return listChangedNames(SETTING_NAMES_BY_FIELD, oldConfig, newConfig);
 }
 
-function valueAt(value: unknown, field: string): unknown {
-  return typeof value === 'object' && value !== null ? Reflect.get(value, field) : undefined;
+/** One setting's name, or a group of names that is keyed like the matching part of the configuration. */
+type NameTree = string | { readonly [field: string]: NameTree };
+
+/** Walks through the names and the two values in parallel, and lists the names at which the values differ. */
+function listChangedNames(names: NameTree, oldValue: unknown, newValue: unknown): readonly string[] {
+  if (typeof names === 'string') return isDeepStrictEqual(oldValue, newValue) ? [] : [names];
+
+  return Object.entries(names).flatMap(([field, fieldNames]) =>
+    listChangedNames(fieldNames, getField(oldValue, field), getField(newValue, field)),
+  );
+}
+
+/** Returns a field of the value, or undefined if the value is not an object. */
+function getField(value: unknown, field: string): unknown {
+  const isObject = typeof value === 'object' && value !== null;
+  return isObject ? Reflect.get(value, field) : undefined;
 }

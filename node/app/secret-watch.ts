@@ -1,49 +1,57 @@
 /**
- * Checks twice a second whether a file with secrets has changed. A change counts when two checks in a row see the
- * same file, so that nobody reads a file that is still being written.
+ * Watches a file that holds a secret, such as a cluster key or an API token, so that the node can reload the secret
+ * when the file changes. The file is checked twice a second. A change counts only once two consecutive checks have
+ * found the same version of the file, so that the node does not read a file that is still being written.
  */
 import { fileVersionOf } from '../config/file-versions.ts';
 import { repeat } from '../system/timers.ts';
 import type { Clock } from '../ports.ts';
 
-const CHECK_EVERY_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 
 export interface SecretWatchModules {
   readonly clock: Clock;
-  /** its path, which a reload may change; null: the secret is in the environment, or there is none */
+  /**
+   * Returns the path of the file, which a reload may change. The result is null if the secret is not set, or comes from
+   * an environment variable.
+   */
   readonly file: () => string | null;
   readonly changed: () => void;
 }
 
-/** Calls `changed` once for each change of one file, 0.5 to 1 s after it. A missing file is no change. */
+/** Calls `onChange` once for each change of a file, 0.5 to 1 s after the change. Deleting the file is not a change. */
 export class SecretWatch {
-  readonly #modules: SecretWatchModules;
-  /** what the node has read */
-  #known: string | null;
-  #seen: string | null;
-  #cancel: () => void = () => undefined;
+  readonly #dependencies: SecretWatchModules;
+  /** The version of the file that the node has loaded. A version is null if the file could not be inspected. */
+  #loadedVersion: string | null;
+  /** The version that the previous check has found. */
+  #lastCheckedVersion: string | null;
+  #cancelTimer: () => void = () => undefined;
 
-  /** @param known the version of the file when the node read it; default: its version now */
-  constructor(modules: SecretWatchModules, known = fileVersionOf(modules.file())) {
-    this.#modules = modules;
-    this.#known = known;
-    this.#seen = fileVersionOf(modules.file());
+  /** @param loadedVersion The version that the file had when the node read it. The default is its current version. */
+  constructor(dependencies: SecretWatchModules, loadedVersion = fileVersionOf(dependencies.file())) {
+    this.#dependencies = dependencies;
+    this.#loadedVersion = loadedVersion;
+    this.#lastCheckedVersion = fileVersionOf(dependencies.file());
   }
 
   start(): void {
-    this.#cancel = repeat(this.#modules.clock, CHECK_EVERY_MS, () => this.#check());
+    this.#cancelTimer = repeat(this.#dependencies.clock, CHECK_INTERVAL_MS, () => this.#checkFile());
   }
 
   stop(): void {
-    this.#cancel();
+    this.#cancelTimer();
   }
 
-  #check(): void {
-    const version = fileVersionOf(this.#modules.file());
-    const isUnchanged = version === this.#seen;
-    this.#seen = version;
-    if (version === null || version === this.#known || !isUnchanged) return;
-    this.#known = version;
-    this.#modules.changed();
+  #checkFile(): void {
+    const version = fileVersionOf(this.#dependencies.file());
+    const isStable = version === this.#lastCheckedVersion;
+    this.#lastCheckedVersion = version;
+
+    const isNewVersion = version !== null && version !== this.#loadedVersion;
+    if (!isNewVersion || !isStable) return;
+
+    this.#loadedVersion = version;
+    this.#dependencies.changed();
   }
 }

@@ -1,50 +1,62 @@
 /**
- * What the node does on each signal. Loaded before anything else: without a listener SIGUSR1 opens Node's debugger, and
- * most other signals end the process without a drain.
+ * Installs the signal listeners of the node's process as soon as it is imported. main.ts imports this file first,
+ * because without listeners SIGUSR1 would open the debugger of Node.js, and most other signals would end the process
+ * without an orderly shutdown.
  *
- *   SIGTERM, SIGINT, SIGQUIT   stop; a second one ends the process at once
- *   SIGHUP                     reload; on Windows, where it means that the console was closed, stop
- *   SIGUSR1, SIGUSR2           nothing but a line in the log
- *   SIGXFSZ                    nothing: a write beyond `ulimit -f` fails with EFBIG, as on a full disk
+ * - SIGTERM, SIGINT and SIGQUIT stop the node. A second such signal ends the process at once.
+ * - SIGHUP reloads the settings. On Windows, where it means that the console was closed, it stops the node instead.
+ * - SIGUSR1 and SIGUSR2 only cause a line in the log.
+ * - SIGXFSZ is ignored, so that a write beyond `ulimit -f` fails with EFBIG, much like a write to a full disk.
  *
- * Node ignores SIGPIPE by itself. Signals that nobody sends by hand (SIGALRM, SIGSEGV, …) keep their meaning.
+ * Node.js itself ignores SIGPIPE. Signals that users do not normally send, such as SIGALRM and SIGSEGV, keep their
+ * default behaviour.
  */
 import { endProcess } from '../system/end-process.ts';
 
 interface SignalHandlers {
   readonly stop: (signal: NodeJS.Signals) => void;
   readonly reload: () => void;
+  /** Is called for a signal that has no effect on the node, but should be logged. */
   readonly ignored: (signal: NodeJS.Signals) => void;
 }
 
-/** Before the node runs, a stop ends the process, and there is nothing to reload. */
+/**
+ * The current handlers. Until the node is running, a stop signal simply ends the process, and a reload signal does
+ * nothing.
+ */
 let handlers: SignalHandlers = {
   stop: () => endProcess(0),
   reload: () => undefined,
   ignored: () => undefined,
 };
 
-/** From now on these handle the signals. */
-export function handleSignals(next: SignalHandlers): void {
-  handlers = next;
+/** Replaces the handlers for all signals. */
+export function handleSignals(newHandlers: SignalHandlers): void {
+  handlers = newHandlers;
 }
 
-/** From now on a stop ends the process at once, with this code. */
-export function exitOnStop(code: number): void {
-  handlers = { ...handlers, stop: () => endProcess(code) };
+/** Makes any later stop signal end the process at once, with this exit code. */
+export function exitOnStop(exitCode: number): void {
+  handlers = { ...handlers, stop: () => endProcess(exitCode) };
 }
 
 const isWindows = process.platform === 'win32';
 
-listen(['SIGTERM', 'SIGINT', 'SIGQUIT'], (signal) => handlers.stop(signal));
-listen(['SIGHUP'], (signal) => (isWindows ? handlers.stop(signal) : handlers.reload()));
-listen(['SIGUSR1', 'SIGUSR2'], (signal) => handlers.ignored(signal));
-listen(['SIGXFSZ'], () => undefined);
+addSignalListener(['SIGTERM', 'SIGINT', 'SIGQUIT'], (signal) => handlers.stop(signal));
+addSignalListener(['SIGHUP'], (signal) => {
+  if (isWindows) handlers.stop(signal);
+  else handlers.reload();
+});
+addSignalListener(['SIGUSR1', 'SIGUSR2'], (signal) => handlers.ignored(signal));
+addSignalListener(['SIGXFSZ'], () => undefined);
 
-function listen(signals: readonly NodeJS.Signals[], run: (signal: NodeJS.Signals) => void): void {
+function addSignalListener(
+  signals: readonly NodeJS.Signals[],
+  listener: (signal: NodeJS.Signals) => void,
+): void {
   for (const signal of signals) {
     try {
-      process.on(signal, run);
+      process.on(signal, listener);
     } catch (error) {
       // Windows supports only a few of these signals.
       if (!isWindows) throw error;

@@ -62,7 +62,7 @@ export async function openBackup(file: StoreFile): Promise<OpenedBackup> {
 function describeDamage(error: unknown): string {
   if (error instanceof BackupFormatError) return 'its header names another format';
   if (error instanceof CodecError) return error.reason;
-  return 'the disk cannot read all of it';
+  return 'part of the file cannot be read from the disk';
 }
 
 async function openDamagedBackup(file: StoreFile, reason: string): Promise<OpenedBackup> {

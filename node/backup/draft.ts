@@ -116,7 +116,11 @@ export class BackupDraft {
 
     const names = readdirSync(this.directory).filter((name) => name !== ASSEMBLED_FILE_NAME);
     const areAllNumbered = names.every((name) => /^\d+$/.test(name));
-    if (!areAllNumbered) throw new Error(`${this.directory} has files that are not part of a backup`);
+    if (!areAllNumbered)
+      throw new Error(
+        `${this.directory} has files that are not part of a backup; move them ` +
+          'away, or choose another name for the backup',
+      );
 
     const sortedNames = names.toSorted((a, b) => Number(a) - Number(b));
     return sortedNames.map((name) => join(this.directory, name));

@@ -163,7 +163,10 @@ async function appendToAuditLog(
   await auditLog.close();
 
   if (auditLog.failure !== null)
-    throw new BackupError(`nothing was restored: ${auditFile} cannot be written (${auditLog.failure})`);
+    throw new BackupError(
+      `nothing was restored: ${auditFile} cannot be written (${auditLog.failure}); check the ` +
+        'permissions of this audit log and the free disk space, then restore again',
+    );
 }
 
 /** Verifies the backup in a first pass, and copies its records into a new store in a second pass. */
@@ -205,7 +208,11 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
   }
 
   // The second pass removes every record that the first pass found, unless the file changed in between.
-  if (content.keyCount > 0) throw new BackupError('the backup was changed while it was read');
+  if (content.keyCount > 0)
+    throw new BackupError(
+      'the backup was changed while it was read, so nothing was restored; make sure that ' +
+        'no program writes to the backup file, then restore again',
+    );
   return { recordCount: lastSerial, note: content.note, auditEndRecords };
 }
 

@@ -29,19 +29,20 @@ const MAX_UNPUBLISHED_LINES = 20;
 
 export const AUDIT_COMMAND: Command = {
   name: 'audit',
-  summary: 'print what operators did with a node, and check that nothing was changed',
+  summary: 'print the audit log of operator actions on a node, and check that the log was not altered',
   args: '[file]',
   options: [
     [
       '--acknowledge <gap>',
-      'record in the log that you know of this gap; it is still reported, but exits with 0',
+      'record in the log that you know of this gap; the gap is still reported, but no longer fails the check',
     ],
     ['--reason <text>', 'why the lines are missing; needed with --acknowledge'],
   ],
   asksNode: true,
   help:
-    'Without a file, it reads the log of the node here, and asks the cluster where that log ends. Exits with 7 if ' +
-    'lines were changed or are missing, and no operator has acknowledged that gap.',
+    'Without a file, reads the audit log of the local node, and compares its end with the last line that the ' +
+    'cluster recorded. Exits with 7 if lines were changed or are missing, and no operator has acknowledged that ' +
+    'gap.',
   examples: [
     'aethel audit',
     'aethel audit copy-of-audit.jsonl',
@@ -127,13 +128,16 @@ async function acknowledgeGap(context: Call, problems: readonly AuditProblem[]):
   const gap = context.value('acknowledge');
   const reason = context.value('reason');
   if (context.args.length > 0)
-    throw new CommandError('--acknowledge works on the log of a running node, not on a file');
-  if (reason === undefined) throw new CommandError('--acknowledge needs --reason TEXT');
+    throw new CommandError(
+      '--acknowledge works on the log of a running node, not on a file; omit the file argument',
+    );
+  if (reason === undefined)
+    throw new CommandError('--acknowledge needs --reason TEXT, which explains why the lines are missing');
 
   const problem = problems.find((candidate) => candidate.gap === gap);
   if (problem === undefined)
     throw new CommandError(
-      'the log has no such gap, or it is acknowledged already; `aethel audit` lists the gaps',
+      'the audit log has no such gap, or the gap is already acknowledged; `aethel audit` lists the gaps',
     );
 
   const body = JSON.stringify({ gap, reason });
@@ -173,6 +177,9 @@ function readAuditLog(file: string, options: { readonly mayBeAbsent: boolean }):
     return readFileSync(file, 'utf8');
   } catch (error) {
     if (options.mayBeAbsent && codeOf(error) === 'ENOENT') return '';
-    throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
+    throw new CommandError(
+      `${file} cannot be read (${codeOf(error)}); check the path and permissions of the audit log`,
+      EXIT.store,
+    );
   }
 }

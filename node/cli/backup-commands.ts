@@ -24,25 +24,30 @@ import { checkSettings, settingOf } from './settings.ts';
 
 /** An error message lists at most this many of the keys that the node refused. */
 const MAX_REFUSED_KEYS_SHOWN = 10;
-const SALVAGE_ADVICE = '"aethel salvage FILE --out NEW" recovers its intact records';
+const SALVAGE_ADVICE = 'run "aethel salvage FILE --out NEW" to copy its intact records to a new backup';
 /** The options of `restore` that are valid only together with `--cluster`. */
 const CLUSTER_ONLY_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {
     name: 'backup',
-    summary: 'write everything that a running node has to one file',
+    summary: 'write all data of a running node to a backup file',
     args: '<file>',
     asksNode: true,
     onClosedPipe: 'fail',
-    options: [['--incomplete', 'also from a full node that lacks records of other members']],
+    options: [
+      [
+        '--incomplete',
+        'take the backup even if the node is full and therefore lacks records of other members',
+      ],
+    ],
     help:
-      'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
-      'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
-      'resumes from it after a broken connection. After an interruption, run the same command again. ' +
-      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on ' +
-      'it. Values that the node cannot read are omitted and named, and it exits with 7 too. Such a backup goes to ' +
-      '<file>.incomplete if <file> exists.',
+      'Clients may keep writing; the backup is a consistent snapshot. "-" writes to standard output. An ' +
+      'existing file is replaced only after the new backup is verified. Until then, <file>.part holds the ' +
+      'received data. The command resumes from there after a broken connection. After an interruption, run the ' +
+      'same command again. The command exits with 7 if the file is damaged. It does not verify standard output; ' +
+      'run "aethel verify" on the saved output. Values that the node cannot read are omitted, their keys are ' +
+      'listed, and the exit code is 7 too. Such a backup is written to <file>.incomplete if <file> exists.',
     examples: [
       'aethel backup monday.aethel',
       'docker compose exec -T node aethel backup - > new.aethel && mv new.aethel monday.aethel',
@@ -51,7 +56,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   },
   {
     name: 'verify',
-    summary: 'check a backup offline: every signature, and the signed root of all records',
+    summary: 'verify a backup offline: every signature, and the signed Merkle root of all records',
     args: '<file>',
     help: 'Exits with 7 if the backup is damaged. Make sure that you trust the node that signed it.',
     examples: ['aethel verify monday.aethel'],
@@ -64,12 +69,13 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     asksNode: true,
     options: [
       ['--replace', 'replace the store of a stopped node, which keeps its identity; the old store is kept'],
-      ['--cluster', 'write the old values to the running cluster, through the node of --at'],
+      ['--cluster', 'write the values in the backup to the running cluster, through the node given by --at'],
       ['--delete-others', 'with --cluster: delete the keys that the backup does not have'],
     ],
     help:
-      'Without --cluster, it fills AETHEL_STATE_DIR, or the first slot of AETHEL_STATE_SLOTS, which must be empty ' +
-      'unless --replace is given. Then start the node. "-" reads standard input. The backup is verified first.',
+      'Without --cluster, restores into AETHEL_STATE_DIR, or the first slot of AETHEL_STATE_SLOTS, which must ' +
+      'be empty unless --replace is given. Then start the node. "-" reads standard input. The backup is ' +
+      'verified first.',
     examples: [
       'aethel restore monday.aethel',
       'docker compose run --rm -T node restore - < monday.aethel',
@@ -80,12 +86,13 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   SALVAGE_COMMAND,
   {
     name: 'import',
-    summary: 'write the keys and values that "list --json" printed, also those of another version',
+    summary: 'import keys and values from the output of "aethel list --json", even from another version',
     args: '<file>',
     asksNode: true,
     help:
       '"-" reads standard input. Every line is checked first. Values keep their expiry times, and replace those ' +
-      'that the cluster has. Of a conflict, only the winner is written. After an interruption, run it again.',
+      'that the cluster has. If a key has conflicting values, only the winning value is written. After an ' +
+      'interruption, run the command again.',
     examples: ['aethel import entries.jsonl', 'docker compose exec -T node aethel import - < entries.jsonl'],
     run: runImport,
   },
@@ -142,7 +149,10 @@ async function runRestore(context: Call): Promise<undefined> {
   if (!isClusterRestore && clusterOnlyOption !== undefined)
     throw new CommandError(`--${clusterOnlyOption} works only with --cluster`);
   if (isClusterRestore && context.has('replace'))
-    throw new CommandError('--replace and --cluster exclude each other');
+    throw new CommandError(
+      '--replace and --cluster exclude each other; use --replace for a ' +
+        'stopped node, or --cluster for a running cluster',
+    );
 
   const restore = isClusterRestore ? restoreIntoCluster : restoreIntoStateDirectory;
   try {
@@ -204,7 +214,8 @@ function assertNoneRefused(refusedKeys: readonly string[]): void {
 
   const examples = refusedKeys.slice(0, MAX_REFUSED_KEYS_SHOWN).map(shown).join(', ');
   throw new CommandError(
-    `the node refused ${refusedKeys.length} keys, for example ${examples}`,
+    `the node refused ${refusedKeys.length} keys, for example ${examples}; ` +
+      'write one of them with "aethel put" to see the reason',
     EXIT.refused,
   );
 }
@@ -240,7 +251,8 @@ function chooseStateDirectory(shouldReplaceStore: boolean): string {
   const hasOtherSlots = names.some((name) => /^slot-[1-9]/.test(name));
   if (hasOtherSlots && !shouldReplaceStore) {
     throw new CommandError(
-      `${slotsDir} already holds the slots of a cluster; use --replace after damage, or --cluster to roll one back`,
+      `${slotsDir} already holds the slots of a cluster; use --replace to replace a damaged ` +
+        'store, or --cluster to roll a running cluster back to the backup',
       EXIT.store,
     );
   }
@@ -280,6 +292,7 @@ async function runWithRereadableInput<T>(path: string, action: (file: BackupFile
 /** Returns a stream of the file's bytes. The path "-" stands for standard input. */
 function openInput(path: string): AsyncIterable<Buffer> {
   if (path === '-') return process.stdin;
-  if (!existsSync(path)) throw new CommandError(`${path} does not exist`, EXIT.store);
+  if (!existsSync(path))
+    throw new CommandError(`${path} does not exist; check the path of the input file`, EXIT.store);
   return createReadStream(path);
 }

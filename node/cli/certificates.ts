@@ -47,7 +47,10 @@ export async function initTls(
 ) {
   const invalidName = hostNames.find((name) => !isIpAddress(name) && !HOST_NAME_PATTERN.test(name));
   if (invalidName !== undefined)
-    throw new CertificateError(`${invalidName} is not a host name or IP address`);
+    throw new CertificateError(
+      `${invalidName} is not a host name or IP address; give a name such ` +
+        'as node.example.com, without a scheme or port',
+    );
 
   // If another command creates the authority at the same time, the first file is kept and both commands use it.
   const authorityPath = getAuthorityPath(authorityDirectory);
@@ -122,8 +125,10 @@ async function readAuthority(authorityDirectory: string): Promise<CertificateAut
     const privateKey = await webcrypto.subtle.importKey('pkcs8', keyBytes, ALGORITHM, false, ['sign']);
     return { certificate: new x509.X509Certificate(pem), privateKey };
   } catch (error) {
-    const hint = existsSync(file) ? '' : '; `tls init` creates it';
-    throw new CertificateError(`cannot read the authority ${file}: ${reasonOf(error)}${hint}`);
+    const hint = existsSync(file)
+      ? ''
+      : '; check --authority, or create the authority with `aethel tls init`';
+    throw new CertificateError(`cannot read the certificate authority ${file}: ${reasonOf(error)}${hint}`);
   }
 }
 

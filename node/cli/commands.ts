@@ -22,7 +22,9 @@ export function commandsWith(runNode: () => Promise<void>): readonly Command[] {
     {
       name: 'start',
       summary: 'start a node (the default without a command)',
-      help: 'The node is configured by AETHEL_… in the environment and the .env file, see docs/reference/settings.md.',
+      help:
+        'The node is configured by AETHEL_… variables in the environment and in ' +
+        'the .env file. See docs/reference/settings.md.',
       isPlain: true,
       run: async () => {
         await runNode();

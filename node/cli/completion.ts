@@ -19,7 +19,10 @@ export function completionCommand(otherCommands: readonly Command[]): Command {
     isPlain: true,
     run: async (context) => {
       const [shell = ''] = context.args;
-      if (!SHELLS.includes(shell)) throw new CommandError(`completion knows ${SHELLS.join(' and ')} only`);
+      if (!SHELLS.includes(shell))
+        throw new CommandError(
+          `this shell is not supported; completion is available for ${SHELLS.join(' and ')} only`,
+        );
 
       await context.write(createScript([...otherCommands, command], shell));
       return EXIT.ok;

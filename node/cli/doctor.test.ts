@@ -23,8 +23,8 @@ it.each<[string, readonly Finding[], RegExp, RegExp]>([
   [
     'a member that is gone',
     ofMembers(withSilent([{ peer_id: 'A', counts_until: 1 }])),
-    /not reached/,
-    /Start it/,
+    /is unreachable/,
+    /Start that member/,
   ],
   [
     'another clock',
@@ -50,5 +50,7 @@ it.each([
   ['has left', []],
   ['was stopped and no longer counts', [{ peer_id: 'A', counts_until: null }]],
 ])('finds nothing wrong with a member that %s', (_what, absent) => {
-  expect(ofMembers(withSilent(absent))).toMatchObject([{ isFine: true, text: '0 others are reached' }]);
+  expect(ofMembers(withSilent(absent))).toMatchObject([
+    { isFine: true, text: '0 other members are reachable' },
+  ]);
 });

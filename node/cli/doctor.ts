@@ -51,11 +51,11 @@ const VERSION_METRIC_PATTERN = /^aethel_build_info\{[^}]*version="([^"]*)"/m;
 
 export const DOCTOR: Command = {
   name: 'doctor',
-  summary: 'look for what is wrong, and say what to do',
+  summary: 'diagnose problems of a node and its cluster, and suggest fixes',
   asksNode: true,
   help:
-    'Checks settings, the node, its members over both lungs, clocks, versions and room. Exits with 7 if it finds a ' +
-    'problem.',
+    'Checks the settings, the node, its P2P and HTTP connections to other members, clocks, versions and disk ' +
+    'space. Exits with 7 if it finds a problem.',
   examples: ['docker compose exec node aethel doctor'],
   run: async (context) => {
     const isRemoteNode = context.value('at') !== undefined;
@@ -83,7 +83,9 @@ async function checkRunningNode(createClient: () => NodeClient): Promise<readonl
     client = createClient();
     status = await statusOf(client);
   } catch (error) {
-    const advice = 'Start the node, or read the end of its log. Is --at right, and the token?';
+    const advice =
+      'Start the node, or read the end of its log. If the node is ' +
+      'running, check the URL (--at) and the API token.';
     return [{ about: 'node', isFine: false, text: messageOf(error), advice }];
   }
 
@@ -118,7 +120,7 @@ function createSettingsFinding(problem: ConfigProblem, { isFine }: Pick<Finding,
     about: 'settings',
     isFine,
     text: lineOf(problem),
-    advice: 'Change it in the environment or in .env. `aethel config check` shows all settings.',
+    advice: 'Change this setting in the environment or in .env. `aethel config check` shows all settings.',
   };
 }
 
@@ -128,7 +130,7 @@ export function ofNode(status: StatusResponse): readonly Finding[] {
   const findings: Finding[] = [];
 
   const isReady = !conditions.some((condition) => condition.blocks_readiness);
-  if (isReady) findings.push(createOkFinding('node', 'it is ready'));
+  if (isReady) findings.push(createOkFinding('node', 'the node is ready'));
 
   for (const { text, remedy } of conditions)
     findings.push({ about: 'node', isFine: false, text, advice: remedy });
@@ -159,8 +161,8 @@ export function ofMembers(status: StatusResponse): readonly Finding[] {
   const rootsNote =
     divergedPeers.length === 0
       ? ''
-      : `; ${divergedPeers.length} have another root, which is normal while clients write`;
-  return [createOkFinding('members', `${reachedPeers.length} others are reached${rootsNote}`)];
+      : `; ${divergedPeers.length} have different data (another Merkle root), which is normal while clients write`;
+  return [createOkFinding('members', `${reachedPeers.length} other members are reachable${rootsNote}`)];
 }
 
 /** Returns a finding if one of the two transports to a reachable peer does not work, and an empty list otherwise. */
@@ -174,8 +176,8 @@ function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly Find
   const peerName = `${peer.peer_id} (${peer.url ?? 'URL unknown'})`;
   const workingTransport = isHttpAlive ? 'HTTP' : 'P2P';
   const blockedPort = isHttpAlive ? 'P2P port (9000 by default)' : 'HTTP port (8000 by default)';
-  const text = `${peerName} is reached over ${workingTransport} only`;
-  const advice = `Allow TCP to its ${blockedPort}, in both directions.`;
+  const text = `${peerName} is reachable over ${workingTransport} only`;
+  const advice = `Allow TCP connections to the ${blockedPort} of that member, in both directions.`;
   return [{ about: 'members', isFine: false, text, advice }];
 }
 
@@ -187,8 +189,10 @@ function checkAbsentMembers(status: StatusResponse): readonly Finding[] {
   return expectedMembers.map(({ peer_id: peerId }): Finding => {
     const url = status.peers.find((peer) => peer.peer_id === peerId)?.url ?? null;
     const memberName = url === null ? peerId : `${peerId} (${url})`;
-    const advice = 'Start it, or check the network. If it is gone for good: aethel member forget.';
-    return { about: 'members', isFine: false, text: `${memberName} is not reached`, advice };
+    const advice =
+      'Start that member, or check the network. If the member is gone ' +
+      'permanently, remove it with `aethel member forget ID`.';
+    return { about: 'members', isFine: false, text: `${memberName} is unreachable`, advice };
   });
 }
 
@@ -222,12 +226,14 @@ function checkVersions(reference: Seen, peers: readonly Seen[]): readonly Findin
   const allVersions = [reference, ...peers].map((probe) => probe.version);
   const versions = [...new Set(allVersions)];
   const hasOneVersion = versions.length === 1;
-  const text = hasOneVersion ? `all have ${versions[0]}` : `there are ${versions.join(', ')}`;
+  const text = hasOneVersion
+    ? `all nodes run ${versions[0]}`
+    : `the nodes run different versions: ${versions.join(', ')}`;
   const advice = hasOneVersion ? null : 'Finish the upgrade: run one version on all nodes.';
 
   const findings: Finding[] = [{ about: 'versions', isFine: true, text, advice }];
   if (reference.version !== VERSION)
-    findings.push(createOkFinding('versions', `this command has ${VERSION}`));
+    findings.push(createOkFinding('versions', `this command-line tool is version ${VERSION}`));
   return findings;
 }
 

@@ -52,7 +52,7 @@ export async function printBackup(context: Call): Promise<Download> {
 export async function saveBackup(context: Call, file: string): Promise<Download> {
   if (!canReplace(file))
     throw new CommandError(
-      `"${file}" is not a regular file; name one, or "-" for standard output`,
+      `"${file}" is not a regular file; give the path of a file for the backup, or "-" for standard output`,
       EXIT.store,
     );
 
@@ -70,7 +70,7 @@ export async function saveBackup(context: Call, file: string): Promise<Download>
       if (attempt === MAX_ATTEMPTS || isLocalFileError(error)) {
         const advice = partialDownload.isEmpty
           ? ''
-          : `; the same command resumes from ${partialDownload.directory}`;
+          : `; run the same command again to resume from ${partialDownload.directory}`;
         throw createIncompleteBackupError(error, advice);
       }
 
@@ -138,8 +138,8 @@ async function requestBackup(context: Call, path: string): Promise<IncomingMessa
   // The backup of a recovering node is still accepted, because that node may have the only copy of some records.
   if ('aethel-recovering' in response.headers)
     context.warn(
-      'this node is recovering from a loss, so its backup may lack confirmed writes; ' +
-        'keep the earlier backups, and take one at another node',
+      'this node is recovering from a loss of data, so its backup may lack acknowledged writes; ' +
+        'keep the earlier backups, and take a backup from another node with --at',
     );
 
   const isNodeFull = 'aethel-incomplete' in response.headers;
@@ -147,7 +147,8 @@ async function requestBackup(context: Call, path: string): Promise<IncomingMessa
 
   response.destroy();
   throw new CommandError(
-    'this node is full, so its backup lacks records; use another node, or back up each one with --incomplete',
+    'this node is full, so its backup lacks records of other members; back up another ' +
+      'node with --at, or back up every node with --incomplete',
     EXIT.refused,
   );
 }

@@ -34,7 +34,7 @@ const INVISIBLE_CHARACTER_PATTERN = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
 const WRITE_CONCERN_OPTION: readonly [string, string] = [
   '-w, --w <members>',
-  'how many members must have it on disk before the answer: a number, majority, all or zones:N',
+  'how many members must store the write on disk before the node responds: a number, majority, all or zones:N',
 ];
 
 export const ENTRY_COMMANDS: readonly Command[] = [
@@ -43,8 +43,13 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     summary: 'print the value of a key',
     args: '<key>',
     asksNode: true,
-    options: [['--as <form>', 'text (default): a string as it is, anything else as JSON; json; base64']],
-    help: 'Exits with 7 if the key has no value. With --json, it prints the whole answer of the node.',
+    options: [
+      [
+        '--as <form>',
+        'the output format: text (default; strings as they are, other values as JSON), json or base64',
+      ],
+    ],
+    help: 'Exits with 7 if the key has no value. With --json, prints the whole response of the node.',
     examples: ['aethel get hello', 'aethel get logo --as base64 > logo.png'],
     run: runGet,
   },
@@ -54,7 +59,10 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     args: '<key> [value]',
     asksNode: true,
     options: [
-      ['--as <form>', 'what the value is: text (default), json, or base64 (any bytes, stored in base64)'],
+      [
+        '--as <form>',
+        'the format of the value: text (default), json, or base64 (any bytes, stored in base64)',
+      ],
       ['--file <file>', 'read the value from this file, "-" for standard input'],
       ['--ttl <time>', 'the value expires after this time: a number and ms, s, m, h or d'],
       WRITE_CONCERN_OPTION,
@@ -72,8 +80,8 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     summary: 'delete a key, or all keys with a prefix',
     args: '[key]',
     asksNode: true,
-    options: [['--prefix <text>', 'delete all keys that begin with this'], WRITE_CONCERN_OPTION],
-    help: 'Exits with 7 if the key has no value. A prefix without keys is no error.',
+    options: [['--prefix <text>', 'delete all keys that begin with this prefix'], WRITE_CONCERN_OPTION],
+    help: 'Exits with 7 if the key has no value. A prefix that matches no keys is not an error.',
     examples: ['aethel del hello', 'aethel del --prefix session/'],
     run: runDelete,
   },
@@ -83,15 +91,15 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     onClosedPipe: 'stop',
     asksNode: true,
     options: [
-      ['--prefix <text>', 'only keys that begin with this'],
+      ['--prefix <text>', 'list only keys that begin with this prefix'],
       ['--after <key>', 'begin after this key'],
-      ['--limit <n>', 'print at most this many'],
+      ['--limit <n>', 'print at most this many keys'],
       ['--keys', 'print only the keys'],
     ],
     help:
-      'Prints a key, a tab and the value as JSON on each line. Keys with blanks or special characters are in ' +
-      'quotes, as in JSON. With --json, each line is the JSON of one entry. Values that the node cannot read ' +
-      'are named on standard error, and the command then exits with 7.',
+      'Prints a key, a tab and the value as JSON on each line. Keys with spaces or special characters are in ' +
+      'quotes, as in JSON. With --json, each line is the JSON of one entry. Keys whose values the node cannot ' +
+      'read are listed on standard error, and the command then exits with 7.',
     examples: ['aethel list --prefix orders/ --limit 10', 'aethel list --json | jq -r .key'],
     run: runList,
   },
@@ -115,7 +123,10 @@ async function runGet(context: Call): Promise<number> {
 
   const fields = membersOf(response.text);
   if (fields.get('conflict') === 'true')
-    context.warn('other writes to this key were made at the same time; --json shows them');
+    context.warn(
+      'this key has conflicting values from concurrent writes; the winning ' +
+        'value is printed, and --json shows them all',
+    );
   await context.write(decodeValue(fields.get('value') ?? 'null', format));
 
   // Only a terminal gets a final newline. A file or a program gets exactly the value.
@@ -126,7 +137,8 @@ async function runGet(context: Call): Promise<number> {
 async function runPut(context: Call): Promise<undefined> {
   const [key, valueArgument] = context.args;
   const file = context.value('file');
-  if (!isExactlyOneGiven(valueArgument, file)) throw new CommandError('put needs a value or --file');
+  if (!isExactlyOneGiven(valueArgument, file))
+    throw new CommandError('put needs a value or --file, but not both');
 
   const bytes =
     valueArgument === undefined ? await readInput(file ?? '-') : Buffer.from(requireUtf8(valueArgument));
@@ -146,7 +158,7 @@ async function runPut(context: Call): Promise<undefined> {
 async function runDelete(context: Call): Promise<number> {
   const [key] = context.args;
   const prefix = context.value('prefix');
-  if (!isExactlyOneGiven(key, prefix)) throw new CommandError('del needs a key or --prefix');
+  if (!isExactlyOneGiven(key, prefix)) throw new CommandError('del needs a key or --prefix, but not both');
   if (prefix !== undefined) return deleteByPrefix(context, requireUtf8(prefix));
 
   const response = await context.node().ask(ENTRY + formatWriteConcernQuery(context), {
@@ -185,7 +197,8 @@ async function deleteByPrefix(context: Call, prefix: string): Promise<number> {
 
 async function runList(context: Call): Promise<number> {
   const limit = context.value('limit') ?? 'Infinity';
-  if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit)) throw new CommandError(`--limit ${limit} is not a count`);
+  if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit))
+    throw new CommandError(`--limit ${limit} is not a count; give a whole number of at least 1`);
 
   const prefix = context.value('prefix');
   const afterKey = context.value('after');
@@ -265,7 +278,8 @@ function parseValueFormat(name = 'text'): ValueFormat {
 /** Converts the input of `put` to the JSON text that is stored. */
 function encodeValue(bytes: Buffer, format: ValueFormat): string {
   if (format === 'base64') return JSON.stringify(bytes.toString('base64'));
-  if (!isUtf8(bytes)) throw new CommandError('the value is not UTF-8; --as base64 stores any bytes');
+  if (!isUtf8(bytes))
+    throw new CommandError('the value is not UTF-8 text; use --as base64 to store binary data');
 
   // `toString` keeps a byte order mark, which a TextDecoder would drop.
   const text = bytes.toString('utf8');
@@ -293,7 +307,10 @@ function decodeTextValue(json: string): string {
   if (!isString) return json;
 
   const text = JSON.parse(json) as string;
-  if (!text.isWellFormed()) throw new CommandError('the value has a lone surrogate; --as json prints it');
+  if (!text.isWellFormed())
+    throw new CommandError(
+      'the value has a lone surrogate (invalid Unicode), so it cannot be printed as text; use --as json',
+    );
   return text;
 }
 
@@ -302,7 +319,7 @@ function decodeBase64Value(json: string): Uint8Array {
   const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : null;
   // Node's decoder skips invalid characters, so only encoding the bytes again shows that the value was valid base64.
   if (bytes !== null && bytes.toString('base64') === value) return bytes;
-  throw new CommandError('the value is not in base64');
+  throw new CommandError('the value is not in base64; omit --as base64 to print the value as it is stored');
 }
 
 function formatKeyField(key = ''): string {
@@ -320,7 +337,10 @@ export function encoded(key: string): string {
  */
 function requireUtf8(argument: string): string {
   if (!argument.includes('\ufffd') && argument.isWellFormed()) return argument;
-  throw new CommandError('an argument is not UTF-8; a value can come from a file, with --file');
+  throw new CommandError(
+    'an argument is not UTF-8; keys must be UTF-8 text, and a binary ' +
+      'value must be passed with --file FILE --as base64',
+  );
 }
 
 /** Returns the query string for the option `-w`, which sets how many members must store a write before it succeeds. */
@@ -340,7 +360,10 @@ async function readInput(file: string): Promise<Buffer> {
     // Standard input may be non-blocking, and a synchronous read would then fail whenever the pipe is empty.
     return await buffer(process.stdin);
   } catch (error) {
-    throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
+    throw new CommandError(
+      `${file} cannot be read (${codeOf(error)}); check the path given to --file and its permissions`,
+      EXIT.store,
+    );
   }
 }
 

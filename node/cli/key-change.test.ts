@@ -38,8 +38,8 @@ it('can be given up before the new key is in use', async () => {
 });
 
 it.each<[KeyStep, readonly KeyStep[], string]>([
-  ['use', [], 'begin with key add'],
-  ['remove', [], 'begin with key add'],
+  ['use', [], 'run `aethel key add` first'],
+  ['remove', [], 'run `aethel key add` first'],
   ['add', ['add'], 'two keys already'],
 ])('refuses %s after %j, and changes nothing', async (step, before, reason) => {
   for (const one of before) await run(one);

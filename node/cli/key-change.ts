@@ -28,8 +28,8 @@ const MIN_STEP_INTERVAL_MS = 10_000;
 const KEY_BYTES = 32;
 
 const ADVICE_AFTER_STEP = {
-  add: 'Next: key use. To cancel the change: key remove.',
-  use: 'Next: key remove. To go back: key use.',
+  add: 'Next, run `aethel key use`. To cancel the change, run `aethel key remove`.',
+  use: 'Next, run `aethel key remove`. To go back, run `aethel key use` again.',
   remove: 'Only the key in use is left.',
 } as const;
 
@@ -90,11 +90,13 @@ function applyStep(step: Exclude<KeyStep, 'list'>, keys: ClusterKeys): ClusterKe
   if (step === 'add') {
     if (acceptedKey === null) return { own: keyInUse, accepted: randomBytes(KEY_BYTES) };
     throw new KeygenError(
-      'there are two keys already; finish that change first, with key use and key remove',
+      'the key file has two keys already, so a key change is in progress; finish that ' +
+        'change first, with `aethel key use` and then `aethel key remove`',
     );
   }
 
-  if (acceptedKey === null) throw new KeygenError('there is only one key; begin with key add');
+  if (acceptedKey === null)
+    throw new KeygenError('the key file has only one key; run `aethel key add` first to begin a key change');
   if (step === 'use') return { own: acceptedKey, accepted: keyInUse };
   return { own: keyInUse, accepted: null };
 }

@@ -60,7 +60,8 @@ export function readKeyFile(file: string): Secret {
   // A path that does not exist is not printed, because the user may have passed the key itself by mistake.
   const displayName = existsSync(file) ? file : 'the key file';
   throw new KeygenError(
-    `${displayName} cannot be used: ${problems.join('; ')}. keygen creates a new key where there is none`,
+    `${displayName} cannot be used: ${problems.join('; ')}. "aethel keygen" ` +
+      'creates a new key only if the file does not exist',
   );
 }
 

@@ -44,7 +44,11 @@ export async function* entriesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenera
     }
 
     if (unparsedBytes.length > MAX_LINE_BYTES)
-      throw new CommandError(`line ${lineNumber} is too long`, EXIT.store);
+      throw new CommandError(
+        `line ${lineNumber} is too long (more than ${MAX_LINE_BYTES} bytes); the input must ` +
+          'be the output of "aethel list --json", with one entry per line',
+        EXIT.store,
+      );
   }
 
   // The last line may lack a newline.
@@ -65,7 +69,8 @@ function parseLine(line: Buffer, lineNumber: number): Entry | null {
     return entryOf(compactText);
   } catch (cause) {
     throw new CommandError(
-      `line ${lineNumber} is not an entry of "aethel list --json" in UTF-8`,
+      `line ${lineNumber} is not an entry of "aethel list --json" in UTF-8; ` +
+        'correct or remove that line of the input, and import again',
       EXIT.store,
       {
         cause,

@@ -43,7 +43,8 @@ const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
 const UNKNOWN_AUTHORITY_PATTERN =
   /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
 
-export const CUT_OFF = 'the node reaches no other member, so its data may be old';
+export const CUT_OFF =
+  'the node reaches no other member, so its data may be old; run `aethel doctor`, or use another node with --at';
 
 /** Sends requests to one node. */
 export class NodeClient {
@@ -91,7 +92,10 @@ export class NodeClient {
     // The node's own error responses contain a problem type that starts with `urn:aethel:`.
     const isProxyError = GATEWAY_STATUSES.has(status) && !text.includes('urn:aethel:');
     if (options.method === 'POST' && isProxyError)
-      throw this.#createUnreachableError(`a proxy says ${status}, and the request may have been applied`);
+      throw this.#createUnreachableError(
+        `a proxy returned HTTP ${status}, and the request may have been ` +
+          'applied; check the result before you retry',
+      );
 
     // A wrong path or a proxy also causes a 404, which the caller must not mistake for a missing key.
     const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(KEY_NOT_FOUND_PROBLEM);
@@ -119,7 +123,7 @@ export class NodeClient {
     });
 
     const timeoutMs = options.silenceMaxMs ?? DEFAULT_IDLE_TIMEOUT_MS;
-    request.setTimeout(timeoutMs, () => request.destroy(new Error(`no answer for ${timeoutMs / 1000} s`)));
+    request.setTimeout(timeoutMs, () => request.destroy(new Error(`no response for ${timeoutMs / 1000} s`)));
     request.end(options.body);
 
     let response: IncomingMessage;
@@ -165,14 +169,15 @@ export class NodeClient {
     const code = codeOf(error);
     if (code.endsWith('CERTIFICATE_REQUIRED'))
       return new RefusedError(
-        `${this.url} requires a client certificate: name the file that \`aethel tls client\` printed in ` +
-          '--cert-file or AETHEL_CLI_CERT_FILE',
+        `${this.url} requires a client certificate: save the output of \`aethel tls client\` to a file, and pass ` +
+          'that file with --cert-file or AETHEL_CLI_CERT_FILE',
         STATUS_UNAUTHORIZED,
       );
 
     if (UNKNOWN_AUTHORITY_PATTERN.test(code))
       return new CommandError(
-        `the certificate of ${this.url} is not trusted: name its ca.pem in --ca-file or AETHEL_CLI_CA_FILE`,
+        `the certificate of ${this.url} is not trusted: pass the ca.pem of its ` +
+          'certificate authority with --ca-file or AETHEL_CLI_CA_FILE',
       );
 
     // A node that does not accept a client certificate closes the connection without a TLS alert.
@@ -180,14 +185,20 @@ export class NodeClient {
     const wasConnectionClosed = ['ECONNRESET', 'EPIPE'].includes(code);
     if (hasClientCertificate && wasConnectionClosed)
       return this.#createUnreachableError(
-        `${messageOf(error)}; is the client certificate expired, or from another authority?`,
+        `${messageOf(error)}; the client certificate may have expired, or may be ` +
+          'from an authority that the node does not trust',
       );
 
     return this.#createUnreachableError(error);
   }
 
   #createUnreachableError(cause: unknown): CommandError {
-    return new CommandError(`${this.url} does not answer: ${messageOf(cause)}`, EXIT.unreachable, { cause });
+    return new CommandError(
+      `${this.url} does not respond: ${messageOf(cause)}. Check that the node ` +
+        'is running and that the URL (--at) is correct',
+      EXIT.unreachable,
+      { cause },
+    );
   }
 }
 

@@ -20,7 +20,7 @@ const STATUS_UNAVAILABLE = 503;
 export const NODE_COMMANDS: readonly Command[] = [
   {
     name: 'status',
-    summary: 'show the mode, the root and the members that a node reaches',
+    summary: 'show the replication mode, the Merkle root and the reachable members of a node',
     asksNode: true,
     examples: ['aethel status', 'aethel status --at http://192.0.2.1:8000 --json'],
     run: async (context) => {
@@ -31,7 +31,7 @@ export const NODE_COMMANDS: readonly Command[] = [
   },
   {
     name: 'members',
-    summary: 'show every member that a node knows, and how it reaches them',
+    summary: 'show every member that a node knows, and the state of its connections to each',
     asksNode: true,
     examples: ['aethel members'],
     run: async (context) => {
@@ -43,9 +43,9 @@ export const NODE_COMMANDS: readonly Command[] = [
   },
   {
     name: 'health',
-    summary: 'tell whether a node can do its work, and if not, why',
+    summary: 'report whether a node is ready, and if not, why',
     asksNode: true,
-    help: 'Exits with 0 if the node is ready, with 7 if it is not, and with 5 if it does not answer.',
+    help: 'Exits with 0 if the node is ready, with 7 if it is not, and with 5 if it does not respond.',
     examples: ['aethel health && echo ready'],
     run: async (context) => {
       const response = await context.node().ask('/ready', { expected: [STATUS_UNAVAILABLE] });

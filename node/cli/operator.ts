@@ -53,7 +53,9 @@ export async function certify(
 
 function parsePeerId(text: string): NodeId {
   if (isNodeId(text)) return text;
-  throw new OperatorError(`${text} is not a peer id; see peer_id in the node's status`);
+  throw new OperatorError(
+    `${text} is not a peer id; run "aethel status" against the node to see its peer id`,
+  );
 }
 
 /** Signs one certificate for each node, and returns the certificates in base64. */
@@ -79,6 +81,8 @@ async function loadOperatorIdentity(keyDirectory: string): Promise<Identity> {
   } catch (error) {
     const isKeyMissing = error instanceof IdentityError && error.code === 'GONE';
     if (!isKeyMissing) throw error;
-    throw new OperatorError(`${keyDirectory} has no operator's key; \`operator init\` creates one`);
+    throw new OperatorError(
+      `${keyDirectory} has no operator's key; check --operator, or create a key with \`aethel operator init\``,
+    );
   }
 }

@@ -12,14 +12,14 @@ const JSON_OPTION: readonly [string, string] = ['--json', 'print JSON'];
 
 /** The description of the exit codes, as `--help` and the reference documentation show it. */
 export const EXIT_CODES = `Exit codes:
-  ${EXIT.ok}    done, or yes
-  ${EXIT.crash}    crashed, or a node could not stop within 5 s
+  ${EXIT.ok}    success
+  ${EXIT.crash}    the program crashed, or a node could not stop within 5 s
   ${EXIT.config}    wrong arguments or settings, or too few file descriptors
   ${EXIT.store}    a file, the store or the identity cannot be used
-  ${EXIT.listen}    start: the HTTP port is taken
-  ${EXIT.unreachable}    the node does not answer
-  ${EXIT.refused}    the node refused
-  ${EXIT.no}    the answer is no: no value, not ready, or a check found a problem
+  ${EXIT.listen}    the node cannot start, because its HTTP port is in use
+  ${EXIT.unreachable}    the node does not respond
+  ${EXIT.refused}    the node refused the request
+  ${EXIT.no}    negative result: the key has no value, the node is not ready, or a check found a problem
   ${EXIT.interrupted}  interrupted by a signal`;
 
 /**

@@ -28,11 +28,11 @@ export const SALVAGE_COMMAND: Command = {
     ['--merge-unrelated', 'also merge sources that seem to belong to different clusters'],
   ],
   help:
-    'A source is a data.mdb, a backup, a state directory or a directory of slots; the default is AETHEL_STATE_SLOTS ' +
-    'or AETHEL_STATE_DIR. Of a directory, it also reads the files that were set aside. Stop their nodes first. All ' +
-    'sources are merged as members would merge them, and none is changed. The report says what could not be read, ' +
-    'and which values may be out of date; --json names all of them. Exits with 0 if it wrote a backup. ' +
-    'Then run "aethel restore --replace".',
+    'A source is a data.mdb, a backup, a state directory or a directory of slots; the default is ' +
+    'AETHEL_STATE_SLOTS or AETHEL_STATE_DIR. In a directory, damaged store files that a node has set aside are ' +
+    'read too. Stop the nodes that use the sources first. All sources are merged as members would merge them, ' +
+    'and none is changed. The report says what could not be read, and which values may be out of date; --json ' +
+    'lists all of them. Exits with 0 if a backup was written. Then run "aethel restore --replace".',
   examples: [
     'aethel salvage --out salvaged.aethel',
     'aethel salvage a/data.mdb b/data.mdb monday.aethel --out merged.aethel',
@@ -60,7 +60,11 @@ async function runSalvage(context: Call): Promise<undefined> {
   const salvage = new Salvage();
   const sources = await mergeSources(context, salvage);
   if (!context.has('merge-unrelated')) assertOneCluster(salvage.groupByCluster());
-  if (salvage.state.recordCount() === 0) throw new CommandError('no intact record was found', EXIT.store);
+  if (salvage.state.recordCount() === 0)
+    throw new CommandError(
+      'no intact record was found, so no backup was written; try the store of another node, or an earlier backup',
+      EXIT.store,
+    );
 
   if (isStandardOutput) {
     for await (const chunk of salvage.backup()) await context.write(chunk);
@@ -81,11 +85,17 @@ async function runSalvage(context: Call): Promise<undefined> {
 /** Returns the value of `--out`, which must be "-" or the path of a new file in an existing directory. */
 function getOutputPath(context: Call): string {
   const path = context.value('out');
-  if (path === undefined || path === '') throw new CommandError('salvage needs --out <file>');
+  if (path === undefined || path === '')
+    throw new CommandError('salvage needs --out <file>, the path of the backup to write');
   if (path === '-') return path;
 
-  if (existsSync(path)) throw new CommandError(`${path} exists; name a new file`, EXIT.store);
-  if (!existsSync(dirname(path))) throw new CommandError(`${dirname(path)} does not exist`, EXIT.store);
+  if (existsSync(path))
+    throw new CommandError(`${path} exists; give --out the path of a new file`, EXIT.store);
+  if (!existsSync(dirname(path)))
+    throw new CommandError(
+      `${dirname(path)} does not exist; create that directory, or change --out`,
+      EXIT.store,
+    );
   return path;
 }
 
@@ -98,7 +108,7 @@ async function mergeSources(context: Call, salvage: Salvage): Promise<SourceFile
   for (const path of sourceArguments.flatMap(listSourceFiles)) {
     // A running node changes the pages of its store while they are read, so they would be reported as damaged.
     if (isLocked(dirname(path)))
-      throw new CommandError(`a node is using ${dirname(path)}; stop it first`, EXIT.store);
+      throw new CommandError(`a node is using ${dirname(path)}; stop that node first`, EXIT.store);
 
     const file = new StoreFile(path);
     context.warn(`reading ${path} (${file.bytes} bytes)`);
@@ -145,7 +155,11 @@ function listSourceFiles(source: string): readonly string[] {
   const isDirectory = stats?.isDirectory() === true;
   const names = isDirectory ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
   if (names.length === 0)
-    throw new CommandError(`${source} is no file, and no directory with a store`, EXIT.store);
+    throw new CommandError(
+      `${source} is neither a file nor a directory with a store; give the ` +
+        'path of a data.mdb, a backup or a state directory',
+      EXIT.store,
+    );
   return names.toSorted().map((name) => join(source, name));
 }
 
@@ -222,7 +236,7 @@ function describeStore(store: StoreFile): string {
   const { pages: badPages, keys: damagedKeys, entries: unreadableCount } = store.damage;
   if (badPages.length === 0 && unreadableCount === 0) return `${store.path}: all records are readable`;
 
-  const parts = [`${unreadableCount ?? 'an unknown number of'} entries are damaged or out of reach`];
+  const parts = [`${unreadableCount ?? 'an unknown number of'} entries are damaged or unreadable`];
   if (badPages.length > 0) parts.push(`bad pages: ${formatShortList(badPages.map(String))}`);
   if (damagedKeys.length > 0) parts.push(`damaged keys: ${formatShortList(damagedKeys)}`);
   return `${store.path}: ${parts.join('; ')}`;
@@ -236,7 +250,9 @@ function describeBackup(path: string, { damage, note }: OpenedBackup): string {
 
   // The signed note at the end of a backup states how many keys the backup should have.
   const loss =
-    note === null ? 'its end is lost, so records may be missing' : `some of ${note.size} keys are lost`;
+    note === null
+      ? 'the end of the file is lost, so records may be missing'
+      : `some of ${note.size} keys are lost`;
   return `${summary}; ${loss}. A key that changed during the backup may have its earlier value`;
 }
 

@@ -34,7 +34,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
   {
     name: 'config check',
     summary: 'show the settings that a node would start with, and all problems and warnings',
-    help: 'Exits with 0 if a node would start, else with 2. Never prints secrets.',
+    help: 'Exits with 0 if a node would start, and with 2 otherwise. Never prints secrets.',
     examples: ['aethel config check'],
     run: async (context) => {
       const report = checkConfig(inspectConfig(process.env, disk), context.isJson);
@@ -46,8 +46,11 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     name: 'keygen',
     summary: 'write a random cluster key to a file, unless the file already has a key',
     options: [
-      ['--out <file>', 'the file'],
-      ['--api-token <file>', 'also write a token for the API: that of AETHEL_API_TOKEN, or a random one'],
+      ['--out <file>', 'the key file to write'],
+      [
+        '--api-token <file>',
+        'also write an API token to this file: the value of AETHEL_API_TOKEN, or a random token',
+      ],
     ],
     examples: ['aethel keygen --out .aethel/cluster.key'],
     run: async (context) => {
@@ -64,29 +67,35 @@ export const SET_UP_COMMANDS: readonly Command[] = [
       return EXIT.ok;
     },
   },
-  createKeyCommand('list', 'show by fingerprint which cluster keys are in use'),
-  createKeyCommand('add', 'let members use a new cluster key, too: the first of three steps to change it'),
-  createKeyCommand('use', 'use the new cluster key, and let members use the old one: the second step'),
-  createKeyCommand('remove', 'accept the new cluster key only: the last step'),
+  createKeyCommand('list', 'show the fingerprints of the cluster keys in use'),
+  createKeyCommand(
+    'add',
+    'key change, step 1 of 3: generate a new cluster key, and accept it as well as the old key',
+  ),
+  createKeyCommand('use', 'key change, step 2 of 3: use the new cluster key, and still accept the old key'),
+  createKeyCommand('remove', 'key change, step 3 of 3: remove the cluster key that is not in use'),
   {
     name: 'token show',
-    summary: 'print the one token that allows everything: that of AETHEL_API_TOKEN or its file',
+    summary: 'print the full-access API token, from AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE',
     examples: ['TOKEN=$(docker compose exec node aethel token show)'],
     run: async (context) => {
       const { apiToken } = inspectConfig(process.env, disk);
       if (apiToken === null)
-        throw new CommandError('there is no AETHEL_API_TOKEN here, and no AETHEL_API_TOKEN_FILE');
+        throw new CommandError(
+          'no valid token is set in AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE; run this command ' +
+            'with the settings of the node, for example in its container',
+        );
 
       context.say(apiToken, { token: apiToken });
       return EXIT.ok;
     },
   },
   {
-    ...createTokenCommand('add', 'create a token for the API and print it, only this once'),
+    ...createTokenCommand('add', 'create an API token and print it; the token cannot be shown again'),
     args: '<name> <role...>',
   },
-  createTokenCommand('list', 'list the tokens of the API'),
-  { ...createTokenCommand('revoke', 'revoke tokens of the API'), args: '<name...>' },
+  createTokenCommand('list', 'list the API tokens'),
+  { ...createTokenCommand('revoke', 'revoke API tokens'), args: '<name...>' },
   {
     name: 'tls init',
     summary: 'create a certificate authority, unless there is one, and a new certificate for the nodes',
@@ -94,7 +103,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     options: [AUTHORITY_OPTION, ['--out <dir>', 'where to write node.pem and ca.pem']],
     help:
       'Name every host name and address under which clients reach a node; localhost is always included. The ' +
-      'certificate is valid for a year. Run the command again to renew it; running nodes notice that.',
+      'certificate is valid for a year. Run the command again to renew it; running nodes reload the certificate.',
     examples: ['aethel tls init lattice.example 192.0.2.1 --authority ~/aethel-authority --out .aethel'],
     run: async (context) => {
       const { initTls } = await import('./certificates.ts');
@@ -114,7 +123,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     args: '<name>',
     options: [AUTHORITY_OPTION],
     onClosedPipe: 'fail',
-    help: 'To give it roles, run `token add NAME ROLE… --certificate` with the same name.',
+    help: 'To give the client roles, run `token add NAME ROLE… --certificate` with the same name.',
     examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
     run: async (context) => {
       const { clientCertificate } = await import('./certificates.ts');
@@ -135,15 +144,15 @@ export const SET_UP_COMMANDS: readonly Command[] = [
       return EXIT.ok;
     },
   },
-  createMemberCommand('admit', 'tell a node that these nodes are members'),
-  createMemberCommand('revoke', 'tell a node that these nodes are no longer members'),
+  createMemberCommand('admit', 'admit these nodes as members of the cluster'),
+  createMemberCommand('revoke', 'revoke the membership of these nodes'),
   createMemberCommand(
     'forget',
-    'drop nodes that are gone from the list; without an operator, they can join again',
+    'remove permanently offline nodes from the member list; without an operator key, they can join again',
   ),
   {
     name: 'member leave',
-    summary: 'make a node hand over its data, leave the cluster for good, and exit',
+    summary: 'make a node hand over its data, leave the cluster permanently, and exit',
     asksNode: true,
     examples: ['aethel member leave --at http://192.0.2.1:8000'],
     run: async (context) => {
@@ -159,11 +168,14 @@ function createKeyCommand(step: KeyStep, summary: string): Command {
   return {
     name: `key ${step}`,
     summary,
-    options: [['--file <file>', 'the key file; default: the one that AETHEL_CLUSTER_KEY_FILE names']],
+    options: [['--file <file>', 'the key file; default: AETHEL_CLUSTER_KEY_FILE']],
     examples: [`aethel key ${step}`],
     run: async (context) => {
       const file = context.value('file') ?? inspectConfig(process.env, disk).clusterKeyFile;
-      if (file === null) throw new CommandError('key needs --file FILE, or AETHEL_CLUSTER_KEY_FILE');
+      if (file === null)
+        throw new CommandError(
+          'no cluster key file was given; pass --file FILE, or set AETHEL_CLUSTER_KEY_FILE',
+        );
 
       // Locking the key file needs a package with native code, which the other commands should not have to load.
       const { changeKey } = await import('./key-change.ts');
@@ -181,10 +193,7 @@ type TokenAction = 'add' | 'list' | 'revoke';
 
 /** Creates one of the `token` commands, which manage the tokens of the HTTP API. */
 function createTokenCommand(action: TokenAction, summary: string): Command {
-  const fileOption = [
-    '--file <file>',
-    'the file of tokens; default: the one that AETHEL_API_TOKENS_FILE names',
-  ] as const;
+  const fileOption = ['--file <file>', 'the token file; default: AETHEL_API_TOKENS_FILE'] as const;
   const command: Command = {
     name: `token ${action}`,
     summary,
@@ -195,7 +204,10 @@ function createTokenCommand(action: TokenAction, summary: string): Command {
 
   return {
     ...command,
-    options: [fileOption, ['--certificate', 'make no token: the roles are for the TLS client of this name']],
+    options: [
+      fileOption,
+      ['--certificate', 'create no token, and give the roles to the TLS client certificate with this name'],
+    ],
     onClosedPipe: 'fail',
     help: 'Roles: read, write, operate, read:PREFIX, write:PREFIX.',
     examples: ['aethel token add billing read write:bills/'],
@@ -204,7 +216,8 @@ function createTokenCommand(action: TokenAction, summary: string): Command {
 
 async function runTokenAction(action: TokenAction, context: Call): Promise<number> {
   const file = context.value('file') ?? inspectConfig(process.env, disk).apiTokensFile;
-  if (file === null) throw new CommandError('token needs --file FILE, or AETHEL_API_TOKENS_FILE');
+  if (file === null)
+    throw new CommandError('no token file was given; pass --file FILE, or set AETHEL_API_TOKENS_FILE');
 
   const isCertificate = context.has('certificate');
   const { runToken } = await import('./token-command.ts');
@@ -228,8 +241,9 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
     asksNode: true,
     options: [OPERATOR_OPTION],
     help:
-      'An ID is the peer_id of a node; `aethel status` shows it. With --operator, the node tells the others. Without ' +
-      'it, run the command against every node: nodes do not accept the change from each other.',
+      'An ID is the peer_id of a node; `aethel status` shows it. With --operator, the node passes the change on ' +
+      'to the other members. Without --operator, run the command against every node: nodes do not accept the ' +
+      'change from each other.',
     examples: [`aethel member ${action} 12D3KooW… --operator ~/aethel-operator --at http://192.0.2.1:8000`],
     run: async (context) => {
       const peerIds = context.args;
@@ -241,7 +255,7 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
       const memberCount = await certify(action, peerIds, keyDirectory, send);
 
       const pastTense = PAST_TENSE_BY_ACTION[action];
-      const text = `${pastTense} ${peerIds.join(', ')}; the list has ${memberCount} members now`;
+      const text = `${pastTense} ${peerIds.join(', ')}; the member list has ${memberCount} members now`;
       context.say(text, { [pastTense]: peerIds, members: memberCount });
       return EXIT.ok;
     },

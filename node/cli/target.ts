@@ -17,9 +17,12 @@ import { checkSettings } from './settings.ts';
 
 /** The options that every command accepts if it contacts a node. */
 export const TARGET_OPTIONS: NonNullable<Command['options']> = [
-  ['--at <url>', 'the node to ask; default: the node that the settings here describe'],
+  ['--at <url>', 'the URL of the node; default: the node that the local settings describe'],
   ['--token-file <file>', 'a file with the API token; default: AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE'],
-  ['--ca-file <file>', 'the authority of the node’s certificate; default: AETHEL_CLI_CA_FILE'],
+  [
+    '--ca-file <file>',
+    'the certificate authority that signed the node’s certificate; default: AETHEL_CLI_CA_FILE',
+  ],
   ['--cert-file <file>', 'a client certificate with its key; default: AETHEL_CLI_CERT_FILE'],
 ];
 
@@ -64,7 +67,10 @@ export function clientOf(getOption: Call['value']): NodeClient {
     // The context is created only to detect a file that is truncated or holds the wrong key.
     createSecureContext({ cert: clientPem, key: clientPem });
   } catch (error) {
-    throw new CommandError(`the client certificate cannot be used (${codeOf(error)})`);
+    throw new CommandError(
+      `the client certificate cannot be used (${codeOf(error)}); --cert-file or AETHEL_CLI_CERT_FILE ` +
+        'must name a PEM file with a certificate and its matching private key',
+    );
   }
   return new NodeClient(url, token, { ca: authorityPem, cert: clientPem, key: clientPem });
 }
@@ -120,7 +126,9 @@ function readPemFile(
 
   const missingBlock = source.requiredBlocks.find((block) => !pem.includes(`${block.toUpperCase()}-----`));
   if (missingBlock !== undefined)
-    throw new CommandError(`${sourceName}: the file has no ${missingBlock} in PEM`);
+    throw new CommandError(
+      `${sourceName}: the file has no ${missingBlock} in PEM format; check that this is the right file`,
+    );
   return pem;
 }
 

@@ -44,7 +44,7 @@ it.each([
   [['add', 'one'], 'needs roles'],
   [['add', 'one', 'admin'], 'must be read, write, operate'],
   [['add', 'one', 'operate:a'], 'must be read, write, operate'],
-  [['add', 'taken', 'read'], 'there is a token taken already'],
+  [['add', 'taken', 'read'], 'a token named taken already exists'],
   [['revoke'], 'needs the names'],
   [['revoke', 'taken', 'other'], 'there is no token other'],
   [['list', 'all'], 'see --help'],
@@ -73,7 +73,7 @@ it.each([
 it('refuses a file that others can write, and takes one that they can read', () => {
   runToken(['add', 'one', 'read'], file);
   const files = (is: 'readable' | 'writable'): Files => ({ ...disk, exposure: () => ({ ...CLOSED, is }) });
-  expect(() => read(files('writable'))).toThrow('others can change');
+  expect(() => read(files('writable'))).toThrow('other users can change');
   expect(read(files('readable'))?.size).toBe(1);
 });
 

@@ -87,7 +87,7 @@ function parseNewName(nameArgument: string | undefined, entries: readonly TokenE
 
   const name = parsedName.data;
   if (entries.some((entry) => entry.name === name))
-    throw new TokenError(`there is a token ${name} already; revoke it first, or choose another name`);
+    throw new TokenError(`a token named ${name} already exists; revoke it first, or choose another name`);
   return name;
 }
 
@@ -113,7 +113,10 @@ function revokeTokens(entries: readonly TokenEntry[], names: readonly string[], 
   if (names.length === 0) throw new TokenError('token revoke needs the names of tokens');
 
   const unknownName = names.find((name) => !entries.some((entry) => entry.name === name));
-  if (unknownName !== undefined) throw new TokenError(`there is no token ${unknownName}`);
+  if (unknownName !== undefined)
+    throw new TokenError(
+      `there is no token ${unknownName}; "aethel token list" shows the names of all tokens`,
+    );
 
   const remainingEntries = entries.filter((entry) => !names.includes(entry.name));
   writeTokenEntries(file, remainingEntries);

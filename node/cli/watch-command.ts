@@ -13,19 +13,19 @@ import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',
-  summary: 'print changes of keys as they come, until Ctrl-C',
+  summary: 'print changes to keys as they happen, until Ctrl-C',
   asksNode: true,
   onClosedPipe: 'stop',
   runsUntilStopped: true,
   options: [
-    ['--prefix <text>', 'only keys that begin with this'],
-    ['--all', 'first print what is there already'],
+    ['--prefix <text>', 'watch only keys that begin with this prefix'],
+    ['--all', 'first print the existing keys and values'],
   ],
   help:
     'Prints put or delete, a tab and the key. After another tab, put has the value as JSON, and delete has ' +
-    '`expired` if the value expired. `snapshot` means that everything is printed again, because some changes were ' +
-    'missed. With --json, each line is the JSON of one event. Values that the node cannot read are named on ' +
-    'standard error, and the command then ends with 7.',
+    '`expired` if the value expired. `snapshot` means that everything is printed again, because some changes ' +
+    'were missed. With --json, each line is the JSON of one event. Keys whose values the node cannot read are ' +
+    'listed on standard error, and the command then exits with 7.',
   examples: ['aethel watch --prefix orders/', 'aethel watch --all --json | jq .key'],
   run: runWatch,
 };

@@ -25,7 +25,7 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
 });
 
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
-  expect(() => load({ [name]: 'token' })).toThrow(`${name}: is token, which needs`);
+  expect(() => load({ [name]: 'token' })).toThrow(`${name}: is set to "token", but no token is configured`);
 });
 
 it('closes reads under docker-compose.yml once there is a list of tokens', () => {
@@ -39,7 +39,7 @@ it('closes reads under docker-compose.yml once there is a list of tokens', () =>
 });
 
 it('says how to make the list of tokens that is missing', () => {
-  expect(() => load({ AETHEL_API_TOKENS_FILE: 'other' })).toThrow('`token add` creates it');
+  expect(() => load({ AETHEL_API_TOKENS_FILE: 'other' })).toThrow('create the file with `aethel token add`');
 });
 
 function load(env: Env): ReturnType<typeof loadConfig> {

@@ -50,7 +50,9 @@ function formatTextReport(inspection: Inspection, problems: readonly ConfigProbl
     return `${name.padEnd(nameWidth)}${description}`;
   });
   const conclusion =
-    problems.length === 0 ? 'a node can start with these settings' : 'no node can start with these settings';
+    problems.length === 0
+      ? 'a node can start with these settings'
+      : 'no node can start with these settings; fix the problems listed above';
 
   const lines = [
     ...settingLines,

@@ -285,7 +285,10 @@ describe('invalid values', () => {
     'refuses a setting whose name is written %s',
     (name) => {
       expect(problemsOf({ [name]: '0123456789abcdef' })).toEqual([
-        { name: 'AETHEL_API_TOKEN', problem: `is written ${name}, which is not a setting` },
+        {
+          name: 'AETHEL_API_TOKEN',
+          problem: `is misspelled as ${name}; rename the variable, using capitals and underscores`,
+        },
       ]);
     },
   );
@@ -459,7 +462,10 @@ describe('files', () => {
 
   it('refuses a named file that is missing, and a default one that cannot be read', () => {
     expect(problemsOf({ AETHEL_ENV_FILE: '.env.nodeX' })).toEqual([
-      { name: 'AETHEL_ENV_FILE', problem: '.env.nodeX cannot be read (ENOENT)' },
+      {
+        name: 'AETHEL_ENV_FILE',
+        problem: '.env.nodeX cannot be read (ENOENT); check the path and permissions of the file',
+      },
     ]);
     expect(problemsOf({ AETHEL_ENV_FILE: '.env' })).toHaveLength(1);
     const read = (): Uint8Array => {
@@ -516,7 +522,7 @@ describe('files', () => {
     expect(problemsOf(env)[0]?.problem).toContain('the file cannot be read (ENOENT)');
     expect(problemsOf(env, { '/run/key': 'short\n' })[0]?.problem).toContain('(is 5)');
     expect(problemsOf({ AETHEL_CLUSTER_KEY_FILE: '/run/key' }, { '/run/key': KEY })[0]?.problem).toContain(
-      'choose one',
+      'unset one of the two variables',
     );
   });
 });

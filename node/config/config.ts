@@ -303,7 +303,10 @@ function loadEnvFile(processEnv: Env, files: Files, reportProblem: Complain): Lo
   } catch (error) {
     const isDefaultFileMissing = isDefaultFile && codeOf(error) === 'ENOENT';
     if (!isDefaultFileMissing)
-      reportProblem('AETHEL_ENV_FILE', `${clip(path)} cannot be read (${codeOf(error)})`);
+      reportProblem(
+        'AETHEL_ENV_FILE',
+        `${clip(path)} cannot be read (${codeOf(error)}); check the path and permissions of the file`,
+      );
     return NO_ENV_FILE;
   }
 
@@ -397,13 +400,17 @@ function chooseAcceptedKey(
     if (acceptedKeySetting !== null)
       context.complain(
         acceptedKeySetting.source,
-        'is set, but the file of the cluster key has two keys already',
+        'is set, but the file in AETHEL_CLUSTER_KEY_FILE has two keys already; unset this variable',
       );
     return { bytes: secondKeyInFile };
   }
 
   if (clusterKey !== null && acceptedKeySetting !== null && isSameKey(clusterKey, acceptedKeySetting))
-    context.warn(acceptedKeySetting.source, 'is the cluster key itself, so it admits no other members');
+    context.warn(
+      acceptedKeySetting.source,
+      'is the same as the cluster key, so it has no effect; set it to ' +
+        'the other key of the key change, or unset it',
+    );
   return acceptedKeySetting;
 }
 
@@ -417,14 +424,15 @@ function reportMissingClusterKey(problems: readonly ConfigProblem[], reportProbl
   if (isAlreadyExplained) return;
   reportProblem(
     'AETHEL_CLUSTER_KEY',
-    'is required (or AETHEL_CLUSTER_KEY_FILE): `openssl rand -hex 32` makes one',
+    'is required (or AETHEL_CLUSTER_KEY_FILE): use the same key on all nodes. For a ' +
+      'new cluster, generate a key with `openssl rand -hex 32`',
   );
 }
 
 /** Reports a token that cannot be sent in an HTTP header. That includes a token from a binary file. */
 function checkTokenCharacters(token: Secret, reportProblem: Complain): void {
   if (VISIBLE_ASCII_PATTERN.test(decodeSecret(token))) return;
-  reportProblem(token.source, 'must be visible ASCII without spaces, as it goes into a header');
+  reportProblem(token.source, 'must be visible ASCII without spaces, because it is sent in an HTTP header');
 }
 
 function decodeSecret(secret: Secret): string {

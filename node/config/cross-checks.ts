@@ -27,7 +27,10 @@ export function checkNames(env: Env, reportProblem: Complain): void {
       const hint = distance(name, closestName) > MAX_TYPO_DISTANCE ? '' : `; did you mean ${closestName}?`;
       reportProblem(shownName(name), `is not a setting of the node${hint}`);
     } else if (KNOWN.includes(normalizedName)) {
-      reportProblem(normalizedName, `is written ${name}, which is not a setting`);
+      reportProblem(
+        normalizedName,
+        `is misspelled as ${name}; rename the variable, using capitals and underscores`,
+      );
     }
   }
 }
@@ -67,7 +70,10 @@ export function withoutJoinedSettings(env: Env, reportProblem: Complain): Env {
 export function checkQuotes(env: Env, reportProblem: Complain): void {
   for (const name of KNOWN) {
     if (!QUOTED_VALUE_PATTERN.test(env[name] ?? '')) continue;
-    reportProblem(name, 'has quotes as part of its value (docker run --env-file keeps them); leave them out');
+    reportProblem(
+      name,
+      'has quotes as part of its value (docker run --env-file keeps them); remove the quotes',
+    );
   }
 }
 
@@ -96,8 +102,8 @@ export function checkHeartbeat(env: Env, reportProblem: Complain): void {
 
   reportProblem(
     'AETHEL_HEARTBEAT_INTERVAL_MS',
-    `must be below half of AETHEL_SUSPICION_MS (${heartbeat.data} against ${suspicion.data}), or one lost ` +
-      'heartbeat makes a peer suspect',
+    `must be below half of AETHEL_SUSPICION_MS (the values are ${heartbeat.data} and ${suspicion.data}), or one ` +
+      'lost heartbeat makes a healthy peer look offline; lower the interval, or raise AETHEL_SUSPICION_MS',
   );
 }
 
@@ -108,7 +114,8 @@ export function checkTokenIsSet(env: Env, reportProblem: Complain): void {
     if (!requiresToken) continue;
     reportProblem(
       name,
-      'is token, which needs AETHEL_API_TOKEN, AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE',
+      'is set to "token", but no token is configured; set AETHEL_API_TOKEN, ' +
+        'AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE',
     );
   }
 }
@@ -123,7 +130,10 @@ export function checkStateDirectories(env: Env, reportProblem: Complain): void {
   if (stateDirectory === undefined || slotsDirectory === undefined) return;
   if (stateDirectory.trim() === slotsDirectory.trim()) return;
 
-  reportProblem('AETHEL_STATE_SLOTS', 'is set, but AETHEL_STATE_DIR names another directory; choose one');
+  reportProblem(
+    'AETHEL_STATE_SLOTS',
+    'is set, but AETHEL_STATE_DIR names another directory; unset one of the two variables',
+  );
 }
 
 /**
@@ -141,6 +151,7 @@ export function checkStateLimit(
   reportWarning(
     'AETHEL_STATE_BYTES_MAX',
     `does not fit into the ${memoryBytes} bytes of memory that this node has, so it may run out of memory ` +
-      `before it refuses writes. The default here is ${stateBytesMaxOf(memoryBytes)}`,
+      'before it refuses writes. Lower the value, or give the node more memory. The default here is ' +
+      `${stateBytesMaxOf(memoryBytes)}`,
   );
 }

@@ -40,7 +40,11 @@ describe('a line that is a setting', () => {
     expect(file.variables).toEqual({ [DIR]: 'b' });
     expect(file.lines.get(DIR)).toBe(3);
     expect(file.warnings).toEqual([
-      { line: 3, name: DIR, text: 'was already set in line 1; this line counts' },
+      {
+        line: 3,
+        name: DIR,
+        text: 'was already set in line 1; the value in this line is used. Remove one of the two lines',
+      },
     ]);
   });
 });
@@ -165,7 +169,7 @@ describe('a file that is not UTF-8', () => {
   it('is refused with the number of the first invalid line', () => {
     const bytes = Buffer.concat([Buffer.from('A=1\nB=2\nAETHEL_API_TOKEN='), Buffer.from([0xe9, 0x0a])]);
     expect(readEnvFile(bytes, { known, isSecret }).problems).toEqual([
-      { line: 3, name: null, text: 'is not UTF-8' },
+      { line: 3, name: null, text: 'is not UTF-8; save the file as UTF-8' },
     ]);
   });
 });

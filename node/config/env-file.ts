@@ -85,7 +85,7 @@ export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
     if (problem !== null) {
       problems.push({ line, ...problem });
     } else if (NODE_STARTUP_VARIABLES.has(name)) {
-      warnings.push({ line, name, text: 'has no effect here: set it in the environment' });
+      warnings.push({ line, name, text: 'has no effect in this file; set it in the environment' });
     } else if (name === '' && !isPartOfMultilineValue(lineText, foreignValues)) {
       warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
     }
@@ -98,7 +98,7 @@ export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
     const isMissingFromWholeFile = problems.length === 0 && !Object.hasOwn(wholeFileVariables, name);
     const isInsideQuotes = isPartOfMultilineValue(lineText, foreignValues) || isMissingFromWholeFile;
     const problem = isInsideQuotes
-      ? 'is inside quotes that an earlier line opens'
+      ? 'is inside quotes that an earlier line opens; close the quotes on that line'
       : findValueProblem(rawValue);
 
     if (problem !== null) {
@@ -114,7 +114,9 @@ export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
       warnings.push({
         line,
         name,
-        text: `was already set in line ${lineNumbers.get(name)}; this line counts`,
+        text:
+          `was already set in line ${lineNumbers.get(name)}; the value in ` +
+          'this line is used. Remove one of the two lines',
       });
   };
 
@@ -181,7 +183,9 @@ function findValueProblem(rawValue: string): string | null {
   const textAfterQuotes = rawValue.replace(QUOTED_VALUE_PATTERN, '');
   const isProperlyQuoted =
     QUOTED_VALUE_PATTERN.test(rawValue) && BLANK_OR_COMMENT_PATTERN.test(textAfterQuotes);
-  return isProperlyQuoted ? null : 'has quotes that do not close at the end of its value';
+  return isProperlyQuoted
+    ? null
+    : 'has quotes that do not close at the end of its value; quote the whole value, on one line';
 }
 
 /** Returns the message for a value that contains the setting `name`, as happens when a line break is missing. */
@@ -198,14 +202,17 @@ export function normalized(name: string): string {
 function findSizeOrEncodingProblem(bytes: Uint8Array): EnvFileFinding | null {
   const createFinding = (line: number, text: string): EnvFileFinding => ({ line, name: null, text });
   if (bytes.length > MAX_FILE_BYTES)
-    return createFinding(1, `the file is larger than ${MAX_FILE_BYTES} bytes`);
+    return createFinding(
+      1,
+      `the file is larger than ${MAX_FILE_BYTES} bytes; check that it is the right settings file`,
+    );
   if (isUtf16(bytes)) return createFinding(1, 'the file is UTF-16; save it as UTF-8');
   if (isUtf8(bytes)) return null;
 
   // The decoder replaces invalid bytes with U+FFFD, which shows the first line that has any.
   const lineTexts = new TextDecoder().decode(bytes).split('\n');
   const invalidLineIndex = lineTexts.findIndex((lineText) => lineText.includes('\ufffd'));
-  return createFinding(invalidLineIndex + 1, 'is not UTF-8');
+  return createFinding(invalidLineIndex + 1, 'is not UTF-8; save the file as UTF-8');
 }
 
 /**

@@ -26,7 +26,9 @@ const PARTIAL_TWO_KEYS_PATTERNS = [
  * The warning about a key file that seems to be truncated. It is not a problem, because such a file is still a valid
  * secret. A running node, however, refuses to switch to that key.
  */
-export const LOOKS_CUT_OFF = 'looks cut off: it has fewer than 64 hex digits, and no line break after them';
+export const LOOKS_CUT_OFF =
+  'looks cut off: it has fewer than 64 hex digits, and no line break ' +
+  'after them; check that the whole key was copied';
 
 /**
  * Splits the content of a key file into its one or two secrets.

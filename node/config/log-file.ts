@@ -76,7 +76,7 @@ function isSpecialFile(path: string): boolean {
 }
 
 function describeWriteError(path: string, error: unknown): string {
-  return `${clip(path)} cannot be written (${codeOf(error)})`;
+  return `${clip(path)} cannot be written (${codeOf(error)}); choose a file that the node has permission to write`;
 }
 
 function createSystemError(code: string): Error {

@@ -66,7 +66,7 @@ export function readProxies(
 
     const message = 'must be the URL of a proxy, http:// or https://, without a path, with % written as %25';
     if (isUsed) reportProblem(name, message);
-    else reportWarning(name, message + '; no peer is asked through it');
+    else reportWarning(name, message + '; the value is ignored, because no peer needs this proxy');
     return null;
   };
   const http = readProxyUrl('HTTP_PROXY', hasHttpPeers);
@@ -82,7 +82,10 @@ export function readProxies(
 function parseNoProxyList(value: string, reportMistake: Complain): readonly string[] {
   const entries = value.split(/[\s,]+/).filter((entry) => entry !== '');
   if (entries.length > MAX_NO_PROXY_ENTRIES)
-    reportMistake('NO_PROXY', `has ${entries.length} entries, at most ${MAX_NO_PROXY_ENTRIES}`);
+    reportMistake(
+      'NO_PROXY',
+      `has ${entries.length} entries, but at most ${MAX_NO_PROXY_ENTRIES} are allowed`,
+    );
 
   const validEntries = new Set<string>();
   const invalidEntries: string[] = [];
@@ -96,7 +99,7 @@ function parseNoProxyList(value: string, reportMistake: Complain): readonly stri
     const examples = shownItems(invalidEntries, value);
     reportMistake(
       'NO_PROXY',
-      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${examples})`,
+      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or spaces (not ${examples})`,
     );
   }
   return [...validEntries];

@@ -39,7 +39,7 @@ export interface SecretContext {
 
 export const SECRET_BYTES_MIN = 16;
 export const SECRET_BYTES_MAX = 1024;
-const GENERATION_ADVICE = '`openssl rand -hex 32` makes a good one';
+const GENERATION_ADVICE = 'generate a strong secret with `openssl rand -hex 32`';
 
 /** The length of a 32-byte cluster key in hex digits. */
 const HEX_KEY_LENGTH = 64;
@@ -68,7 +68,7 @@ export function readSecret(name: SecretName, context: SecretContext): Secret | n
     return null;
   }
   if (value !== undefined && path !== undefined) {
-    context.complain(name, `is set, but ${fileVariable} is set too; choose one`);
+    context.complain(name, `is set, but ${fileVariable} is set too; unset one of the two variables`);
     return null;
   }
 
@@ -129,16 +129,20 @@ export function checkPermissions(
     case 'readable':
       context.warn(
         source,
-        `every user of this machine can read ${file} (mode ${mode}); chmod 600 keeps it secret`,
+        `every user of this machine can read ${file} (mode ${mode}); restrict it to its owner with chmod 600`,
       );
       return true;
     case 'unprotected':
-      context.warn(source, `the file system of ${file} has no permissions, so others may read and change it`);
+      context.warn(
+        source,
+        `the file system of ${file} has no permissions, so other users may read and ` +
+          'change the file; move it to a file system with permissions',
+      );
       return true;
     case 'writable':
       context.complain(
         source,
-        `others can change ${file} (mode ${mode}); restrict it to its owner: chmod 600`,
+        `other users can change ${file} (mode ${mode}); restrict it to its owner with chmod 600`,
       );
       return false;
   }
@@ -150,7 +154,8 @@ function validateSecret(source: string, bytes: Uint8Array, context: SecretContex
   if (!isFromFile && Buffer.from(bytes).includes(REPLACEMENT_CHARACTER)) {
     context.complain(
       source,
-      'has bytes that are not UTF-8, which a variable cannot carry; put it into a file',
+      'has bytes that are not UTF-8, which an environment variable cannot carry; put ' +
+        `the secret into a file, and set ${source}_FILE instead`,
     );
     return null;
   }
@@ -166,8 +171,8 @@ function validateSecret(source: string, bytes: Uint8Array, context: SecretContex
   if (isClusterKeyVariable(source) && isLikeTwoKeys(bytes)) {
     context.complain(
       source,
-      'must be one key alone, without `use` or `accept`. Only the file of AETHEL_CLUSTER_KEY_FILE may have two: ' +
-        'the line `use KEY`, then the line `accept KEY`, each with 64 hex digits',
+      'must be one key alone, without `use` or `accept`. Only the file in AETHEL_CLUSTER_KEY_FILE may have two ' +
+        'keys: the line `use KEY`, then the line `accept KEY`, each with 64 hex digits',
     );
     return null;
   }

@@ -26,7 +26,9 @@ const TEST_SETTINGS: Readonly<Record<keyof TestConfig, TestSetting>> = {
   limitsSeed: {
     name: 'AETHEL_TEST_LIMITS_SEED',
     isOn: ({ limitsSeed }) => limitsSeed !== null,
-    risk: 'a member that is silent for a minute may stop counting, so one node can confirm w=majority alone',
+    risk:
+      'a member that is offline for a minute may no longer count towards a majority, ' +
+      'so one node alone can acknowledge a w=majority write',
     overrides: ['AETHEL_MEMBER_ABSENCE_MS'],
   },
   failpoints: {
@@ -50,7 +52,7 @@ export function checkTestSettings(
   reportWarning: Complain,
 ): void {
   for (const { name, risk, overrides } of findTestSettings(testConfig)) {
-    reportWarning(name, `is for tests only: ${risk}`);
+    reportWarning(name, `is for tests only: ${risk}. Unset it in production`);
 
     const conflictingNames = overrides.filter((otherName) => env[otherName] !== undefined);
     for (const otherName of conflictingNames)

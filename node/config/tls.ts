@@ -103,7 +103,7 @@ export function notValid(certificates: readonly Validity[], nowMs = Date.now()):
   if (certificate === undefined) return undefined;
 
   const isNotValidYet = nowMs < certificate.fromMs;
-  const reason = isNotValidYet ? 'is not valid before' : 'has expired on';
+  const reason = isNotValidYet ? 'is not valid before' : 'expired on';
   const date = new Date(isNotValidYet ? certificate.fromMs : certificate.untilMs);
   return `the TLS certificate ${certificate.subject} ${reason} ${date.toISOString()}`;
 }
@@ -118,7 +118,11 @@ function getTlsPath(kind: string, context: SecretContext): string | null {
 function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: SecretContext): void {
   const [nodeCertificate] = cert.parsed;
   if (nodeCertificate?.checkPrivateKey(key.parsed) === false) {
-    context.complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
+    context.complain(
+      'AETHEL_TLS_KEY_FILE',
+      'is not the key of the certificate in AETHEL_TLS_CERT_FILE; use a ' +
+        'certificate and a private key that belong together',
+    );
     return;
   }
 
@@ -129,7 +133,8 @@ function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: S
 /** Returns the reason why a server cannot use this certificate and key, or null if it can. */
 function findTlsIncompatibility(cert: CertificateFile, key: PemFile<KeyObject>): string | null {
   const keyType = key.parsed.asymmetricKeyDetails?.namedCurve ?? key.parsed.asymmetricKeyType ?? 'unknown';
-  if (!SUPPORTED_KEY_TYPE_PATTERN.test(keyType)) return `its key is of the type ${keyType}`;
+  if (!SUPPORTED_KEY_TYPE_PATTERN.test(keyType))
+    return `its key is of the type ${keyType}; use an RSA, ECDSA P-256 or Ed25519 key`;
 
   try {
     // The module is loaded only here, because most nodes do not use TLS.
@@ -205,7 +210,11 @@ function readPemFile<T>(
     return { settingName, bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
     const expectedContent = isPrivateKey ? 'private key' : 'certificate';
-    context.complain(settingName, `${clip(path)} is not a ${expectedContent} in PEM, or is cut off`);
+    context.complain(
+      settingName,
+      `${clip(path)} is not a ${expectedContent} in PEM format, or is cut off; ` +
+        'check that the file is the right one and is complete',
+    );
     return null;
   }
 }

@@ -51,8 +51,8 @@ const TokenFile = z.strictObject({
   tokens: z
     .array(TokenEntry)
     .max(MAX_TOKENS)
-    .refine((entries) => areDistinct(entries.map((entry) => entry.id)), 'has an id twice')
-    .refine((entries) => areDistinct(entries.map((entry) => entry.name)), 'has a name twice'),
+    .refine((entries) => areDistinct(entries.map((entry) => entry.id)), 'two tokens have the same id')
+    .refine((entries) => areDistinct(entries.map((entry) => entry.name)), 'two tokens have the same name'),
 });
 
 /** Returns the entries of a token file, or a string that describes the first thing that is wrong with the file. */
@@ -61,7 +61,7 @@ export function parseTokenFile(text: string): readonly TokenEntry[] | string {
   try {
     json = JSON.parse(text);
   } catch {
-    return 'is not JSON';
+    return 'the file is not JSON';
   }
 
   const result = TokenFile.safeParse(json);
@@ -90,7 +90,7 @@ export function readTokens(
     text = Buffer.from(files.read(path)).toString('utf8');
     exposure = files.exposure(path);
   } catch (error) {
-    const hint = codeOf(error) === 'ENOENT' ? '; `token add` creates it' : '';
+    const hint = codeOf(error) === 'ENOENT' ? '; create the file with `aethel token add`' : '';
     context.complain(SETTING_NAME, `${unreadable(error)}${hint}`);
     return null;
   }

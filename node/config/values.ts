@@ -70,7 +70,7 @@ export function list(parseItem: (item: string) => string | null, requirement: st
     .transform((value, context) => {
       const items = value.split(/[\s,]+/).filter((item) => item !== '');
       if (items.length > MAX_LIST_ITEMS) {
-        const message = `has ${items.length} entries, at most ${MAX_LIST_ITEMS}`;
+        const message = `has ${items.length} entries, but at most ${MAX_LIST_ITEMS} are allowed`;
         context.issues.push({ code: 'custom', message, input: value });
         return z.NEVER;
       }
@@ -260,5 +260,8 @@ export function shownItems(invalidItems: readonly string[], listText: string): s
  * Describes why a secret's file cannot be read. The path is left out, as users sometimes put the secret itself there.
  */
 export function unreadable(error: unknown): string {
-  return `the file cannot be read (${codeOf(error)}); its path is not shown, in case it is the secret itself`;
+  return (
+    `the file cannot be read (${codeOf(error)}); check its path and permissions ` +
+    '(the path is not shown, in case it is the secret itself)'
+  );
 }

@@ -54,14 +54,16 @@ export const Variables = z.object({
     .describe('The name of the node in its log and status. The default is the host name.'),
   AETHEL_HTTP_HOST: parsed(hostOf, 'must be an IP address or a host name')
     .default('127.0.0.1')
-    .describe('Where the node listens for HTTP. The container image sets 0.0.0.0.'),
+    .describe('The address on which the node listens for HTTP. The container image sets 0.0.0.0.'),
   AETHEL_HTTP_PORT: integer(0, 65_535)
     .default(8000)
-    .describe('The port for clients and for the HTTP lung. 0 takes any free port.'),
-  AETHEL_P2P_ENABLED: flag().default(true).describe('Without P2P, the node uses only HTTP.'),
+    .describe('The port for clients and for replication over HTTP. 0 selects any free port.'),
+  AETHEL_P2P_ENABLED: flag()
+    .default(true)
+    .describe('Whether the node replicates over P2P. If false, the node uses only HTTP.'),
   AETHEL_P2P_LISTEN: list(listenAddressOf, 'must be multiaddrs like /ip4/0.0.0.0/tcp/9000')
     .default(['/ip4/0.0.0.0/tcp/9000'])
-    .describe('Where the node listens for P2P.'),
+    .describe('The addresses on which the node listens for P2P.'),
   AETHEL_P2P_TOPIC: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
     .default(DEFAULT_TOPIC)
     .describe('The gossip topic. Nodes with different topics exchange no data, not even over HTTP.'),
@@ -73,51 +75,65 @@ export const Variables = z.object({
     'must be multiaddrs like /ip4/192.0.2.1/tcp/9000/p2p/12D3KooW… or /dns4/node/tcp/9000',
   )
     .default([])
-    .describe('The P2P addresses of other members. One is enough.'),
+    .describe('The P2P addresses of other members. One reachable member is enough to find the rest.'),
   /** Without bundling, libp2p starts in 0.7 to 1.3 s on the reference machine. The default allows for a busy one. */
   AETHEL_P2P_START_TIMEOUT_MS: integer(100, 120_000)
     .default(5000)
-    .describe('If P2P takes longer to start, the node works with HTTP alone and keeps trying.'),
+    .describe(
+      'How long the node waits for P2P to start. After that, the node ' +
+        'uses only HTTP and keeps trying to start P2P.',
+    ),
   AETHEL_LATTICE_NODES: list(baseUrlOf, 'must be URLs like http://192.0.2.1:8000, without a path')
     .default([])
-    .describe('The URLs of other members. One is enough.'),
+    .describe('The URLs of other members. One reachable member is enough to find the rest.'),
   AETHEL_DISCOVERY_DNS: parsed(dnsNameOf, 'must be a host name')
     .optional()
-    .describe('A name that resolves to the members. They must use the same two ports as this node.'),
+    .describe(
+      'A DNS name that resolves to the members. They must use the same HTTP and P2P ports as this node.',
+    ),
   AETHEL_STATE_DIR: createPathSchema()
     .default('./.aethel/state')
-    .describe('The directory for identity and data. Its file system must support file locks.'),
+    .describe(
+      'The directory for the identity key and the data of the node. Its file system must support file locks.',
+    ),
   AETHEL_STATE_SLOTS: createPathSchema()
     .optional()
-    .describe('Replaces `AETHEL_STATE_DIR` for replicas that share a directory. Each locks one slot in it.'),
+    .describe(
+      'Replaces `AETHEL_STATE_DIR` for replicas that share a directory. Each ' +
+        'replica locks one subdirectory, called a slot.',
+    ),
   AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14)
     .optional()
     .describe(
-      'The memory that records may take. Each takes about 234 bytes plus its value; values above about 550 ' +
-        'bytes stay on disk. The default is (`AETHEL_MEMORY_MAX` − 256 MiB) / 2, and at least 16 MiB.',
+      'The maximum memory for records, in bytes. Each record takes about 234 bytes plus its value; values above ' +
+        'about 550 bytes stay on disk. The default is (`AETHEL_MEMORY_MAX` − 256 MiB) / 2, and at least 16 MiB.',
     ),
   AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15)
     .optional()
-    .describe('The disk space that records may take. By default, only the disk limits it.'),
+    .describe(
+      'The maximum disk space for records, in bytes. By default, the only limit is the size of the disk.',
+    ),
   AETHEL_MEMORY_MAX: integer(134_217_728, 10 ** 14)
     .optional()
     .describe(
       'The bytes of memory from which the node derives its limits and caches. The memory of the machine or ' +
-        'container is both the default and the most that has an effect.',
+        'container is both the default and the largest value that has an effect.',
     ),
   AETHEL_API_INSECURE: flag()
     .default(false)
     .describe(
-      'Lets every client write if no token is configured. Otherwise only clients on the loopback may; the host ' +
-        'of a container is not among them.',
+      'Lets every client write if no token is configured. Otherwise only clients on the loopback interface may ' +
+        'write, which excludes the host of a container.',
     ),
   AETHEL_API_TOKENS_FILE: createPathSchema()
     .optional()
-    .describe('Tokens with roles, as `aethel token add` writes them.'),
+    .describe('A file of API tokens and their roles, as written by `aethel token add`.'),
   AETHEL_TLS_CERT_FILE: createPathSchema()
     .optional()
     .describe('A PEM certificate chain. With it, clients use HTTPS on the HTTP port.'),
-  AETHEL_TLS_KEY_FILE: createPathSchema().optional().describe('The PEM private key of that certificate.'),
+  AETHEL_TLS_KEY_FILE: createPathSchema()
+    .optional()
+    .describe('The PEM private key of the certificate in `AETHEL_TLS_CERT_FILE`.'),
   AETHEL_TLS_CLIENT_CA_FILE: createPathSchema()
     .optional()
     .describe('If set, TLS clients need a certificate that this authority signed.'),
@@ -126,7 +142,9 @@ export const Variables = z.object({
     .describe('For commands with `--at https://…`: the authority that signed the certificate of the node.'),
   AETHEL_CLI_CERT_FILE: createPathSchema()
     .optional()
-    .describe('For the same commands: a client certificate and its key, as `aethel tls client` prints them.'),
+    .describe(
+      'For commands with `--at https://…`: a client certificate and its key, as `aethel tls client` prints them.',
+    ),
   AETHEL_API_READS: choice(['open', 'token'])
     .optional()
     .describe(
@@ -139,19 +157,24 @@ export const Variables = z.object({
   AETHEL_HTTP_NAMES: list((name) => (name === '*' ? name : hostOf(name)), 'must be host names, or *')
     .default([])
     .describe(
-      'Allowed `Host` headers, against DNS rebinding: a read without a token gets 421 under any other name. IP ' +
-        'addresses, names without a dot and private names (`.internal`, `.local`, `.svc`) are always allowed.',
+      'The allowed `Host` headers, as a protection against DNS rebinding. A read without a token gets status ' +
+        '421 for any other name. IP addresses, names without a dot and private names (`.internal`, `.local`, ' +
+        '`.svc`) are always allowed.',
     ),
   /** The maximum is 4,096, because each stream is an open request, and a node accepts at most that many. */
   AETHEL_WATCHERS_MAX: integer(1, 4_096)
     .default(STREAM_DEFAULTS.watchersMax)
     .describe(
-      'The clients of `/api/lattice/watch`. One address gets half of them, and an eighth is kept for operators. ' +
-        'Each may take 80 KiB of memory. See [Limits on clients](client-limits.md).',
+      'The maximum number of clients of `/api/lattice/watch`. One address may use half of this limit, and an ' +
+        'eighth is reserved for operators. Each client may take 80 KiB of memory. See [Limits on ' +
+        'clients](client-limits.md).',
     ),
   AETHEL_EVENT_STREAMS_MAX: integer(1, 1_024)
     .default(STREAM_DEFAULTS.eventStreamsMax)
-    .describe('The clients of `/api/lattice/events`, shared in the same way. Each may take 1 MiB of memory.'),
+    .describe(
+      'The maximum number of clients of `/api/lattice/events`, divided in the same way as ' +
+        '`AETHEL_WATCHERS_MAX`. Each client may take 1 MiB of memory.',
+    ),
   /**
    * With the defaults (a heartbeat every 250 ms, and suspicion after 1,000 ms), a link that silently drops all packets
    * was measured to be noticed within 1.01 to 1.05 s, without false alarms.
@@ -162,37 +185,41 @@ export const Variables = z.object({
   AETHEL_SUSPICION_MS: integer(50, 600_000)
     .default(1000)
     .describe(
-      'A P2P link that is silent for this long counts as dead. Raising it delays the change to HTTP.',
+      'A P2P link that is silent for this long counts as dead. A higher value delays the failover to HTTP.',
     ),
   AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000)
     .default(10_000)
-    .describe('How often two peers compare roots over HTTP while gossip works between them.'),
+    .describe('How often two peers compare Merkle roots over HTTP while gossip works between them.'),
   /** The minimum is ten seconds, because a shorter silence could be just a restart. */
   AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999)
     .default(604_800_000)
     .describe(
-      'A member that is silent for this long stops counting for `w=`. It must exceed the longest partition that ' +
-        'you expect: after it, both sides accept `w=majority`.',
+      'A member that is offline for this long no longer counts towards write quorums (`w=`). The value must ' +
+        'exceed the longest partition that you expect: after this time, both sides of a partition accept ' +
+        '`w=majority`.',
     ),
   AETHEL_OPERATOR_KEY: parsed(
     (name) => (isNodeId(name) ? name : null),
-    'must be a peer id, as `operator init` prints it',
+    'must be a peer id, as printed by `aethel operator init`',
   )
     .optional()
-    .describe('If set, only nodes that this operator admits are members. It must be the same on all nodes.'),
+    .describe(
+      'The public key of the operator. If set, only nodes that this operator admits ' +
+        'are members. The value must be the same on all nodes.',
+    ),
   /** The maximum is the number of members that a node's store remembers (see protocol/contact/options.ts). */
   AETHEL_MEMBERS_MAX: integer(1, 4_096)
     .default(4_096)
     .describe(
-      'The size of the member list, unreachable members included. Further nodes replicate, but do not count for ' +
-        '`w=`. It does not apply with an operator.',
+      'The maximum size of the member list, unreachable members included. Further nodes replicate, but do not ' +
+        'count for `w=`. The limit does not apply if `AETHEL_OPERATOR_KEY` is set.',
     ),
   /** The minimum is 9, because up to that size all members monitor each other anyway (see protocol/contact/view.ts). */
   AETHEL_FULL_MESH_MAX: integer(9, 4_096)
     .default(16)
     .describe(
-      'Up to this many members, every node links with every other; above it, with about six. It must be the ' +
-        'same on all nodes.',
+      'Up to this many members, every node connects to every other node. In a larger cluster, each node ' +
+        'connects to about six. The value must be the same on all nodes.',
     ),
   AETHEL_ZONE: text(
     ZONE_NAME,
@@ -205,30 +232,37 @@ export const Variables = z.object({
     .describe('The least severe level that is logged.'),
   AETHEL_LOG_FORMAT: choice(['pretty', 'json'])
     .default('pretty')
-    .describe('Lines for people, or one JSON object per line.'),
+    .describe('The format of the log: human-readable lines, or one JSON object per line.'),
   AETHEL_LOG_FILE: createPathSchema()
     .optional()
-    .describe('A file that gets the log in addition to standard output. Each node needs its own.'),
+    .describe(
+      'A file to which the log is written in addition to standard output. Each node needs its own file.',
+    ),
   /** The default is 100 MiB, as in etcd. */
   AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER)
     .default(104_857_600)
-    .describe('At this size, the log file replaces `NAME.old`. 0 leaves rotation to another program.'),
+    .describe(
+      'At this size, the log file is renamed to `NAME.old`, replacing the ' +
+        'previous one. 0 leaves rotation to another program.',
+    ),
   AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path')
     .optional()
     .describe('An OpenTelemetry collector that receives traces over OTLP/HTTP.'),
   AETHEL_TRACES_PERCENT: integer(0, 100)
     .default(1)
-    .describe('The share of writes that are traced. Use the same value on all nodes.'),
+    .describe('The percentage of writes that are traced. Use the same value on all nodes.'),
   AETHEL_TEST_LIMITS_SEED: integer(0, 0xffff_ffff)
     .optional()
     .describe(
-      'For tests only. The node draws small pages, queues and timers from this seed, and a member that is silent ' +
-        'for a minute may stop counting. It must be the same on all nodes, and excludes `AETHEL_MEMBER_ABSENCE_MS`.',
+      'For tests only. The node generates small page sizes, queue limits and timeouts from this seed, and a ' +
+        'member that is offline for a minute may no longer count for `w=`. The seed must be the same on all ' +
+        'nodes, and cannot be combined with `AETHEL_MEMBER_ABSENCE_MS`.',
     ),
   AETHEL_TEST_FAILPOINTS: flag()
     .default(false)
     .describe(
-      'For tests only. At its start, the node arms the next line of `failpoints` in its state directory.',
+      'For tests only. At each start, the node activates the delays or crashes on the ' +
+        'next line of the file `failpoints` in its state directory.',
     ),
 });
 
@@ -238,7 +272,7 @@ export const OTHER_VARIABLES: Readonly<
 > = {
   AETHEL_CLUSTER_KEY: 'Required. The secret that all members share; `aethel keygen` creates one.',
   AETHEL_CLUSTER_KEY_ACCEPTED: 'A second key that members may use while the cluster key changes.',
-  AETHEL_API_TOKEN: 'A bearer token that allows everything.',
+  AETHEL_API_TOKEN: 'A bearer token with full access to the API.',
   AETHEL_ENV_FILE: 'The file to read instead of `.env`. Set it in the environment.',
   HTTP_PROXY: 'The proxy for peers with `http://` URLs. It may contain `user:password@`.',
   HTTPS_PROXY: 'The proxy that tunnels to peers with `https://` URLs.',

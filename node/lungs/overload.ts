@@ -1,105 +1,146 @@
 /**
- * How the lungs apply the node's local health multiplier (protocol/local-health.ts), and how they spare a slow peer.
+ * Helps the lungs (the node's two transports, libp2p and HTTP) cope with overload, both of this node and of its peers.
  *
- * Without this, twenty nodes on two processors never connect: each dials all others and gives up before the answers
- * come.
+ * The node measures its own load as a "local health multiplier", from 1 (healthy) to 9 (see protocol/local-health.ts).
+ * The functions in this file use the multiplier to lengthen timeouts and to reduce concurrency. Without them, twenty
+ * nodes on two processors never connect, because each node dials all others and times out before the responses arrive.
  */
 import type { Clock } from '../ports.ts';
 import { OVERLOADED } from '../protocol/local-health.ts';
 
-/** Returns the local health multiplier of this moment, 1 to 9. */
+/** Returns the current local health multiplier, from 1 to 9. */
 export type Health = () => number;
 
-const SCALED_MS_MAX = 15_000;
-/** For each point of the multiplier. A guess: enough for several handshakes. */
-const HEAD_START_MS = 2_500;
-/** Eight random links per node keep a graph connected. */
-const LINKS_ENOUGH = 8;
-/** Raising it sends a slow peer fewer connections, and delays the heal behind a proxy that accepts and then hangs. */
-const BACKOFF_MS_MAX = 8_000;
+const MAX_SCALED_DURATION_MS = 15_000;
 
-/** Lengthens a timeout or a pause, up to 15 s. */
-export function scaledMs(ms: number, multiplier: number): number {
-  return Math.max(ms, Math.min(ms * multiplier, SCALED_MS_MAX));
+/** The head start for each point of the multiplier above 1. The value is an estimate that covers several handshakes. */
+const HEAD_START_PER_POINT_MS = 2_500;
+
+/** A cluster stays connected if each node has this many links to random other nodes. */
+const SUFFICIENT_LINK_COUNT = 8;
+
+/**
+ * The upper limit of `computeBackoffMs`. A higher value opens fewer connections to a slow peer, but delays the recovery
+ * if a proxy accepts connections and then hangs.
+ */
+const MAX_BACKOFF_MS = 8_000;
+
+/** Multiplies a timeout or a pause by the multiplier, up to 15 s. A duration that is already longer stays unchanged. */
+export function scaledMs(durationMs: number, multiplier: number): number {
+  const scaledDurationMs = Math.min(durationMs * multiplier, MAX_SCALED_DURATION_MS);
+  return Math.max(durationMs, scaledDurationMs);
 }
 
-/** @param max the number for a healthy node */
-export function atOnce(max: number, multiplier: number): number {
-  return Math.max(1, Math.round(max / multiplier));
-}
-
-/** Head start of one node of a pair (dial-order.ts), in ms. */
-export function headStartMs(multiplier: number): number {
-  return multiplier < OVERLOADED ? 0 : HEAD_START_MS * (multiplier - 1);
+/** Divides the concurrency limit of a healthy node by the multiplier. The result is at least 1. */
+export function atOnce(healthyLimit: number, multiplier: number): number {
+  return Math.max(1, Math.round(healthyLimit / multiplier));
 }
 
 /**
- * Limit on concurrent dials to addresses where no member has answered yet. When each node has eight links to random
- * others, the graph is connected and gossip reaches everybody. The remaining dials can wait until the machine has time
- * for them. Endpoints of earlier links are dialled as usual.
- *
- * @param links number of links that are up
+ * Returns how long an overloaded node waits for a peer to dial first, so that the two do not dial each other at the
+ * same time. p2p/peers/dial-order.ts decides which node of a pair waits.
  */
-export function untriedAtOnce(max: number, links: number, multiplier: number): number {
-  if (links < LINKS_ENOUGH) return max;
+export function headStartMs(multiplier: number): number {
+  if (multiplier < OVERLOADED) return 0;
+  return HEAD_START_PER_POINT_MS * (multiplier - 1);
+}
+
+/**
+ * Returns the limit on concurrent dials to addresses at which no member of the cluster has responded yet. The limit
+ * does not apply to the addresses of earlier links.
+ *
+ * Once every node has enough links, broadcast messages reach the whole cluster. The remaining dials can then wait until
+ * the machine has time for them.
+ *
+ * @param maxDials The limit for a node that still needs more links.
+ * @param linkCount The number of links that are up.
+ */
+export function untriedAtOnce(maxDials: number, linkCount: number, multiplier: number): number {
+  if (linkCount < SUFFICIENT_LINK_COUNT) return maxDials;
   return multiplier < OVERLOADED ? 1 : 0;
 }
 
 /**
- * How long to wait next for a peer whose machine accepted the connection, and whose process took this long or did not
- * answer in this time. Node accepts one connection in each turn of its event loop (libuv/libuv#3696). So each
- * connection that is given up and dialled again delays the clients of a slow node by a turn.
+ * Returns how long the next attempt should wait for a slow peer, meaning a peer whose machine accepts connections but
+ * whose process responds late.
+ *
+ * Waiting longer is better than reconnecting. Node.js accepts only one connection in each turn of its event loop
+ * (libuv/libuv#3696), so each abandoned connection delays the clients of the slow peer by one turn.
+ *
+ * @param previousWaitMs How long the previous attempt waited until it got a response or timed out.
  */
-export function backedOffMs(waitedMs: number): number {
-  return Math.min(2 * waitedMs, BACKOFF_MS_MAX);
+export function backedOffMs(previousWaitMs: number): number {
+  return Math.min(2 * previousWaitMs, MAX_BACKOFF_MS);
 }
 
 /**
- * Calls `tooLate` after a timeout that follows the multiplier, because an answer may have arrived unread.
+ * Calls `onTimeout` after a timeout that is extended for as long as this node is overloaded. An overloaded node may
+ * already have received the response without having had time to read it.
  *
- * @returns a function that cancels
+ * @param timeoutMs The timeout for a healthy node.
+ * @returns A function that cancels the timeout.
  */
 export function afterScaledTimeout(
   clock: Clock,
-  ms: number,
-  health: Health,
-  tooLate: () => void,
+  timeoutMs: number,
+  getHealthMultiplier: Health,
+  onTimeout: () => void,
 ): () => void {
-  const startedAt = clock.monotonicMs();
-  let cancel = (): void => undefined;
-  const wait = (leftMs: number): void => {
-    cancel = clock.after(leftMs, () => {
-      const stillMs = startedAt + scaledMs(ms, health()) - clock.monotonicMs();
-      if (stillMs > 0) wait(Math.min(stillMs, ms));
-      else tooLate();
+  const startedAtMs = clock.monotonicMs();
+  let cancelCurrentTimer = (): void => undefined;
+
+  const scheduleCheck = (delayMs: number): void => {
+    cancelCurrentTimer = clock.after(delayMs, () => {
+      const deadlineMs = startedAtMs + scaledMs(timeoutMs, getHealthMultiplier());
+      const remainingMs = deadlineMs - clock.monotonicMs();
+      // The multiplier may fall again, so the next check is at most one unscaled timeout away.
+      if (remainingMs > 0) scheduleCheck(Math.min(remainingMs, timeoutMs));
+      else onTimeout();
     });
   };
-  wait(ms);
-  return () => cancel();
+
+  scheduleCheck(timeoutMs);
+  return () => cancelCurrentTimer();
 }
 
-/** Runs tasks in order of arrival, a limited number at a time. The limit may change while tasks wait. */
+/** Runs a limited number of tasks at a time, in the order of their arrival. The limit may change while tasks wait. */
 export class ConcurrencyLimit {
-  readonly #atOnce: () => number;
-  readonly #waiting: (() => void)[] = [];
-  #underWay = 0;
+  readonly #getLimit: () => number;
+  /** Holds one function for each waiting task. Calling the function lets the task start. */
+  readonly #waitingTasks: (() => void)[] = [];
+  #runningCount = 0;
 
-  /** @param atOnce at least 1 */
-  constructor(atOnce: () => number) {
-    this.#atOnce = atOnce;
+  /**
+   * Creates a limiter without tasks.
+   *
+   * @param getLimit Returns the number of tasks that may run at the same time, which must be at least 1.
+   */
+  constructor(getLimit: () => number) {
+    this.#getLimit = getLimit;
   }
 
+  /** Runs the task as soon as the limit allows, and returns its result. */
   async run<T>(task: () => Promise<T>): Promise<T> {
-    if (this.#underWay >= this.#atOnce()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#underWay += 1;
+    if (this.#runningCount >= this.#getLimit()) {
+      // `#startWaitingTasks` counts this task as running before it ends the wait.
+      await new Promise<void>((resolve) => this.#waitingTasks.push(resolve));
+    } else {
+      this.#runningCount += 1;
+    }
+
     try {
       return await task();
     } finally {
-      this.#underWay -= 1;
-      while (this.#waiting.length > 0 && this.#underWay < this.#atOnce()) {
-        this.#underWay += 1;
-        this.#waiting.shift()?.();
-      }
+      this.#runningCount -= 1;
+      this.#startWaitingTasks();
+    }
+  }
+
+  #startWaitingTasks(): void {
+    while (this.#waitingTasks.length > 0 && this.#runningCount < this.#getLimit()) {
+      this.#runningCount += 1;
+      const startTask = this.#waitingTasks.shift();
+      startTask?.();
     }
   }
 }

@@ -55,7 +55,7 @@ describe('a member that leaves connections waiting gets fewer than 20 in a minut
     });
     const keepCalling = async (pauseMs: number): Promise<void> => {
       while (clock.monotonicMs() < 60_000) {
-        await client.call(endpoint, getOf('poll', '', STATE_PATH, '', 1_000));
+        await client.call(endpoint, getOf({ kind: 'poll', to: '', target: STATE_PATH, timeoutMs: 1_000 }));
         await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
       }
     };

@@ -1,38 +1,65 @@
 /**
- * Logs configured addresses that do not answer: once after 15 s of failures, and once when they answer again. So the
- * log shows a member that moved or a misspelt name.
+ * Logs the configured peer addresses that do not respond, so that an operator notices a misspelt host name or a node
+ * that has moved. An address is logged once after it has failed for 15 s, and once more when it responds again. Both of
+ * the node's transports, libp2p and HTTP, use this class.
  */
 import type { Clock, Logger } from '../ports.ts';
 
-/** Members that start together come up faster than this. */
+/** Nodes that are started together come up within this time, so a normal start causes no warning. */
 const WARN_AFTER_MS = 15_000;
 
-/** Pass it configured addresses only: it keeps an entry for each one that fails. */
-export class UnreachableLog {
-  readonly #modules: { readonly clock: Clock; readonly logger: Logger };
-  readonly #tag: string;
-  readonly #failing = new Map<string, { readonly since: number; isLogged: boolean }>();
+interface UnreachableLogDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
 
-  constructor(modules: { readonly clock: Clock; readonly logger: Logger }, tag: string) {
-    this.#modules = modules;
-    this.#tag = tag;
+/** A period in which every attempt to reach an address has failed. */
+interface Outage {
+  /** The monotonic time of the first failure. */
+  readonly startedAtMs: number;
+  isLogged: boolean;
+}
+
+/** Tracks failing addresses. Report only configured addresses, because the number of tracked addresses is unlimited. */
+export class UnreachableLog {
+  readonly #dependencies: UnreachableLogDependencies;
+  /** The name of the component, which is printed in front of each log message. */
+  readonly #logTag: string;
+  readonly #outagesByAddress = new Map<string, Outage>();
+
+  constructor(dependencies: UnreachableLogDependencies, logTag: string) {
+    this.#dependencies = dependencies;
+    this.#logTag = logTag;
   }
 
   failed(address: string, reason: string): void {
-    const now = this.#modules.clock.monotonicMs();
-    const known = this.#failing.get(address);
-    if (known === undefined) this.#failing.set(address, { since: now, isLogged: false });
-    else if (!known.isLogged && now - known.since >= WARN_AFTER_MS) {
-      known.isLogged = true;
-      const fields = { tag: this.#tag, address, reason };
-      this.#modules.logger.warn('no answer from a configured address', fields);
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    const outage = this.#outagesByAddress.get(address);
+    if (outage === undefined) {
+      this.#outagesByAddress.set(address, { startedAtMs: nowMs, isLogged: false });
+      return;
     }
+
+    const isWarningDue = !outage.isLogged && nowMs - outage.startedAtMs >= WARN_AFTER_MS;
+    if (!isWarningDue) return;
+
+    outage.isLogged = true;
+    const fields = { tag: this.#logTag, address, reason };
+    this.#dependencies.logger.warn(
+      'no response from a configured peer address; check the address, the firewall, and that the peer is running',
+      fields,
+    );
   }
 
   answered(address: string): void {
-    const known = this.#failing.get(address);
-    this.#failing.delete(address);
-    if (known?.isLogged === true)
-      this.#modules.logger.info('a configured address answers again', { tag: this.#tag, address });
+    const outage = this.#outagesByAddress.get(address);
+    this.#outagesByAddress.delete(address);
+
+    if (outage?.isLogged === true) {
+      this.#dependencies.logger.info('a configured peer address responds again', {
+        tag: this.#logTag,
+        address,
+      });
+    }
   }
 }

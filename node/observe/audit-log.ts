@@ -122,7 +122,9 @@ export class AuditLog {
       const continuesPublishedLine = findChainEnd(this.#file, publishedHash, identity) === this.#lastHash;
       if (continuesPublishedLine) ends(this.#lastHash);
     } catch (error) {
-      logger.error('the audit log cannot be read', { reason: String(error) });
+      logger.error('the audit log cannot be read; check the file and its permissions', {
+        reason: String(error),
+      });
     }
   }
 
@@ -150,7 +152,11 @@ export class AuditLog {
       this.#dependencies.ends(hashOf(line));
     } catch (error) {
       this.#failure = String(error);
-      this.#dependencies.logger.error('the audit log cannot be written', { reason: String(error), line });
+      this.#dependencies.logger.error(
+        'the audit log cannot be written, so this entry is missing from it; check the disk and the file ' +
+          'permissions',
+        { reason: String(error), line },
+      );
     }
   }
 }

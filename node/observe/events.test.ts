@@ -69,7 +69,7 @@ it.each<[LatticeEvent, readonly string[]]>([
   ],
   [
     { type: 'refused', peer: null, lung: 'p2p', what: 'peer', reason: 'wrong key' },
-    ['warn [LATTICE_P2P] refused a peer from a stranger (wrong key)'],
+    ['warn [LATTICE_P2P] refused a peer from an unauthenticated client (wrong key)'],
   ],
 ])('logs %j in words for operators', (event, wanted) => {
   const { log, lines } = start();

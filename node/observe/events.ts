@@ -120,7 +120,8 @@ export class EventLog {
     this.#refusalCount += 1;
     if (this.#refusalCount === MAX_LOGGED_REFUSALS_PER_MINUTE + 1) {
       this.#dependencies.logger.warn(
-        'too many refusals to log; the metric aethel_refused_total counts the rest of this minute',
+        'too many peers or messages were refused to log each one; for the rest of this minute, see the metric ' +
+          'aethel_refused_total',
       );
     }
     return this.#refusalCount <= MAX_LOGGED_REFUSALS_PER_MINUTE;
@@ -137,11 +138,11 @@ interface LogLines {
 
 /** Explains why a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
 const QUORUM_CHANGE_EXPLANATIONS = {
-  met: 'it was met',
-  silent: 'it was silent for too long',
+  met: 'this node has made contact with it',
+  silent: 'it has been unreachable for too long',
   resting: 'it was stopped',
   left: 'it has left the cluster',
-  dismissed: 'it is not on the list of members any more',
+  dismissed: 'it is no longer on the list of members',
 } as const;
 
 /**
@@ -165,7 +166,7 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         tag: event.mode === 'P2P' ? 'LATTICE_P2P' : 'HTTP_SYNC',
         lines: [
           event.mode === null
-            ? 'Operator ends the forced mode; the node chooses the lung again'
+            ? 'Operator ends the forced mode; the node chooses between P2P and HTTP automatically again'
             : `Operator forces ${event.mode}`,
         ],
       };
@@ -196,7 +197,7 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         level: 'debug',
         tag: 'HTTP_SYNC',
         lines: [
-          `${pluralize(event.records, 'fresh record')} sent over HTTP, because gossip does not reach all members`,
+          `${pluralize(event.records, 'new record')} sent over HTTP, because gossip does not reach all members`,
         ],
       };
     case 'limited':
@@ -206,9 +207,11 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         lines: [
           event.isRecord
             ? `a record of ${event.bytes} bytes does not reach ${describePeer(event.peer)}: ` +
-              'something on the way drops messages of that size; other records are still sent'
+              'the network drops messages of that size; other records are still sent. Check the MTU, and the ' +
+              'body size limit of any proxy between the nodes'
             : `messages of ${event.bytes} bytes do not reach ${describePeer(event.peer)}: ` +
-              'something on the way drops messages of that size; smaller ones are sent',
+              'the network drops messages of that size, so this node sends smaller messages. Check the MTU, ' +
+              'and the body size limit of any proxy between the nodes',
         ],
       };
     case 'strategy':
@@ -230,8 +233,9 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `too many writers of ${formatKey(event.key)}: ` +
-            `${pluralize(event.siblings, 'sibling')} gave way to its newest value`,
+          `too many concurrent writes to the key ${formatKey(event.key)}: the newest value has replaced ` +
+            `${pluralize(event.siblings, 'concurrent value')}. Check the value, and write this key at fewer ` +
+            'nodes at once',
         ],
       };
     case 'equivocation':
@@ -241,8 +245,8 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         level: 'warn',
         tag: 'RECONCILIATION',
         lines: [
-          `this store is a restored backup: ${event.peer} has our writes up to sequence ${event.sequence}; ` +
-            'new writes continue after it',
+          `this node was restored from an older copy of its store: ${event.peer} has writes of this node up ` +
+            `to sequence number ${event.sequence}; new writes continue after that number`,
         ],
       };
     case 'member':
@@ -251,9 +255,11 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         tag: 'RECONCILIATION',
         lines: [
           event.counts
-            ? `member ${event.peer} now counts for w=; ${event.members} do, this node included`
-            : `member ${event.peer} no longer counts for w= because ${QUORUM_CHANGE_EXPLANATIONS[event.reason]}; ` +
-              `${event.members} do, this node included`,
+            ? `member ${event.peer} now counts for write quorums (w=); members that count, including this node: ` +
+              `${event.members}`
+            : `member ${event.peer} no longer counts for write quorums (w=) because ` +
+              `${QUORUM_CHANGE_EXPLANATIONS[event.reason]}; members that count, including this node: ` +
+              `${event.members}`,
         ],
       };
     case 'collected':
@@ -273,15 +279,18 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
       return {
         level: 'info',
         tag: 'RECONCILIATION',
-        lines: [`recovered from ${pluralize(event.members, 'member')}; this node counts for quorums again`],
+        lines: [
+          `recovered lost records from ${pluralize(event.members, 'member')}; this node counts for write ` +
+            'quorums again',
+        ],
       };
     case 'damaged':
       return {
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `the store has damaged values: ${event.values} found now, ${event.unrepaired} to fetch from members. ` +
-            'Check the disk',
+          `the store has damaged values: ${event.values} found now, ${event.unrepaired} still to be fetched ` +
+            'from other members. Check this node’s disk',
         ],
       };
     case 'disputed': {
@@ -290,8 +299,10 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `${event.peer} says that ${valuesText} of this node were replaced or deleted, but no ` +
-            'signature shows it; they are kept. Either that member lies or is faulty, or this store is an old backup',
+          `member ${event.peer} reports that ${valuesText} stored on this node had been replaced or deleted, ` +
+            'but has no signed record to prove it, so this node keeps the data. Either that member is faulty or ' +
+            'malicious, or this node was restored from an old backup. Check the keys below, and delete those ' +
+            'that should not exist',
           `  Keys: ${event.keys.map(formatKey).join(', ')}`,
         ],
       };
@@ -302,9 +313,9 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         tag: 'STARTUP',
         lines: [
           event.isSane
-            ? 'the clock was set, or agrees with the peers again; writes are accepted'
-            : `the clock differs from the peers' by ${Math.round(event.offsetMs / 1000)} s; ` +
-              'writes are refused until it is corrected',
+            ? 'this node’s clock was corrected, or agrees with its peers again; writes are accepted'
+            : `this node’s clock differs from the clocks of its peers by ${Math.round(event.offsetMs / 1000)} ` +
+              's, so the node refuses writes. Correct the system clock, for example with NTP',
         ],
       };
     case 'twin':
@@ -321,16 +332,19 @@ function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string
         level: 'warn',
         tag: 'STARTUP',
         lines: [
-          `stamps of the lattice are ${Math.round(event.leadMs / 1000)} s ahead of the clocks: ` +
-            'the clocks were ahead, or are behind now; new writes use the present time and replace such records; ' +
-            `${pluralize(event.own, 'record')} of this node will be written again`,
+          `the timestamps of stored records are ${Math.round(event.leadMs / 1000)} s ahead of the current ` +
+            'time: either the clocks were ahead earlier, or they are behind now. New writes use the current ' +
+            `time and replace such records, and this node will rewrite ${pluralize(event.own, 'record')} of its ` +
+            'own. Check the system clocks of the nodes',
         ],
       };
     case 'refused':
       return {
         level: 'warn',
         tag: getLungTag(event.lung),
-        lines: [`refused a ${event.what} from ${event.peer ?? 'a stranger'} (${event.reason})`],
+        lines: [
+          `refused a ${event.what} from ${event.peer ?? 'an unauthenticated client'} (${event.reason})`,
+        ],
       };
   }
 }
@@ -351,7 +365,7 @@ function formatEquivocation(event: Extract<LatticeEvent, { type: 'equivocation' 
     tag: 'RECONCILIATION',
     lines: [
       `equivocation: ${event.author} signed its sequence ${event.sequence} twice`,
-      `  One: ${firstSignature} (signature; all that was signed is in the event)`,
+      `  One: ${firstSignature} (signature; /api/lattice/events sends the complete signed data)`,
       `  Other: ${secondSignature}`,
     ],
   };
@@ -362,11 +376,16 @@ function formatDuplicateIdentityAdvice(event: Extract<LatticeEvent, { type: 'twi
   const { instance, sinceMs, isOurs: isOwnIdentity, stops: stopsWriting } = event;
   if (!isOwnIdentity) {
     const startTime = new Date(sinceMs).toISOString();
-    return `  One is instance ${instance}, since ${startTime}; the younger one stops writing`;
+    return (
+      `  One process is instance ${instance}, which has had the identity since ${startTime}. The newer process ` +
+      'stops accepting writes. Stop it, and start it with an empty state directory'
+    );
   }
   return stopsWriting
-    ? '  This one is the younger and accepts no more writes. Stop it, and start it with an empty state directory'
-    : '  This one is the older and continues. Stop the other one, and start it with an empty state directory';
+    ? '  This process is the newer one, and accepts no more writes. Stop it, and start it with an empty state ' +
+        'directory'
+    : '  This process is the older one, and keeps working. Stop the other process, and start it with an empty ' +
+        'state directory';
 }
 
 /** Describes a change of the sync mode, which is the transport that currently carries the node's data. */

@@ -80,7 +80,7 @@ export class Incidents {
   observe(event: LatticeEvent): void {
     if (event.type === 'limited') this.#addIncident('size_limit', `${event.bytes} bytes to ${event.peer}`);
     if (event.type === 'disputed')
-      this.#addIncident('record', `deletes without a signature from ${event.peer}`);
+      this.#addIncident('record', `${event.peer} reported deletes without a signed record to prove them`);
     if (event.type !== 'refused') return;
 
     // A node whose state is full already reports that through the health check `missing_records`, which ends as soon as

@@ -79,11 +79,11 @@ export class NodeMetrics {
   readonly #registry = new Registry();
   readonly #dependencies: MetricsModules;
 
-  readonly #modeChanges = this.#createCounter('aethel_mode_switches_total', 'Changes of sync_mode', [
-    'from',
-    'to',
-    'reason',
-  ]);
+  readonly #modeChanges = this.#createCounter(
+    'aethel_mode_switches_total',
+    'Changes of the sync mode, which is the transport that carries the data',
+    ['from', 'to', 'reason'],
+  );
   readonly #rootChanges = this.#createCounter(
     'aethel_root_changes_total',
     'Changes of the Merkle root, by the source of the records',
@@ -91,35 +91,37 @@ export class NodeMetrics {
   );
   readonly #peerHealthChanges = this.#createCounter(
     'aethel_peer_changes_total',
-    'Changes of the health of a peer over a lung',
+    'Changes of a peer’s health (alive, suspect or dead), by transport',
     ['lung', 'to'],
   );
   readonly #lungChanges = this.#createCounter(
     'aethel_lung_changes_total',
-    'Lungs that came up or went down',
+    'Times that a transport (lung) came up or went down',
     ['lung', 'state'],
   );
-  readonly #divergences = this.#createCounter('aethel_divergences_total', 'Peers found with another root', [
-    'lung',
-  ]);
-  readonly #reconciliations = this.#createCounter('aethel_reconciliations_total', 'Reconciliations ended', [
-    'lung',
-    'rung',
-    'outcome',
-  ]);
+  readonly #divergences = this.#createCounter(
+    'aethel_divergences_total',
+    'Times that a peer was found to have a different Merkle root',
+    ['lung'],
+  );
+  readonly #reconciliations = this.#createCounter(
+    'aethel_reconciliations_total',
+    'Finished reconciliations, in which this node and a peer compare and repair their data',
+    ['lung', 'rung', 'outcome'],
+  );
   readonly #reconciliationStrategies = this.#createCounter(
     'aethel_reconciliation_rungs_total',
-    'Strategies of anti-entropy that sessions used',
+    'Strategies that reconciliations used; the label rung is the strategy',
     ['lung', 'rung', 'reason'],
   );
   readonly #recordsPushedOverHttp = this.#createCounter(
     'aethel_hedged_records_total',
-    'Fresh records sent over HTTP, in P2P mode, to members that gossip does not reach',
+    'New records sent over HTTP, in P2P mode, to members that gossip does not reach',
     [],
   );
   readonly #reconciledRecords = this.#createCounter(
     'aethel_reconciled_records_total',
-    'Records moved by reconciliation',
+    'Records sent or received during reconciliations',
     ['lung', 'direction'],
   );
   readonly #conflicts = this.#createCounter(
@@ -129,12 +131,12 @@ export class NodeMetrics {
   );
   readonly #disputedValues = this.#createCounter(
     'aethel_disputed_values_total',
-    'Values kept although a member says that they were replaced or deleted: no signature shows it',
+    'Values that this node kept because a member reported them as replaced or deleted without a signed record',
     [],
   );
   readonly #damagedValues = this.#createCounter(
     'aethel_damaged_values_total',
-    'Large values that the scrub or a reader found damaged in the store',
+    'Large values that a read or the background check found damaged in the store',
     [],
   );
   readonly #refusals = this.#createCounter('aethel_refused_total', 'Peers and messages that were refused', [
@@ -143,12 +145,13 @@ export class NodeMetrics {
   ]);
   readonly #httpProblems = this.#createCounter(
     'aethel_http_problems_total',
-    'Requests of clients that ended with a problem',
+    'Client requests that ended with an error response, by problem type',
     ['problem'],
   );
   readonly #lungBytes = this.#createCounter(
     'aethel_lung_bytes_total',
-    'Bytes between members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed gossip',
+    'Bytes exchanged with members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed ' +
+      'gossip',
     ['lung', 'direction', 'kind'],
   );
   readonly #droppedLogLines = this.#createCounter(
@@ -161,13 +164,13 @@ export class NodeMetrics {
   ]);
   readonly #writtenEntries = this.#createCounter(
     'aethel_writes_total',
-    'Entries that clients asked this node to write',
+    'Entries that clients sent to this node for writing',
     ['outcome'],
   );
 
   readonly #stepDuration = this.#createHistogram(
     'aethel_step_duration_seconds',
-    'One step of the core',
+    'Time that the replication protocol takes to process one input',
     STEP_BUCKETS_SECONDS,
   );
   readonly #commitDuration = this.#createHistogram(
@@ -182,11 +185,11 @@ export class NodeMetrics {
   );
   readonly #reconciliationDuration = this.#createHistogram(
     'aethel_reconciliation_duration_seconds',
-    'One reconciliation',
+    'Duration of one reconciliation with a peer',
     RECONCILIATION_BUCKETS_SECONDS,
   );
 
-  readonly #syncMode = this.#createGauge('aethel_sync_mode', '1 for the mode the node is in', ['mode']);
+  readonly #syncMode = this.#createGauge('aethel_sync_mode', '1 for the node’s current sync mode', ['mode']);
   readonly #notReadyReasons = this.#createGauge(
     'aethel_not_ready',
     '1 for each reason why the node is not ready',
@@ -194,7 +197,7 @@ export class NodeMetrics {
   );
   readonly #memberCounts = this.#createGauge(
     'aethel_members',
-    'Members: how many count for w=, and how many are silent',
+    'Members that count for write quorums (w=), and members that have stopped responding',
     ['state'],
   );
   readonly #zoneInfo = this.#createGauge('aethel_zone_info', 'Always 1; the label is the zone of this node', [
@@ -202,12 +205,12 @@ export class NodeMetrics {
   ]);
   readonly #zoneMemberCounts = this.#createGauge(
     'aethel_zone_members',
-    'Members in each zone: how many count for w=, and how many of them would answer now',
+    'Members in each zone that count for write quorums (w=), and how many of them are reachable now',
     ['zone', 'state'],
   );
   readonly #warningCount = this.#createGauge(
     'aethel_warnings',
-    'What an operator should look at; see /ready',
+    'Number of active warnings; /ready lists them',
     [],
   );
   readonly #degradedConditions = this.#createGauge(
@@ -217,43 +220,43 @@ export class NodeMetrics {
   );
   readonly #certificateExpiry = this.#createGauge(
     'aethel_certificate_expiry_timestamp_seconds',
-    'When the first TLS certificate in the file of this setting expires',
+    'Unix time at which the first TLS certificate in the file of this setting expires',
     ['setting'],
   );
   readonly #keyCount = this.#createGauge('aethel_state_keys', 'Keys that have a value', []);
   readonly #siblingCount = this.#createGauge(
     'aethel_state_siblings',
-    'Concurrent values that lost, and stay until the next write of their key',
+    'Values that lost a write conflict, and are kept until the next write of their key',
     [],
   );
   readonly #tombstoneCount = this.#createGauge(
     'aethel_state_tombstones',
-    'Deletes that are not purged yet',
+    'Records of deletes (tombstones) that have not been purged yet',
     [],
   );
   readonly #stateBytes = this.#createGauge('aethel_state_bytes', 'Approximate size of the records', ['in']);
   readonly #maxStateBytes = this.#createGauge(
     'aethel_state_bytes_max',
-    'What the records may take; absent where there is no limit',
+    'Limit on the size of the records; absent if there is no limit',
     ['in'],
   );
-  readonly #peerCounts = this.#createGauge('aethel_peers', 'Peers by their health over a lung', [
+  readonly #peerCounts = this.#createGauge('aethel_peers', 'Peers by transport and health', [
     'lung',
     'state',
   ]);
   readonly #divergedPeerCount = this.#createGauge(
     'aethel_unequal_peers',
-    'Peers whose root differed from ours when they were last heard',
+    'Peers whose Merkle root differed from this node’s root when they were last seen',
     [],
   );
   readonly #confirmedRecords = this.#createGauge(
     'aethel_confirmed_records',
-    'Records ever stored here that the slowest peer has confirmed',
+    'Records ever stored on this node that the slowest peer has confirmed',
     [],
   );
   readonly #lastSeenAge = this.#createGauge(
     'aethel_evidence_age_seconds',
-    'Age of the newest evidence over a lung; absent while there is none',
+    'Time since the last sign of life from any peer, by transport; absent if there has been none',
     ['lung'],
   );
 

@@ -44,7 +44,7 @@ it('gives up a receiver that answers one byte at a time', async () => {
   response.once('close', () => clearInterval(drip)).flushHeaders();
   clock.pass(5_000);
   await eventually(() => traces.failure !== null);
-  expect(traces.failure).toBe('no complete answer in 5000 ms');
+  expect(traces.failure).toBe('no complete response within 5000 ms');
 });
 
 it('warns when the receiver refuses the spans', async () => {

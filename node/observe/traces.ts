@@ -244,7 +244,7 @@ function createExporter(
     export: (spans, onResult) => {
       let timeoutMessage: string | null = null;
       const cancelDeadline = clock.after(EXPORT_DEADLINE_MS, () => {
-        timeoutMessage = `no complete answer in ${EXPORT_DEADLINE_MS} ms`;
+        timeoutMessage = `no complete response within ${EXPORT_DEADLINE_MS} ms`;
         // Destroying the agent closes its sockets, which ends the export with an error.
         agent.destroy();
       });

@@ -201,7 +201,7 @@ export class Answers {
       return yield* encodingReply(reply);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      this.#dependencies.logger.error('an answer was not sent because it cannot be encoded', {
+      this.#dependencies.logger.error('a response to a peer was not sent because it cannot be encoded', {
         reason: error.reason,
       });
       return null;

@@ -93,7 +93,8 @@ const MAX_CATCH_UP_WAIT_MS = 1_700;
 const CATCH_UP_POLL_INTERVAL_MS = 50;
 
 const HEALING_MESSAGE =
-  'the store lost records; waiting for a member that knew this node (see `aethel doctor`)';
+  'This node’s store lost records, and the node is waiting to fetch them from a member that knew it before ' +
+  'the loss (see `aethel doctor`)';
 
 /** The `LatticeApi` of a running node. The public methods are documented on that interface, in ports.ts. */
 export class Api implements LatticeApi {
@@ -191,7 +192,8 @@ export class Api implements LatticeApi {
     const areOldValuesIntact = entries.every(({ key }) => state.live(key).every(isWhole));
     if (areOldValuesIntact) return null;
     return new NodeHealingError(
-      'the old value is damaged in the store, and cannot be replaced (see `aethel doctor`)',
+      'The key’s current value is damaged in this node’s store, so this node cannot replace it (see `aethel ' +
+        'doctor`)',
     );
   }
 
@@ -375,13 +377,24 @@ export class Api implements LatticeApi {
   async certify(certificates: readonly Uint8Array[]): ReturnType<LatticeApi['certify']> {
     const { driver, core, surroundings } = this.#dependencies;
     const { operator } = surroundings;
-    if (operator === null) return { ok: false, reason: 'This node has no AETHEL_OPERATOR_KEY.' };
+    if (operator === null)
+      return {
+        ok: false,
+        reason:
+          'This node has no AETHEL_OPERATOR_KEY, so it cannot verify membership changes that an operator has ' +
+          'signed. Run the command without --operator, or set AETHEL_OPERATOR_KEY on all nodes.',
+      };
 
     const records = certificates
       .map((bytes) => readCertificate(bytes, operator))
       .filter((record) => record !== null);
     if (records.length < certificates.length) {
-      return { ok: false, reason: 'One of these was not signed by the key in AETHEL_OPERATOR_KEY.' };
+      return {
+        ok: false,
+        reason:
+          'A membership certificate in the request was not signed by the key in this node’s AETHEL_OPERATOR_KEY. ' +
+          'Check that --operator names the directory with that key.',
+      };
     }
 
     driver.dispatch({ type: 'certified', records });
@@ -390,25 +403,51 @@ export class Api implements LatticeApi {
 
     const areAllAccepted = records.every(({ id }) => core.state.record(id) !== null);
     if (areAllAccepted) return { ok: true };
-    return { ok: false, reason: 'The operator signed something newer before, or its clock is wrong.' };
+    return {
+      ok: false,
+      reason:
+        'A membership change was not applied, because the operator has already signed a decision with a later ' +
+        'timestamp, or the signing machine’s clock is wrong. Check that clock, and run the command again.',
+    };
   }
 
   async judge(decision: MemberVerdict): ReturnType<LatticeApi['judge']> {
     const { driver, identity, surroundings } = this.#dependencies;
     this.#assertNotHealing();
     if (surroundings.operator !== null) {
-      return { ok: false, reason: 'Only the key in AETHEL_OPERATOR_KEY admits and revokes members here.' };
+      return {
+        ok: false,
+        reason:
+          'This node has AETHEL_OPERATOR_KEY set, so membership changes must be signed with that key. Run the ' +
+          'command with --operator DIR, where DIR contains the operator’s key.',
+      };
     }
     if (decision.about.includes(identity.id)) {
-      return { ok: false, reason: 'One of these is this node. To remove it, use `member leave`.' };
+      return {
+        ok: false,
+        reason:
+          'The list of members includes the node that received the request. Remove that id from the list. To take ' +
+          'this node out of the cluster, run `aethel member leave`.',
+      };
     }
 
     const outcome = await driver.judge(decision);
-    return outcome.ok ? { ok: true } : { ok: false, reason: 'This node cannot write now; see /ready.' };
+    return outcome.ok
+      ? { ok: true }
+      : {
+          ok: false,
+          reason:
+            'The membership change was not saved, because this node cannot write at the moment. See the node’s ' +
+            '/ready for the reason, and then retry.',
+        };
   }
 
   async leave(): Promise<string | null> {
-    if (this.#dependencies.core.isHealing) return 'Its store lost records, so it has nothing to hand over.';
+    if (this.#dependencies.core.isHealing)
+      return (
+        'Its store has lost records, so it cannot hand over its data. Run `aethel doctor`, and retry when the ' +
+        'node has recovered.'
+      );
     return this.#dependencies.leaving.leave();
   }
 

@@ -118,7 +118,11 @@ export async function* writeBackup(
   // record with the same sequence number (see ADR 2).
   const waitForDurableBytes = async (page: PendingPage): Promise<Uint8Array> => {
     const isDurable = await page.flushResult;
-    if (!isDurable) throw driver.failure ?? new Error('the store refuses records');
+    if (!isDurable)
+      throw (
+        driver.failure ??
+        new Error('the backup was aborted because the node cannot write to its store; check the disk')
+      );
     return page.bytes;
   };
 
@@ -210,7 +214,10 @@ async function* resendChangedKeys(
     pagesWithoutProgress = hasMadeProgress ? 0 : pagesWithoutProgress + 1;
     lowestKeyCount = Math.min(lowestKeyCount, changedKeys.size);
     if (changedKeys.size > options.waitingKeys || pagesWithoutProgress > options.stalledPages) {
-      throw new Error('the reader of the backup is slower than the writers');
+      throw new Error(
+        'the backup was aborted because its download is slower than the writers change keys; retry over a ' +
+          'faster connection, or when there are fewer writes',
+      );
     }
 
     yield takeChangedKeysPage(context);

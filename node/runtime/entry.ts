@@ -69,6 +69,7 @@ export function assertWhole(record: SignedRecord): void {
 
   const quotedKey = JSON.stringify(record.key.slice(0, MAX_KEY_CHARS_IN_ERROR));
   throw new NodeHealingError(
-    `the value of the key ${quotedKey} is damaged in the store; waiting for a member that has it`,
+    `The value of the key ${quotedKey} is damaged in this node’s store, and the node is waiting to fetch a ` +
+      'copy from another member',
   );
 }

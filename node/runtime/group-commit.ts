@@ -168,7 +168,7 @@ export class GroupCommit {
     this.#options = options;
     this.#metadataLog = new MetadataLog(options.wholeBytesMax);
     this.#stallWatchdog = new Watchdog(dependencies.clock, options.stallMs, () => {
-      const detail = `a write to the disk has not ended within ${options.stallMs} ms`;
+      const detail = `a write to the disk has not finished within ${options.stallMs} ms`;
       this.#handleFailure(new StorageFailedError({ code: 'STALLED', detail }));
     });
     this.#durableState = this.#computeRootAndSize();
@@ -529,9 +529,13 @@ export class GroupCommit {
   /** Rejects all unflushed writes, and lets everybody else continue without the unflushed records. */
   #handleFailure(failure: Error): void {
     if (this.#failure === null) {
-      this.#dependencies.logger.error('a flush failed, writes are refused until it succeeds', {
-        error: failure.message,
-      });
+      this.#dependencies.logger.error(
+        'writing to the disk failed; the node refuses writes until a retry succeeds. Check the disk and its ' +
+          'free space',
+        {
+          error: failure.message,
+        },
+      );
     }
     this.#failure = failure;
 

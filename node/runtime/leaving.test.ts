@@ -42,7 +42,7 @@ it('counts only the acknowledgements of members that have its data', async () =>
 });
 
 it.each([
-  ['nobody else is there', [], true, /No other member/],
+  ['nobody else is there', [], true, /knows no other member/],
   ['the others do not get its data', [OURS, OTHER], true, /Only 1 of 2/],
   ['too few can be reached', [OURS, OURS], false, /Too few/],
 ] as const)('stays, and takes writes again, if %s', async (_when, roots, isHeard, reason) => {
@@ -58,7 +58,10 @@ it('stays, and takes writes again, if its own store fails', async () => {
   world.failsAt = 'leaving';
   const left = world.leaving.leave();
   await world.pass(200);
-  expect([await left, world.leaving.isUnderWay]).toEqual(['It cannot write: disk full', false]);
+  expect([await left, world.leaving.isUnderWay]).toEqual([
+    'It cannot write: disk full. Check its disk and /ready, and retry.',
+    false,
+  ]);
 });
 
 it.each([

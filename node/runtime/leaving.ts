@@ -37,7 +37,7 @@ const HANDOVER_TIMEOUT_MS = 30_000;
 /** The longest time to wait until the members acknowledge an announcement. */
 const ACKNOWLEDGEMENT_TIMEOUT_MS = 5_000;
 const UNCONFIRMED_MESSAGE =
-  'Too few members confirm that its data is on their disks; see /ready on each node.';
+  'Too few other members confirmed that they have its data on disk. Check /ready on each node, and retry.';
 
 /** Removes this node from its cluster once a majority of the other members has its data. */
 export class Leaving {
@@ -55,11 +55,12 @@ export class Leaving {
 
   /** Resolves with null if the node has left and is about to exit, and otherwise with the reason why it stays. */
   async leave(): Promise<string | null> {
-    if (this.#isInProgress) return 'The node is leaving already.';
+    if (this.#isInProgress)
+      return 'An earlier request to leave is still in progress. Wait for that request to finish.';
     this.#isInProgress = true;
 
     const reasonToStay = await this.#handOverAndLeave().catch(
-      (error: unknown) => `It cannot write: ${messageOf(error)}`,
+      (error: unknown) => `It cannot write: ${messageOf(error)}. Check its disk and /ready, and retry.`,
     );
     if (reasonToStay === null) this.#dependencies.end();
     else this.#isInProgress = false;
@@ -74,7 +75,8 @@ export class Leaving {
     const { driver, core, clock } = this.#dependencies;
     const { counted, activeView } = core.members();
     const otherMemberCount = Math.min(counted - 1, activeView?.length ?? Infinity);
-    if (otherMemberCount === 0) return 'No other member is known that could keep the data.';
+    if (otherMemberCount === 0)
+      return 'It knows no other member that could keep its data. Add or start another node first.';
 
     await driver.flushed();
     const majority = needOf('majority', otherMemberCount);
@@ -88,7 +90,10 @@ export class Leaving {
     while (membersWithDataOnDisk.size < majority) {
       if (clock.monotonicMs() >= deadlineMs) {
         if (membersWithData.size >= majority) return UNCONFIRMED_MESSAGE;
-        return `Only ${membersWithData.size} of ${otherMemberCount} other members have all its data.`;
+        return (
+          `Only ${membersWithData.size} of ${otherMemberCount} other members received all its data in time, but ` +
+          'a majority is needed. Check that the other nodes are running and reachable, and retry.'
+        );
       }
       await this.#waitForPollInterval();
 
@@ -104,7 +109,10 @@ export class Leaving {
     }
 
     const hasLeft = await this.#writeDepartureRecord();
-    return hasLeft ? null : 'Too few members can be reached.';
+    return hasLeft
+      ? null
+      : 'Too few members confirmed its departure. Check that the other nodes are running and reachable, and ' +
+          'retry.';
   }
 
   /**

@@ -173,7 +173,7 @@ export class Lifecycle {
         need: reachableCount,
         timeoutMs: STOP_ANNOUNCEMENT_TIMEOUT_MS,
       });
-      logger.debug('said that this node stops', { tag: 'STARTUP', heard: outcome.ok });
+      logger.debug('notified the members that this node is stopping', { tag: 'STARTUP', heard: outcome.ok });
     } catch (error) {
       logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });
     }
@@ -191,7 +191,7 @@ export class Lifecycle {
         tag: 'STARTUP',
         error: messageOf(error),
       });
-      this.#logInfo('STARTUP', 'HTTP carries the data; the node retries P2P in the background');
+      this.#logInfo('STARTUP', 'the node replicates over HTTP instead, and retries P2P in the background');
       this.#reportLungState('p2p', 'down', this.#p2pError);
       return;
     }

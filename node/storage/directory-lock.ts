@@ -27,7 +27,7 @@ export function lockDirectory(dir: string): Unlock {
   } catch (error) {
     const { code = 'UNKNOWN', message } = error as NodeJS.ErrnoException;
     const locksUnsupportedMessage =
-      `${dir} supports no file locks (${code}), so nothing would keep a second process out; ` +
+      `${dir} supports no file locks (${code}), so a second process could open and corrupt the store; ` +
       'put AETHEL_STATE_DIR on a file system that supports them';
     const detail = LOCKS_UNSUPPORTED_CODES.has(code) ? locksUnsupportedMessage : message;
     throw new StorageFailedError({ code, detail }, { cause: error });

@@ -49,7 +49,7 @@ describe('the identity of a node', () => {
   it('is not replaced when it was lost, and the error says what to do', async () => {
     const loaded = loadOrCreateIdentity(dir, { mayCreate: false });
     await expect(loaded).rejects.toMatchObject({ constructor: IdentityError, code: 'GONE' });
-    await expect(loaded).rejects.toThrow(/identity\.key: is missing.*restore it.*accept-loss/);
+    await expect(loaded).rejects.toThrow(/identity\.key: is missing.*restore this key file.*accept-loss/);
     const made = await loadOrCreateIdentity(dir);
     expect((await loadOrCreateIdentity(dir, { mayCreate: false })).id).toBe(made.id);
   });

@@ -16,8 +16,8 @@ import { lockDirectory } from './directory-lock.ts';
 /** The name of the key file in the state directory. */
 export const IDENTITY_FILE = 'identity.key';
 const LOST_KEY_ADVICE =
-  `restore it from a backup, or create an empty file ${ACCEPT_LOSS_FILE} beside it ` +
-  'to start as a new node with what the store holds';
+  `restore this key file from a copy, or create an empty file ${ACCEPT_LOSS_FILE} in the same directory ` +
+  'to start as a new node with the data that is in the store';
 
 export interface IdentityOptions {
   /**
@@ -48,8 +48,8 @@ export async function loadOrCreateIdentity(
     const seed = existingSeed ?? (await createKeyFile(file));
     if (seed.length !== SEED_BYTES) {
       const detail =
-        `holds ${seed.length} bytes where the node's key has ${SEED_BYTES}; ` +
-        `${LOST_KEY_ADVICE}, once this one is removed`;
+        `holds ${seed.length} bytes, but an identity key has ${SEED_BYTES}; remove the damaged file, and then ` +
+        LOST_KEY_ADVICE;
       throw new IdentityError({ code: 'SIZE', file, detail });
     }
     return identityFromSeed(seed);
@@ -57,7 +57,16 @@ export async function loadOrCreateIdentity(
     if (error instanceof IdentityError || isLockError(error)) throw error;
 
     const code = findErrorCode(error) ?? 'UNKNOWN';
-    throw new IdentityError({ code, file, detail: `cannot be read or made (${code})` }, { cause: error });
+    throw new IdentityError(
+      {
+        code,
+        file,
+        detail:
+          `cannot be read or created (${code}); check the permissions of the ` +
+          'file and its directory, and the free disk space',
+      },
+      { cause: error },
+    );
   }
 }
 

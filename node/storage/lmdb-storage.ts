@@ -304,7 +304,9 @@ function checkOrInitializeFormat(db: Database, dir: string, hadStoreBefore: bool
   if (storedFormat === STORE_FORMAT) {
     if (!db.doesExist(JOURNAL_KEY)) return;
 
-    const detail = `${dir} has writes in the journal of an older version. Start that version, and stop it normally`;
+    const detail =
+      `${dir} has writes in the journal of an older version. Start that version and stop it normally, ` +
+      'which moves those writes into the store. Then start this version again';
     throw new StorageFailedError({ code: 'OLD_JOURNAL', detail });
   }
 
@@ -329,5 +331,5 @@ function throwCorruptError({ serial, detail }: StoreFault): never {
 }
 
 function createClosedError(): StorageFailedError {
-  return new StorageFailedError({ code: 'CLOSED', detail: 'it has been closed' });
+  return new StorageFailedError({ code: 'CLOSED', detail: 'the store has been closed' });
 }

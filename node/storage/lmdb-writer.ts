@@ -223,7 +223,11 @@ function assertDatabaseIsUsable(db: Database): void {
     db.transactionSync(() => undefined);
   } catch (cause) {
     throw new StorageFailedError(
-      { code: 'MDB_PANIC', detail: 'LMDB gave up after a failed write' },
+      {
+        code: 'MDB_PANIC',
+        detail:
+          'the database (LMDB) cannot be used after a failed write; check the disk, and restart the node',
+      },
       { cause },
     );
   }
@@ -231,5 +235,5 @@ function assertDatabaseIsUsable(db: Database): void {
 
 function assertValidSerial(serial: number): void {
   const isValid = Number.isSafeInteger(serial) && serial >= 0;
-  if (!isValid) assert.fail(`a serial is a whole number from 0 on, not ${serial}`);
+  if (!isValid) assert.fail(`a serial number must be a non-negative integer, not ${serial}`);
 }

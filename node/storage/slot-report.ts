@@ -65,8 +65,8 @@ export function reportOf(
   return {
     level: 'warn',
     message:
-      `this cluster starts empty although its key is ${formatAge(keyAgeMs)} old: ` +
-      `no slot holds state; ${ADVICE}`,
+      `this cluster starts empty although its key is ${formatAge(keyAgeMs)} old: no slot in AETHEL_STATE_SLOTS ` +
+      `holds data. If you expected data, check that the right volume is mounted; ${ADVICE}`,
   };
 }
 
@@ -78,7 +78,13 @@ function describeNewSlotAmongOthers(slot: Pick<Slot, 'number' | 'others'>, nowMs
   // Low slots are taken first. If a higher slot comes from an earlier start, this slot must have had state too.
   const oldSlots = others.filter((otherSlot) => nowMs - otherSlot.since > FIRST_START_DURATION_MS);
   const hasOldHigherSlot = oldSlots.some((oldSlot) => oldSlot.number > slot.number);
-  if (hasOldHigherSlot) return { level: 'warn', message: `${message}, also above it: ${ADVICE}` };
+  if (hasOldHigherSlot)
+    return {
+      level: 'warn',
+      message:
+        `${message}, including a slot with a higher number, so the earlier data ` +
+        `of this slot may have been deleted; ${ADVICE}`,
+    };
   return { level: 'info', message };
 }
 

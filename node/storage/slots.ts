@@ -118,7 +118,7 @@ class SlotLocks {
     } catch (error) {
       const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
       const detail =
-        `${this.#file} cannot be locked; if its file system keeps no locks on ranges of bytes, ` +
+        `${this.#file} cannot be locked; if its file system does not support byte-range locks, ` +
         'give every node an AETHEL_STATE_DIR of its own instead of AETHEL_STATE_SLOTS';
       throw new StorageFailedError({ code, detail }, { cause: error });
     }
@@ -179,7 +179,12 @@ function lockLowestFreeSlot(locks: SlotLocks, slotsDir: string): number {
   for (let slot = 0; slot < MAX_SLOTS; slot += 1) {
     if (locks.tryLock(slot)) return slot;
   }
-  throw new StorageFailedError({ code: 'EAGAIN', detail: `all ${MAX_SLOTS} slots of ${slotsDir} are taken` });
+  throw new StorageFailedError({
+    code: 'EAGAIN',
+    detail:
+      `all ${MAX_SLOTS} slots of ${slotsDir} are taken by running nodes; stop a ` +
+      'node, or use another directory for AETHEL_STATE_SLOTS',
+  });
 }
 
 /**
@@ -258,6 +263,12 @@ function createPrivateDirectory(dir: string): void {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : 'UNKNOWN';
-    throw new StorageFailedError({ code, detail: `${dir} cannot be made` }, { cause: error });
+    throw new StorageFailedError(
+      {
+        code,
+        detail: `${dir} cannot be created; check AETHEL_STATE_SLOTS and the permissions of that directory`,
+      },
+      { cause: error },
+    );
   }
 }

@@ -92,7 +92,7 @@ export function assertNoRestore(stateDir: string): void {
   if (!isRestoreUnfinished) return;
 
   throw new BackupError(
-    `a restore has not finished; run it again, or remove ${draftDir} to start without data`,
+    `a restore has not finished; run "aethel restore" again, or remove ${draftDir} to start without data`,
   );
 }
 

@@ -31,7 +31,7 @@ it.each([
 ])('sets a store aside that ends LMDB with %s (%d)', async (crash, exitCode) => {
   childExitCode = exitCode;
   const [fault] = await checkStore(directory, { maySetAside: true, isExpected: true });
-  expect(fault).toBe(`LMDB cannot read it (${crash})`);
+  expect(fault).toBe(`LMDB cannot read the file (${crash})`);
   expect(setAsideIn(directory)).toHaveLength(1);
 });
 

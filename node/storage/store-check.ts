@@ -116,7 +116,7 @@ export async function checkStore(dir: string, options: CheckOptions): Promise<re
   if (hasContent) {
     damage = checkMetaPages(file) ?? (await checkEntriesInChildProcess(dir));
   } else if (hadStoreBefore) {
-    damage = `the file is ${existsSync(file) ? 'empty' : 'missing'}: this directory had a store`;
+    damage = `the file is ${existsSync(file) ? 'empty' : 'missing'}, although this directory had a store`;
   }
 
   if (damage === null) return [];
@@ -150,7 +150,7 @@ function checkMetaPages(file: string): string | null {
   const firstPage = readMetaPage(file, 0);
   const secondPage = firstPage === null ? null : readMetaPage(file, firstPage.pageBytes);
   if (firstPage === null || secondPage === null || secondPage.pageBytes !== firstPage.pageBytes) {
-    return 'it does not begin with two meta pages';
+    return 'the file does not begin with two meta pages (the LMDB header)';
   }
 
   const firstId = firstPage.transactionId;
@@ -196,7 +196,7 @@ function checkEntriesInChildProcess(dir: string): Promise<string | null> {
 
       const reason = describeChildFailure(error, stderr).slice(0, MAX_CHILD_MESSAGE_CHARS);
       if (isEvidenceOfDamage(error, stdout, stderr)) {
-        resolve(`LMDB cannot read it (${reason})`);
+        resolve(`LMDB cannot read the file (${reason})`);
         return;
       }
 

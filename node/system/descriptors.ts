@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
  * while it runs its worker threads and handles writes (`ls /proc/<pid>/fd | wc -l`). Each other member of the cluster
  * takes about 3 more, and start-up briefly opens a few more.
  */
-const REQUIRED_DESCRIPTORS = 64;
+const MIN_DESCRIPTORS = 64;
 const MIN_CLIENT_CONNECTIONS = 16;
 
 /**
@@ -19,10 +19,11 @@ const MIN_CLIENT_CONNECTIONS = 16;
  * @returns a one-line message for the operator if the limit is too low, or null if the limit is sufficient
  */
 export function shortOfDescriptors(limit = readDescriptorLimit()): string | null {
-  if (limit >= REQUIRED_DESCRIPTORS) return null;
+  if (limit >= MIN_DESCRIPTORS) return null;
 
-  const remedy = 'raise the limit (ulimit -n, LimitNOFILE= in systemd, ulimits.nofile in compose)';
-  return `file descriptors: ${limit} allowed, about ${REQUIRED_DESCRIPTORS} needed and 3 more for each member; ${remedy}`;
+  const remedy =
+    'Raise the limit with ulimit -n, with LimitNOFILE= in systemd, or with ulimits.nofile in Docker Compose';
+  return `the limit on open file descriptors is ${limit}, but a node needs about ${MIN_DESCRIPTORS}, plus 3 for each other cluster member. ${remedy}`;
 }
 
 /**
@@ -30,7 +31,7 @@ export function shortOfDescriptors(limit = readDescriptorLimit()): string | null
  * not need for itself. The other half is left for the database and for connections to other members of the cluster.
  */
 export function connectionsFor(limit = readDescriptorLimit()): number {
-  const spareDescriptors = limit - REQUIRED_DESCRIPTORS;
+  const spareDescriptors = limit - MIN_DESCRIPTORS;
   return Math.max(MIN_CLIENT_CONNECTIONS, Math.floor(spareDescriptors / 2));
 }
 

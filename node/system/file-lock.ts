@@ -81,7 +81,8 @@ export function lockFile(file: string, timeoutMs: number): Unlock {
   while (true) {
     const unlock = tryLock(lockPath);
     if (unlock !== null) return unlock;
-    if (performance.now() >= deadline) throw new Error('another command is changing it; try again later');
+    if (performance.now() >= deadline)
+      throw new Error('another command is changing this file; try again later');
     sleepSync(RETRY_INTERVAL_MS);
   }
 }

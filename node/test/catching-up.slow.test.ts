@@ -93,7 +93,7 @@ it('the last member serves after a restart, and has caught up once the other is 
   const command = new NodeProcess();
   nodes.push(command);
   command.start(a.env, ['doctor']);
-  await command.says(`${String(gone)} is not reached`, 20_000);
+  await command.says(`${String(gone)} is unreachable`, 20_000);
   command.start(a.env, ['member', 'forget', String(gone)]);
   await ready(a);
   expect(await call(a, 'PUT', `${STATE}/k`, { value: 1 }, CREATE_ONLY)).toMatchObject({ status: 201 });

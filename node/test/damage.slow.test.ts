@@ -31,9 +31,9 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
       damageValue(file, VALUE, (bytes, at) => {
         bytes.fill(0, at - (at % PAGE), at - (at % PAGE) + PAGE);
       }),
-    /LMDB cannot read it/g,
+    /LMDB cannot read the file/g,
   ],
-  ['a file that is cut short', (file) => truncateSync(file, PAGE * 3), /LMDB cannot read it/g],
+  ['a file that is cut short', (file) => truncateSync(file, PAGE * 3), /LMDB cannot read the file/g],
 ];
 
 describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damage, named) => {

@@ -41,7 +41,7 @@ needs(OPENSSL, LINUX).it(
     started.node.kill('SIGUSR2');
     await expectDegraded(started, 'certificate_expiring', /CN=member expires in 9 days/);
     started.node.kill('SIGUSR2');
-    await expectDegraded(started, 'certificate_invalid', /CN=member has expired/);
+    await expectDegraded(started, 'certificate_invalid', /CN=member expired on/);
     const renewed = install(90);
     await untilMended(started, 'certificate_invalid');
     expect(await metricOf(started.url, series)).toBe(renewed);

@@ -77,7 +77,7 @@ describe('twelve nodes with bounded views, of which each knows the address of th
       expect(statuses.map(({ members }) => members?.counted)).toEqual(living.map(() => NODES));
       for (const status of statuses)
         expect(ofMembers(status).map(({ text }) => text)).toContainEqual(
-          expect.stringContaining('is not reached'),
+          expect.stringContaining('is unreachable'),
         );
       for (const url of living) expect((await put(url, 'refused', 'all')).status).toBe(503);
       expect((await put(living[0] ?? '', 'most', 'majority')).status).toBe(201);

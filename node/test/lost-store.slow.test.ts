@@ -28,17 +28,17 @@ const LOSSES: readonly (readonly [string, (stateDir: string) => void, RegExp])[]
   [
     'data.mdb is cut to nothing',
     (stateDir) => truncateSync(join(stateDir, 'store', 'data.mdb')),
-    /data\.mdb: the file is empty: this directory had a store/,
+    /data\.mdb: the file is empty, although this directory had a store/,
   ],
   [
     'data.mdb is gone',
     (stateDir) => rmSync(join(stateDir, 'store', 'data.mdb')),
-    /data\.mdb: the file is missing: this directory had a store/,
+    /data\.mdb: the file is missing, although this directory had a store/,
   ],
   [
     'the store is gone as a whole',
     (stateDir) => rmSync(join(stateDir, 'store'), { recursive: true }),
-    /data\.mdb: the file is missing: this directory had a store/,
+    /data\.mdb: the file is missing, although this directory had a store/,
   ],
   [
     'the key of the node is gone',

@@ -53,7 +53,7 @@ it('has no members, and takes no writes, until the operator admits some', async 
   const { status, body } = await put(0, 'early');
   expect([status, body['type']]).toEqual([503, 'urn:aethel:problem:not-admitted']);
   expect(await talk(`${urls[0]}/ready`)).toMatchObject({ status: 503 });
-  expect(await member('admit', [0, 1, 2])).toContain('the list has 3 members now');
+  expect(await member('admit', [0, 1, 2])).toContain('the member list has 3 members now');
   await until(async () => ((await reach([0, 1, 2])) ? true : null), nodes, BUDGET_MS);
   for (const i of [0, 1, 2]) expect(await put(i, `of-${i}`, 'all')).toMatchObject({ status: 201 });
 }, 90_000);
@@ -68,10 +68,10 @@ it('tells nothing to a node that has the cluster key and was not admitted', asyn
 it('cuts off a revoked member on both lungs within the failover budget, and keeps what it wrote before', async () => {
   const { peer_id: revoked } = await statusOf(urls[2] ?? '');
   const starvedMs = nodes.map((node) => node.starvedMs);
-  expect(await member('revoke', [2])).toContain('the list has 2 members now');
+  expect(await member('revoke', [2])).toContain('the member list has 2 members now');
   for (const [i, node] of nodes.slice(0, 2).entries()) {
     const heardAt = await until(
-      async () => saidAt(node, `${revoked} no longer counts for w=`)[0] ?? null,
+      async () => saidAt(node, `${revoked} no longer counts for write quorums`)[0] ?? null,
       nodes,
     );
     const cutAt = await until(async () => {
@@ -91,7 +91,7 @@ it('cuts off a revoked member on both lungs within the failover budget, and keep
 }, 90_000);
 
 it('takes a revoked member back over both lungs when the operator admits it again', async () => {
-  expect(await member('admit', [2])).toContain('the list has 3 members now');
+  expect(await member('admit', [2])).toContain('the member list has 3 members now');
   await until(async () => ((await reach([0, 1, 2])) ? true : null), nodes, BUDGET_MS);
   expect(await put(2, 'back', 'all')).toMatchObject({ status: 201, body: { acks: 3 } });
   // Its own write does not wait for what it has missed.

@@ -29,7 +29,7 @@ describe('behind a proxy', () => {
       const world = await opened({ bodyBytesMax: LIMIT, tooLarge });
       await Promise.all(Array.from({ length: 8 }, (_, n) => world.asker.put(`large/${n}`, LARGE)));
       await arrived(world, 'behind', 8);
-      const warned = world.nodes[0]?.output.match(/something on the way drops/g) ?? [];
+      const warned = world.nodes[0]?.output.match(/the network drops messages/g) ?? [];
       expect([world.proxy.tooLarge > 0, warned.length <= 1]).toEqual([true, true]);
     },
     60_000,

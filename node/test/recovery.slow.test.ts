@@ -91,7 +91,7 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
     await expect(runCommand(a, 'doctor')).rejects.toMatchObject({
       stdout: expect.stringMatching(/member forget ID.*accept-loss.*In both cases, confirmed writes/),
     });
-    expect((await runCommand(a, 'backup', 'during.aethel')).stderr).toContain('may lack confirmed writes');
+    expect((await runCommand(a, 'backup', 'during.aethel')).stderr).toContain('may lack acknowledged writes');
 
     await a.node.halt();
     await startAndAwaitReady(a);

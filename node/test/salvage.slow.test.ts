@@ -50,7 +50,7 @@ it('a lone node with a bad page gets back at least 9,900 of 10,000 values', asyn
   expect(await idOf(a)).toBe(id);
   expect((await talk(keyUrl(a.url, 'later'), 'PUT', { value: 1 })).status).toBe(201);
   expect((await aethel(a, 'restore', 'salvaged', '--replace')).stderr).toContain('in use by another process');
-  expect((await aethel(a, 'salvage', '--out', 'again')).stderr).toContain('stop it first');
+  expect((await aethel(a, 'salvage', '--out', 'again')).stderr).toContain('stop that node first');
 }, 240_000);
 
 it('three members with three different bad pages get back all values, and no deleted one', async () => {

@@ -39,7 +39,7 @@ it('5 → 2 → 5 takes writes of a majority again within a minute, and counts a
   for (const node of leaving) expect(await node.ended(BUDGET_MS)).toBe(0);
   await until(async () => ((await put(0, 'two', 'majority')) ? true : null), nodes, SMALLER_MS);
   await until(async () => ((await counted([0, 1])) === 2 ? true : null), nodes, BUDGET_MS);
-  await nodes[0]?.says('no longer counts for w= because it was stopped', BUDGET_MS);
+  await nodes[0]?.says('no longer counts for write quorums (w=) because it was stopped', BUDGET_MS);
   for (const [i, node] of leaving.entries()) node.start(environmentsOfLeaving[i] ?? {});
   await until(async () => ((await counted([0, 1, 2, 3, 4])) === 5 ? true : null), nodes, BUDGET_MS);
   await until(async () => ((await put(4, 'five', 'all')) ? true : null), nodes, BUDGET_MS);

@@ -53,7 +53,7 @@ describe('a node process', () => {
   });
 
   needs(FILE_MODES).it(
-    'refuses a weak key, and a key file that others can change, with the reason',
+    'refuses a weak key, and a key file that other users can change, with the reason',
     async () => {
       const weak = 'a'.repeat(16);
       node.start({ ...(await working()), AETHEL_CLUSTER_KEY: weak });
@@ -66,7 +66,7 @@ describe('a node process', () => {
       const { AETHEL_CLUSTER_KEY: _, ...env } = await working();
       node.start({ ...env, AETHEL_CLUSTER_KEY_FILE: file });
       expect(await node.ended(BUDGET_MS)).toBe(2);
-      expect(node.output).toMatch(/AETHEL_CLUSTER_KEY_FILE: others can change .*mode 666.*chmod 600/);
+      expect(node.output).toMatch(/AETHEL_CLUSTER_KEY_FILE: other users can change .*mode 666.*chmod 600/);
     },
   );
 
@@ -211,7 +211,10 @@ describe('a node process', () => {
     writeFileSync(join(node.directory, 'file'), '');
     node.start({ ...(await working()), AETHEL_LOG_FILE: 'file/logs/node.log' });
     expect(await node.ended(BUDGET_MS)).toBe(2);
-    expect(node.output).toBe('aethel: AETHEL_LOG_FILE: file/logs/node.log cannot be written (ENOTDIR)\n');
+    expect(node.output).toBe(
+      'aethel: AETHEL_LOG_FILE: file/logs/node.log cannot be written (ENOTDIR); ' +
+        'choose a file that the node has permission to write\n',
+    );
   });
 
   it('checks a configuration without starting a node, and shows no secret', async () => {

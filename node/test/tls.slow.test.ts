@@ -137,7 +137,11 @@ it(
       [`watch ${trusting}`, 6, /--cert-file/],
       [`status ${at}`, 2, /not trusted.*--ca-file/],
       [`backup copy ${at}`, 2, /^aethel: [^\n]*--ca-file[^\n]*\n$/],
-      [`status ${trusting} --cert-file theirs.pem`, 5, /client certificate.*another authority/],
+      [
+        `status ${trusting} --cert-file theirs.pem`,
+        5,
+        /client certificate.*an authority that the node does not trust/,
+      ],
       [`status ${trusting} --cert-file ours/ca.pem`, 2, /--cert-file: .*private key/],
       [`status ${trusting} --cert-file absent.pem`, 3, /--cert-file: /],
       [`status ${at} --ca-file tokens`, 2, /--ca-file: .*certificate/],
@@ -150,7 +154,7 @@ it(
     expect(aethel(`put greeting hello ${trusting} --cert-file ours.pem`)).toMatchObject({ status: 0 });
     writeFileSync(join(cwd, '.env'), 'AETHEL_CLI_CA_FILE=ours/ca.pem\nAETHEL_CLI_CERT_FILE=ours.pem\n');
     expect(aethel(`backup copy ${at}`)).toMatchObject({ status: 0 });
-    expect(aethel(`doctor ${at}`).stdout).toMatch(/^ok +node: it is ready/);
+    expect(aethel(`doctor ${at}`).stdout).toMatch(/^ok +node: the node is ready/);
     expect(aethel('verify copy').stdout).toContain('valid: 1 keys');
   },
   3 * BUDGET_MS,

@@ -34,8 +34,8 @@ describe('two nodes with one state directory', () => {
 
       await stopped(copy);
       await twin.says(/two live processes have the identity/, 20_000);
-      await original.says(/This one is the older and continues/, 20_000);
-      await member.says(/the younger one stops writing/, 20_000);
+      await original.says(/This process is the older one, and keeps working/, 20_000);
+      await member.says(/The newer process stops accepting writes/, 20_000);
       expect(await put(a, 'after')).toMatchObject({ status: 201 });
       expect((await ready(a)).status).toBe(200);
       // What the younger one wrote before it knew is everywhere, as what the older one wrote is; the younger still

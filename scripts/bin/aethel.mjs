@@ -1,7 +1,12 @@
 #!/usr/bin/env node
-/** `npx aethel` in a checkout. npx starts the user's Node, so the program goes through the launcher. */
+/**
+ * Implements `npx aethel` (the node and its commands) in a checkout of this repository. npx starts this file on
+ * whichever Node.js the user has, so launch.mjs is used to run the real program on the version that the project pins.
+ */
 import { fileURLToPath } from 'node:url';
 
 const program = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
+
+// launch.mjs runs when it is imported, and expects the program as the first command-line argument.
 process.argv.splice(2, 0, program);
 await import('../launch.mjs');

@@ -1,19 +1,23 @@
-/** docs/reference/client-limits.md: how much clients may use of one node, from the table that enforces it. */
+/**
+ * Generates docs/reference/client-limits.md, which lists how much of a node's resources clients may use. The figures
+ * come from the table with which the node enforces the limits. In that table, each limited resource is called a pool.
+ */
 import { getPoolShares, limitsOf, type PoolName } from '../../node/http/admission/limits.ts';
 import { IDEMPOTENCY_DEFAULTS } from '../../node/http/routes/idempotency-cache.ts';
 import { page, table } from './markdown.ts';
 
-const MIB = 1_048_576;
+const BYTES_PER_MIB = 1_048_576;
 
 interface PoolDescription {
+  /** What the pool limits. */
   readonly subject: string;
   readonly unit: 'count' | 'bytes';
-  /** What happens at the limit, unless the request waits in a queue. */
+  /** What happens when the pool is full. If omitted, the request waits in the pool's queue, or gets the status 503. */
   readonly excess?: string;
 }
 
-/** The type demands a row for every pool, so that no limit stays undocumented. */
-const DESCRIPTIONS: Readonly<Record<PoolName, PoolDescription>> = {
+/** Describes each pool. The type requires an entry for every pool, so that no limit remains undocumented. */
+const POOL_DESCRIPTIONS: Readonly<Record<PoolName, PoolDescription>> = {
   requests: { subject: 'requests under way, including streams and long polls', unit: 'count' },
   longPolls: { subject: 'long polls (`wait=`)', unit: 'count', excess: 'The node responds at once.' },
   eventStreams: { subject: 'clients of `/api/lattice/events` (`AETHEL_EVENT_STREAMS_MAX`)', unit: 'count' },
@@ -35,14 +39,21 @@ export function formatClientLimitsPage(): string {
   const { connectionsMax, pools } = limitsOf({});
   const { keysMax, bytesMax, windowMs } = IDEMPOTENCY_DEFAULTS;
 
-  const rows = Object.entries(DESCRIPTIONS).map(([name, { subject, unit, excess }]) => {
+  const rows = Object.entries(POOL_DESCRIPTIONS).map(([name, description]) => {
     const pool = pools[name as PoolName];
     const { perOwner, reserved } = getPoolShares(pool);
-    const format = (amount: number): string => (unit === 'bytes' ? `${amount / MIB} MiB` : String(amount));
-    const total = format(pool.capacity) + (reserved > 0 ? `, of which ${reserved} only for operators` : '');
-    const queue =
-      pool.queueMax && `Up to ${pool.queueMax} requests wait for ${(pool.waitMs ?? 0) / 1_000} s. Then 503.`;
-    return [subject, total, format(perOwner), excess ?? (queue || '503')];
+    const formatAmount = (amount: number): string =>
+      description.unit === 'bytes' ? `${amount / BYTES_PER_MIB} MiB` : String(amount);
+
+    const reservedNote = reserved > 0 ? `, of which ${reserved} only for operators` : '';
+    const total = formatAmount(pool.capacity) + reservedNote;
+
+    const waitSeconds = (pool.waitMs ?? 0) / 1_000;
+    const defaultBehaviour = pool.queueMax
+      ? `Up to ${pool.queueMax} requests wait for ${waitSeconds} s. Then 503.`
+      : '503';
+
+    return [description.subject, total, formatAmount(perOwner), description.excess ?? defaultBehaviour];
   });
 
   return page('Limits on clients', [
@@ -56,6 +67,6 @@ export function formatClientLimitsPage(): string {
     'A node sends one backup at a time. It disconnects a stream whose client reads nothing for a minute, or an event ' +
       'stream that is 1 MiB behind. A request may have 100 headers, and must arrive within 30 s.',
     `A node remembers an \`Idempotency-Key\` for ${windowMs / 60_000} minutes. Beyond ${keysMax} keys or ` +
-      `${bytesMax / MIB} MiB of responses, it forgets the oldest ones earlier.`,
+      `${bytesMax / BYTES_PER_MIB} MiB of responses, it forgets the oldest ones earlier.`,
   ]);
 }

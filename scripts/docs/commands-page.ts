@@ -1,4 +1,7 @@
-/** docs/reference/commands.md: the `aethel` command, from the table that also makes its parser and `--help`. */
+/**
+ * Generates docs/reference/commands.md, the reference for the `aethel` command. The content comes from the same table
+ * of commands as the command's parser and its `--help`.
+ */
 import type { Command } from '../../node/cli/command.ts';
 import { commandsWith } from '../../node/cli/commands.ts';
 import { EXIT_CODES, optionsOf, sentence } from '../../node/cli/program.ts';
@@ -6,25 +9,28 @@ import { anchorOf } from './links.ts';
 import { page, table } from './markdown.ts';
 
 export function commandsPage(): string {
+  // The argument is the function that starts a node. No command runs here, so the function does nothing.
   const commands = commandsWith(() => Promise.resolve());
-  const overview = commands.map(({ name, summary }) => [`[\`${name}\`](#${anchorOf(name)})`, summary]);
+  const overviewRows = commands.map(({ name, summary }) => [`[\`${name}\`](#${anchorOf(name)})`, summary]);
+
   return page('The `aethel` command', [
     'Run it as `npx aethel` in a checkout, or as `docker compose exec node aethel`.',
-    table(['command', 'what it does'], overview),
+    table(['command', 'what it does'], overviewRows),
     `\`\`\`text\n${EXIT_CODES}\n\`\`\``,
-    ...commands.flatMap(sectionOf),
+    ...commands.flatMap(formatCommandSection),
   ]);
 }
 
-function sectionOf(command: Command): readonly string[] {
+/** Returns the Markdown blocks that document one command. */
+function formatCommandSection(command: Command): readonly string[] {
   const { name, args, summary, help, examples = [] } = command;
-  const options = optionsOf(command).map(([flags, text]) => [`\`${flags}\``, text]);
-  return [
-    `## ${name}`,
-    `\`aethel ${name}${args === undefined ? '' : ` ${args}`}\``,
-    sentence(summary),
-    ...(help === undefined ? [] : [help.replaceAll('<', '&lt;')]),
-    ...(options.length === 0 ? [] : [table(['option', 'meaning'], options)]),
-    ...(examples.length === 0 ? [] : [['```sh', ...examples, '```'].join('\n')]),
-  ];
+  const optionRows = optionsOf(command).map(([flags, description]) => [`\`${flags}\``, description]);
+  const argsSuffix = args === undefined ? '' : ` ${args}`;
+
+  const blocks = [`## ${name}`, `\`aethel ${name}${argsSuffix}\``, sentence(summary)];
+  // Without the escaping, Markdown would treat a placeholder in angle brackets as an HTML tag.
+  if (help !== undefined) blocks.push(help.replaceAll('<', '&lt;'));
+  if (optionRows.length > 0) blocks.push(table(['option', 'meaning'], optionRows));
+  if (examples.length > 0) blocks.push(['```sh', ...examples, '```'].join('\n'));
+  return blocks;
 }

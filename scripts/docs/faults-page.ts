@@ -1,4 +1,8 @@
-/** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
+/**
+ * Generates docs/reference/faults.md from the definitions that the chaos lab itself uses. The page lists the faults
+ * that the lab can inject, the verbs (kinds of step) of a scenario file, the scenarios, and the checkers that evaluate
+ * a run. "The lattice" is this project's own cluster of nodes, as opposed to other systems that the lab can test.
+ */
 import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
@@ -12,8 +16,12 @@ import { code, page, table } from './markdown.ts';
 import { typeOf } from './schema-rows.ts';
 import type { Schema } from './schema-rows.ts';
 
-const FAULT_HEAD = ['fault', 'needs', 'what it does', 'proof that it took effect'];
-const CAPABILITIES = [
+const FAULT_TABLE_HEADER = ['fault', 'needs', 'what it does', 'proof that it took effect'];
+/**
+ * The rows of the table that shows how each kind of cluster provides the capabilities that faults need. The columns are
+ * the capability, any compose project, and the lattice in containers, as processes and in the simulator.
+ */
+const CAPABILITY_ROWS = [
   ['`cut`', 'nftables', 'nftables', 'proxies; a reset affects both ends', 'yes'],
   ['`loss`, `dns`', 'nftables', 'nftables', 'no', 'no'],
   [
@@ -34,70 +42,95 @@ const CAPABILITIES = [
 ];
 
 export function faultsPage(): string {
-  const own = LATTICE_FAULTS.filter(({ name }) => !BUILT_IN_FAULTS.some((kind) => kind.name === name));
+  const builtInNames = new Set(BUILT_IN_FAULTS.map(({ name }) => name));
+  const latticeOnlyFaults = LATTICE_FAULTS.filter(({ name }) => !builtInNames.has(name));
+
   return page('Faults, scenarios and checkers', [
     '## Faults',
     'A fault is unsupported on a cluster that lacks the capability that it needs. Every node takes signals.',
-    table(FAULT_HEAD, BUILT_IN_FAULTS.map(faultRow)),
+    table(FAULT_TABLE_HEADER, BUILT_IN_FAULTS.map(createFaultRow)),
     'The lattice adds these, on real nodes:',
-    table(FAULT_HEAD, own.map(faultRow)),
+    table(FAULT_TABLE_HEADER, latticeOnlyFaults.map(createFaultRow)),
     '## Capabilities',
     '"Any project" is your own [target](targets.md). The other columns are the three backends of the lattice.',
-    table(['capability', 'any project', 'containers', 'processes', 'simulated'], CAPABILITIES),
+    table(['capability', 'any project', 'containers', 'processes', 'simulated'], CAPABILITY_ROWS),
     '## Verbs',
     'A step of a [scenario file](scenarios.md) has one of these verbs.',
-    table(['verb', 'nodes', 'fields'], verbRows()),
+    table(['verb', 'nodes', 'fields'], createVerbRows()),
     '## Scenarios',
     '`npm run chaos -- run NAME` runs one of them on the lattice.',
-    table(['scenario', 'in the gate', 'what it does'], scenarioRows()),
+    table(['scenario', 'in the gate', 'what it does'], createScenarioRows()),
     '## Checkers',
     'These judge the lattice. P1 to P10 are its [promises](../DESIGN.md).',
-    table(['checker', 'runs', 'promises', 'what must hold'], checkerRows()),
+    table(['checker', 'runs', 'promises', 'what must hold'], createCheckerRows()),
   ]);
 }
 
-function faultRow({ name, needs, docs }: FaultKind): string[] {
-  return [code(name), needs === undefined ? '' : code(needs), docs?.does ?? '', docs?.proof ?? ''];
+function createFaultRow(fault: FaultKind): string[] {
+  const requiredCapability = fault.needs === undefined ? '' : code(fault.needs);
+  return [code(fault.name), requiredCapability, fault.docs?.does ?? '', fault.docs?.proof ?? ''];
 }
 
-function verbRows(): readonly string[][] {
-  return Array.from(collectVerbs(LATTICE_SCHEMA), ([name, { fields, isClusterWide }]) => [
-    code(name),
-    isClusterWide === true ? 'only `all`' : 'any',
-    Object.entries(fields).map(fieldOf).join('; '),
-  ]);
+function createVerbRows(): readonly string[][] {
+  return Array.from(collectVerbs(LATTICE_SCHEMA), ([name, verb]) => {
+    const allowedNodes = verb.isClusterWide === true ? 'only `all`' : 'any';
+    const fields = Object.entries(verb.fields).map(([fieldName, schema]) => describeField(fieldName, schema));
+    return [code(name), allowedNodes, fields.join('; ')];
+  });
 }
 
-function fieldOf([name, field]: readonly [string, z.core.$ZodType]): string {
-  const schema = z.toJSONSchema(field, { io: 'input' }) as Schema;
-  const { success, data } = z.safeParse(field, undefined);
-  const absent = data === undefined ? 'optional' : `default ${code(JSON.stringify(data))}`;
-  const facts = [typeOf(schema), success ? absent : 'required', schema.description ?? []].flat();
+/** Describes a field of a step: its type, whether it is required or has a default, and its meaning. */
+function describeField(name: string, schema: z.core.$ZodType): string {
+  const jsonSchema = z.toJSONSchema(schema, { io: 'input' }) as Schema;
+  const facts = [typeOf(jsonSchema), describeRequirement(schema)];
+  if (jsonSchema.description !== undefined) facts.push(jsonSchema.description);
   return `${code(name)} (${facts.join(', ')})`;
 }
 
-function scenarioRows(): readonly string[][] {
-  const gate = new Map(
-    GATE.map(({ scenario, isInQuickGate, backend }) => [
-      scenario.name,
-      isInQuickGate ? 'yes, also the quick one' : backend ? `if ${backend}` : 'yes',
-    ]),
-  );
-  return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', says]);
+/** Finds out whether a field is required, is optional or has a default, by parsing a missing value. */
+function describeRequirement(schema: z.core.$ZodType): string {
+  const parsed = z.safeParse(schema, undefined);
+  if (!parsed.success) return 'required';
+  if (parsed.data === undefined) return 'optional';
+  return `default ${code(JSON.stringify(parsed.data))}`;
 }
 
-function checkerRows(): readonly string[][] {
-  const rows = new Map<string, string[]>();
-  for (const needed of [null, ...Object.keys(collectClaimSchemas(LATTICE_SCHEMA))]) {
-    const checkers = listCheckers(LATTICE_SCHEMA, {
-      claims: needed === null ? {} : { [needed]: true },
-      exceptions: {},
-    });
+function createScenarioRows(): readonly string[][] {
+  const gateCellByScenario = new Map(GATE.map((entry) => [entry.scenario.name, describeGateEntry(entry)]));
+  return Array.from(SCENARIOS, ([name, { says: description }]) => [
+    code(name),
+    gateCellByScenario.get(name) ?? 'no',
+    description,
+  ]);
+}
+
+/** Describes when a scenario runs as part of the gate, which is the set of scenarios that every change must pass. */
+function describeGateEntry({ isInQuickGate, backend }: (typeof GATE)[number]): string {
+  if (isInQuickGate) return 'yes, also the quick one';
+  if (backend) return `if ${backend}`;
+  return 'yes';
+}
+
+/**
+ * Returns one row for each checker. Some checkers run only if a scenario makes a certain claim (a property that the
+ * system must have). To find those, this function lists the checkers first without any claim, and then with each claim
+ * in turn. A checker's row shows the first case in which the checker appears.
+ */
+function createCheckerRows(): readonly string[][] {
+  const claimNames = Object.keys(collectClaimSchemas(LATTICE_SCHEMA));
+  const rowByChecker = new Map<string, string[]>();
+
+  for (const claimName of [null, ...claimNames]) {
+    const claims = claimName === null ? {} : { [claimName]: true as const };
+    const checkers = listCheckers(LATTICE_SCHEMA, { claims, exceptions: {} });
+    const condition = claimName === null ? 'always' : `with the claim ${code(claimName)}`;
+
     for (const { name, claim, promises = [], needsRealNodes } of checkers) {
-      const when = needed === null ? 'always' : `with the claim ${code(needed)}`;
-      const where = needsRealNodes === true ? ', on real nodes' : '';
-      if (!rows.has(name)) rows.set(name, [code(name), when + where, promises.join(', '), claim]);
+      if (rowByChecker.has(name)) continue;
+
+      const restriction = needsRealNodes === true ? ', on real nodes' : '';
+      rowByChecker.set(name, [code(name), condition + restriction, promises.join(', '), claim]);
     }
   }
-  return [...rows.values()];
+  return [...rowByChecker.values()];
 }

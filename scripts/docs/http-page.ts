@@ -1,16 +1,19 @@
-/** docs/reference/http.md: the OpenAPI document of the node as a page for people. */
+/** Generates docs/reference/http.md, a readable version of the OpenAPI document that describes the node's HTTP API. */
 import { inlinedDocument } from '../../node/http/openapi/document.ts';
 import { anchorOf } from './links.ts';
 import { page, table } from './markdown.ts';
 import { describe, rowsOf, type Schema } from './schema-rows.ts';
 
+/** The body of a request or response in OpenAPI. `content` maps each media type to the body's schema. */
 interface Body {
   readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;
 }
 
+/** The fields of an OpenAPI operation that the page shows. */
 interface Operation {
   readonly summary: string;
   readonly description?: string;
+  /** Present if the operation may need an API token. */
   readonly security?: unknown;
   readonly parameters: readonly {
     readonly name: string;
@@ -19,15 +22,18 @@ interface Operation {
     readonly schema: Schema;
   }[];
   readonly requestBody?: Body;
+  /** The possible responses, by HTTP status code. */
   readonly responses: Readonly<Record<string, Body & { readonly description: string }>>;
 }
 
-interface Call {
+interface Endpoint {
+  /** The method and the path, such as `GET /health`. */
   readonly name: string;
   readonly operation: Operation;
 }
 
-const HEAD = `This page shows the OpenAPI document, which every node serves at \`GET /openapi.json\`.
+/** The introduction at the top of the page. */
+const INTRODUCTION = `This page shows the OpenAPI document, which every node serves at \`GET /openapi.json\`.
 For behaviour beyond single calls, see [Consistency and durability](../explanation/consistency.md).
 
 Answers are JSON. Success has \`"success": true\`. A failure is \`application/problem+json\` (RFC 9457) with
@@ -35,71 +41,88 @@ Answers are JSON. Success has \`"success": true\`. A failure is \`application/pr
 \`help\` is the path of a page that explains the type.`;
 
 export function httpPage(): string {
-  const { paths } = inlinedDocument() as { readonly paths: Record<string, Record<string, Operation>> };
-  const calls = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.entries(methods).map(([method, operation]) => ({
-      name: `${method.toUpperCase()} ${path}`,
-      operation,
-    })),
-  );
-  const common = commonProblems(calls);
-  const overview = calls.map(({ name, operation }) => [
+  const endpoints = listEndpoints();
+  const overviewRows = endpoints.map(({ name, operation }) => [
     `[\`${name}\`](#${anchorOf(name)})`,
     operation.summary,
   ]);
+  const commonResponseRows = listCommonResponses(endpoints);
+  const commonStatuses = new Set(commonResponseRows.map(([status]) => status));
+
   return page('HTTP API', [
-    HEAD,
-    table(['call', ''], overview),
+    INTRODUCTION,
+    table(['call', ''], overviewRows),
     'Any call may also be answered with:',
-    table(['status', ''], common),
-    ...calls.flatMap((call) => sectionOf(call, new Set(common.map(([status]) => status)))),
+    table(['status', ''], commonResponseRows),
+    ...endpoints.flatMap((endpoint) => formatEndpointSection(endpoint, commonStatuses)),
   ]);
 }
 
-/** The problems that every call has in common, said once. */
-function commonProblems(calls: readonly Call[]): readonly (readonly [string, string])[] {
-  const [first, ...others] = calls.map(({ operation }) => operation.responses);
-  return Object.entries(first ?? {})
-    .filter(([status, { description }]) =>
-      others.every((answers) => answers[status]?.description === description),
-    )
-    .map(([status, { description }]) => [status, description]);
+function listEndpoints(): readonly Endpoint[] {
+  const { paths } = inlinedDocument() as { readonly paths: Record<string, Record<string, Operation>> };
+
+  const endpoints: Endpoint[] = [];
+  for (const [path, operationsByMethod] of Object.entries(paths)) {
+    for (const [method, operation] of Object.entries(operationsByMethod)) {
+      endpoints.push({ name: `${method.toUpperCase()} ${path}`, operation });
+    }
+  }
+  return endpoints;
 }
 
-function sectionOf({ name, operation }: Call, common: ReadonlySet<string>): readonly string[] {
-  const parameters = operation.parameters.map((one) => [
-    `\`${one.name}\``,
-    one.in,
-    one.description ?? describe(one.schema),
+/** Lists the error responses that all endpoints have in common, so that the page needs to show them only once. */
+function listCommonResponses(
+  endpoints: readonly Endpoint[],
+): readonly (readonly [status: string, description: string])[] {
+  const [firstResponses = {}, ...otherResponses] = endpoints.map(({ operation }) => operation.responses);
+  const commonResponses = Object.entries(firstResponses).filter(([status, response]) =>
+    otherResponses.every((responses) => responses[status]?.description === response.description),
+  );
+  return commonResponses.map(([status, response]) => [status, response.description]);
+}
+
+/** Returns the Markdown blocks that document one endpoint. The responses in `commonStatuses` are left out. */
+function formatEndpointSection(
+  { name, operation }: Endpoint,
+  commonStatuses: ReadonlySet<string>,
+): readonly string[] {
+  const blocks = [`## \`${name}\``, `${operation.summary}.`];
+  if (operation.description !== undefined) blocks.push(operation.description);
+  if (operation.security !== undefined) blocks.push(describeTokenRequirement(name));
+
+  const parameterRows = operation.parameters.map((parameter) => [
+    `\`${parameter.name}\``,
+    parameter.in,
+    parameter.description ?? describe(parameter.schema),
   ]);
-  const answers = Object.entries(operation.responses)
-    .filter(([status]) => !common.has(status))
-    .map(([status, { description }]) => [status, description]);
-  const success = Object.entries(operation.responses).find(([status]) => status.startsWith('2'));
-  return [
-    `## \`${name}\``,
-    `${operation.summary}.`,
-    ...(operation.description === undefined ? [] : [operation.description]),
-    ...(operation.security === undefined ? [] : [tokenNote(name)]),
-    ...(parameters.length === 0 ? [] : [table(['parameter', 'in', ''], parameters)]),
-    ...fieldsOf('Body', operation.requestBody),
-    table(['status', ''], answers),
-    ...fieldsOf('Answer', success?.[1]),
-  ];
+  if (parameterRows.length > 0) blocks.push(table(['parameter', 'in', ''], parameterRows));
+  blocks.push(...formatBodyFields('Body', operation.requestBody));
+
+  const responses = Object.entries(operation.responses);
+  const responseRows = responses
+    .filter(([status]) => !commonStatuses.has(status))
+    .map(([status, response]) => [status, response.description]);
+  blocks.push(table(['status', ''], responseRows));
+
+  const successResponse = responses.find(([status]) => status.startsWith('2'))?.[1];
+  blocks.push(...formatBodyFields('Answer', successResponse));
+  return blocks;
 }
 
-function tokenNote(name: string): string {
-  return name.startsWith('GET ')
+function describeTokenRequirement(endpointName: string): string {
+  return endpointName.startsWith('GET ')
     ? 'Needs an API token if reads are closed.'
     : 'Needs an API token if there are any.';
 }
 
-function fieldsOf(title: string, body: Body | undefined): readonly string[] {
+/** Returns a caption and a table of fields for each form that a JSON body can take. Other bodies yield no blocks. */
+function formatBodyFields(title: string, body: Body | undefined): readonly string[] {
   const schema = body?.content?.['application/json']?.schema;
   if (schema === undefined) return [];
+
   const variants = schema.anyOf ?? [schema];
-  return variants.flatMap((variant, index) => [
-    variants.length === 1 ? `${title}:` : `${title}, form ${index + 1}:`,
-    table(['field', 'type', ''], rowsOf(variant)),
-  ]);
+  return variants.flatMap((variant, index) => {
+    const caption = variants.length === 1 ? `${title}:` : `${title}, form ${index + 1}:`;
+    return [caption, table(['field', 'type', ''], rowsOf(variant))];
+  });
 }

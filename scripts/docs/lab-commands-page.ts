@@ -1,4 +1,7 @@
-/** docs/reference/lab-commands.md: the lab's command line, from the program that parses it. */
+/**
+ * Generates docs/reference/lab-commands.md, the reference for the chaos lab's command line. The content comes from the
+ * commander program that parses that command line.
+ */
 import { Help } from 'commander';
 import type { Command } from 'commander';
 import { EXIT_CODES_HELP, createLabProgram } from '../../chaos/cli/cli.ts';
@@ -6,21 +9,29 @@ import { code, page, table } from './markdown.ts';
 
 export function labCommandsPage(): string {
   const { commands } = createLabProgram();
-  const overview = commands.map((one) => [`[${code(one.name())}](#${one.name()})`, one.description()]);
+  const overviewRows = commands.map((command) => {
+    const link = `[${code(command.name())}](#${command.name()})`;
+    return [link, command.description()];
+  });
+
   return page("The lab's commands", [
     'Type `npm run chaos --` in a checkout. The [package](../../chaos/README.md) runs as `npx aethel-chaos`,\n' +
       'and always needs `--target`. Without it, a checkout tests the lattice.\n' +
       'A `<run>` is a directory of results, or `latest`.',
-    table(['command', 'what it does'], overview),
+    table(['command', 'what it does'], overviewRows),
     `\`\`\`text${EXIT_CODES_HELP}\n\`\`\``,
-    ...commands.flatMap(sectionOf),
+    ...commands.flatMap(formatCommandSection),
   ]);
 }
 
-function sectionOf(command: Command): readonly string[] {
+/** Returns the Markdown blocks that document one command: a heading, the usage, and a table of options. */
+function formatCommandSection(command: Command): readonly string[] {
   const help = new Help();
-  const shownOptions = command.options.filter((option) => !option.hidden);
-  const rows = shownOptions.map((option) => [code(option.flags), help.optionDescription(option)]);
-  const options = rows.length > 0 ? [table(['option', 'meaning'], rows)] : [];
-  return [`## ${command.name()}`, code(help.subcommandTerm(command)), ...options];
+  const visibleOptions = command.options.filter((option) => !option.hidden);
+  const optionRows = visibleOptions.map((option) => [code(option.flags), help.optionDescription(option)]);
+  const usage = help.subcommandTerm(command);
+
+  const blocks = [`## ${command.name()}`, code(usage)];
+  if (optionRows.length > 0) blocks.push(table(['option', 'meaning'], optionRows));
+  return blocks;
 }

@@ -1,14 +1,15 @@
 /**
- * `npm run check -- docs`: checks that the documents match the code.
+ * Implements `npm run check -- docs`, which checks that the documents match the code:
  *
- *   - the generated pages are current;
- *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;
- *   - every page and ADR that a text file mentions exists;
- *   - the map in docs/explanation/architecture.md names every folder of the top two levels, and none that is gone;
- *   - log messages that the operators' pages quote are in the node's source;
- *   - no line of prose or code is above 120 characters.
+ * - The generated pages are up to date. pages.ts lists these pages and their generators.
+ * - Relative links in Markdown lead to files and headings that exist (links.ts).
+ * - Every page, source file and ADR (architecture decision record) that is mentioned exists (links.ts).
+ * - The map of the source tree in docs/explanation/architecture.md names every folder of the top two levels, and no
+ *   folder that does not exist (source-tree-map.ts).
+ * - The log messages that the pages for operators quote occur in the node's source code (log-quotes.ts).
+ * - No line of prose or code is longer than 120 characters (line-widths.ts).
  *
- * `npm run docs` first writes the generated pages.
+ * `npm run docs` runs this file with `--write`, which rewrites the generated pages before the checks.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,53 +22,66 @@ import { unknownQuotes } from './quotes.ts';
 import { wideLines } from './widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const MAP = 'docs/explanation/architecture.md';
-const QUOTING = [
+const ARCHITECTURE_PAGE = 'docs/explanation/architecture.md';
+/** The pages for operators that quote the node's log messages. */
+const PAGES_WITH_LOG_QUOTES = [
   ...['run', 'secure', 'members', 'backup', 'recover', 'monitor'].map((name) => `docs/how-to/${name}.md`),
   'docs/explanation/consistency.md',
 ];
 const EXIT_FAILED = 1;
 
-const stale: string[] = [];
+const outdatedPageProblems: string[] = [];
 for (const [page, generate] of Object.entries(GENERATED_PAGES)) {
   const text = await generate();
   if (process.argv.includes('--write')) writeFileSync(path.join(ROOT, page), text);
-  if (read(page) !== text) stale.push(`${page} is not current: run npm run docs`);
+  if (readProjectFile(page) !== text) outdatedPageProblems.push(`${page} is not current: run npm run docs`);
 }
-const files = projectFiles();
+
+const projectFiles = listProjectFiles();
 const problems = [
-  ...stale,
-  ...deadLinks(files, read),
-  ...goneFiles(files, read),
-  ...mapProblems(read(MAP), files).map((problem) => `${MAP}: ${problem}`),
-  ...QUOTING.flatMap((page) =>
-    unknownQuotes(read(page), nodeSource()).map((quote) => `${page}: no log message says "${quote}"`),
+  ...outdatedPageProblems,
+  ...deadLinks(projectFiles, readProjectFile),
+  ...goneFiles(projectFiles, readProjectFile),
+  ...mapProblems(readProjectFile(ARCHITECTURE_PAGE), projectFiles).map(
+    (problem) => `${ARCHITECTURE_PAGE}: ${problem}`,
   ),
-  ...wideLines(files, read),
+  ...PAGES_WITH_LOG_QUOTES.flatMap(listQuoteProblems),
+  ...wideLines(projectFiles, readProjectFile),
 ];
-for (const problem of problems) console.error(problem);
-console.log(
-  problems.length === 0 ? 'The documents are current.' : `${problems.length} problems in the documents.`,
-);
-if (problems.length > 0) process.exitCode = EXIT_FAILED;
 
-/** Tracked files, and new ones that are not ignored; without those that are deleted but not committed yet. */
-function projectFiles(): readonly string[] {
-  const list = (...args: readonly string[]): readonly string[] =>
-    execFileSync('git', ['ls-files', '-z', ...args], { cwd: ROOT, encoding: 'utf8' })
-      .split('\0')
-      .filter(Boolean);
-  const deleted = new Set(list('--deleted'));
-  return list('--cached', '--others', '--exclude-standard').filter((file) => !deleted.has(file));
+if (problems.length === 0) {
+  console.log('The documents are current.');
+} else {
+  for (const problem of problems) console.error(problem);
+  console.log(`${problems.length} problems in the documents.`);
+  process.exitCode = EXIT_FAILED;
 }
 
-function nodeSource(): string {
-  return files
-    .filter((file) => /^node\/(?!test\/).*\.ts$/.test(file) && !file.endsWith('.test.ts'))
-    .map(read)
-    .join('\n');
+/** Lists the files that git tracks, and new files that git does not ignore. Deleted files are left out. */
+function listProjectFiles(): readonly string[] {
+  const deletedFiles = new Set(listGitFiles('--deleted'));
+  const knownFiles = listGitFiles('--cached', '--others', '--exclude-standard');
+  return knownFiles.filter((file) => !deletedFiles.has(file));
 }
 
-function read(file: string): string {
+function listGitFiles(...options: readonly string[]): readonly string[] {
+  const output = execFileSync('git', ['ls-files', '-z', ...options], { cwd: ROOT, encoding: 'utf8' });
+  return output.split('\0').filter(Boolean);
+}
+
+function listQuoteProblems(page: string): readonly string[] {
+  const quotes = unknownQuotes(readProjectFile(page), readNodeSource());
+  return quotes.map((quote) => `${page}: no log message says "${quote}"`);
+}
+
+/** Returns all source code in node/, except tests, as one text. */
+function readNodeSource(): string {
+  const sourceFiles = projectFiles.filter(
+    (file) => /^node\/(?!test\/).*\.ts$/.test(file) && !file.endsWith('.test.ts'),
+  );
+  return sourceFiles.map(readProjectFile).join('\n');
+}
+
+function readProjectFile(file: string): string {
   return readFileSync(path.join(ROOT, file), 'utf8');
 }

@@ -1,36 +1,55 @@
 /**
- * The map of the source tree, the first fenced block below the heading "Map":
+ * Checks that the map of the source tree in docs/explanation/architecture.md matches the project's folders. The map is
+ * the first code block below the heading "Map". It has one line for each folder, indented by two spaces per level:
  *
- *     node/            what it is
- *       protocol/      two more blanks for each level
+ *     node/            a description of node/
+ *       protocol/      a description of node/protocol/
  */
 import { foldersOf } from './links.ts';
 
-const MAP = /^## Map\n[^]*?^```\n([^]*?)^```/m;
-/** Deeper folders may be left out. */
-const LEVELS = 2;
+/** Captures the content of the first code block below the heading "Map". */
+const MAP_PATTERN = /^## Map\n[^]*?^```\n([^]*?)^```/m;
+/** Captures the indentation and the folder's name in one line of the map. */
+const FOLDER_LINE_PATTERN = /^( *)(\S+)\/(?: |$)/gm;
+const SPACES_PER_LEVEL = 2;
+/** The map must name every folder down to this depth. Deeper folders are optional. */
+const REQUIRED_DEPTH = 2;
 
-/** @returns folders that the map lacks, and those that it names but that are gone */
+/**
+ * Returns one message for each folder that the map lacks, and for each folder in the map that does not exist.
+ *
+ * @param page the text of the page that contains the map
+ * @param files the paths of all files of the project, relative to its root
+ */
 export function mapProblems(page: string, files: readonly string[]): readonly string[] {
-  const map = MAP.exec(page)?.[1];
+  const map = MAP_PATTERN.exec(page)?.[1];
   if (map === undefined) return ['there is no map'];
-  const named = new Set(foldersIn(map));
-  const existing = new Set(files.flatMap(foldersOf));
+
+  const mappedFolders = new Set(parseFolders(map));
+  const existingFolders = new Set(files.flatMap(foldersOf));
+  const requiredFolders = [...existingFolders].filter((folder) => folder.split('/').length <= REQUIRED_DEPTH);
+
+  const missingFolders = requiredFolders.filter((folder) => !mappedFolders.has(folder));
+  const obsoleteFolders = [...mappedFolders].filter((folder) => !existingFolders.has(folder));
   return [
-    ...[...existing]
-      .filter((folder) => folder.split('/').length <= LEVELS && !named.has(folder))
-      .map((folder) => `the map lacks ${folder}/`),
-    ...[...named]
-      .filter((folder) => !existing.has(folder))
-      .map((folder) => `the map names ${folder}/, which is gone`),
+    ...missingFolders.map((folder) => `the map lacks ${folder}/`),
+    ...obsoleteFolders.map((folder) => `the map names ${folder}/, which is gone`),
   ];
 }
 
-function foldersIn(map: string): readonly string[] {
-  const parents: string[] = [];
-  return [...map.matchAll(/^( *)(\S+)\/(?: |$)/gm)].map(([, indent = '', name = '']) => {
-    parents.length = indent.length / 2;
-    parents.push(name);
-    return parents.join('/');
-  });
+/** Returns the full path of each folder in the map. */
+function parseFolders(map: string): readonly string[] {
+  const folders: string[] = [];
+  const pathSegments: string[] = [];
+
+  for (const match of map.matchAll(FOLDER_LINE_PATTERN)) {
+    const [, indentation = '', name = ''] = match;
+    const depth = indentation.length / SPACES_PER_LEVEL;
+
+    // Shortening the previous line's path to this depth leaves the parents of this folder.
+    pathSegments.length = depth;
+    pathSegments.push(name);
+    folders.push(pathSegments.join('/'));
+  }
+  return folders;
 }

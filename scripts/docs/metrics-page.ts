@@ -1,47 +1,69 @@
-/** docs/reference/metrics.md: the node's registry of metrics, and the alerting rules that read them. */
+/**
+ * Generates docs/reference/metrics.md, which lists the node's Prometheus metrics and the alerts that are based on them.
+ * The content comes from the node's registry of metrics and from the file of alerting rules.
+ */
 import { readFileSync } from 'node:fs';
-import { parse } from 'yaml';
+import { parse as parseYaml } from 'yaml';
 import { z } from 'zod';
 import { NodeMetrics } from '../../node/observe/metrics.ts';
 import { page, table } from './markdown.ts';
 
-const ALERTS = new URL('../../compose/observability/alerts.yml', import.meta.url);
-const Metric = z.object({
+const ALERTS_FILE = new URL('../../compose/observability/alerts.yml', import.meta.url);
+
+const MetricDefinition = z.object({
   name: z.string(),
   type: z.string(),
   labelNames: z.array(z.string()),
   help: z.string(),
 });
-const Alert = z.object({
+const AlertRule = z.object({
   alert: z.string(),
   expr: z.string(),
   for: z.string().default(''),
   labels: z.object({ severity: z.string() }),
   annotations: z.object({ description: z.string() }),
 });
-const Rule = z.union([Alert, z.object({ record: z.string() })]);
-const Rules = z.object({ groups: z.array(z.object({ rules: z.array(Rule) })) });
+/** A Prometheus rule is either an alert or a recording rule, which the page does not show. */
+const Rule = z.union([AlertRule, z.object({ record: z.string() })]);
+const RulesFile = z.object({ groups: z.array(z.object({ rules: z.array(Rule) })) });
 
 export function metricsPage(): string {
-  const metrics = z
-    .array(Metric)
-    .parse(new NodeMetrics({ status: () => null }, { withProcess: false }).definitions())
-    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    .map(({ name, type, labelNames, help }) => [`\`${name}\``, type, labelNames.join(', '), help]);
-  const alerts = Rules.parse(parse(readFileSync(ALERTS, 'utf8')))
-    .groups.flatMap(({ rules }) => rules.filter((rule) => 'alert' in rule))
-    .map((rule) => [
-      `\`${rule.alert}\``,
-      rule.labels.severity,
-      `\`${rule.expr}\``,
-      rule.for,
-      rule.annotations.description,
-    ]);
+  const metricRows = createMetricRows();
+  const alertRows = createAlertRows();
+
   return page('Metrics and alerts', [
     '`GET /metrics` serves these, and the usual `process_` and `nodejs_` metrics.',
-    table(['metric', 'type', 'labels', 'meaning'], metrics),
+    table(['metric', 'type', 'labels', 'meaning'], metricRows),
     '## Alerts',
     '[Monitor a cluster](../how-to/monitor.md#alerts) shows how to load these rules.',
-    table(['alert', 'severity', 'fires when', 'for', 'meaning'], alerts),
+    table(['alert', 'severity', 'fires when', 'for', 'meaning'], alertRows),
+  ]);
+}
+
+function createMetricRows(): readonly string[][] {
+  // Only the definitions are needed, so the registry gets no running node whose status it could report.
+  const nodeMetrics = new NodeMetrics({ status: () => null }, { withProcess: false });
+  const definitions = z.array(MetricDefinition).parse(nodeMetrics.definitions());
+
+  const sortedDefinitions = definitions.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  return sortedDefinitions.map(({ name, type, labelNames, help }) => [
+    `\`${name}\``,
+    type,
+    labelNames.join(', '),
+    help,
+  ]);
+}
+
+function createAlertRows(): readonly string[][] {
+  const rulesYaml = readFileSync(ALERTS_FILE, 'utf8');
+  const { groups } = RulesFile.parse(parseYaml(rulesYaml));
+  const alertRules = groups.flatMap(({ rules }) => rules).filter((rule) => 'alert' in rule);
+
+  return alertRules.map((rule) => [
+    `\`${rule.alert}\``,
+    rule.labels.severity,
+    `\`${rule.expr}\``,
+    rule.for,
+    rule.annotations.description,
   ]);
 }

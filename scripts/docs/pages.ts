@@ -1,4 +1,7 @@
-/** The generated pages and types: each path, and the function that gives its text. */
+/**
+ * Lists the files that `npm run docs` generates: the reference pages, and the TypeScript types of the chaos lab's
+ * scenario steps. main.ts writes these files, or checks that they are up to date.
+ */
 import { httpPage } from './http-page.ts';
 import { formatClientLimitsPage } from './client-limits-page.ts';
 import { commandsPage } from './commands-page.ts';
@@ -9,6 +12,7 @@ import { labApiPage } from './lab-api-page.ts';
 import { labCommandsPage } from './lab-commands-page.ts';
 import { formatBuiltInSteps, formatLatticeSteps } from './step-types.ts';
 
+/** Maps the path of each generated file to the function that returns the file's text. */
 export const GENERATED_PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'chaos/api/built-in-steps.ts': formatBuiltInSteps,
   'gate/lattice-steps.ts': formatLatticeSteps,

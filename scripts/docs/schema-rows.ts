@@ -1,4 +1,6 @@
-/** JSON Schemas as rows of a table, for docs/reference/http.md. */
+/** Describes JSON Schemas as text and as table rows, for the generated reference pages of the HTTP API and faults. */
+
+/** The keywords of JSON Schema that the pages show. */
 export interface Schema {
   readonly type?: string | readonly string[];
   readonly description?: string;
@@ -10,7 +12,12 @@ export interface Schema {
   readonly anyOf?: readonly Schema[];
 }
 
-/** Name, type and description of each field; those of nested objects follow, as `peers[].p2p.state`. */
+/**
+ * Returns a row with the name, the type and the description of each field of an object. The fields of a nested object
+ * follow their parent's row, under names such as `peers[].p2p.state`.
+ *
+ * @param prefix the path of the object itself, including the final dot
+ */
 export function rowsOf(schema: Schema, prefix = ''): readonly (readonly string[])[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
     const isOptional = schema.required?.includes(name) !== true;
@@ -19,25 +26,36 @@ export function rowsOf(schema: Schema, prefix = ''): readonly (readonly string[]
       `${typeOf(field)}${isOptional ? ', optional' : ''}`,
       field.description ?? '',
     ];
-    return [row, ...nestedRows(field, `${prefix}${name}`)];
+    return [row, ...createNestedFieldRows(field, `${prefix}${name}`)];
   });
 }
 
-function nestedRows(schema: Schema, name: string): readonly (readonly string[])[] {
-  if (schema.items !== undefined) return nestedRows(schema.items, `${name}[]`);
-  if (schema.anyOf !== undefined) return schema.anyOf.flatMap((variant) => nestedRows(variant, name));
-  return rowsOf(schema, `${name}.`);
+/** Returns the rows of the fields inside a field, which may be an array, a union or an object. */
+function createNestedFieldRows(schema: Schema, fieldPath: string): readonly (readonly string[])[] {
+  if (schema.items !== undefined) return createNestedFieldRows(schema.items, `${fieldPath}[]`);
+  if (schema.anyOf !== undefined)
+    return schema.anyOf.flatMap((variant) => createNestedFieldRows(variant, fieldPath));
+  return rowsOf(schema, `${fieldPath}.`);
 }
 
+/** Describes the type of a schema in words, such as "array of string" or "number or null". */
 export function typeOf(schema: Schema): string {
   if (schema.const !== undefined) return `\`${JSON.stringify(schema.const)}\``;
   if (schema.enum !== undefined)
     return schema.enum.map((value) => `\`${JSON.stringify(value)}\``).join(' or ');
-  if (schema.anyOf !== undefined) return [...new Set(schema.anyOf.map(typeOf))].join(' or ');
+
+  if (schema.anyOf !== undefined) {
+    const distinctTypes = new Set(schema.anyOf.map(typeOf));
+    return [...distinctTypes].join(' or ');
+  }
+
   if (schema.items !== undefined) return `array of ${typeOf(schema.items)}`;
-  return [schema.type ?? 'any JSON'].flat().join(' or ');
+
+  const type = schema.type ?? 'any JSON';
+  return typeof type === 'string' ? type : type.join(' or ');
 }
 
+/** Returns the schema's own description, or a description of its type if it has none. */
 export function describe(schema: Schema): string {
   return schema.description ?? typeOf(schema);
 }

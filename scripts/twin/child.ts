@@ -1,46 +1,55 @@
-/** One node process of the twin, started from its `.env` file. When `stop` resolves, the process has ended. */
+/**
+ * Starts and stops the process of one node for `npm run twin` (../twin.ts), the script that runs two nodes on this
+ * machine. Each node reads its settings from its own `.env` file.
+ */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 
 export interface ChildOptions {
+  /** The root directory of the repository. */
   readonly root: string;
   readonly envFile: string;
-  /** overrides the inherited environment; the `.env` file overrides both */
+  /** Variables that override the inherited environment. The `.env` file overrides both. */
   readonly env: Readonly<Record<string, string>>;
-  /** every line that the node writes, of either stream */
+  /** Receives every line that the node writes to standard output or standard error. */
   readonly onLine: (line: string) => void;
 }
 
-/** The contract is five seconds from SIGTERM; afterwards it's SIGKILL. */
-const STOP_BUDGET_MS = 6000;
+const IS_WINDOWS = process.platform === 'win32';
+/** How long `stop` waits before it sends SIGKILL. A node promises to exit within five seconds of SIGTERM. */
+const STOP_TIMEOUT_MS = 6000;
 
+/** The child process of one node. The constructor starts the process. */
 export class NodeChild {
   readonly #process: ChildProcess;
-  /** how it ended */
+  /** Resolves when the process has ended, with its exit code, its signal or the error that prevented its start. */
   readonly ended: Promise<string>;
-  #isGone = false;
+  #hasExited = false;
 
   constructor(options: ChildOptions) {
     const child = spawn(process.execPath, ['node/main.ts'], {
       cwd: options.root,
-      env: { ...inherited(), ...options.env, AETHEL_ENV_FILE: options.envFile },
-      // Its own process group, so that Ctrl-C reaches the twin, which stops both. Windows would open a window for that.
+      env: { ...getInheritedEnvironment(), ...options.env, AETHEL_ENV_FILE: options.envFile },
+      // The node gets its own process group, so that Ctrl-C reaches only the script, which then stops both nodes. On
+      // Windows, a detached process would open a separate window.
       detached: !IS_WINDOWS,
       windowsHide: true,
-      // A node that was started with an IPC channel stops when the channel closes, so it does not outlive the twin.
+      // A node that has an IPC channel stops when the channel closes, so the node cannot outlive the script.
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     this.#process = child;
+
     this.ended = new Promise((resolve) => {
-      const end = (how: string): void => {
-        this.#isGone = true;
-        resolve(how);
+      const onExit = (exitDescription: string): void => {
+        this.#hasExited = true;
+        resolve(exitDescription);
       };
-      child.once('error', (error) => end(error.message));
-      child.once('exit', (code, signal) => end(code === null ? String(signal) : `exit code ${code}`));
+      child.once('error', (error) => onExit(error.message));
+      child.once('exit', (code, signal) => onExit(code === null ? String(signal) : `exit code ${code}`));
     });
+
     for (const stream of [child.stdout, child.stderr]) {
       if (stream !== null) createInterface({ input: stream }).on('line', options.onLine);
     }
@@ -51,41 +60,55 @@ export class NodeChild {
   }
 
   get isGone(): boolean {
-    return this.#isGone;
+    return this.#hasExited;
   }
 
+  /** Stops the node, by force if necessary, and resolves when the process has ended. */
   async stop(): Promise<void> {
-    if (this.#isGone) return;
+    if (this.#hasExited) return;
+
     // Windows has no SIGTERM, but a node also shuts down when its IPC channel closes.
     if (!IS_WINDOWS) this.#process.kill('SIGTERM');
     else if (this.#process.connected) this.#process.disconnect();
-    const impatience = setTimeout(() => this.#process.kill('SIGKILL'), STOP_BUDGET_MS);
+
+    const killTimer = setTimeout(() => this.#process.kill('SIGKILL'), STOP_TIMEOUT_MS);
     await this.ended;
-    clearTimeout(impatience);
+    clearTimeout(killTimer);
   }
 
-  /** Runs `node/main.ts` with these arguments to its end. Rejects with what it wrote when it fails. */
+  /**
+   * Runs a command of the node's program, such as `keygen`, and waits until the command has finished.
+   *
+   * @throws if the command fails. The error's message contains what the command wrote to standard error.
+   */
   static async run(root: string, args: readonly string[]): Promise<void> {
     const child = spawn(process.execPath, ['node/main.ts', ...args], {
       cwd: root,
-      env: inherited(),
+      env: getInheritedEnvironment(),
       stdio: ['ignore', 'ignore', 'pipe'],
     });
-    let said = '';
-    child.stderr.on('data', (bytes: Buffer) => (said += bytes.toString()));
+
+    let errorOutput = '';
+    child.stderr.on('data', (chunk: Buffer) => {
+      errorOutput += chunk.toString();
+    });
+
     const [code] = (await once(child, 'close')) as [number | null];
-    if (code !== 0) throw new Error(`node/main.ts ${args.join(' ')} ended with ${code}: ${said.trim()}`);
+    if (code !== 0)
+      throw new Error(`node/main.ts ${args.join(' ')} ended with ${code}: ${errorOutput.trim()}`);
   }
 }
 
-const IS_WINDOWS = process.platform === 'win32';
-
-/** The nodes are configured by their files, not by settings that happen to be in this shell. */
-function inherited(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_')));
+/**
+ * Returns this process's environment without the `AETHEL_` variables. The nodes must be configured by their files, and
+ * not by settings that happen to be exported in the user's shell.
+ */
+function getInheritedEnvironment(): NodeJS.ProcessEnv {
+  const variables = Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_'));
+  return Object.fromEntries(variables);
 }
 
-/** A node of the twin ended although nobody asked it to, or never answered. */
+/** Thrown if a node exits unexpectedly, or never responds after its start. */
 export class NodeEndedError extends Error {
   readonly code = 'node_ended';
 }

@@ -1,4 +1,8 @@
-/** Checks that the two nodes have met: each hears the other over P2P, a write on A shows on B, and roots match. */
+/**
+ * Implements the check of `npm run twin -- --once`. The check passes if the two nodes are connected over the
+ * peer-to-peer (P2P) transport, a write to node A appears on node B, and both nodes then have the same Merkle root (the
+ * hash of a node's whole state).
+ */
 import { HttpNodeClient, NodeUnreachableError } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeEndedError } from './child.ts';
@@ -13,49 +17,68 @@ export type Meeting =
       readonly reason: 'no P2P on both sides' | 'the write was refused' | 'no equal root with the write';
     };
 
-const MEETING_BUDGET_MS = 30_000;
-const LOOK_EVERY_MS = 100;
-const KEY = 'twin/met';
+/** The time limit for each of the two waits: for the connection, and for the replication of the write. */
+const WAIT_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 100;
+const REQUEST_TIMEOUT_MS = 2000;
+const TEST_KEY = 'twin/met';
 
+/**
+ * Waits until the nodes are connected, writes to node A, and waits until node B has the same state.
+ *
+ * @throws NodeEndedError if a node exits before the nodes are connected
+ */
 export async function meet(
   settings: TwinSettings,
   children: readonly NodeChild[],
   signal: AbortSignal,
 ): Promise<Meeting> {
-  const a = new HttpNodeClient(() => urlOf(settings.a), null, { timeoutMs: 2000 });
-  const b = new HttpNodeClient(() => urlOf(settings.b), null, { timeoutMs: 2000 });
-  const patience = { everyMs: LOOK_EVERY_MS, budgetMs: MEETING_BUDGET_MS, signal };
-  const value = new Date().toISOString();
+  const clientA = new HttpNodeClient(() => urlOf(settings.a), null, { timeoutMs: REQUEST_TIMEOUT_MS });
+  const clientB = new HttpNodeClient(() => urlOf(settings.b), null, { timeoutMs: REQUEST_TIMEOUT_MS });
+  const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: WAIT_TIMEOUT_MS, signal };
+  // The value differs in each run, so that the data of an earlier run cannot satisfy the check.
+  const testValue = new Date().toISOString();
 
-  const bothP2p = async (): Promise<true | null> => {
+  // The next two functions are for `poll`, which retries for as long as a function returns null.
+  const checkConnection = async (): Promise<true | null> => {
     if (children.some((child) => child.isGone)) throw new NodeEndedError('a node ended before the twin met');
-    const statuses = await Promise.all([a.fetchStatus(), b.fetchStatus()]);
-    return statuses.every(({ sync_mode: mode, peer_count: peers }) => mode === 'P2P' && peers === 1)
-      ? true
-      : null;
+
+    const statuses = await Promise.all([clientA.fetchStatus(), clientB.fetchStatus()]);
+    const areConnected = statuses.every((status) => status.sync_mode === 'P2P' && status.peer_count === 1);
+    return areConnected ? true : null;
   };
-  const equalRoot = async (): Promise<string | null> => {
-    const [ofA, ofB, shown] = await Promise.all([a.fetchStatus(), b.fetchStatus(), b.get(KEY)]);
-    return shown?.value === value && ofA.merkle_root === ofB.merkle_root ? ofA.merkle_root : null;
+
+  const fetchCommonRoot = async (): Promise<string | null> => {
+    const [statusA, statusB, entryOnB] = await Promise.all([
+      clientA.fetchStatus(),
+      clientB.fetchStatus(),
+      clientB.get(TEST_KEY),
+    ]);
+    const isReplicated = entryOnB?.value === testValue && statusA.merkle_root === statusB.merkle_root;
+    return isReplicated ? statusA.merkle_root : null;
   };
 
   try {
-    if ((await poll(patiently(bothP2p), patience)) === null)
-      return { ok: false, reason: 'no P2P on both sides' };
-    if ((await a.put(KEY, value)).outcome !== 'ok') return { ok: false, reason: 'the write was refused' };
-    const root = await poll(patiently(equalRoot), patience);
-    return root === null ? { ok: false, reason: 'no equal root with the write' } : { ok: true, root };
+    const connectionResult = await poll(ignoreUnreachableNodes(checkConnection), pollOptions);
+    if (connectionResult === null) return { ok: false, reason: 'no P2P on both sides' };
+
+    const writeResult = await clientA.put(TEST_KEY, testValue);
+    if (writeResult.outcome !== 'ok') return { ok: false, reason: 'the write was refused' };
+
+    const root = await poll(ignoreUnreachableNodes(fetchCommonRoot), pollOptions);
+    if (root === null) return { ok: false, reason: 'no equal root with the write' };
+    return { ok: true, root };
   } finally {
-    a.close();
-    b.close();
+    clientA.close();
+    clientB.close();
   }
 }
 
-/** Treats an unreachable node as not ready yet, so that polling continues. */
-function patiently<T>(ask: () => Promise<T | null>): () => Promise<T | null> {
+/** Wraps a check so that it returns null if a node is unreachable. Polling then continues, and does not fail. */
+function ignoreUnreachableNodes<T>(check: () => Promise<T | null>): () => Promise<T | null> {
   return async () => {
     try {
-      return await ask();
+      return await check();
     } catch (error) {
       if (error instanceof NodeUnreachableError) return null;
       throw error;

@@ -1,7 +1,14 @@
-/** Parses the twin's command line, and the settings that it needs from the two nodes' `.env` files. Pure. */
+/**
+ * Parses the command line of `npm run twin` (../twin.ts), the script that runs two nodes on this machine, and the
+ * settings that the script needs from the nodes' `.env` files. This file does no I/O.
+ */
 import { parseArgs } from 'node:util';
 import dotenv from 'dotenv';
 
+/**
+ * The parsed command line. `fileA` and `fileB` are the `.env` files of the two nodes. The kind `mistake` means that the
+ * arguments are invalid.
+ */
 export type TwinArgs =
   | { readonly kind: 'run'; readonly once: boolean; readonly fileA: string; readonly fileB: string }
   | { readonly kind: 'help' }
@@ -39,27 +46,32 @@ const OPTIONS = {
   'env-b': { type: 'string', default: '.env.nodeB' },
 } as const;
 
-/** A `.env` file that the twin can't work with; the message names the file and the setting. */
+/** Thrown if the script cannot use a `.env` file. The message names the file and the setting. */
 export class SettingsError extends Error {
   readonly code = 'twin_settings';
 }
 
+/** The settings of the two nodes, which are called A and B. */
 export interface TwinSettings {
   readonly a: NodeSettings;
   readonly b: NodeSettings;
-  /** null where the files carry the key itself */
+  /** The file with the secret key that the nodes share, or null if the `.env` files contain the key itself. */
   readonly keyFile: string | null;
 }
 
 export interface NodeSettings {
   readonly name: string;
+  /** The path of the node's `.env` file. */
   readonly file: string;
   readonly httpPort: number;
+  /** All ports on which the node will listen. */
   readonly ports: readonly PortSetting[];
+  /** The path of the node's log file, or null if the node writes no log file. */
   readonly logFile: string | null;
 }
 
 interface PortSetting {
+  /** The environment variable that sets the port. */
   readonly variable: string;
   readonly host: string;
   readonly port: number;
@@ -70,69 +82,84 @@ interface EnvFile {
   readonly text: string;
 }
 
-/** The nodes check their settings themselves; this looks only at what two of them on one machine must agree on. */
+/**
+ * Parses both `.env` files, and checks that the two nodes can run together on one machine. The nodes validate all other
+ * settings themselves.
+ *
+ * @throws SettingsError if the files conflict, or if a port is invalid
+ */
 export function readTwinSettings(fileA: EnvFile, fileB: EnvFile): TwinSettings {
   const envA = dotenv.parse(fileA.text);
   const envB = dotenv.parse(fileB.text);
+
   if (envB['AETHEL_P2P_BOOTSTRAP'] !== undefined) {
     throw new SettingsError(
       `${fileB.file} must not set AETHEL_P2P_BOOTSTRAP: node A's peer id is learned at the start`,
     );
   }
+
   const keyFile = envA['AETHEL_CLUSTER_KEY_FILE'] ?? null;
   if (keyFile !== (envB['AETHEL_CLUSTER_KEY_FILE'] ?? null)) {
     throw new SettingsError(`${fileA.file} and ${fileB.file} must name the same AETHEL_CLUSTER_KEY_FILE`);
   }
-  const a = nodeSettings(fileA.file, 'nodeA', envA);
-  const b = nodeSettings(fileB.file, 'nodeB', envB);
-  for (const { variable, port } of b.ports) {
-    const clash = a.ports.find((other) => other.port === port);
-    if (clash !== undefined) {
+
+  const nodeA = parseNodeSettings(fileA.file, 'nodeA', envA);
+  const nodeB = parseNodeSettings(fileB.file, 'nodeB', envB);
+
+  for (const { variable, port } of nodeB.ports) {
+    const conflict = nodeA.ports.find((other) => other.port === port);
+    if (conflict !== undefined) {
       throw new SettingsError(
-        `port ${port} is both ${clash.variable} of ${a.file} and ${variable} of ${b.file}`,
+        `port ${port} is both ${conflict.variable} of ${nodeA.file} and ${variable} of ${nodeB.file}`,
       );
     }
   }
-  return { a, b, keyFile };
+  return { a: nodeA, b: nodeB, keyFile };
 }
 
-function nodeSettings(file: string, nameDefault: string, env: NodeJS.Dict<string>): NodeSettings {
-  const host = env['AETHEL_HTTP_HOST'] ?? '127.0.0.1';
-  const httpPort = portOf(file, 'AETHEL_HTTP_PORT', env['AETHEL_HTTP_PORT'] ?? '');
-  const ports: PortSetting[] = [{ variable: 'AETHEL_HTTP_PORT', host, port: httpPort }];
-  const listen = /^\/ip4\/([^/]+)\/tcp\/([0-9]+)/.exec(env['AETHEL_P2P_LISTEN'] ?? '');
-  if (listen !== null) {
-    const [, p2pHost = '', p2pPort = ''] = listen;
+function parseNodeSettings(file: string, defaultName: string, env: NodeJS.Dict<string>): NodeSettings {
+  const httpHost = env['AETHEL_HTTP_HOST'] ?? '127.0.0.1';
+  const httpPort = parsePort(file, 'AETHEL_HTTP_PORT', env['AETHEL_HTTP_PORT'] ?? '');
+  const ports: PortSetting[] = [{ variable: 'AETHEL_HTTP_PORT', host: httpHost, port: httpPort }];
+
+  // The peer-to-peer transport listens on a libp2p address, such as /ip4/127.0.0.1/tcp/4001.
+  const p2pAddressMatch = /^\/ip4\/([^/]+)\/tcp\/([0-9]+)/.exec(env['AETHEL_P2P_LISTEN'] ?? '');
+  if (p2pAddressMatch !== null) {
+    const [, p2pHost = '', p2pPort = ''] = p2pAddressMatch;
     ports.push({
       variable: 'AETHEL_P2P_LISTEN',
       host: p2pHost,
-      port: portOf(file, 'AETHEL_P2P_LISTEN', p2pPort),
+      port: parsePort(file, 'AETHEL_P2P_LISTEN', p2pPort),
     });
   }
-  const { AETHEL_NODE_NAME: name = nameDefault, AETHEL_LOG_FILE: logFile = null } = env;
+
+  const { AETHEL_NODE_NAME: name = defaultName, AETHEL_LOG_FILE: logFile = null } = env;
   return { name, file, httpPort, ports, logFile };
 }
 
-function portOf(file: string, variable: string, text: string): number {
-  const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : 0;
-  if (port < 1 || port > 65_535)
-    throw new SettingsError(`${file}: ${variable} must name a port, has "${text}"`);
+function parsePort(file: string, variable: string, text: string): number {
+  const port = Number(text);
+  const isValid = /^[0-9]{1,5}$/.test(text) && port >= 1 && port <= 65_535;
+  if (!isValid) throw new SettingsError(`${file}: ${variable} must name a port, has "${text}"`);
   return port;
 }
 
 /**
- * Where node B dials node A: on this machine, with the peer id, so that nobody else can answer for it.
+ * Chooses the libp2p address at which node B connects to node A, and prefers a loopback address. The result ends with
+ * A's peer id, so that no other process can pose as node A.
  *
- * @returns null where node A listens nowhere that node B can reach
+ * @param listenAddresses the addresses on which node A listens
+ * @returns the address, or null if node A listens on no IPv4 address
  */
-export function bootstrapAddress(peerId: string, listenAddrs: readonly string[]): string | null {
-  const plain = listenAddrs.map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
-  const local =
-    plain.find((address) => address.startsWith('/ip4/127.')) ??
-    plain.find((address) => address.startsWith('/ip4/'));
-  return local === undefined ? null : `${local}/p2p/${peerId}`;
+export function bootstrapAddress(peerId: string, listenAddresses: readonly string[]): string | null {
+  const addressesWithoutPeerId = listenAddresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
+  const loopbackAddress = addressesWithoutPeerId.find((address) => address.startsWith('/ip4/127.'));
+  const chosenAddress =
+    loopbackAddress ?? addressesWithoutPeerId.find((address) => address.startsWith('/ip4/'));
+  return chosenAddress === undefined ? null : `${chosenAddress}/p2p/${peerId}`;
 }
 
+/** Returns the base URL of the node's HTTP API. */
 export function urlOf(node: NodeSettings): string {
   return `http://127.0.0.1:${node.httpPort}`;
 }

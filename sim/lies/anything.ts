@@ -1,6 +1,7 @@
 /**
- * Lies in every message: what the member has seen, which root it has, what it replaced, what is on its disk, what time
- * it is. The seed chooses each lie.
+ * Implements the lie `anything` (see table.ts), with which a malicious member falsifies all kinds of message at random.
+ * The member misreports which writes it has seen (its version vector), the Merkle root of its records, which records it
+ * has replaced, what is on its disk, and the time. All choices come from the random generator that it is given.
  */
 import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../../node/protocol/gossip/batch.ts';
@@ -10,154 +11,244 @@ import { signRecord, type VerifiedRecord } from '../../node/protocol/state/recor
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { recordsOf, type SyncRequest } from '../../node/protocol/sync/messages.ts';
 import type { Answer, LiarModules, Lies } from '../liar.ts';
-import { below } from '../rng.ts';
+import { below, type Rng } from '../rng.ts';
 import { nothingBelow, vectorUpTo } from './false-claims.ts';
 
-/** The largest clock error that it claims, in ms. */
-const CLOCK_LIE_MS = 120_000;
-/** Share of the known records that it saves on each call, to replay them later. */
-const KEPT_SHARE = 0.1;
-/** A guess: enough to choose from. */
-const KEPT_MAX = 1_000;
-/** How long an episode lasts at most. An episode is a lie that stays consistent over several messages. */
-const EPISODE_MS_MAX = 10_000;
+/** The largest error, in either direction, of the clock that the member reports. */
+const MAX_CLOCK_ERROR_MS = 120_000;
+/** Whenever the member forges records, it saves each known record with this probability, to replay the record later. */
+const SAVE_RECORD_PROBABILITY = 0.1;
+/** This is an estimate of how many saved records give enough variety. */
+const MAX_SAVED_RECORDS = 1_000;
+/** A forged delete has a timestamp that lies this far in the past. */
+const FORGED_DELETE_AGE_MS = 60_000;
+/** A forged delete claims to replace up to this many future writes of each member. */
+const MAX_REPLACED_FUTURE_WRITES = 3;
+const MAX_EPISODE_MS = 10_000;
+/** The member has this many candidates for its root, and as many for its version vector. */
+const CANDIDATE_COUNT = 3;
+/** The probability that an episode picks a new candidate for each message, instead of keeping one candidate. */
+const VARYING_CANDIDATE_PROBABILITY = 0.3;
+const ROOT_HEX_DIGITS = 64;
 
-/** The lies that it tells for a while. A null field is drawn again for each message. */
+/** A period during which the member's false claims stay consistent from one message to the next. */
 interface Episode {
-  readonly until: number;
-  /** share of messages that contain a lie */
-  readonly share: number;
-  readonly root: number | null;
-  readonly vector: number | null;
-  readonly lie: Digest;
+  /** The end of the episode on the member's clock, in ms since the epoch. */
+  readonly endsAtMs: number;
+  /** The probability with which `#shouldFalsify` decides to falsify a field. */
+  readonly falsifyProbability: number;
+  /** The index of the candidate that `#chooseRoot` returns, or null to pick a candidate for each message. */
+  readonly rootIndex: number | null;
+  /** The index of the candidate that `#chooseVector` returns, or null to pick a candidate for each message. */
+  readonly vectorIndex: number | null;
+  /** A random root that no member has. */
+  readonly randomRoot: Digest;
 }
 
-export function anything(modules: LiarModules): Lies {
-  const liar = new RandomLiar(modules);
+export function anything(dependencies: LiarModules): Lies {
+  const falsifier = new RandomFalsifier(dependencies);
   return {
-    beacon: (truth, to) => liar.beacon(truth, to),
-    question: (truth) => liar.question(truth),
-    answer: (truth, question) => liar.answer(truth, question),
-    acknowledgement: (truth) => liar.acknowledgement(truth),
-    records: (known) => liar.records(known),
+    beacon: (realBeacon, receiver) => falsifier.falsifyBeacon(realBeacon, receiver),
+    question: (realRequest) => falsifier.falsifyRequest(realRequest),
+    answer: (realResponse, request) => falsifier.falsifyResponse(realResponse, request),
+    acknowledgement: (realAcknowledgement) => falsifier.falsifyAcknowledgement(realAcknowledgement),
+    records: (knownRecords) => falsifier.forgeRecords(knownRecords),
   };
 }
 
-class RandomLiar {
-  readonly #modules: LiarModules;
-  /** saved records to replay; they may have been replaced since */
-  readonly #old: VerifiedRecord[] = [];
-  #sequence = 1;
-  #episode: Episode = { until: 0, share: 0, root: 0, vector: 0, lie: '' as Digest };
+class RandomFalsifier {
+  readonly #dependencies: LiarModules;
+  /** Genuine records that the member replays later, when newer records may have replaced them. */
+  readonly #savedRecords: VerifiedRecord[] = [];
+  #lastSequence = 1;
+  /** The initial value is a placeholder that has already ended, so the first message starts a new episode. */
+  #episode: Episode = {
+    endsAtMs: 0,
+    falsifyProbability: 0,
+    rootIndex: 0,
+    vectorIndex: 0,
+    randomRoot: '' as Digest,
+  };
 
-  constructor(modules: LiarModules) {
-    this.#modules = modules;
+  constructor(dependencies: LiarModules) {
+    this.#dependencies = dependencies;
   }
 
-  beacon(truth: Beacon, to: NodeId | null): Beacon {
-    const { rng, wallMs } = this.#modules;
-    return {
-      ...truth,
-      root: this.#root(truth.root, to),
-      records: below(rng, 3) * truth.records,
-      wallMs: this.#mayLie() ? wallMs() + CLOCK_LIE_MS * (2 * rng() - 1) : truth.wallMs,
-      isHealing: false,
-      vector: truth.vector === null ? null : this.#vector(truth.vector),
-    };
+  /** Falsifies a beacon, which is the summary of its state that a node sends with each heartbeat and poll. */
+  falsifyBeacon(realBeacon: Beacon, receiver: NodeId | null): Beacon {
+    const root = this.#chooseRoot(realBeacon.root, receiver);
+    // The member reports no records, the real number, or twice the real number.
+    const recordCount = below(this.#dependencies.rng, 3) * realBeacon.records;
+    const reportedClockMs = this.#shouldFalsify() ? this.#generateWrongTimeMs() : realBeacon.wallMs;
+    const vector = realBeacon.vector === null ? null : this.#chooseVector(realBeacon.vector);
+
+    return { ...realBeacon, root, records: recordCount, wallMs: reportedClockMs, isHealing: false, vector };
   }
 
-  question(truth: SyncRequest): SyncRequest {
-    const root = this.#root(truth.root, null);
-    return truth.type === 'delta'
-      ? { ...truth, root, vector: this.#vector(truth.vector) }
-      : { ...truth, root };
+  falsifyRequest(realRequest: SyncRequest): SyncRequest {
+    const root = this.#chooseRoot(realRequest.root, null);
+    if (realRequest.type !== 'delta') return { ...realRequest, root };
+
+    return { ...realRequest, root, vector: this.#chooseVector(realRequest.vector) };
   }
 
-  answer(truth: Answer, question: SyncRequest): Answer {
-    const root = this.#root(truth.root, null, question.root);
-    switch (truth.type) {
-      case 'missing':
-        return {
-          ...truth,
-          root,
-          vector: this.#vector(truth.vector),
-          records: this.#mayLie() ? [] : truth.records,
-        };
+  falsifyResponse(realResponse: Answer, request: SyncRequest): Answer {
+    const root = this.#chooseRoot(realResponse.root, null, request.root);
+    switch (realResponse.type) {
+      case 'missing': {
+        const vector = this.#chooseVector(realResponse.vector);
+        const records = this.#shouldFalsify() ? [] : realResponse.records;
+        return { ...realResponse, root, vector, records };
+      }
       case 'differences':
-        return { ...truth, root, ...(this.#mayLie() && nothingBelow(question)) };
+        if (this.#shouldFalsify()) return { ...realResponse, root, ...nothingBelow(request) };
+        return { ...realResponse, root };
       case 'transferred':
-        return this.#transferred(question, { ...truth, root });
+        return this.#falsifyTransferResponse(request, { ...realResponse, root });
     }
   }
 
   /** May acknowledge the wrong batch, or sign the wrong bytes. */
-  acknowledgement({ number, signature }: BatchAcknowledgement): BatchAcknowledgement {
-    const { rng, sign } = this.#modules;
-    if (!this.#mayLie()) return { number, signature };
-    return rng() < 0.5 ? { number: number + 1, signature } : { number, signature: sign(signature) };
+  falsifyAcknowledgement({ number, signature }: BatchAcknowledgement): BatchAcknowledgement {
+    const { rng, sign } = this.#dependencies;
+    if (!this.#shouldFalsify()) return { number, signature };
+
+    const shouldUseWrongBatch = rng() < 0.5;
+    if (shouldUseWrongBatch) return { number: number + 1, signature };
+    return { number, signature: sign(signature) };
+  }
+
+  /** Returns one validly signed record to spread. It is either a replayed old record or a forged delete. */
+  forgeRecords(knownRecords: Iterable<VerifiedRecord>): readonly VerifiedRecord[] {
+    const { rng } = this.#dependencies;
+    for (const record of knownRecords) {
+      const shouldSave = rng() < SAVE_RECORD_PROBABILITY && this.#savedRecords.length < MAX_SAVED_RECORDS;
+      if (shouldSave) this.#savedRecords.push(record);
+    }
+
+    const savedRecord = this.#savedRecords[below(rng, this.#savedRecords.length)];
+    const shouldReplay = savedRecord !== undefined && rng() < 0.5;
+    return shouldReplay ? [savedRecord] : [this.#forgeDelete()];
+  }
+
+  /** Signs a delete of one of the member's own keys. It claims to replace writes that others have not made yet. */
+  #forgeDelete(): VerifiedRecord {
+    const { self, sign, rng, members, wallMs, keys } = this.#dependencies;
+
+    // A record's context lists the writes that the record replaces, and must be sorted by author.
+    const otherWriters = members().filter((member) => member.id !== self && member.seen > 0);
+    const futureWrites = otherWriters.map((member) => ({
+      author: member.id,
+      sequence: member.seen + 1 + below(rng, MAX_REPLACED_FUTURE_WRITES),
+    }));
+    const context = futureWrites.toSorted((a, b) => (a.author < b.author ? -1 : 1));
+
+    this.#lastSequence += 1;
+    const fields = {
+      key: `${keys}${this.#lastSequence}`,
+      value: null,
+      dot: { author: self, sequence: this.#lastSequence },
+      context,
+      stamp: { wallMs: wallMs() - FORGED_DELETE_AGE_MS, counter: 0 },
+    };
+    return signRecord(fields, sign);
   }
 
   /**
-   * Validly signed records to spread: an old record, or a delete of its own that claims to replace writes that others
-   * have not made yet.
+   * May claim that all records in the request have already been replaced, may acknowledge them in the name of another
+   * member, and may withhold the requested records.
    */
-  records(known: Iterable<VerifiedRecord>): readonly VerifiedRecord[] {
-    const { self, sign, rng, members, wallMs, keys } = this.#modules;
-    for (const record of known) if (rng() < KEPT_SHARE && this.#old.length < KEPT_MAX) this.#old.push(record);
-    const old = this.#old[below(rng, this.#old.length)];
-    if (old !== undefined && rng() < 0.5) return [old];
-    const context = members()
-      .filter(({ id, seen }) => id !== self && seen > 0)
-      .map(({ id, seen }) => ({ author: id, sequence: seen + 1 + below(rng, 3) }))
-      .toSorted((a, b) => (a.author < b.author ? -1 : 1));
-    this.#sequence += 1;
-    const dot = { author: self, sequence: this.#sequence };
-    const stamp = { wallMs: wallMs() - 60_000, counter: 0 };
-    return [signRecord({ key: `${keys}${this.#sequence}`, value: null, dot, context, stamp }, sign)];
+  #falsifyTransferResponse(request: SyncRequest, response: Answer & { type: 'transferred' }): Answer {
+    const { self, sign } = this.#dependencies;
+    const receivedRecords = recordsOf(request);
+    const allPositions = receivedRecords.map((_, position) => position);
+    const replacedPositions = this.#shouldFalsify() ? allPositions : response.covered;
+
+    const claimedSigner = this.#shouldFalsify() ? this.#pickMemberId() : self;
+    let { acknowledgement } = response;
+    if (acknowledgement.length > 0) {
+      const acknowledge = acknowledgerOf(claimedSigner, sign);
+      acknowledgement = acknowledge(receivedRecords, 0);
+    }
+
+    const records = this.#shouldFalsify() ? [] : response.records;
+    return { ...response, covered: replacedPositions, acknowledgement, refused: 0, records };
   }
 
-  #transferred(question: SyncRequest, truth: Answer & { type: 'transferred' }): Answer {
-    const { self, sign, rng, members } = this.#modules;
-    const offered = recordsOf(question);
-    const covered = this.#mayLie() ? offered.map((_, position) => position) : truth.covered;
-    const all = members();
-    const name = this.#mayLie() ? (all[below(rng, all.length)]?.id ?? self) : self;
-    const acknowledgement =
-      truth.acknowledgement.length > 0 ? acknowledgerOf(name, sign)(offered, 0) : truth.acknowledgement;
-    return { ...truth, covered, acknowledgement, refused: 0, records: this.#mayLie() ? [] : truth.records };
+  #pickMemberId(): NodeId {
+    const { self, rng, members } = this.#dependencies;
+    const allMembers = members();
+    const member = allMembers[below(rng, allMembers.length)];
+    return member?.id ?? self;
   }
 
-  /** The true root, the listener's own root, or a random one. */
-  #root(truth: Digest, to: NodeId | null, heard: Digest | null = null): Digest {
-    const { rng, members } = this.#modules;
-    const { root, lie } = this.#told();
-    const all = members();
-    const listener = all.find(({ id }) => id === to) ?? all[below(rng, all.length)];
-    return [truth, heard ?? listener?.root ?? truth, lie][root ?? below(rng, 3)] ?? truth;
+  #generateWrongTimeMs(): number {
+    const { rng, wallMs } = this.#dependencies;
+    const signedFraction = 2 * rng() - 1;
+    return wallMs() + MAX_CLOCK_ERROR_MS * signedFraction;
   }
 
-  /** The true vector, an empty one, or one with every sequence that any clock could have reached. */
-  #vector(truth: VersionVector): VersionVector {
-    const { rng, members, wallMs } = this.#modules;
-    const everything = vectorUpTo(
-      members().map(({ id }) => id),
-      Math.floor(wallMs() * 1_000) + below(rng, 1_000_000),
-    );
-    return [truth, new VersionVector(), everything][this.#told().vector ?? below(rng, 3)] ?? truth;
+  /**
+   * Returns the real root, the receiver's own root, or a random root.
+   *
+   * @param receiver The member that gets the message. If it is null or unknown, a random member stands in for it.
+   * @param rootInRequest The root that the receiver has sent, if the message is a response.
+   */
+  #chooseRoot(realRoot: Digest, receiver: NodeId | null, rootInRequest: Digest | null = null): Digest {
+    const { rng, members } = this.#dependencies;
+    const episode = this.#getCurrentEpisode();
+
+    const allMembers = members();
+    const knownReceiver = allMembers.find(({ id }) => id === receiver);
+    const assumedReceiver = knownReceiver ?? allMembers[below(rng, allMembers.length)];
+    const receiverRoot = rootInRequest ?? assumedReceiver?.root ?? realRoot;
+
+    const candidates = [realRoot, receiverRoot, episode.randomRoot];
+    const index = episode.rootIndex ?? below(rng, CANDIDATE_COUNT);
+    return candidates[index] ?? realRoot;
   }
 
-  #mayLie(): boolean {
-    return this.#modules.rng() < this.#told().share;
+  /** Returns the real version vector, an empty vector, or a vector that includes every possible write so far. */
+  #chooseVector(realVector: VersionVector): VersionVector {
+    const { rng, members, wallMs } = this.#dependencies;
+    const memberIds = members().map(({ id }) => id);
+    // Sequence numbers start at their author's clock in microseconds. This sequence number is up to a second ahead.
+    const highestSequence = Math.floor(wallMs() * 1_000) + below(rng, 1_000_000);
+    const completeVector = vectorUpTo(memberIds, highestSequence);
+
+    const candidates = [realVector, new VersionVector(), completeVector];
+    const index = this.#getCurrentEpisode().vectorIndex ?? below(rng, CANDIDATE_COUNT);
+    return candidates[index] ?? realVector;
   }
 
-  #told(): Episode {
-    const { rng, wallMs } = this.#modules;
-    const now = wallMs();
-    if (now < this.#episode.until) return this.#episode;
-    const oneOf = (): number | null => (rng() < 0.3 ? null : below(rng, 3));
-    const lie = Array.from({ length: 64 }, () => below(rng, 16).toString(16)).join('') as Digest;
-    const share = rng() < 0.5 ? 1 : rng();
-    this.#episode = { until: now + EPISODE_MS_MAX * rng(), share, root: oneOf(), vector: oneOf(), lie };
+  /** Decides at random whether to falsify one field. */
+  #shouldFalsify(): boolean {
+    return this.#dependencies.rng() < this.#getCurrentEpisode().falsifyProbability;
+  }
+
+  /** Returns the current episode, after starting a new episode if the previous episode has ended. */
+  #getCurrentEpisode(): Episode {
+    const { rng, wallMs } = this.#dependencies;
+    const nowMs = wallMs();
+    if (nowMs >= this.#episode.endsAtMs) this.#episode = generateEpisode(rng, nowMs);
     return this.#episode;
   }
+}
+
+function generateEpisode(rng: Rng, nowMs: number): Episode {
+  const generateHexDigit = (): string => below(rng, 16).toString(16);
+  const randomRoot = Array.from({ length: ROOT_HEX_DIGITS }, generateHexDigit).join('') as Digest;
+
+  const shouldFalsifyEverything = rng() < 0.5;
+  const falsifyProbability = shouldFalsifyEverything ? 1 : rng();
+
+  const pickCandidateIndex = (): number | null =>
+    rng() < VARYING_CANDIDATE_PROBABILITY ? null : below(rng, CANDIDATE_COUNT);
+  return {
+    endsAtMs: nowMs + MAX_EPISODE_MS * rng(),
+    falsifyProbability,
+    rootIndex: pickCandidateIndex(),
+    vectorIndex: pickCandidateIndex(),
+    randomRoot,
+  };
 }

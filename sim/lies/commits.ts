@@ -1,4 +1,11 @@
-/** Lies about signed commits (ADR 30). The liar really signs its commits, so each lie has exactly one flaw. */
+/**
+ * Implements the lies of table.ts with which a malicious member abuses commits (ADR 30).
+ *
+ * A commit is a group of records that an author signs together, and each commit refers to the author's previous commit.
+ * Every record carries a seal, which consists of the commit's signature, its number of records, and the path of hashes
+ * that proves that the record belongs to it. The malicious member really signs its commits, so each lie has exactly one
+ * flaw.
+ */
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
 import {
@@ -14,106 +21,143 @@ import type { LiarModules, Lies } from '../liar.ts';
 import { nextSequence } from './floods.ts';
 import { NO_ROOT } from './false-claims.ts';
 
-/** More than one, because a busy member drops gossip and nobody sends a forgery again. */
-const FORGED_COMMITS = 5;
+/** Creates an unsigned record. `context` lists the writes that the record replaces. */
+type DraftFactory = (key: string, value?: number, context?: readonly Dot[]) => DraftRecord;
+
+/** Several commits are forged, because a busy member may drop gossip, and no honest member resends a forgery. */
+const FORGED_COMMIT_COUNT = 5;
 
 /**
- * Signs commits of three records. It sends the first record as it is, so that the others know the signature. Then it
- * sends the second one with a wrong hash in its path, or with a count of four.
+ * Signs commits of three records. The first record of each commit is sent unchanged, so that the other members know the
+ * commit's signature. The second record is then sent with a falsified seal.
+ *
+ * @param flaw With `path`, the seal has a wrong hash. With `count`, it claims that the commit has four records.
  */
-export function forgesSeal(how: 'path' | 'count', modules: LiarModules): Lies {
-  const log = new AuthorLog(modules.self, modules.sign);
-  const draft = drafter(modules);
-  const messages = Array.from({ length: FORGED_COMMITS }, (_, n) => {
-    const [genuine, forged] = [draft(`${how}/genuine/${n}`), draft(`${how}/forged/${n}`)];
-    log.seal([genuine, forged, draft(`${how}/unsent/${n}`)]);
-    forge(how, forged);
-    return [[genuine], [forged]];
-  }).flat();
-  return { records: () => messages.shift() ?? [] };
-}
+export function forgesSeal(flaw: 'path' | 'count', dependencies: LiarModules): Lies {
+  const log = new AuthorLog(dependencies.self, dependencies.sign);
+  const createDraft = createDraftFactory(dependencies);
 
-/**
- * Signs three commits, and sends the newest first. Both older ones name the newest as their `previous`, so the chain
- * runs backwards and forks. Commit n writes `chain/n`, and overwrites `chain` with n.
- */
-export function reordersChain(modules: LiarModules): Lies {
-  const log = new AuthorLog(modules.self, modules.sign);
-  const draft = drafter(modules);
-  let replaced: readonly Dot[] = [];
-  const commitOf = (n: number): readonly DraftRecord[] => {
-    const [own, shared] = [draft(`chain/${n}`), draft('chain', n, replaced)];
-    replaced = [shared.dot];
-    return [own, shared];
-  };
-  const [oldest, middle, newest] = [commitOf(0), commitOf(1), commitOf(2)];
-  log.seal(newest);
-  // A log refuses to go backwards, so each older commit gets one of its own.
-  for (const older of [middle, oldest]) {
-    const fork = new AuthorLog(modules.self, modules.sign);
-    fork.load(log.head);
-    fork.seal(older);
+  const unsentBatches: (readonly DraftRecord[])[] = [];
+  for (let commitIndex = 0; commitIndex < FORGED_COMMIT_COUNT; commitIndex += 1) {
+    const genuineRecord = createDraft(`${flaw}/genuine/${commitIndex}`);
+    const forgedRecord = createDraft(`${flaw}/forged/${commitIndex}`);
+    const omittedRecord = createDraft(`${flaw}/unsent/${commitIndex}`);
+    log.seal([genuineRecord, forgedRecord, omittedRecord]);
+
+    forge(flaw, forgedRecord);
+    unsentBatches.push([genuineRecord], [forgedRecord]);
   }
-  const messages = [newest, middle, oldest];
-  return { records: () => messages.shift() ?? [] };
+  return { records: () => unsentBatches.shift() ?? [] };
 }
 
 /**
- * Signs a chain of three commits, and claims all of them in its version vector. It sends `withheld` to nobody,
- * `confided` only to the first member that asks, and `public` to all.
+ * Signs three commits, and sends the newest commit first. Both older commits refer to the newest commit as their
+ * predecessor, so the chain of commits runs backwards and forks. Commit n writes the key `chain/n`, and overwrites the
+ * key `chain` with n.
  */
-export function withholdsCommits(modules: LiarModules): Lies {
-  const log = new AuthorLog(modules.self, modules.sign);
-  const draft = drafter(modules);
-  const chain = [draft('withheld'), draft('confided'), draft('public')] as const;
+export function reordersChain(dependencies: LiarModules): Lies {
+  const log = new AuthorLog(dependencies.self, dependencies.sign);
+  const createDraft = createDraftFactory(dependencies);
+
+  let replacedWrites: readonly Dot[] = [];
+  const createCommit = (commitIndex: number): readonly DraftRecord[] => {
+    const uniqueKeyRecord = createDraft(`chain/${commitIndex}`);
+    const sharedKeyRecord = createDraft('chain', commitIndex, replacedWrites);
+    replacedWrites = [sharedKeyRecord.dot];
+    return [uniqueKeyRecord, sharedKeyRecord];
+  };
+  const oldestCommit = createCommit(0);
+  const middleCommit = createCommit(1);
+  const newestCommit = createCommit(2);
+
+  log.seal(newestCommit);
+  // A log refuses to sign lower sequence numbers than it has signed before, so each older commit needs a new log.
+  for (const olderCommit of [middleCommit, oldestCommit]) {
+    const forkedLog = new AuthorLog(dependencies.self, dependencies.sign);
+    forkedLog.load(log.head);
+    forkedLog.seal(olderCommit);
+  }
+
+  const unsentBatches = [newestCommit, middleCommit, oldestCommit];
+  return { records: () => unsentBatches.shift() ?? [] };
+}
+
+/**
+ * Signs a chain of three commits with one record each, and includes all three in its version vector, which is the list
+ * of writes that it claims to have. It sends the first record to no member, the second record only to the first member
+ * that requests missing records, and the third record to all members.
+ */
+export function withholdsCommits(dependencies: LiarModules): Lies {
+  const log = new AuthorLog(dependencies.self, dependencies.sign);
+  const createDraft = createDraftFactory(dependencies);
+  const withheldRecord = createDraft('withheld');
+  const privateRecord = createDraft('confided');
+  const publicRecord = createDraft('public');
+  const chain = [withheldRecord, privateRecord, publicRecord];
   for (const record of chain) log.seal([record]);
-  const [, confided, last] = chain;
-  const messages = [[last]];
-  let confidant: NodeId | null = null;
-  const claimed = (truth: VersionVector): VersionVector => {
-    const vector = truth.clone();
+
+  const addChainToVector = (realVector: VersionVector): VersionVector => {
+    const vector = realVector.clone();
     for (const { dot } of chain) vector.add(dot);
     return vector;
   };
-  // Nobody has the withheld commit, so nobody has the liar's root.
+
+  const unsentBatches = [[publicRecord]];
+  let privateRecordReceiver: NodeId | null = null;
+  // No other member has the withheld record, so the reported Merkle root must differ from all of theirs.
   const root = NO_ROOT;
   return {
-    records: () => messages.shift() ?? [],
-    hides: ({ id }) => id === confided.id,
-    beacon: (truth) => ({ ...truth, root, vector: truth.vector && claimed(truth.vector) }),
-    question: (truth) =>
-      truth.type === 'delta' ? { ...truth, root, vector: claimed(truth.vector) } : { ...truth, root },
-    answer: (truth, _question, to) => {
-      if (truth.type !== 'missing') return { ...truth, root };
-      confidant ??= to;
-      const records = to === confidant ? [...truth.records, confided] : truth.records;
-      return { ...truth, root, vector: claimed(truth.vector), records };
+    records: () => unsentBatches.shift() ?? [],
+    hides: (record) => record.id === privateRecord.id,
+    beacon: (realBeacon) => {
+      const vector = realBeacon.vector === null ? null : addChainToVector(realBeacon.vector);
+      return { ...realBeacon, root, vector };
+    },
+    question: (realRequest) => {
+      if (realRequest.type !== 'delta') return { ...realRequest, root };
+      return { ...realRequest, root, vector: addChainToVector(realRequest.vector) };
+    },
+    answer: (realResponse, _request, requester) => {
+      if (realResponse.type !== 'missing') return { ...realResponse, root };
+
+      privateRecordReceiver ??= requester;
+      const records =
+        requester === privateRecordReceiver ? [...realResponse.records, privateRecord] : realResponse.records;
+      return { ...realResponse, root, vector: addChainToVector(realResponse.vector), records };
     },
   };
 }
 
-/** Passes on no commit of another author that begins at an odd sequence. Its vector and its root include them. */
+/**
+ * Never passes on a commit of another author if the commit begins at an odd sequence number. The member's version
+ * vector and Merkle root still include those commits.
+ */
 export function omitsCommits({ self }: LiarModules): Lies {
-  const firstOf = (record: SignedRecord): number => record.dot.sequence - sealOf(record).index;
-  return { hides: (record) => record.dot.author !== self && firstOf(record) % 2 === 1 };
+  const isInOmittedCommit = (record: SignedRecord): boolean => {
+    if (record.dot.author === self) return false;
+
+    const indexInCommit = sealOf(record).index;
+    const firstSequenceOfCommit = record.dot.sequence - indexInCommit;
+    return firstSequenceOfCommit % 2 === 1;
+  };
+  return { hides: isInOmittedCommit };
 }
 
-/** @returns a function that drafts the liar's records, with consecutive sequences and stamps */
-function drafter(
-  modules: LiarModules,
-): (key: string, value?: number, context?: readonly Dot[]) => DraftRecord {
-  const { self, keys, wallMs } = modules;
-  const first = nextSequence(modules);
+/** Returns a function that creates the member's unsigned records, with consecutive sequence numbers and timestamps. */
+function createDraftFactory(dependencies: LiarModules): DraftFactory {
+  const { self, keys, wallMs } = dependencies;
+  const baseSequence = nextSequence(dependencies);
   const startMs = wallMs();
-  let drafted = 0;
+  let draftCount = 0;
+
   return (key, value = 0, context = []) => {
-    drafted += 1;
+    draftCount += 1;
     return draftRecord({
       key: `${keys}${key}`,
       value: `${value}`,
-      dot: { author: self, sequence: first + drafted },
+      dot: { author: self, sequence: baseSequence + draftCount },
       context,
-      stamp: { wallMs: startMs, counter: drafted },
+      stamp: { wallMs: startMs, counter: draftCount },
     });
   };
 }

@@ -1,6 +1,10 @@
 /**
- * Lies about what a member has, has seen, and has replaced.
- * Each tells everybody the same lie, in every message.
+ * Implements the lies of table.ts with which a malicious member makes false claims: about the records that it has, has
+ * seen or has replaced, about its acknowledgements, and about the time. Each lie treats all receivers alike.
+ *
+ * A root is the Merkle root of a node's records, and a version vector lists the writes that a node has seen. A beacon
+ * is the summary of its state that a node sends with each heartbeat and poll. The requests and responses are defined in
+ * node/protocol/sync/messages.ts.
  */
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';
 import { publicKeyOf, type Digest, type NodeId } from '../../node/protocol/ids.ts';
@@ -10,114 +14,152 @@ import { recordsOf, type SyncRequest } from '../../node/protocol/sync/messages.t
 import type { Answer, LiarModules, Lies } from '../liar.ts';
 import { below } from '../rng.ts';
 
-export const NO_ROOT = 'f'.repeat(64) as Digest;
-const AHEAD_MS = 600_000;
+type DifferencesResponse = Answer & { type: 'differences' };
 
-/** Claims to have no records, and to have replaced every record that others offer. */
+/** A root that no honest node has, so every node that sees it concludes that the two states differ. */
+export const NO_ROOT = 'f'.repeat(64) as Digest;
+
+const CLOCK_LEAD_MS = 600_000;
+/** Upper bounds on the encoded size of a version vector's header, and of one author with one range. */
+const MAX_VECTOR_HEADER_BYTES = 2;
+const MAX_VECTOR_ENTRY_BYTES = 50;
+
+/** Claims to have no records to send, and to have already replaced every record that other members send. */
 export function coversAll(): Lies {
   const root = NO_ROOT;
   return {
-    beacon: (truth) => ({ ...truth, root, isHealing: false }),
-    question: (truth) => ({ ...truth, root }),
-    answer: (truth, question) => {
-      switch (truth.type) {
+    beacon: (realBeacon) => ({ ...realBeacon, root, isHealing: false }),
+    question: (realRequest) => ({ ...realRequest, root }),
+    answer: (realResponse, request) => {
+      switch (realResponse.type) {
         case 'missing':
-          return { ...truth, root, vector: new VersionVector(), after: null, left: 0, records: [] };
+          // This is an empty last page of records.
+          return { ...realResponse, root, vector: new VersionVector(), after: null, left: 0, records: [] };
         case 'differences':
-          return { ...truth, root, ...nothingBelow(question) };
+          return { ...realResponse, root, ...nothingBelow(request) };
         case 'transferred': {
-          const covered = recordsOf(question).map((_, position) => position);
-          return { ...truth, root, refused: 0, covered, records: [] };
+          const replacedPositions = recordsOf(request).map((_, position) => position);
+          return { ...realResponse, root, refused: 0, covered: replacedPositions, records: [] };
         }
       }
     },
   };
 }
 
-/** Claims to have the listener's root and to have seen everything. Never sends records. */
+/** Claims to have the receiver's root and to have seen every write. Its requests and responses contain no records. */
 export function echoes({ rng, members, wallMs }: LiarModules): Lies {
-  const rootOf = (to: NodeId | null, truth: Digest): Digest => {
-    const others = members();
-    return (others.find(({ id }) => id === to) ?? others[below(rng, others.length)])?.root ?? truth;
+  // If the receiver is unknown, the root of a random member is used.
+  const chooseReceiverRoot = (receiver: NodeId | null, fallbackRoot: Digest): Digest => {
+    const allMembers = members();
+    const knownReceiver = allMembers.find(({ id }) => id === receiver);
+    const assumedReceiver = knownReceiver ?? allMembers[below(rng, allMembers.length)];
+    return assumedReceiver?.root ?? fallbackRoot;
   };
-  const everything = (): VersionVector =>
-    vectorUpTo(
-      members().map(({ id }) => id),
-      Math.floor(wallMs() * 1_000),
-    );
+
+  // Sequence numbers start at their author's clock in microseconds, so this vector includes all writes so far.
+  const createVectorOfAllWrites = (): VersionVector => {
+    const memberIds = members().map(({ id }) => id);
+    return vectorUpTo(memberIds, Math.floor(wallMs() * 1_000));
+  };
+
   return {
-    beacon: (truth, to) => ({
-      ...truth,
-      root: rootOf(to, truth.root),
+    beacon: (realBeacon, receiver) => ({
+      ...realBeacon,
+      root: chooseReceiverRoot(receiver, realBeacon.root),
       isHealing: false,
-      vector: everything(),
+      vector: createVectorOfAllWrites(),
     }),
-    question: (truth) =>
-      truth.type === 'delta' || truth.type === 'transfer' ? { ...truth, records: [] } : truth,
-    answer: (truth, question) => {
-      const { root } = question;
-      switch (truth.type) {
+    question: (realRequest) => {
+      const canCarryRecords = realRequest.type === 'delta' || realRequest.type === 'transfer';
+      return canCarryRecords ? { ...realRequest, records: [] } : realRequest;
+    },
+    answer: (realResponse, request) => {
+      const { root } = request;
+      switch (realResponse.type) {
         case 'missing':
-          return { ...truth, root, vector: everything(), after: null, left: 0, records: [] };
+          // This is an empty last page of records.
+          return {
+            ...realResponse,
+            root,
+            vector: createVectorOfAllWrites(),
+            after: null,
+            left: 0,
+            records: [],
+          };
         case 'transferred':
-          return { ...truth, root, records: [] };
+          return { ...realResponse, root, records: [] };
         case 'differences':
-          return { ...truth, root };
+          return { ...realResponse, root };
       }
     },
   };
 }
 
-/** Claims that pushed records are on the disks of all members, and signs acknowledgements in their names. */
+/** Acknowledges each push of records in the name of a random member, but signs with its own key. */
 export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
   return {
-    // This signature is invalid, so the writer falls back to a push.
+    // Gossip is acknowledged with an invalid signature. That makes the writer push the records directly instead.
     acknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
-    answer: (truth, question) => {
-      if (truth.type !== 'transferred') return truth;
-      const others = members();
-      const name = others[below(rng, others.length)]?.id;
-      if (name === undefined) return truth;
-      const acknowledgement = acknowledgerOf(name, sign)(recordsOf(question), 0);
-      return { ...truth, refused: 0, covered: [], acknowledgement };
+    answer: (realResponse, request) => {
+      if (realResponse.type !== 'transferred') return realResponse;
+
+      const allMembers = members();
+      const claimedSigner = allMembers[below(rng, allMembers.length)];
+      if (claimedSigner === undefined) return realResponse;
+
+      const acknowledge = acknowledgerOf(claimedSigner.id, sign);
+      const acknowledgement = acknowledge(recordsOf(request), 0);
+      return { ...realResponse, refused: 0, covered: [], acknowledgement };
     },
   };
 }
 
-/** Signs one acknowledgement, and sends it again for all later records. */
+/** Signs one acknowledgement, and sends the same signature again for all later records. */
 export function replaysAcknowledgement(): Lies {
-  let first: Uint8Array | null = null;
+  let firstSignature: Uint8Array | null = null;
   return {
-    acknowledgement: ({ number, signature }) => ({ number, signature: (first ??= signature) }),
-    answer: (truth) =>
-      truth.type === 'transferred' && truth.acknowledgement.length > 0
-        ? { ...truth, acknowledgement: (first ??= truth.acknowledgement) }
-        : truth,
+    acknowledgement: ({ number, signature }) => {
+      firstSignature ??= signature;
+      return { number, signature: firstSignature };
+    },
+    answer: (realResponse) => {
+      const hasAcknowledgement =
+        realResponse.type === 'transferred' && realResponse.acknowledgement.length > 0;
+      if (!hasAcknowledgement) return realResponse;
+
+      firstSignature ??= realResponse.acknowledgement;
+      return { ...realResponse, acknowledgement: firstSignature };
+    },
   };
 }
 
-/** Claims that its clock is ten minutes ahead. */
+/** Reports a time that is ten minutes ahead of its clock. */
 export function tellsWrongTime({ wallMs }: LiarModules): Lies {
-  return { beacon: (truth) => ({ ...truth, wallMs: wallMs() + AHEAD_MS }) };
+  return { beacon: (realBeacon) => ({ ...realBeacon, wallMs: wallMs() + CLOCK_LEAD_MS }) };
 }
 
-/** The answer of a member that has no record below any of these subtrees. */
-export function nothingBelow(
-  question: SyncRequest,
-): Pick<Answer & { type: 'differences' }, 'answered' | 'differences'> {
-  const subtrees = question.type === 'compare' ? question.subtrees : [];
+/** Returns the fields of a response which claims that every requested subtree of the Merkle trie is empty. */
+export function nothingBelow(request: SyncRequest): Pick<DifferencesResponse, 'answered' | 'differences'> {
+  const subtrees = request.type === 'compare' ? request.subtrees : [];
   const differences = subtrees.map(({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const);
   return { answered: subtrees.length, differences };
 }
 
-/** A vector with the sequences 1 to `last` for each of these members. */
-export function vectorUpTo(ids: readonly NodeId[], last: number): VersionVector {
-  const writer = new ByteWriter(2 + ids.length * 50).varint(ids.length);
-  for (const id of ids.toSorted())
-    writer
-      .bytes(publicKeyOf(id))
-      .varint(1)
-      .varint(1)
-      .varint(last - 1);
+/**
+ * Creates a version vector with the sequence numbers 1 to `lastSequence` for each of the authors. Adding that many
+ * numbers one by one would be too slow, so the function writes the vector's encoding and decodes it.
+ */
+export function vectorUpTo(authors: readonly NodeId[], lastSequence: number): VersionVector {
+  const rangesPerAuthor = 1;
+  const firstSequence = 1;
+
+  const writer = new ByteWriter(MAX_VECTOR_HEADER_BYTES + authors.length * MAX_VECTOR_ENTRY_BYTES);
+  writer.varint(authors.length);
+  for (const author of authors.toSorted()) {
+    writer.bytes(publicKeyOf(author));
+    writer.varint(rangesPerAuthor);
+    writer.varint(firstSequence);
+    writer.varint(lastSequence - firstSequence);
+  }
   return VersionVector.read(new ByteReader(writer.finish()));
 }

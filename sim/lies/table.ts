@@ -1,4 +1,10 @@
-/** Every way to lie that the simulator, the chaos lab and the tests of real nodes know, by name. */
+/**
+ * Lists all lies by name. A lie is one kind of misbehaviour of a malicious cluster member. The simulator, the chaos lab
+ * and the tests of real nodes all select their lies from this table.
+ *
+ * Each entry creates the functions that falsify the member's messages, and ../message-falsifier.ts applies those
+ * functions. The other files in this folder implement the lies.
+ */
 import type { LiarModules, Lies } from '../liar.ts';
 import { anything } from './anything.ts';
 import { forgesSeal, omitsCommits, reordersChain, withholdsCommits } from './commits.ts';
@@ -12,39 +18,42 @@ import {
 } from './false-claims.ts';
 
 export const LIES = {
-  /** says that it has replaced whatever others offer */
+  /** Claims to have already replaced every record that other members send. */
   covers: coversAll,
-  /** says that it has the same state as whoever listens */
+  /** Claims to have the same state as the member that receives the message. */
   echoes,
-  /** acknowledges writes in the names of all members */
+  /** Acknowledges writes in the names of other members. */
   acknowledges: acknowledgesForAll,
-  /** says that its clock is ten minutes ahead */
+  /** Reports a time that is ten minutes ahead. */
   'wrong-time': tellsWrongTime,
-  /** admits a hundred members that do not exist */
+  /** Admits a hundred members that do not exist. */
   'invents-members': inventsMembers,
-  /** spreads records of 4,200 authors that do not exist */
+  /** Spreads the records of 4,200 authors that do not exist. */
   'invents-authors': inventsAuthors,
-  /** signs a thousand records under one sequence number */
+  /** Signs a thousand different records with the same sequence number. */
   equivocates,
-  /** makes two thousand concurrent writes to one key */
+  /** Makes two thousand conflicting writes to one key. */
   crowds: crowdsKey,
-  /** writes a record whose context names 255 authors that do not exist */
+  /** Writes a record that claims to replace the writes of 255 authors that do not exist. */
   locks: fillsContext,
-  /** sends records with a wrong hash in their path */
-  'forges-path': (modules) => forgesSeal('path', modules),
-  /** says that commits of three records have four */
-  miscounts: (modules) => forgesSeal('count', modules),
-  /** signs a chain of commits that runs backwards and forks */
+  /**
+   * Sends records with a wrong hash in the proof that links them to their commit (a group of records with one
+   * signature).
+   */
+  'forges-path': (dependencies) => forgesSeal('path', dependencies),
+  /** Claims that commits of three records have four records. */
+  miscounts: (dependencies) => forgesSeal('count', dependencies),
+  /** Signs a chain of commits that runs backwards and forks. */
   reorders: reordersChain,
-  /** sends one of its commits to nobody, and another to one member only */
+  /** Sends one of its commits to no member, and another commit to only one member. */
   withholds: withholdsCommits,
-  /** claims commits of other authors, and does not pass them on */
+  /** Claims to have the commits of other authors, but does not pass some of them on. */
   omits: omitsCommits,
-  /** repeats its first acknowledgement for all later writes */
+  /** Repeats its first acknowledgement for all later writes. */
   replays: replaysAcknowledgement,
-  /** lies in every message, each time in another way */
+  /** Falsifies all kinds of message, each time in a randomly chosen manner. */
   anything,
-} as const satisfies Readonly<Record<string, (modules: LiarModules) => Lies>>;
+} as const satisfies Readonly<Record<string, (dependencies: LiarModules) => Lies>>;
 
 export type LieName = keyof typeof LIES;
 export const LIE_NAMES = Object.keys(LIES) as readonly LieName[];

@@ -23,7 +23,8 @@ export const saysP2pWhileUp: SourceEdit = {
 
 export const swallowsSiblings: SourceEdit = {
   point: 'remove-replaced',
-  code: (it) => `${it} for (const gone of this.#store.beforeChange(record.key).slice(1)) this.#removeById(gone.id);`,
+  code: (it) =>
+    `${it} for (const gone of this.#store.beforeChange(record.key).slice(1)) this.#removeById(gone.id);`,
 };
 
 export const lastWriterWins: SourceEdit = {

@@ -211,7 +211,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'signs another root than its records have',
     point: 'root-of-commit',
-    code: () => 'const root = tree.join().fill(0);',
+    code: (statement) => `${statement} root.fill(0);`,
     seedsMax: 10,
     broken: ['P2', 'P4'],
   },

@@ -1,31 +1,45 @@
-/** Says in prose what a simulated node hears and what it finds out. Heartbeats, polls and timers go unmentioned. */
+/**
+ * Turns what happens on a simulated node into English phrases, for the transcripts that transcript.ts produces. Each
+ * phrase follows the name of the node in the transcript, as in "B acknowledges …". Heartbeats, polls and timers are
+ * left out, because they are too frequent.
+ */
 import type { Input, WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import type { LatticeEvent, LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from '../../node/protocol/sync/messages.ts';
 
+/** Returns the letter that stands for a node in a transcript. */
 export type NameOf = (id: NodeId) => string;
 
-const LUNGS: Readonly<Record<LungName, string>> = { p2p: 'P2P', http: 'HTTP' };
+/** The display names of the node's two transports, which are called lungs. */
+const LUNG_LABELS: Readonly<Record<LungName, string>> = { p2p: 'P2P', http: 'HTTP' };
 
-/** Describes a message from another node; null if it is not worth a line. */
-export function describeInput(input: Input, nameOf: NameOf): string | null {
+/** Describes a message from another node or a failed request. Returns null for an input that transcripts leave out. */
+export function describeInput(input: Input, getNodeName: NameOf): string | null {
   switch (input.type) {
     case 'gossip':
-      return `hears ${count(input.records.length, 'record')} by gossip from ${nameOf(input.peer)}`;
+      return `hears ${count(input.records.length, 'record')} by gossip from ${getNodeName(input.peer)}`;
     case 'acknowledged':
-      return `hears from ${nameOf(input.peer)} that its gossip is on disk`;
-    case 'relayed':
-      return `gets ${count(input.signatures.length, 'acknowledgement')} of others from ${nameOf(input.peer)}`;
-    case 'request-received':
-      return `is asked by ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${describeMessage(input.message)}`;
-    case 'response-received':
-      return `is answered by ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${describeMessage(input.message)}`;
-    case 'response-arriving':
+      return `hears from ${getNodeName(input.peer)} that its gossip is on disk`;
+    case 'relayed': {
+      const acknowledgementsText = count(input.signatures.length, 'acknowledgement');
+      return `gets ${acknowledgementsText} of others from ${getNodeName(input.peer)}`;
+    }
+    case 'request-received': {
+      const requestText = describeMessage(input.message);
+      return `is asked by ${getNodeName(input.peer)} over ${LUNG_LABELS[input.lung]}: ${requestText}`;
+    }
+    case 'response-received': {
+      const responseText = describeMessage(input.message);
+      return `is answered by ${getNodeName(input.peer)} over ${LUNG_LABELS[input.lung]}: ${responseText}`;
+    }
+    case 'response-arriving': {
       if (input.records.length === 0) return null;
-      return `has checked the first ${count(input.records.length, 'record')} of an answer by ${nameOf(input.peer)}`;
+      const recordsText = count(input.records.length, 'record');
+      return `has checked the first ${recordsText} of an answer by ${getNodeName(input.peer)}`;
+    }
     case 'request-failed':
-      return `gets no answer from ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${input.reason}`;
+      return `gets no answer from ${getNodeName(input.peer)} over ${LUNG_LABELS[input.lung]}: ${input.reason}`;
     case 'start':
     case 'timer':
     case 'lung':
@@ -41,53 +55,63 @@ export function describeInput(input: Input, nameOf: NameOf): string | null {
   }
 }
 
-export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | null {
+/** Describes an event that the node has emitted. Returns null for an event that transcripts leave out. */
+export function describeEvent(event: LatticeEvent, getNodeName: NameOf): string | null {
   switch (event.type) {
     case 'mode':
       return `goes from ${event.from} to ${event.to}: ${event.reason}`;
     case 'forced':
       return event.mode === null ? 'the evidence decides the mode again' : `${event.mode} alone may carry`;
     case 'peer':
-      return `finds ${nameOf(event.peer)} ${event.to} over ${LUNGS[event.lung]}: ${event.reason}`;
-    case 'divergence':
-      return `begins a session with ${nameOf(event.peer)} over ${LUNGS[event.lung]}: roots differ`;
+      return `finds ${getNodeName(event.peer)} ${event.to} over ${LUNG_LABELS[event.lung]}: ${event.reason}`;
+    case 'divergence': {
+      const peerName = getNodeName(event.peer);
+      return `begins a session with ${peerName} over ${LUNG_LABELS[event.lung]}: roots differ`;
+    }
     case 'strategy':
       return `uses the strategy ${event.strategy}: ${event.reason}`;
     case 'reconciliation': {
       const { peer, pulled, pushed, roundTrips, outcome, reason } = event;
-      const moved = `${pulled} pulled, ${pushed} pushed, ${count(roundTrips, 'round trip')}`;
-      return `ends the session with ${nameOf(peer)}: ${outcome} (${reason}), ${moved}`;
+      const transferSummary = `${pulled} pulled, ${pushed} pushed, ${count(roundTrips, 'round trip')}`;
+      return `ends the session with ${getNodeName(peer)}: ${outcome} (${reason}), ${transferSummary}`;
     }
     case 'hedged':
       return `pushed ${count(event.records, 'record')} over HTTP although gossip carries`;
     case 'conflict':
       return `sees a conflict: ${event.key} has ${count(event.siblings, 'sibling')}`;
-    case 'restored':
-      return `notices that its store is a restored backup: ${nameOf(event.peer)} has seen later writes of it`;
-    case 'member':
-      return `${event.counts ? 'counts' : 'no longer counts'} ${nameOf(event.peer)}: ${event.members} members`;
+    case 'restored': {
+      const peerName = getNodeName(event.peer);
+      return `notices that its store is a restored backup: ${peerName} has seen later writes of it`;
+    }
+    case 'member': {
+      const verb = event.counts ? 'counts' : 'no longer counts';
+      return `${verb} ${getNodeName(event.peer)}: ${event.members} members`;
+    }
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
     case 'recovered':
       return 'counts for quorums again';
     case 'caught_up':
-      return event.recoveredFrom ? `has recovered from ${nameOf(event.recoveredFrom)}` : 'has caught up';
+      return event.recoveredFrom ? `has recovered from ${getNodeName(event.recoveredFrom)}` : 'has caught up';
     case 'damaged':
       return `finds ${count(event.values, 'damaged value')} in its store`;
-    case 'disputed':
-      return `keeps ${count(event.records, 'value')} that ${nameOf(event.peer)} says were replaced, without a proof`;
+    case 'disputed': {
+      const valuesText = count(event.records, 'value');
+      return `keeps ${valuesText} that ${getNodeName(event.peer)} says were replaced, without a proof`;
+    }
     case 'clock':
-      return event.isSane
-        ? 'finds its clock right'
-        : `finds its clock ${Math.round(event.offsetMs / 1_000)} s off its peers'`;
-    case 'stamps':
-      return `finds its stamps ahead of its clock; ${count(event.own, 'own record')} to be written anew`;
+      if (event.isSane) return 'finds its clock right';
+      return `finds its clock ${Math.round(event.offsetMs / 1_000)} s off its peers'`;
+    case 'stamps': {
+      const recordsText = count(event.own, 'own record');
+      return `finds its stamps ahead of its clock; ${recordsText} to be written anew`;
+    }
     case 'refused':
       return `refuses a ${event.what}: ${event.reason}`;
     case 'crowded':
       return `finds ${event.key} crowded: ${count(event.siblings, 'sibling')} give way`;
     case 'equivocation':
-      return `finds two records under one dot of ${nameOf(event.author)}`;
+      return `finds two records under one dot of ${getNodeName(event.author)}`;
     case 'limited':
     case 'lung':
     case 'root':
@@ -96,19 +120,25 @@ export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | nul
   }
 }
 
-export function describeOutcome(keys: string, outcome: WriteOutcome): string {
-  if (outcome.ok) return `acknowledges ${keys}: on disk at ${count(outcome.acks, 'member')}`;
+/**
+ * Describes the result of a client's write.
+ *
+ * @param keysText The key that was written, or a summary such as "100 keys".
+ */
+export function describeOutcome(keysText: string, outcome: WriteOutcome): string {
+  if (outcome.ok) return `acknowledges ${keysText}: on disk at ${count(outcome.acks, 'member')}`;
+
   switch (outcome.reason) {
     case 'acks':
-      return `does not acknowledge ${keys}: only ${outcome.acks} of ${outcome.need} members had it in time`;
+      return `does not acknowledge ${keysText}: only ${outcome.acks} of ${outcome.need} members had it in time`;
     case 'members':
-      return `refuses ${keys}: ${outcome.reachable} of ${outcome.need} members needed are reachable`;
+      return `refuses ${keysText}: ${outcome.reachable} of ${outcome.need} members needed are reachable`;
     case 'zones':
-      return `refuses ${keys}: ${outcome.reachable.length} of ${outcome.need} zones needed are reachable`;
+      return `refuses ${keysText}: ${outcome.reachable.length} of ${outcome.need} zones needed are reachable`;
     case 'clock':
     case 'twin':
     case 'invalid':
-      return `refuses ${keys}: ${outcome.detail}`;
+      return `refuses ${keysText}: ${outcome.detail}`;
     case 'late':
     case 'outsider':
     case 'healing':
@@ -116,32 +146,37 @@ export function describeOutcome(keys: string, outcome: WriteOutcome): string {
     case 'precondition':
     case 'not-found':
     case 'full':
-      return `refuses ${keys}: ${outcome.reason}`;
+      return `refuses ${keysText}: ${outcome.reason}`;
   }
 }
 
 function describeMessage(message: SyncRequest | SyncReply): string {
-  const records = count(recordsOf(message).length, 'record');
+  const recordsText = count(recordsOf(message).length, 'record');
   switch (message.type) {
     case 'delta':
-      return `delta, "this is what I have seen", with ${records}`;
+      return `delta, "this is what I have seen", with ${recordsText}`;
     case 'missing':
-      return `missing, ${records} that it had not seen`;
+      return `missing, ${recordsText} that it had not seen`;
     case 'compare':
       return `compare, ${count(message.subtrees.length, 'subtree')}`;
     case 'differences':
       return `differences in ${count(message.differences.length, 'subtree')}`;
     case 'transfer': {
-      const wanted = message.want.length;
-      return wanted === 0 ? `transfer, ${records}` : `transfer, ${records}; ${wanted} wanted`;
+      const requestedCount = message.want.length;
+      if (requestedCount === 0) return `transfer, ${recordsText}`;
+      return `transfer, ${recordsText}; ${requestedCount} wanted`;
     }
-    case 'transferred':
-      return `transferred, ${records}${message.refused > 0 ? `; ${message.refused} refused` : ''}`;
+    case 'transferred': {
+      const refusalText = message.refused > 0 ? `; ${message.refused} refused` : '';
+      return `transferred, ${recordsText}${refusalText}`;
+    }
     case 'refused':
       return `refused, ${message.reason}`;
   }
 }
 
-export function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? '' : 's'}`;
+/** Formats a quantity with its noun, such as "1 record" or "3 records". */
+export function count(quantity: number, singularNoun: string): string {
+  const pluralSuffix = quantity === 1 ? '' : 's';
+  return `${quantity} ${singularNoun}${pluralSuffix}`;
 }

@@ -1,192 +1,293 @@
 /**
- * Runs the commands of a transcript on a small simulated cluster, and writes below each block what happened. See
- * README.md.
+ * Runs a transcript, which is a golden test of the protocol. A transcript is a text file with blocks of commands for a
+ * small simulated cluster. Below each block, after a separator line, the file lists what happened.
+ *
+ * This file runs the commands and regenerates those lists, and transcripts.test.ts compares the result with the stored
+ * file. README.md documents the commands, and descriptions.ts produces the wording of the output.
  */
-import type { AckDemand } from '../../node/protocol/inputs-effects.ts';
+import type { AckDemand, WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
 import type { LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { haveEqualRoots, makeHosts } from '../cluster.ts';
 import type { DiskImage } from '../disk.ts';
 import { Faults } from '../faults.ts';
-import type { Host } from '../host.ts';
+import type { Host, HostWatch } from '../host.ts';
 import { topologyOf } from '../topology.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
 import { count, describeEvent, describeInput, describeOutcome } from './describe.ts';
 
 const SEED = 1;
-const RULE = '----';
-const NAMES = 'ABCDEFGH';
+/** The line between the commands of a block and their output. */
+const OUTPUT_SEPARATOR = '----';
+/** Each node is named by the letter at its host number. */
+const NODE_NAMES = 'ABCDEFGH';
 const ACK_TIMEOUT_MS = 1_000;
-/** Time for new nodes to meet each other and reach the mode P2P. */
-const MEET_MS = 3_000;
+/** The time that new nodes get to find each other and to start replicating over P2P. */
+const STARTUP_MS = 3_000;
+const TIME_COLUMN_WIDTH = 9;
+/** Matches one word of a command. Whitespace inside double quotes does not end the word. */
+const WORD_PATTERN = /(?:[^\s"]|"[^"]*")+/g;
+const DURATION_PATTERN = /^(-?\d+)(ms|s|m|h)$/;
+const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
-/** @returns the text with the outcome of each block as it is now */
-export function play(text: string): string {
-  const cluster = new Cluster();
-  return text
-    .trimEnd()
-    .split('\n\n')
-    .map((block) => {
-      const [commands = ''] = block.split(`\n${RULE}`);
-      const lines = commands.split('\n').filter((line) => !line.startsWith('#'));
-      if (lines.length === 0) return block;
-      return [commands, RULE, ...cluster.perform(lines)].join('\n');
-    })
-    .join('\n\n')
-    .concat('\n');
+/** Runs all commands of the transcript, and returns the transcript with the new output below each block. */
+export function play(transcript: string): string {
+  const cluster = new TranscriptCluster();
+  const blocks = transcript.trimEnd().split('\n\n');
+  const updatedBlocks = blocks.map((block) => regenerateBlock(block, cluster));
+  return updatedBlocks.join('\n\n').concat('\n');
 }
 
-class Cluster {
+/** Runs the commands of one block, and replaces its output. A block that has only comments stays unchanged. */
+function regenerateBlock(block: string, cluster: TranscriptCluster): string {
+  const [commandSection = ''] = block.split(`\n${OUTPUT_SEPARATOR}`);
+  const commands = commandSection.split('\n').filter((line) => !line.startsWith('#'));
+  if (commands.length === 0) return block;
+
+  const outputLines = cluster.runBlock(commands);
+  return [commandSection, OUTPUT_SEPARATOR, ...outputLines].join('\n');
+}
+
+/** The simulated cluster of one transcript. It keeps its state from one block to the next. */
+class TranscriptCluster {
   readonly #world = new World({ ...WORLD_DEFAULTS, seed: SEED });
   #hosts: readonly Host[] = [];
   #faults = new Faults(0);
   readonly #backups = new Map<Host, DiskImage>();
-  #healings: (() => void)[] = [];
-  #said: string[] = [];
-  /** when the block under way began */
-  #from = 0;
+  /** For each active network cut, the function that ends the cut. */
+  #pendingHeals: (() => void)[] = [];
+  /** The output of the current block. */
+  #outputLines: string[] = [];
+  /** The virtual time at which the current block began. The times in the output are relative to it. */
+  #blockStartedAt = 0;
 
-  perform(commands: readonly string[]): readonly string[] {
-    this.#said = [];
-    this.#from = this.#world.now;
-    for (const command of commands) this.#perform(command);
-    return this.#said;
+  /** Runs the commands of one block, and returns the lines of their output. */
+  runBlock(commands: readonly string[]): readonly string[] {
+    this.#outputLines = [];
+    this.#blockStartedAt = this.#world.now;
+    for (const command of commands) this.#runCommand(command);
+    return this.#outputLines;
   }
 
-  #perform(command: string): void {
-    const [verb = '', ...words] = command.match(/(?:[^\s"]|"[^"]*")+/g) ?? [];
-    const [first = '', second = '', third = ''] = words;
-    switch (verb) {
+  #runCommand(command: string): void {
+    const [commandName = '', ...args] = command.match(WORD_PATTERN) ?? [];
+    const [firstArg = '', secondArg = '', thirdArg = ''] = args;
+    // Most commands have the name of a node as their first argument.
+    const getTargetHost = (): Host => this.#getHost(firstArg);
+
+    switch (commandName) {
       case 'nodes':
-        return this.#start(Number(first), words.slice(1));
+        this.#startNodes(Number(firstArg), args.slice(1));
+        break;
       case 'run':
-        return this.#world.runTo(this.#world.now + msOf(first));
-      case 'quietly': {
-        const said = [...this.#said];
-        this.#perform(words.join(' '));
-        this.#said = said;
-        return;
+        this.#world.runTo(this.#world.now + parseDurationMs(firstArg));
+        break;
+      case 'quietly':
+        this.#runWithoutOutput(args.join(' '));
+        break;
+      case 'write': {
+        const [, key = '', value = '', ackOption] = args;
+        this.#writeKeys(getTargetHost(), [key], value, ackOption);
+        break;
       }
-      case 'write':
-        return this.#write(this.#host(first), [second], third, words[3]);
-      case 'delete':
-        return this.#write(this.#host(first), [second], null, words[2]);
+      case 'delete': {
+        const [, key = '', ackOption] = args;
+        this.#writeKeys(getTargetHost(), [key], null, ackOption);
+        break;
+      }
       case 'fill':
-        return this.#write(this.#host(first), numbered(second, Number(third)), '1', undefined);
+        this.#writeKeys(getTargetHost(), createNumberedKeys(secondArg, Number(thirdArg)), '1', undefined);
+        break;
       case 'cut':
-        return this.#cut(first, second.split('+') as LungName[]);
+        this.#cutNetwork(firstArg, secondArg.split('+') as LungName[]);
+        break;
       case 'heal':
-        for (const heal of this.#healings.splice(0)) heal();
-        return;
+        this.#healNetwork();
+        break;
       case 'kill':
-        return this.#host(first).kill();
+        getTargetHost().kill();
+        break;
       case 'start':
-        return this.#host(first).start();
-      case 'backup':
-        return void this.#backups.set(this.#host(first), this.#host(first).backup());
-      case 'restore':
-        return this.#host(first).restore(this.#backups.get(this.#host(first)) ?? this.#host(first).backup());
+        getTargetHost().start();
+        break;
+      case 'backup': {
+        const host = getTargetHost();
+        this.#backups.set(host, host.backup());
+        break;
+      }
+      case 'restore': {
+        // Without an earlier backup, the host gets a copy of its current disk.
+        const host = getTargetHost();
+        host.restore(this.#backups.get(host) ?? host.backup());
+        break;
+      }
       case 'lose':
-        return lose(this.#host(first), Number(second));
-      case 'clock':
-        this.#host(first).clockOffsetMs = msOf(second);
-        return;
-      case 'force':
-        return this.#host(first).force(second === 'P2P' || second === 'HTTP' ? second : null);
+        dropNewestRecords(getTargetHost(), Number(secondArg));
+        break;
+      case 'clock': {
+        const host = getTargetHost();
+        host.clockOffsetMs = parseDurationMs(secondArg);
+        break;
+      }
+      case 'force': {
+        // Any other argument, such as `auto`, lets the node select its transport again.
+        const forcedMode = secondArg === 'P2P' || secondArg === 'HTTP' ? secondArg : null;
+        getTargetHost().force(forcedMode);
+        break;
+      }
       case 'show':
-        return this.#show(words);
+        this.#showState(args);
+        break;
       default:
-        throw new RangeError(`no command ${verb}: see sim/transcripts/README.md`);
+        throw new RangeError(`no command ${commandName}: see sim/transcripts/README.md`);
     }
   }
 
-  /** Starts the nodes and lets them meet. */
-  #start(nodes: number, options: readonly string[]): void {
-    this.#faults = new Faults(nodes);
+  #runWithoutOutput(command: string): void {
+    const earlierLines = [...this.#outputLines];
+    this.#runCommand(command);
+    this.#outputLines = earlierLines;
+  }
+
+  /** Starts the nodes and lets them find each other. With the option `asleep`, the last node is not started. */
+  #startNodes(nodeCount: number, options: readonly string[]): void {
+    this.#faults = new Faults(nodeCount);
     this.#world.rule = this.#faults.rule;
-    const nameOf = (id: NodeId): string => NAMES.charAt(this.#hosts.findIndex((host) => host.id === id));
-    const events: (string | null)[] = [];
     this.#hosts = makeHosts(this.#world, {
       seed: SEED,
-      hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-      topology: topologyOf(SEED, nodes, null),
+      hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+      topology: topologyOf(SEED, nodeCount, null),
       wire: false,
       core: CORE_DEFAULTS,
       sabotage: {},
-      watch: {
-        // A host reports a step after its events, and readers want the cause first.
-        stepped: (host, input) => {
-          for (const what of [describeInput(input, nameOf), ...events.splice(0)]) this.#say(host, what);
-        },
-        emitted: (_host, event) => void events.push(describeEvent(event, nameOf)),
-        durable: () => undefined,
-      },
+      watch: this.#createObserver(),
       keepsEvents: false,
     });
-    for (const host of options.includes('asleep') ? this.#hosts.slice(0, -1) : this.#hosts) host.start();
-    this.#world.runTo(MEET_MS);
-    this.#said = [];
+
+    const hostsToStart = options.includes('asleep') ? this.#hosts.slice(0, -1) : this.#hosts;
+    for (const host of hostsToStart) host.start();
+    this.#world.runTo(STARTUP_MS);
+
+    // The startup is not part of the transcript.
+    this.#outputLines = [];
   }
 
-  #write(host: Host, keys: readonly string[], value: string | null, w: string | undefined): void {
-    const what = keys.length === 1 ? (keys[0] ?? '') : `${keys.length} keys`;
+  /** Creates the observer that adds the inputs and the events of all hosts to the output. */
+  #createObserver(): HostWatch {
+    const getNodeName = (id: NodeId): string => {
+      const hostNumber = this.#hosts.findIndex((host) => host.id === id);
+      return NODE_NAMES.charAt(hostNumber);
+    };
+
+    // A host reports an input only after the events that the input has caused. The events are buffered, so that the
+    // output can show the cause first.
+    const bufferedEvents: (string | null)[] = [];
+    return {
+      stepped: (host, input) => {
+        this.#addOutputLine(host, describeInput(input, getNodeName));
+        for (const description of bufferedEvents.splice(0)) this.#addOutputLine(host, description);
+      },
+      emitted: (_host, event) => {
+        bufferedEvents.push(describeEvent(event, getNodeName));
+      },
+      durable: () => undefined,
+    };
+  }
+
+  /**
+   * Writes the value to all the keys in one batch, or deletes the keys if the value is null.
+   *
+   * @param ackOption An argument such as `w=majority`, or undefined if the write waits for no other node.
+   */
+  #writeKeys(host: Host, keys: readonly string[], value: string | null, ackOption: string | undefined): void {
+    const keysText = keys.length === 1 ? (keys[0] ?? '') : `${keys.length} keys`;
+    const handleOutcome = (outcome: WriteOutcome): void => {
+      this.#addOutputLine(host, describeOutcome(keysText, outcome));
+    };
+
     const entries = keys.map((key) => ({ key, value }));
-    host.write(entries, (outcome) => this.#say(host, describeOutcome(what, outcome)), demandOf(w));
+    host.write(entries, handleOutcome, parseAckOption(ackOption));
   }
 
-  /** `A|BC`: packets between the sides vanish, and nobody is told. */
-  #cut(sides: string, lungs: readonly LungName[]): void {
-    const [from = [], to = []] = sides
-      .split('|')
-      .map((side) => Array.from(side, (name) => NAMES.indexOf(name)));
-    this.#healings.push(this.#faults.cut({ from, to, lungs, oneWay: false }));
+  /**
+   * Silently drops all packets between two groups of nodes on the given transports.
+   *
+   * @param groupsText The names in the two groups, as in `A|BC`.
+   */
+  #cutNetwork(groupsText: string, lungs: readonly LungName[]): void {
+    const [firstGroup = '', secondGroup = ''] = groupsText.split('|');
+    const from = parseHostNumbers(firstGroup);
+    const to = parseHostNumbers(secondGroup);
+
+    const heal = this.#faults.cut({ from, to, lungs, oneWay: false });
+    this.#pendingHeals.push(heal);
   }
 
-  #show(keys: readonly string[]): void {
-    const up = this.#hosts.filter(({ isUp }) => isUp);
-    this.#said.push(haveEqualRoots(up) ? 'all roots are equal' : 'roots differ');
-    for (const host of up) {
+  #healNetwork(): void {
+    for (const heal of this.#pendingHeals) heal();
+    this.#pendingHeals = [];
+  }
+
+  /** Outputs whether the running nodes have equal Merkle roots, and each node's mode, record count and values. */
+  #showState(keys: readonly string[]): void {
+    const runningHosts = this.#hosts.filter((host) => host.isUp);
+    this.#outputLines.push(haveEqualRoots(runningHosts) ? 'all roots are equal' : 'roots differ');
+
+    for (const host of runningHosts) {
       const { state } = host.core;
-      const values = keys.map((key) => `${key} = ${state.get(key)?.winner.value ?? 'nothing'}`);
-      const facts = [host.core.mode().mode, count(state.recordCount(), 'record'), ...values];
-      this.#said.push(`${NAMES.charAt(host.number)}: ${facts.join(', ')}`);
+      const valueTexts = keys.map((key) => `${key} = ${state.get(key)?.winner.value ?? 'nothing'}`);
+      const details = [host.core.mode().mode, count(state.recordCount(), 'record'), ...valueTexts];
+      this.#outputLines.push(`${NODE_NAMES.charAt(host.number)}: ${details.join(', ')}`);
     }
   }
 
-  #say(host: Host, what: string | null): void {
-    if (what === null) return;
-    const at = `+${(this.#world.now - this.#from).toFixed(0)} ms`;
-    this.#said.push(`${at.padStart(9)}  ${NAMES.charAt(host.number)} ${what}`);
+  /** Adds a line with the time, the node's name and the description. A description of null adds nothing. */
+  #addOutputLine(host: Host, description: string | null): void {
+    if (description === null) return;
+
+    const elapsedMs = this.#world.now - this.#blockStartedAt;
+    const timeColumn = `+${elapsedMs.toFixed(0)} ms`.padStart(TIME_COLUMN_WIDTH);
+    this.#outputLines.push(`${timeColumn}  ${NODE_NAMES.charAt(host.number)} ${description}`);
   }
 
-  #host(name: string): Host {
-    const host = this.#hosts[NAMES.indexOf(name)];
+  #getHost(name: string): Host {
+    const host = this.#hosts[NODE_NAMES.indexOf(name)];
     if (host === undefined) throw new RangeError(`no node ${name}`);
     return host;
   }
 }
 
-/** The disk of a stopped node loses its newest records, but its version vector still includes them. */
-function lose(host: Host, count: number): void {
+/** Removes the newest records from a stopped node's disk. Its metadata still claims that the node has seen them. */
+function dropNewestRecords(host: Host, recordCount: number): void {
   const { records, meta } = host.backup();
-  host.restore({ records: new Map([...records].slice(0, -count)), meta });
+  const remainingRecords = [...records].slice(0, -recordCount);
+  host.restore({ records: new Map(remainingRecords), meta });
 }
 
-function demandOf(w: string | undefined): AckDemand | null {
-  if (w === undefined) return null;
-  const need = w.slice('w='.length);
-  return { need: need === 'majority' || need === 'all' ? need : Number(need), timeoutMs: ACK_TIMEOUT_MS };
+/** Parses `w=majority`, `w=all`, or `w=` followed by a number. Returns null if the argument is absent. */
+function parseAckOption(ackOption: string | undefined): AckDemand | null {
+  if (ackOption === undefined) return null;
+
+  const valueText = ackOption.slice('w='.length);
+  const requiredAcks = valueText === 'majority' || valueText === 'all' ? valueText : Number(valueText);
+  return { need: requiredAcks, timeoutMs: ACK_TIMEOUT_MS };
 }
 
-function numbered(prefix: string, count: number): readonly string[] {
-  return Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+/** Converts a group of node names, such as `BC`, to host numbers. */
+function parseHostNumbers(names: string): readonly number[] {
+  return Array.from(names, (name) => NODE_NAMES.indexOf(name));
 }
 
-/** `250ms`, `3s`, `-1h` */
-function msOf(text: string): number {
-  const [, number = '', unit = ''] = /^(-?\d+)(ms|s|m|h)$/.exec(text) ?? [];
-  const factor = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[unit];
-  if (factor === undefined) throw new RangeError(`invalid duration: ${text}`);
-  return Number(number) * factor;
+function createNumberedKeys(prefix: string, keyCount: number): readonly string[] {
+  return Array.from({ length: keyCount }, (_, index) => `${prefix}${index}`);
+}
+
+/** Parses a duration such as `250ms`, `3s` or `-1h`. */
+function parseDurationMs(text: string): number {
+  const [, amount = '', unit = ''] = DURATION_PATTERN.exec(text) ?? [];
+  const msPerUnit = MS_PER_UNIT[unit];
+  if (msPerUnit === undefined) throw new RangeError(`invalid duration: ${text}`);
+
+  return Number(amount) * msPerUnit;
 }

@@ -132,7 +132,8 @@ async function eviction(): Promise<void> {
 
 async function killAll(): Promise<void> {
   const logs = await kubectl(['logs', '--selector=app.kubernetes.io/name=aethel', '--tail=-1']);
-  claim('no node has taken anybody for a stranger', logs.match(/from a stranger.{0,80}/g), null);
+  const refusals = logs.match(/from (a stranger|an unauthenticated client).{0,80}/g);
+  claim('no node has taken anybody for a stranger', refusals, null);
   claim(
     'no probe has restarted a node so far',
     pods.history.flat().filter(({ restarts }) => restarts > 0),

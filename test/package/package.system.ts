@@ -147,7 +147,7 @@ describe('the release', () => {
     copyFileSync(simulatedPack(), path.join(project.directory, 'pack.tar.gz'));
     expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({
       code: 1,
-      stdout: expect.stringMatching(/REFUSED.*name it with --target/),
+      stdout: expect.stringMatching(/REFUSED.*pass that target with --target/),
     });
     const { code, stderr } = await project.start('aethel-chaos run').ended;
     expect([code, stderr]).toEqual([3, expect.stringContaining('needs --target')]);
@@ -195,7 +195,10 @@ describe('the release', () => {
   it('has a lab that refuses an old Node', async () => {
     project.write('old.cjs', 'Object.defineProperty(process.versions, "node", { value: "20.1.0" })');
     const ended = await project.start('aethel-chaos', { NODE_OPTIONS: '--require ./old.cjs' }).ended;
-    expect(ended).toMatchObject({ code: 3, stderr: 'aethel-chaos needs Node 24 or newer, not 20.1.0\n' });
+    expect(ended).toMatchObject({
+      code: 3,
+      stderr: 'aethel-chaos needs Node 24 or newer, but this is Node 20.1.0. Upgrade Node.js\n',
+    });
   });
 });
 
@@ -230,7 +233,7 @@ it.concurrent('prints the counterexample, the seed and the report of a broken pr
   const { code, stderr } = await project.start(
     'cd broken && AETHEL_SEED=7 jest --config ../jest.config.json cjs/crash',
   ).ended;
-  expect(stderr).toMatch(/no-lost-writes is broken: .+\n( +.+\n)+ +seed: 7\n +report: /);
+  expect(stderr).toMatch(/no-lost-writes is violated: .+\n( +.+\n)+ +seed: 7\n +report: /);
   expect(existsSync(/report: (.*report\.html)/.exec(stderr)?.[1] ?? '')).toBe(true);
   expect(code).toBe(1);
 });

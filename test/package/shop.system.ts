@@ -3,13 +3,13 @@ import { besideBusyLoops, useShop } from './shop.ts';
 
 /** By bug: what the message of its test must say. */
 const CAUSES = {
-  'idle-error': /api ended with exit code 1.*(terminating connection|Connection terminated)/s,
+  'idle-error': /api exited unexpectedly with code 1.*(terminating connection|Connection terminated)/s,
   leak: /timeout exceeded when trying to connect/,
-  double: /is listed 2 times/,
+  double: /appears 2 times in the result/,
   'dual-write': /was never processed.*enqueue: /s,
-  'cache-hang': /orders\.browse at proxy took \d+ ms/,
-  'stale-ip': /new in the log of proxy:\s+\d+ × .*upstream/,
-  'no-drain': /reports\.report at proxy began before the stop, and failed: 502/,
+  'cache-hang': /orders\.browse to proxy took \d+ ms/,
+  'stale-ip': /after a fault in the log of proxy:\s+\d+ × .*upstream/,
+  'no-drain': /reports\.report to proxy began before the graceful stop, but failed .*: 502/,
 };
 const ROUNDS = Array.from({ length: Number(process.env['ROUNDS'] ?? 1) }, (_, i) => i + 1);
 const BUSY = Number(process.env['BUSY'] ?? 0);
@@ -37,6 +37,6 @@ it('the draft of `new` breaks each dependency, and does not pass a page that nee
     'link: api',
   ]);
   const { code, stdout } = await project.start('aethel-chaos run --target resilience/target.yml', env).ended;
-  expect(stdout).toMatch(/no call needed .*redis.*, so faults there prove nothing/);
+  expect(stdout).toMatch(/no call needed .*redis.*, so injecting faults there tested nothing/);
   expect(code).toBe(2);
 });

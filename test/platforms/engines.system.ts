@@ -107,9 +107,11 @@ describe('an engine without control groups', () => {
     const checks = await runDoctor(machine.terminal);
 
     expectOnlyUnsupported(checks, ['crash', 'freeze', ...DISK_FAULTS, 'syscall', 'backup', 'restore']);
-    expect(checks.get('freeze')?.detail).toMatch(/cannot pause a container.*give the engine control groups/);
+    expect(checks.get('freeze')?.detail).toMatch(
+      /cannot pause a container.*enable cgroups for the Docker engine/,
+    );
     expect(checks.get('crash')?.detail).toMatch(
-      /no control group of their own.*give the engine control groups/,
+      /no control group of their own.*enable cgroups for the Docker engine/,
     );
   });
 });
@@ -145,7 +147,7 @@ export AETHEL_FAULTS_IMAGE=kernel:small`);
 
     const output = await machine.terminal.run(run);
 
-    expect(output).toMatch(/the kernel refuses "redirect to" of nftables.*nft_redir/);
+    expect(output).toMatch(/the kernel rejects "redirect to" in nftables.*nft_redir/);
     expect(output).toMatch(/^verdict: UNSUPPORTED/m);
     expect(output).toMatch(/^exit code 2$/m);
   });

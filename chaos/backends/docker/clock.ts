@@ -50,7 +50,7 @@ export async function createClockVolume(
   });
   if (copyResult.exitCode !== 0)
     throw new BackendUnavailableError(
-      `${FAULTS_IMAGE} has no libfaketime`,
+      `the image ${FAULTS_IMAGE} has no libfaketime, which clock faults need`,
       'run scripts/bootstrap/base-image.sh',
     );
 }

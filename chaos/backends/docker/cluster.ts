@@ -415,13 +415,16 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     const container = this.engine.container.getById(id);
     const inspection = await container.inspect().catch(() => null);
     if (inspection?.State.Running !== true)
-      throw new BadFileError(`the container ${id} of ${serviceName} does not run`);
+      throw new BadFileError(
+        `the container ${id} of ${serviceName} is not running; start the container before you start the lab`,
+      );
 
     const isRemovedWhenStopped = inspection.HostConfig.AutoRemove === true;
     const sharesNetwork = /^(host$|container:)/.test(inspection.HostConfig.NetworkMode ?? '');
     if (isRemovedWhenStopped || sharesNetwork)
       throw new BadFileError(
-        `${serviceName} must have a network of its own, and must not be removed when it stops`,
+        `the container of ${serviceName} must have a network of its own, and must not be removed when it ` +
+          'stops; start it without --rm (auto-remove), and without the network mode "host" or "container:"',
       );
 
     return { id: inspection.Id, serviceName, number, image: inspection.Config.Image };

@@ -58,7 +58,7 @@ export class Disks {
       return volume;
     } catch (error) {
       const [firstErrorLine] = getErrorMessage(error).trim().split('\n');
-      this.unavailableReason = `the engine cannot create a disk (${firstErrorLine}); ${REMEDY_BY_FEATURE.disk}`;
+      this.unavailableReason = `the Docker engine cannot create a disk (${firstErrorLine}); ${REMEDY_BY_FEATURE.disk}`;
       return null;
     }
   }
@@ -88,7 +88,10 @@ export class Disks {
 
     // The engine reports a container's name with a leading slash.
     const containerName = otherContainer.Names[0]?.slice(1);
-    throw new FaultError(`the container ${containerName} also uses the disk`);
+    throw new FaultError(
+      `cannot inject the disk fault, because the container ${containerName} also uses the disk; give the node ` +
+        'a volume that no other container mounts',
+    );
   }
 
   async #createDiskAndVolume(volume: string, sourceVolume: string | undefined): Promise<Disk> {

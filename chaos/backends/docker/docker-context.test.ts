@@ -67,7 +67,7 @@ needs(checkProgram('docker'), UNIX_SOCKETS).describe('with Docker contexts', () 
 
     const { status, stdout } = spawnSync(process.execPath, [MAIN, 'doctor'], options);
 
-    expect(stdout).toMatch(/Docker context colima .* that socket is not there: start that engine/);
+    expect(stdout).toMatch(/Docker context colima .* that socket does not exist: start that engine/);
     expect(status).toBe(3);
   });
 });

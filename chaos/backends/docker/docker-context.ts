@@ -109,7 +109,7 @@ async function inspectCurrentContext(env: NodeJS.ProcessEnv): Promise<string> {
 
     throw new BackendUnavailableError(
       `the Docker ${missingContext} does not exist`,
-      'select another one with `docker context use`, or correct DOCKER_CONTEXT',
+      'select another context with `docker context use`, or correct DOCKER_CONTEXT',
     );
   }
 }

@@ -36,9 +36,9 @@ export interface EngineFeatures {
   readonly missing: Readonly<Partial<Record<Feature, string>>>;
 }
 
-const KERNEL_REMEDY_PREFIX = 'run the engine on a kernel that has';
+const KERNEL_REMEDY_PREFIX = 'run the Docker engine on a kernel that has';
 const CONTROL_GROUPS_REMEDY =
-  'give the engine control groups (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
+  'enable cgroups for the Docker engine (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
 
 /** What a user can do if a feature does not work. */
 export const REMEDY_BY_FEATURE: Readonly<Partial<Record<Feature, string>>> = {
@@ -51,7 +51,7 @@ export const REMEDY_BY_FEATURE: Readonly<Partial<Record<Feature, string>>> = {
   freeze: CONTROL_GROUPS_REMEDY,
   crash: `allow containers with --pid=host, and ${CONTROL_GROUPS_REMEDY}`,
   syscalls: `allow containers with --pid=host and SYS_PTRACE, and ${CONTROL_GROUPS_REMEDY}`,
-  disk: 'use an engine that runs as root, allows privileged containers and has loop devices',
+  disk: 'use a Docker engine that runs as root, allows privileged containers and has loop devices',
   clock: `install libfaketime in the image ${FAULTS_IMAGE}`,
 };
 
@@ -200,7 +200,10 @@ async function testRulesAndClockLibrary(shell: Shell): Promise<readonly FeatureT
 
   const libraryListing = await shell.run(['bash', '-c', 'ls /usr/lib/*/faketime/libfaketimeMT.so.1']);
   const hasLibrary = libraryListing.exitCode === 0;
-  results.push({ feature: 'clock', problem: hasLibrary ? null : 'the side containers have no libfaketime' });
+  results.push({
+    feature: 'clock',
+    problem: hasLibrary ? null : "the lab's helper containers have no libfaketime",
+  });
 
   return results;
 }
@@ -214,7 +217,7 @@ function describeRefusedRule(nftOutput: string): string {
   const refusedPart = ruleLine.slice(caretLine.indexOf('^'), caretLine.lastIndexOf('^') + 1);
   const refusedDescription = refusedPart === '' ? 'a rule' : `"${refusedPart}"`;
   const reason = errorLine.replace(/^.*Error: /, '');
-  return `the kernel refuses ${refusedDescription} of nftables (${reason})`;
+  return `the kernel rejects ${refusedDescription} in nftables (${reason})`;
 }
 
 /** Tests whether a helper container can send signals to the test container's process, and attach strace to it. */
@@ -231,8 +234,11 @@ exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; ec
     toFailedResult,
   );
 
-  const accessProblem = exitCode === 0 ? null : `the lab cannot reach into a container: ${output}`;
-  const signalProblem = output.includes('can-signal') ? null : 'one container may not signal another';
+  const accessProblem =
+    exitCode === 0 ? null : `the lab cannot access the processes of a container: ${output}`;
+  const signalProblem = output.includes('can-signal')
+    ? null
+    : 'a container is not allowed to send signals to another container';
   const tracingProblem = /Process \d+ attached/.test(output) ? null : 'ptrace is not allowed';
   return [
     { feature: 'crash', problem: accessProblem ?? signalProblem },
@@ -250,7 +256,7 @@ async function testFreezing(container: Container): Promise<FeatureTestResult> {
   } catch (error) {
     return {
       feature: 'freeze',
-      problem: `the engine cannot pause a container (${getErrorMessage(error).trim()})`,
+      problem: `the Docker engine cannot pause a container (${getErrorMessage(error).trim()})`,
     };
   }
 

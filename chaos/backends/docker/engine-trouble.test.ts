@@ -19,18 +19,18 @@ describe('an engine that is not to be reached', () => {
   it.each(['tcp//192.0.2.1', '127.0.0.1:2375', '/var/run/docker.sock', 'unix://', 'tcp://'])(
     'by the address %s, which is none',
     async (address) => {
-      expect((await at(address))?.description).toMatch(/which (is not an address like|names no) /);
+      expect((await at(address))?.description).toMatch(/which (is not an address like|has no) /);
     },
   );
 
   it('by a scheme that the lab does not speak, and without repeating a password', async () => {
     const trouble = await at('ssh://somebody:hunter2@192.0.2.1');
-    expect(trouble?.description).toContain('the lab cannot reach an engine by ssh://');
+    expect(trouble?.description).toContain('the lab cannot connect to an engine over ssh://');
     expect(JSON.stringify(trouble)).not.toContain('hunter2');
   });
 
   needs(UNIX_SOCKETS).it('by a socket that is missing, or no socket, or that nobody listens at', async () => {
-    expect((await at(`unix://${directory}/none.sock`))?.description).toContain('that socket is not there');
+    expect((await at(`unix://${directory}/none.sock`))?.description).toContain('that socket does not exist');
     const file = path.join(directory, 'file');
     writeFileSync(file, '');
     expect((await at(`unix://${file}`))?.description).toContain(`${file} is not a socket`);
@@ -39,7 +39,7 @@ describe('an engine that is not to be reached', () => {
       const end = () => process.kill(process.pid, 'SIGKILL');
       require('net').createServer().listen(${JSON.stringify(dead)}, end)`;
     expect(spawnSync(process.execPath, ['--eval', die]).signal).toBe('SIGKILL');
-    expect((await at(`unix://${dead}`))?.description).toContain(`nobody listens at ${dead}`);
+    expect((await at(`unix://${dead}`))?.description).toContain(`nothing is listening at ${dead}`);
   });
 
   it('by a port where nobody listens, and a name that does not resolve', async () => {
@@ -49,7 +49,7 @@ describe('an engine that is not to be reached', () => {
     server.close();
     await once(server, 'close');
     expect((await at(`tcp://127.0.0.1:${port}`))?.description).toContain(
-      `nobody listens at 127.0.0.1:${port}`,
+      `nothing is listening at 127.0.0.1:${port}`,
     );
     expect((await at('tcp://engine.invalid:2375'))?.description).toContain(
       'the name engine.invalid does not resolve',
@@ -64,7 +64,7 @@ describe('an engine that is not to be reached', () => {
       return trouble === null ? undefined : `${trouble.description}: ${trouble.remedy}`;
     };
     expect(await asked(200)).toContain('is not a Docker engine (200)');
-    expect(await asked(400)).toContain('wants TLS: set DOCKER_TLS_VERIFY=1');
+    expect(await asked(400)).toContain('requires TLS: set DOCKER_TLS_VERIFY=1');
   });
 
   needs(UNIX_SOCKETS).it('because this user may not use its socket, and names the group that may', () => {
@@ -86,7 +86,7 @@ describe('an engine that is not to be reached', () => {
       timeout: 20_000,
     });
     const { description, remedy } = JSON.parse(said.toString()) as EngineTrouble;
-    expect(description).toMatch(/user \d+ may not use .*docker\.sock/);
+    expect(description).toMatch(/user \d+ has no permission to use .*docker\.sock/);
     expect(remedy).toMatch(/usermod -aG \w+ \$USER/);
   });
 });

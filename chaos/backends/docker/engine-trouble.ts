@@ -36,7 +36,7 @@ interface EngineAddress {
 
 const ADDRESS_EXAMPLES = 'like unix:///var/run/docker.sock or tcp://192.0.2.1:2375';
 const DOCKER_HOST_REMEDY = 'correct DOCKER_HOST, or unset it to use the engine of this machine';
-const CONTEXT_REMEDY = 'start that engine, or select another one with `docker context use`';
+const CONTEXT_REMEDY = 'start that engine, or select another context with `docker context use`';
 const INSTALL_REMEDY = 'start Docker, or install it (https://docs.docker.com/engine/install/)';
 
 const PING_TIMEOUT_MS = 5_000;
@@ -89,11 +89,11 @@ export async function diagnoseDefaultSockets(env: EnvironmentVariables): Promise
   }
 
   const problem = await findConnectionProblem({ options: { socketPath }, displayText: socketPath }, env);
-  const fallbackReason = `the one at ${socketPath} answers, but testcontainers cannot use it`;
-  const reason = problem?.reason ?? `${fallbackReason} (DEBUG=testcontainers* says why)`;
+  const fallbackReason = `the engine at ${socketPath} responds, but testcontainers cannot use it`;
+  const reason = problem?.reason ?? `${fallbackReason} (set DEBUG=testcontainers* to see why)`;
   return {
     description: `no Docker engine: ${reason}`,
-    remedy: problem?.remedy ?? 'start it (systemctl start docker)',
+    remedy: problem?.remedy ?? 'start Docker (systemctl start docker)',
   };
 }
 
@@ -105,7 +105,7 @@ export async function diagnoseDefaultSockets(env: EnvironmentVariables): Promise
 function parseAddress(address: string, source: string): EngineAddress | EngineTrouble {
   const mayContainPassword = address.includes('@');
   const displayText = mayContainPassword
-    ? 'an address with a user'
+    ? 'an address with credentials (not shown)'
     : JSON.stringify(address.slice(0, MAX_DISPLAYED_ADDRESS_LENGTH));
 
   const url = URL.parse(address);
@@ -123,7 +123,7 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
       // A path needs at least one character after its leading slash.
       if (url.pathname.length < 2)
         return {
-          description: `${source} is ${displayText}, which names no socket`,
+          description: `${source} is ${displayText}, which has no socket path`,
           remedy: DOCKER_HOST_REMEDY,
         };
 
@@ -131,8 +131,10 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
       const wasPathEncoded = !address.endsWith(url.pathname) && url.pathname.includes('%');
       if (wasPathEncoded) {
         return {
-          description: `${source} is ${displayText}, and the lab cannot use a path with blanks or special characters`,
-          remedy: 'link that socket to a plain path, and name the link in DOCKER_HOST',
+          description: `${source} is ${displayText}, and the lab cannot use a path with spaces or special characters`,
+          remedy:
+            'create a symbolic link to that socket at a path without such characters, and set DOCKER_HOST to ' +
+            'the link',
         };
       }
 
@@ -143,7 +145,7 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
     case 'https:': {
       if (url.hostname === '')
         return {
-          description: `${source} is ${displayText}, which names no host`,
+          description: `${source} is ${displayText}, which has no host name`,
           remedy: DOCKER_HOST_REMEDY,
         };
 
@@ -154,7 +156,7 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
     }
     default:
       return {
-        description: `${source} is ${displayText}, and the lab cannot reach an engine by ${url.protocol}//`,
+        description: `${source} is ${displayText}, and the lab cannot connect to an engine over ${url.protocol}//`,
         remedy: `use an address ${ADDRESS_EXAMPLES}`,
       };
   }
@@ -173,28 +175,28 @@ async function findConnectionProblem(
   const { socketPath, host, port } = address.options;
   switch (outcome) {
     case 'ENOENT':
-      return { reason: 'that socket is not there' };
+      return { reason: 'that socket does not exist' };
     case 'EACCES':
     case 'EPERM': {
       const userId = process.getuid?.() ?? '';
       const group = readOwningGroupName(socketPath);
       return {
-        reason: `user ${userId} may not use ${socketPath ?? address.displayText}`,
-        remedy: `join the group that owns it (sudo usermod -aG ${group} $USER, then log in anew)`,
+        reason: `user ${userId} has no permission to use ${socketPath ?? address.displayText}`,
+        remedy: `join the group that owns the socket (sudo usermod -aG ${group} $USER, then log in again)`,
       };
     }
     case 'ECONNREFUSED':
-      if (socketPath === undefined) return { reason: `nobody listens at ${host}:${port}` };
+      if (socketPath === undefined) return { reason: `nothing is listening at ${host}:${port}` };
       if (!isSocket(socketPath)) return { reason: `${socketPath} is not a socket` };
       return {
-        reason: `nobody listens at ${socketPath}`,
+        reason: `nothing is listening at ${socketPath}`,
         remedy: 'start the engine (systemctl start docker)',
       };
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
       return { reason: `the name ${host} does not resolve` };
     case 'timeout':
-      return { reason: `no answer within ${PING_TIMEOUT_MS / 1000} s` };
+      return { reason: `no response within ${PING_TIMEOUT_MS / 1000} s` };
     default: {
       // The ping uses plain HTTP. If the user has configured TLS, testcontainers must do the check, because it has the
       // certificates. The display text of an address begins with a quotation mark.
@@ -204,11 +206,11 @@ async function findConnectionProblem(
       // An engine that requires TLS responds to plain HTTP with the status 400.
       if (outcome === '400') {
         return {
-          reason: 'the server there wants TLS',
+          reason: 'the server at that address requires TLS',
           remedy: 'set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH',
         };
       }
-      return { reason: `the server there is not a Docker engine (${outcome})` };
+      return { reason: `the server at that address is not a Docker engine (${outcome})` };
     }
   }
 }

@@ -89,11 +89,11 @@ export async function connectEngine(): Promise<ContainerRuntimeClient> {
 function createUnusableEngineError(): BackendUnavailableError {
   const remedy =
     process.env['DOCKER_TLS_VERIFY'] === '1'
-      ? `for TLS, it needs ca.pem, cert.pem and key.pem in ${process.env['DOCKER_CERT_PATH']}`
+      ? `for TLS, put ca.pem, cert.pem and key.pem in ${process.env['DOCKER_CERT_PATH']}`
       : 'remove any tc.host from ~/.testcontainers.properties';
   return new BackendUnavailableError(
-    'testcontainers does not connect to the engine that the docker command uses',
-    `${remedy} (DEBUG=testcontainers* shows more)`,
+    'the testcontainers library does not connect to the Docker engine that the docker command uses',
+    `${remedy} (set DEBUG=testcontainers* for details)`,
   );
 }
 
@@ -331,11 +331,11 @@ export async function removeRun(
       await removeRunResources(engine, resources);
     }
   } catch (error) {
-    leftovers.push(`the engine did not answer: ${String(error)}`);
+    leftovers.push(`possibly containers, because the Docker engine did not respond (${String(error)})`);
   }
 
   const hasReaperExited = await reaper?.dismiss();
-  if (hasReaperExited === false) leftovers.push('the reaper did not leave');
+  if (hasReaperExited === false) leftovers.push("the lab's clean-up helper (the reaper), which did not exit");
 
   return { leftovers, removed: removedIds.size };
 }

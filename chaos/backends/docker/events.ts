@@ -29,7 +29,7 @@ export async function watchContainers(
   const stream = await engine.container.dockerode.getEvents({
     filters: { type: ['container'], event: ['start', 'die'], ...filters },
   });
-  assert(stream instanceof Readable, "the engine's answer is a stream that can be destroyed");
+  assert(stream instanceof Readable, "the engine's response is a stream that can be destroyed");
 
   // Errors are ignored. Either the lab has closed the stream, or the engine is gone and all other calls fail too.
   stream.on('error', () => undefined);

@@ -73,7 +73,10 @@ export async function ensureImage(
 
   const builtImage = await inspectImage(engine, name);
   if (builtImage === null)
-    throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
+    throw new BackendUnavailableError(
+      `the image ${name} does not exist, although its build succeeded`,
+      'check with `docker images` that builds are stored in this Docker engine',
+    );
   return builtImage.id;
 }
 
@@ -220,6 +223,6 @@ async function runDockerBuild(args: readonly string[], signal: AbortSignal | und
 
   throw new BackendUnavailableError(
     `docker build failed\n${lastLines.join('\n')}\nthe image cannot be built`,
-    'without a registry, set AETHEL_BASE_IMAGE to a local image',
+    'fix the error above; if no registry is reachable, set AETHEL_BASE_IMAGE to a local image',
   );
 }

@@ -213,7 +213,7 @@ describe('rules', () => {
   it('that are in force nowhere are no rules', async () => {
     const { rules, nodes } = cluster();
     for (const node of nodes) node.state = 'stopped';
-    await expect(rules.enforce(demand)).rejects.toThrow('nowhere');
+    await expect(rules.enforce(demand)).rejects.toThrow('none of the affected nodes is running');
     rules.close();
   });
 });

@@ -172,7 +172,10 @@ export class NetworkRules {
       this.#loadRules(fault, this.#assignRules(requirement)),
     );
     if (loadedNodeCount === 0 && !mayAffectNoNode)
-      throw new FaultError('it is in force nowhere: no node that it concerns runs');
+      throw new FaultError(
+        'the network fault has no effect, because none of the affected nodes is running; inject the fault ' +
+          'while at least one of them is running',
+      );
 
     return { beganAt, completeAt: Date.now() };
   }
@@ -195,7 +198,10 @@ export class NetworkRules {
       const removalTimes: number[] = [];
       for (const result of await Promise.allSettled(removals)) {
         if (result.status === 'rejected')
-          throw new FaultError('a rule could not be lifted', { cause: result.reason });
+          throw new FaultError(
+            'the network fault could not be healed, because a firewall rule could not be removed',
+            { cause: result.reason },
+          );
         if (result.value !== null) removalTimes.push(result.value);
       }
 
@@ -272,7 +278,9 @@ export class NetworkRules {
 
           await this.#reloadRules(requirement, fault, nodeName);
           fault.pastChecks.push({
-            claim: `${nodeName} restarted meanwhile: rules loaded again after ${Date.now() - startedAt} ms`,
+            claim:
+              `${nodeName} restarted during the fault; its firewall rules were loaded again after ` +
+              `${Date.now() - startedAt} ms`,
             holds: true,
           });
         });
@@ -294,7 +302,7 @@ export class NetworkRules {
       return results;
     };
 
-    const check = await checkProbeMatrix(runProbes, 'every ordered pair, every port');
+    const check = await checkProbeMatrix(runProbes, 'every pair of nodes in both directions, every port');
     return lastProbeCount === 0 ? null : check;
   }
 
@@ -496,7 +504,10 @@ export class NetworkRules {
       );
     } catch {
       // The renewal fails if the lease has already expired. Record that the fault was interrupted, and restore it.
-      fault.pastChecks.push({ claim: `${node.name}: the lease of the rules never expired`, holds: false });
+      fault.pastChecks.push({
+        claim: `${node.name}: the firewall rules never expired during the fault`,
+        holds: false,
+      });
       const block = fault.loadedBlockByNode.get(node.name);
       if (block !== undefined) await this.#loadRules(fault, [{ node, block }]).catch(() => undefined);
     }

@@ -296,7 +296,7 @@ ${sourceNatRules.join('')}  }
 
 /** Groups the pairs by protocol and IP version. Sets that would be empty are left out. */
 function groupPairsIntoSets(pairs: readonly AddressPortPair[]): readonly PairSet[] {
-  if (pairs.length === 0) throw new RangeError('nothing to stop');
+  if (pairs.length === 0) throw new RangeError('the rule has no traffic to block');
   for (const pair of pairs) validateAddress(pair.peer);
 
   const sets: PairSet[] = [];
@@ -359,7 +359,7 @@ ${ruleLines.join('')}  }
 /** Renders the elements of the set `lease`: the two protocols that the rules match, each with a timeout. */
 function renderLeaseElements(seconds: number): string {
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > MAX_LEASE_SECONDS)
-    throw new RangeError(`a lease of ${seconds} s`);
+    throw new RangeError(`invalid lifetime for firewall rules: ${seconds} s`);
   return `tcp timeout ${seconds}s, udp timeout ${seconds}s`;
 }
 
@@ -370,13 +370,14 @@ function validatePositiveInteger(value: number, max: number): number {
 }
 
 function validateTableName(table: string): string {
-  if (!TABLE_NAME_PATTERN.test(table)) throw new RangeError(`not a table of the lab: ${table}`);
+  if (!TABLE_NAME_PATTERN.test(table))
+    throw new RangeError(`not the name of one of the lab's nftables tables: ${table}`);
   return table;
 }
 
 function validateAddress(text: string): string {
   // `isIP` accepts an IPv6 address with a zone after a percent sign, which must not get into a script.
-  if (isIP(text) === 0 || text.includes('%')) throw new RangeError(`not an address: ${text}`);
+  if (isIP(text) === 0 || text.includes('%')) throw new RangeError(`not an IP address: ${text}`);
   return text;
 }
 
@@ -420,7 +421,7 @@ interface ListedCounter {
  */
 export function parseTable(json: string): NftTableListing {
   const listing = JSON.parse(json) as { readonly nftables?: readonly ListedObject[] };
-  if (!Array.isArray(listing.nftables)) throw new SyntaxError('no nftables listing');
+  if (!Array.isArray(listing.nftables)) throw new SyntaxError('the output of nft is not an nftables listing');
   const objects: readonly ListedObject[] = listing.nftables;
 
   const leaseElements = listSetElements(objects, 'lease');

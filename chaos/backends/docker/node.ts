@@ -246,7 +246,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   /** Returns the host and port at which the lab reaches the port with this role. A restart may change the result. */
   endpoint(role = this.clientRole): Endpoint {
     const port = Object.hasOwn(this.ports, role) ? this.ports[role] : undefined;
-    if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
+    if (port === undefined)
+      throw new RangeError(
+        `${this.name} has no port named ${role}; check the service's \`ports\` in the target`,
+      );
 
     const owner = this.networkOwner;
     const inspection = owner.#requireRunning(owner.#inspection);
@@ -290,14 +293,20 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   async findStateVolume(): Promise<StateVolume> {
     const { Mounts: mounts, HostConfig: hostConfig } = await this.inspect();
     const directory = this.stateDirectory;
-    if (directory === null) throw new FaultError(`the target names no disk for ${this.name}`);
+    if (directory === null)
+      throw new FaultError(
+        `the target names no disk for ${this.name}; set the service's \`disk\` to its data directory`,
+      );
 
     const enclosingMounts = mounts.filter((mount) => `${directory}/`.startsWith(`${mount.Destination}/`));
     const [innermostMount] = enclosingMounts.toSorted((a, b) => b.Destination.length - a.Destination.length);
     const containsOtherMount = mounts.some((mount) => mount.Destination.startsWith(`${directory}/`));
     // Only a volume has a name. A bind mount has none.
     if (innermostMount?.Name === undefined || containsOtherMount)
-      throw new FaultError(`${directory} of ${this.name} is not in one volume`);
+      throw new FaultError(
+        `the data directory ${directory} of ${this.name} is not in one volume; mount a single Docker volume ` +
+          'there (not a bind mount), with no other mount below it',
+      );
 
     // The container may mount only a subdirectory of the volume.
     const mountPath = innermostMount.Destination;
@@ -324,7 +333,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       volume,
       capabilities: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'],
     });
-    if (exitCode !== 0) throw new FaultError(`the state of ${this.name}: ${output}`);
+    if (exitCode !== 0)
+      throw new FaultError(`a command on the data directory of ${this.name} failed: ${output}`);
     return output;
   }
 
@@ -336,7 +346,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   /** Runs a command in the container. Rejects if too many earlier commands are still running. */
   async exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
     if (this.#runningCommandCount >= MAX_CONCURRENT_COMMANDS)
-      throw new Error(`${MAX_CONCURRENT_COMMANDS} commands still run on ${this.name}`);
+      throw new Error(
+        `cannot run another command on ${this.name}, because ${MAX_CONCURRENT_COMMANDS} earlier commands are ` +
+          'still running; check whether they hang',
+      );
 
     this.#runningCommandCount += 1;
     const execution = this.context.engine.container.exec(this.#container, [...command], { log: false });
@@ -506,7 +519,11 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       await Promise.allSettled(placeholders.map((placeholder) => placeholder.remove({ force: true })));
     }
 
-    throw new NodeStartError(this.name, `it kept getting its old address ${oldAddress}`, '');
+    throw new NodeStartError(
+      this.name,
+      `the container needed a new IP address, but Docker kept assigning its old address ${oldAddress}`,
+      '',
+    );
   }
 
   /** Starts CPU hogs (processes that run a busy loop) in the node's container, where they compete for its CPU share. */
@@ -612,7 +629,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
   /** Returns a value that exists only while the node runs, and throws if the value is null. */
   #requireRunning<T>(value: T | null): T {
-    if (value === null) throw new Error(`${this.name} does not run`);
+    if (value === null) throw new Error(`${this.name} is not running`);
     return value;
   }
 
@@ -636,7 +653,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
     const canContinue = await pollUntil(() => owner.isUp || this.#isAbandoned);
     if (!canContinue)
-      throw new FaultError(`${this.name} cannot start while ${owner.name} is down, whose network it uses`);
+      throw new FaultError(
+        `${this.name} cannot start, because it uses the network of ${owner.name}, which is down; start ` +
+          `${owner.name} first`,
+      );
   }
 
   async #listLiveProcesses(): Promise<readonly ProcStat[]> {
@@ -672,7 +692,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     const { engine, runId } = this.context;
     const inspection = await this.#syncWithEngine();
     const pid = inspection.State.Pid;
-    if (pid < MIN_CONTAINER_PID) throw new FaultError(`${this.name} does not run`);
+    if (pid < MIN_CONTAINER_PID) throw new FaultError(`${this.name} is not running`);
 
     const incarnationBefore = this.#inspection?.State.StartedAt;
     const { exitCode, output } = await runWithProcessAccess(
@@ -681,7 +701,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       { id: this.#containerId, pid },
       script,
     );
-    if (exitCode !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
+    if (exitCode !== 0)
+      throw new FaultError(`the lab cannot access the processes of ${this.name}: ${output}`);
 
     const wasKilled = /^killed$/m.test(output);
     if (mayKillNode && wasKilled) {

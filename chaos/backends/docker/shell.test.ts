@@ -19,8 +19,10 @@ needs(POSIX_SHELL).describe('a shell that stays open', () => {
 
   it('rejects the running command and all later ones when it ends', async () => {
     const { shell } = started();
-    await expect(shell.run(['bash', '-c', 'kill -KILL $PPID'])).rejects.toThrow('the shell has ended');
-    await expect(shell.run(['true'])).rejects.toThrow('the shell has ended');
+    await expect(shell.run(['bash', '-c', 'kill -KILL $PPID'])).rejects.toThrow(
+      'shell in the container has exited',
+    );
+    await expect(shell.run(['true'])).rejects.toThrow('shell in the container has exited');
   });
 
   it('is one of only a few in a pool, which leaves out the commands that were given up while they waited', async () => {

@@ -45,7 +45,10 @@ export class Shell {
    * shell ends first, for example because its container stops.
    */
   run(command: readonly string[]): Promise<ShellResult> {
-    if (this.#isClosed) return Promise.reject(new Error('the shell has ended'));
+    if (this.#isClosed)
+      return Promise.reject(
+        new Error("the lab's shell in the container has exited, probably because the container stopped"),
+      );
 
     this.#pendingResult = Promise.withResolvers();
     const commandLine = command.map(quoteForShell).join(' ');
@@ -70,7 +73,9 @@ export class Shell {
 
   #handleClose(): void {
     this.#isClosed = true;
-    this.#pendingResult?.reject(new Error('the shell has ended'));
+    this.#pendingResult?.reject(
+      new Error("the lab's shell in the container has exited, probably because the container stopped"),
+    );
   }
 }
 

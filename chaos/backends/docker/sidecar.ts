@@ -240,7 +240,9 @@ export class Sidecar {
   async #runCommand(command: readonly string[], signal?: AbortSignal): Promise<string> {
     const { exitCode, output } = await this.#shells.run(command, signal);
     if (exitCode !== 0)
-      throw new FaultError(`${this.#nodeName}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
+      throw new FaultError(
+        `${this.#nodeName}: ${command[0]} failed with exit code ${exitCode}: ${output.trim()}`,
+      );
     return output.trim();
   }
 }

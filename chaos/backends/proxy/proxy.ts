@@ -71,7 +71,8 @@ export class TcpProxy {
     await once(this.#listener, 'listening');
 
     const address = this.#listener.address();
-    if (address === null || typeof address === 'string') throw new Error('the proxy has no port');
+    if (address === null || typeof address === 'string')
+      throw new Error("the lab's proxy is not listening on a TCP port");
     this.#port = address.port;
     return this.#port;
   }

@@ -62,7 +62,7 @@ export class RemoteProxy {
     routes: readonly ProxyRoute[],
     loopbackPrefixes = this.#loopbackPrefixes,
   ): Promise<void> {
-    if (this.#hasProgramEnded) throw new FaultError('the proxy has ended');
+    if (this.#hasProgramEnded) throw new FaultError("the lab's proxy, which injects this fault, has exited");
     this.#loopbackPrefixes = loopbackPrefixes;
 
     // Different faults may use the same route id, so the fault's id becomes part of it.
@@ -96,14 +96,15 @@ export class RemoteProxy {
     if ('applied' in report) {
       const confirmation = this.#pendingConfirmations.shift();
       if (report.error === undefined) confirmation?.resolve();
-      else confirmation?.reject(new FaultError(`the proxy: ${report.error}`));
+      else confirmation?.reject(new FaultError(`the lab's proxy could not apply the fault: ${report.error}`));
     }
   }
 
   #handleProgramEnd(): void {
     this.#hasProgramEnded = true;
     const confirmations = this.#pendingConfirmations.splice(0);
-    for (const confirmation of confirmations) confirmation.reject(new FaultError('the proxy has ended'));
+    for (const confirmation of confirmations)
+      confirmation.reject(new FaultError("the lab's proxy, which injects this fault, has exited"));
   }
 
   #listAllRoutes(): readonly ProxyRoute[] {

@@ -50,7 +50,10 @@ export class CallTracker {
 
     const openCall = this.#openCallsByProcess.get(process);
     const isSecondCall = openCall !== undefined && (type === 'invoke' || f !== openCall.f);
-    if (isSecondCall) throw new HistoryUnreadableError(`process ${process} has two calls open at ${time} ms`);
+    if (isSecondCall)
+      throw new HistoryUnreadableError(
+        `the history is invalid: client process ${process} has two calls open at ${time} ms`,
+      );
 
     if (type === 'invoke') {
       this.#openCallsByProcess.set(process, {

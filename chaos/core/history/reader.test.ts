@@ -72,7 +72,7 @@ describe('a history', () => {
 
   it('is refused where it is cut short, where a line is no line, and where one never ends', async () => {
     await expect(linesOf(fileOf('short', `${MARK}\n${MARK.slice(0, 20)}`))).rejects.toThrow(
-      'line 2: cut short',
+      'line 2: the file is truncated',
     );
     await expect(linesOf(fileOf('other', `${MARK}\n{"type":"mark"}\n`))).rejects.toThrow('line 2:');
     await expect(linesOf(fileOf('binary', Buffer.from([0xff, 0xfe, 0x0a])))).rejects.toThrow(

@@ -21,7 +21,8 @@ export async function* readHistory(file: string): AsyncGenerator<Op, void, undef
   let lineNumber = 0;
   for await (const line of splitIntoLines(createReadStream(file))) {
     lineNumber += 1;
-    if (lineNumber > MAX_LINES) throw createLineError(lineNumber, `more than ${MAX_LINES} lines`);
+    if (lineNumber > MAX_LINES)
+      throw createLineError(lineNumber, `the history has more than ${MAX_LINES} lines`);
     yield parseLine(line, lineNumber);
   }
 }
@@ -39,7 +40,7 @@ function parseLine(line: Uint8Array, lineNumber: number): Op {
 
   const [issue] = result.error.issues;
   const fieldPath = issue?.path.join('.') ?? '';
-  throw createLineError(lineNumber, `${fieldPath} ${issue?.message ?? 'no history'}`);
+  throw createLineError(lineNumber, `${fieldPath} ${issue?.message ?? 'is not a valid history entry'}`);
 }
 
 function createLineError(
@@ -71,9 +72,9 @@ async function* splitIntoLines(source: AsyncIterable<Buffer>): AsyncGenerator<Ui
 
     pendingBytes += chunk.length - lineStart;
     if (pendingBytes > MAX_LINE_BYTES)
-      throw createLineError(lineNumber, `longer than ${MAX_LINE_BYTES} bytes`);
+      throw createLineError(lineNumber, `the line is longer than ${MAX_LINE_BYTES} bytes`);
     if (lineStart < chunk.length) pendingPieces.push(chunk.subarray(lineStart));
   }
 
-  if (pendingBytes > 0) throw createLineError(lineNumber, 'cut short: no final newline');
+  if (pendingBytes > 0) throw createLineError(lineNumber, 'the file is truncated: it has no final newline');
 }

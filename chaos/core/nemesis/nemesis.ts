@@ -580,7 +580,11 @@ export class Nemesis {
   /** @throws ScenarioUnsupportedError if no workload implements the step's action */
   #getAction(step: ScheduledAction): WorkloadAction {
     const [action] = this.#workloads.flatMap((workload) => workload.findAction?.(step) ?? []);
-    if (action === undefined) throw new ScenarioUnsupportedError(`this run has no step ${step.action}`);
+    if (action === undefined)
+      throw new ScenarioUnsupportedError(
+        `no workload of this run implements the step ${step.action}. Remove ` +
+          'the step, or use a target that supports it',
+      );
     return action;
   }
 }

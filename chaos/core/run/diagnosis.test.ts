@@ -26,11 +26,11 @@ it('names the first error since the fault, the new kinds of line, and the reason
   expect(formatDiagnosis(diagnosis)).toEqual([
     'calls that failed:',
     '  2 × shop.buy: 503 order 1',
-    'new in the log of api, which ended by itself once:',
+    'messages that first appeared after a fault in the log of api, which exited unexpectedly once:',
     '  1 × Error: Connection terminated unexpectedly',
     '  1 × node:events:487',
     '  1 × Node.js v24.1.0',
-    'new in the log of db:',
+    'messages that first appeared after a fault in the log of db:',
     '  1 × FATAL: old',
   ]);
   expect(diagnosis.links).toEqual([

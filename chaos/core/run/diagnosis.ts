@@ -165,8 +165,11 @@ function formatNodeDiagnosis({
   if (groups.length === 0 && exitCount === 0) return [];
 
   const exitCountText = exitCount === 1 ? 'once' : `${exitCount} times`;
-  const exitNote = exitCount === 0 ? '' : `, which ended by itself ${exitCountText}`;
-  return [`new in the log of ${node}${exitNote}:`, ...groups.map(formatGroup)];
+  const exitNote = exitCount === 0 ? '' : `, which exited unexpectedly ${exitCountText}`;
+  return [
+    `messages that first appeared after a fault in the log of ${node}${exitNote}:`,
+    ...groups.map(formatGroup),
+  ];
 }
 
 function formatGroup({ text, times }: MessageGroup): string {

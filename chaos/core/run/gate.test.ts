@@ -54,7 +54,11 @@ it.each([
 it.each([
   ['', [], 'PASS (partial: skipped b)'],
   ['true', ['b'], 'PASS (partial: skipped b)'],
-  ['true', ['a'], 'INCONCLUSIVE (partial: skipped b; in CI, a skip needs --allow-skip NAME: b)'],
+  [
+    'true',
+    ['a'],
+    'INCONCLUSIVE (partial: skipped b; in CI, a skipped scenario prevents a pass unless you add --allow-skip NAME: b)',
+  ],
 ])('with CI=%j and the allowed skips %j, a skipped scenario gives %s', async (CI, allowSkip, line) => {
   const { results, text, junit } = await gateOf({ a: [PASS], b: [SKIP] }, { allowSkip, CI });
   expect(text).toContain(`verdict: ${line}\n`);
@@ -85,7 +89,9 @@ it.each([
   const { results, text, junit } = await gateOf({ a: [PASS], b, c: [PASS] }, { backend: 'containers' });
   expect(results).toMatchObject({ verdict: 'error', notRun });
   expect(results.runs[0]).toMatchObject({ scenario: 'a', verdict: 'pass' });
-  expect(text).toContain('verdict: ERROR (the container engine went away, so the gate stopped)\n');
+  expect(text).toContain(
+    'verdict: ERROR (the container engine stopped responding, so the remaining scenarios were not run. ',
+  );
   expect(isGreen(junit)).toBe(false);
 });
 
@@ -114,7 +120,7 @@ it('shows what the checkers concluded about each promise, what is not covered, a
       'Not covered',
       'what why',
       'P1 no scenario kills all nodes at the moment when a writer loses its disk',
-      'P2 the nodes converge: no scenario has decided this',
+      'P2 the nodes converge: no scenario produced a result for this property',
       'c no disk',
       '',
       'Exceptions',

@@ -287,7 +287,13 @@ class GateRunner {
       startedAt: this.#startedAt,
       tookMs: Math.round(performance.now() - this.#startMonotonicMs),
       verdict: this.#computeVerdict(runs),
-      ...(this.#isEngineLost ? { error: 'the container engine went away, so the gate stopped' } : {}),
+      ...(this.#isEngineLost
+        ? {
+            error:
+              'the container engine stopped responding, so the remaining scenarios were not run. ' +
+              'Check the engine with `docker info`, then run the gate again',
+          }
+        : {}),
       runs,
       allowedSkips: this.#allowedSkips,
       notRun: entriesNotRun.map(({ scenario }) => scenario.name),

@@ -57,7 +57,10 @@ export function makeRunDirectory(resultsDirectory: string, runId: string): strin
   try {
     mkdirSync(directory, { recursive: true });
   } catch (cause) {
-    throw new ResultsUnwritableError(`cannot write reports: ${getErrorMessage(cause)}`, { cause });
+    throw new ResultsUnwritableError(
+      `cannot write reports: ${getErrorMessage(cause)}. Choose a writable directory with --results`,
+      { cause },
+    );
   }
 
   const linkPath = path.join(resultsDirectory, LATEST_LINK_NAME);
@@ -90,7 +93,10 @@ export function findRun(pathOrId: string, resultsDirectory: string): string {
   const candidates = [path.resolve(pathOrId), path.join(resultsDirectory, pathOrId)];
   const directory = candidates.find((candidate) => isFile(path.join(candidate, RUN_FILES.results)));
   if (directory === undefined)
-    throw new RunUnreadableError(`there is no run ${pathOrId} here or in ${resultsDirectory}`);
+    throw new RunUnreadableError(
+      `there is no run ${pathOrId} in the current directory or in ${resultsDirectory}. Pass ` +
+        'the id of a run, or the directory that contains its results.json',
+    );
   return realpathSync(directory);
 }
 

@@ -336,7 +336,7 @@ class ScenarioRunner {
 
   #handleNodeExit({ node, ...exitDetails }: Death): void {
     if (exitDetails.isExcused !== true) this.#hasNodeCrashed = true;
-    this.#options.reportProgress(`${node} ended by itself`);
+    this.#options.reportProgress(`${node} exited unexpectedly`);
 
     const lastLogLines = this.#secrets.redact(exitDetails.said);
     this.#history.add(LAB_EVENTS.died.createOp({ ...exitDetails, said: lastLogLines }, node));
@@ -348,7 +348,9 @@ class ScenarioRunner {
 
     // A negative duration means that the new state appeared before its supposed cause, so there is nothing to measure.
     if (ms < 0) {
-      reportProgress(`not measured, the new state was there before its cause: ${what}`);
+      reportProgress(
+        `could not measure "${what}", because the expected state was reached before the event that should cause it`,
+      );
       const why = 'the new state was there before its cause';
       if (budgetMs !== null)
         this.#history.add(LAB_EVENTS.unmeasured.createOp({ from, what, why, budgetMs, round }));
@@ -378,7 +380,7 @@ class ScenarioRunner {
       this.#addAbort('inconclusive', formatError(error));
     } else if (await this.#waitForCrashReport()) {
       // A crashed node caused the error. The history already records the crash as a failure of the target.
-      this.#options.reportProgress(`given up: ${formatError(error)}`);
+      this.#options.reportProgress(`stopping the scenario because a node crashed: ${formatError(error)}`);
     } else {
       this.#addAbort(error instanceof FaultError ? 'inconclusive' : 'harness', formatError(error));
     }
@@ -426,7 +428,13 @@ class ScenarioRunner {
     // nodes, so the loss of the engine replaces all other aborts and all results of checkers.
     const isEngineLost = hasLostEngine({ backend: this.#options.backend, environment });
     const rawAborts = isEngineLost
-      ? [createAbort('harness', 'the container engine went away')]
+      ? [
+          createAbort(
+            'harness',
+            'the container engine stopped responding, so this run has no valid result. Check ' +
+              'the engine with `docker info`, then run the scenario again',
+          ),
+        ]
       : this.#aborts;
 
     const proofs = this.#secrets.redactJson(this.#proofs);

@@ -46,7 +46,11 @@ export function computeRunVerdict(findings: RunFindings): ExplainedVerdict {
   const listAbortMessages = (kind: AbortKind): readonly string[] =>
     aborts.filter((abort) => abort.kind === kind).map((abort) => abort.message);
 
-  const leftoverReasons = leftovers.map((resource) => `left behind: ${resource}`);
+  const leftoverReasons = leftovers.map(
+    (resource) =>
+      `the clean-up after the run failed, and left behind: ${resource}. Run the ` +
+      "lab's `clean` command to remove the remaining resources",
+  );
   const failureReasons = checks.filter(({ verdict }) => verdict === 'fail').flatMap(describeCheck);
   if (interrupted) return { verdict: 'interrupted', reasons: [...leftoverReasons, ...failureReasons] };
 
@@ -56,7 +60,8 @@ export function computeRunVerdict(findings: RunFindings): ExplainedVerdict {
     ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(describeCheck),
     ...listUnprovenReasons(findings),
   ];
-  if (checks.length === 0) inconclusiveReasons.push('nothing was checked');
+  if (checks.length === 0)
+    inconclusiveReasons.push('nothing was checked, because no checker produced a result for this run');
   const unsupportedReasons = listAbortMessages('unsupported');
   const reasons = [...errorReasons, ...failureReasons, ...inconclusiveReasons];
 
@@ -75,7 +80,11 @@ export function listUnprovenReasons({
   const reasons = proofs.flatMap(listProofProblems);
   const requiredProofCount = PROOFS_PER_FAULT * faultCount;
   if (proofs.length < requiredProofCount)
-    reasons.push(`${faultCount} faults need ${requiredProofCount} proofs, but there are ${proofs.length}`);
+    reasons.push(
+      'the lab could not verify that every fault took effect and was removed again: it ' +
+        `recorded ${proofs.length} of the ${requiredProofCount} required verifications. ` +
+        'Check steps.log for the cause, and run the scenario again',
+    );
   return reasons;
 }
 
@@ -103,7 +112,11 @@ export function applyKnownFailures(knownFailures: readonly string[], results: Ru
   const unexpectedPasses = knownFailures.filter(
     (name) => !failedChecks.some(({ checker }) => checker === name),
   );
-  const reasons = unexpectedPasses.map((checker) => `${checker} held, but is known to break`);
+  const reasons = unexpectedPasses.map(
+    (checker) =>
+      `the check ${checker} passed, but it is listed as a known failure of this scenario. If the ` +
+      `bug is fixed, remove ${checker} from \`breaks\` in the target file`,
+  );
   return { verdict: unexpectedPasses.length > 0 ? 'fail' : 'pass', reasons };
 }
 
@@ -141,17 +154,31 @@ export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
   return worstVerdict === 'pass' && hasTooFewPasses ? 'inconclusive' : worstVerdict;
 }
 
+/** Describes in one line why a checker has not passed. */
+export function summarizeCheck({ claim, verdict, detail }: RunResults['checks'][number]): string {
+  const outcome = verdict === 'fail' ? 'was violated' : 'could not be checked';
+  return `the claim "${claim}" ${outcome}: ${detail}`;
+}
+
 /** Returns a summary line for the result of a checker, followed by a line for each violation if the checker failed. */
 function describeCheck(check: RunResults['checks'][number]): readonly string[] {
-  const summary = `${check.claim}: ${check.detail}`;
+  const summary = summarizeCheck(check);
   if (check.verdict !== 'fail') return [summary];
   return [summary, ...check.violations.map((violation) => violation.what)];
 }
 
 function listProofProblems(proof: Proof): readonly string[] {
   const { checks } = proof.evidence;
-  if (checks.length === 0) return [`${proof.what}: no evidence`];
+  if (checks.length === 0)
+    return [
+      `could not verify "${proof.what}", because the lab collected no evidence. The run ` +
+        'may not have tested this fault, so run the scenario again',
+    ];
 
   const failedChecks = checks.filter((check) => !check.holds);
-  return failedChecks.map((check) => `${proof.what}: failed check: ${check.claim}`);
+  return failedChecks.map(
+    (check) =>
+      `could not verify "${proof.what}", so the run may not have tested ` +
+      `this fault. This check failed: ${check.claim}`,
+  );
 }

@@ -27,7 +27,7 @@ export function combineAsChapters(name: string, scenarios: readonly Scenario[]):
   const chapterNames = scenarios.map((scenario) => scenario.name);
   return {
     name,
-    says: `one cluster, in the chapters ${chapterNames.join(', ')}`,
+    says: `runs these scenarios in sequence on one cluster: ${chapterNames.join(', ')}`,
     claims: {},
     exceptions,
     createSchedule: (options) => createCombinedSchedule(scenarios, exceptions, options),

@@ -24,11 +24,17 @@ const MAX_QUOTED_KEYS_CHARS = 200;
 
 /** The schemas of the timing fields, which every step accepts. */
 export const STEP_TIMING_FIELDS = {
-  after: Duration.optional().describe('calm time after the recovery from all earlier steps; default 2s'),
-  at: Duration.optional().describe('from the last recovery, without waiting for earlier steps'),
-  for: Duration.default(5_000).describe('how long it lasts; a crash has no length'),
+  after: Duration.optional().describe(
+    'how long to wait after the system has recovered from all earlier steps; default 2s',
+  ),
+  at: Duration.optional().describe(
+    'when to start, measured from the last recovery, without waiting for earlier steps',
+  ),
+  for: Duration.default(5_000).describe('how long the fault lasts; a crash has no duration'),
   times: z.int().min(1).max(100).default(1),
-  every: Duration.optional().describe('from one start to the next; default: each waits for the recovery'),
+  every: Duration.optional().describe(
+    'the time between the starts of two repetitions; default: each repetition waits for the recovery',
+  ),
 };
 
 /** A parsed step. Its durations are in ms. */
@@ -120,7 +126,7 @@ function findVerbNames(keys: readonly string[], verbs: ReadonlyMap<string, Verb>
 function describeMissingVerb(keys: readonly string[], verbs: ReadonlyMap<string, Verb>): string {
   const keyList = keys.join(', ').slice(0, MAX_QUOTED_KEYS_CHARS);
   const verbList = [...verbs.keys()].join(', ');
-  return `has ${keyList === '' ? 'nothing' : keyList}, but needs exactly one of ${verbList}`;
+  return `the step has ${keyList === '' ? 'no keys' : keyList}, but needs exactly one of ${verbList}`;
 }
 
 /** Separates the validated keys of a step into its node selector, its timing and the options of its verb. */
@@ -143,12 +149,12 @@ function* listStepProblems(step: FileStep, layout: Layout): Generator<string> {
       yield `there is no port ${portName}; the ports are ${layout.ports.join(', ')}`;
   }
 
-  if (at !== undefined && after !== undefined) yield 'takes `at` or `after`, not both';
+  if (at !== undefined && after !== undefined) yield 'a step takes `at` or `after`, not both';
 
   const isRepeated = times > 1 || step.selector === 'each';
   if (every !== undefined && !isRepeated) yield '`every` needs `times` or `each`';
   if (every === undefined && isRepeated && at !== undefined)
-    yield 'a step that repeats `at` a time needs `every`';
+    yield 'a repeated step with `at` also needs `every`, the time between its repetitions';
 
   const repetitionSpanMs = times * (every ?? 0);
   if (repetitionSpanMs > MAX_REPETITION_SPAN_MS) yield '`times` × `every` must be at most an hour';

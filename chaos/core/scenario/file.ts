@@ -42,7 +42,7 @@ export interface ScenarioFile
 export type ScenarioSource = string | Readonly<Record<string, unknown>>;
 
 /** The reason that is recorded for a claim that a file withdraws with `false`. */
-const DEFAULT_EXCEPTION_REASON = 'withdrawn with `false`, without a reason';
+const DEFAULT_EXCEPTION_REASON = 'turned off with `false`; no reason was given';
 const MAX_FILE_STEPS = 100;
 
 /**
@@ -139,7 +139,12 @@ export function createExceptSchema(target: Pick<TargetSchema, 'workloads'>) {
     ...unconditionalCheckers.map(({ name }) => name),
   ];
 
-  const reasonSchema = z.string('must be a reason').trim().min(1).max(1_000).optional();
+  const reasonSchema = z
+    .string('must be a text that explains why this claim is not checked')
+    .trim()
+    .min(1)
+    .max(1_000)
+    .optional();
   const shape = Object.fromEntries(checkerNames.map((name) => [name, reasonSchema]));
   return z.strictObject(shape).default({});
 }
@@ -163,7 +168,12 @@ function createFileSchema<StepListSchema extends z.ZodType>(
     steps: stepListSchema,
     claims: z.strictObject(collectClaimSchemas(target)).default({}),
     except: createExceptSchema(target),
-    seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
+    seed: z
+      .int()
+      .min(0)
+      .max(0xffff_ffff)
+      .optional()
+      .describe('the seed for random choices, which --seed overrides; default: a random seed'),
   });
 }
 
@@ -206,7 +216,10 @@ function findScheduleProblem(
       findUnsupportedReason: () => null,
     });
     if (schedule.steps.length > MAX_SCHEDULE_STEPS)
-      return `make more than ${MAX_SCHEDULE_STEPS} faults on ${layout.nodes.length} nodes`;
+      return (
+        `these steps would inject more than ${MAX_SCHEDULE_STEPS} faults on ` +
+        `${layout.nodes.length} nodes. Remove steps, or lower \`times\``
+      );
 
     const problems = groupStepsByRound(schedule).flatMap(
       (roundSteps) => target.findProblem?.(roundSteps) ?? [],

@@ -47,9 +47,13 @@ export function findSelectorProblem(selector: NodeSelector, { services, nodes }:
   const knownNames = [...new Set([...ROLES, ...services.keys(), ...nodes])];
   const unknownName = toNameList(selector).find((name) => !knownNames.includes(name));
   if (unknownName !== undefined)
-    return `${unknownName} is not one of ${knownNames.join(', ')}; a target lists its nodes under services`;
+    return (
+      `${unknownName} is not one of ${knownNames.join(', ')}. To inject faults into ` +
+      'another service, list it under `services` in the target file'
+    );
 
-  if (Array.isArray(selector) && selector.includes('each')) return '`each` cannot stand in a list';
+  if (Array.isArray(selector) && selector.includes('each'))
+    return '`each` cannot be part of a list. Use it alone';
   return null;
 }
 
@@ -75,7 +79,10 @@ export function resolveSelector(selector: NodeSelector, context: PlanContext): r
   const selectedNodes = names.flatMap((name) => {
     const matchingNodes = findNodesByName(name, layout) ?? nodesByRole.get(name) ?? [];
     if (matchingNodes.length > 0) return matchingNodes;
-    throw new ScenarioUnsupportedError(`${servers.length} nodes have no ${name}`);
+    throw new ScenarioUnsupportedError(
+      `the selector ${name} matches no node in a cluster of ${servers.length} ` +
+        'nodes. Use more nodes (--nodes), or another selector',
+    );
   });
   const nodes = [...new Set(selectedNodes)];
 

@@ -79,7 +79,10 @@ export function generateRandomSteps(
       steps.push(...roundSteps.map((step) => ({ ...step, round: previousRound + 1 })));
     }
   }
-  throw new ScenarioUnsupportedError('this backend supports none of the faults');
+  throw new ScenarioUnsupportedError(
+    'this backend supports none of the faults that could be chosen. Choose ' +
+      'other faults, or run the nodes in containers',
+  );
 }
 
 /**

@@ -230,7 +230,9 @@ function parseDurationMs(text: string): number {
 export const Budget = z.union([z.literal(false), Duration]).optional();
 
 /** The name of a target, a scenario, a port or a variable. Such a name is safe to use in file and image names. */
-export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');
+export const Name = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 characters from a-z, 0-9 and -');
 
 /** Returns the path from `directory` to `file` with forward slashes, so that a path from Windows works everywhere. */
 export function toPortablePath(directory: string, file: string): string {

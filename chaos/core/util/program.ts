@@ -13,5 +13,5 @@ export function findNodeVersionProblem(): string | null {
   const version = process.versions.node;
   const majorVersion = Number.parseInt(version, 10);
   if (majorVersion >= MIN_NODE_MAJOR_VERSION) return null;
-  return `aethel-chaos needs Node 24 or newer, not ${version}`;
+  return `aethel-chaos needs Node 24 or newer, but this is Node ${version}. Upgrade Node.js`;
 }

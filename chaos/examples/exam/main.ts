@@ -20,7 +20,7 @@ const TEST_RUN_COUNT = 5;
 const MIN_FAILED_TEST_RUNS = 4;
 const EXIT_CODE_INTERRUPTED = 130;
 /** An error of the lab also makes a test fail. These messages show that the test failed because of the bug. */
-const VIOLATION_MESSAGE = / is broken: |the run has ended: fail/;
+const VIOLATION_MESSAGE = / is violated: |the run has ended: fail/;
 
 /** The result for one bug. */
 interface ExamResult {
@@ -32,15 +32,14 @@ program
   .name('npm run exam --')
   .addArgument(new Argument('[bugs...]', 'default: all').choices(Object.keys(BUGS)))
   .addOption(
-    new Option('--sweep <version>', 'only sweep this version, to the end').choices([
-      'buggy',
-      'fixed',
-      'newest',
-    ]),
+    new Option(
+      '--sweep <version>',
+      'only run a sweep of this version, without stopping at the first finding',
+    ).choices(['buggy', 'fixed', 'newest']),
   )
   .addHelpText(
     'after',
-    '\nExit codes: 0 all were found, or with --sweep: nothing was; 1 otherwise; 130 interrupted',
+    '\nExit codes: 0 if all bugs were found (with --sweep: if no bug was found); 1 otherwise; 130 if interrupted',
   )
   .parse();
 const { sweep: versionToSweep } = program.opts<{ sweep?: BugVersion }>();

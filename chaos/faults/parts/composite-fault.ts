@@ -20,7 +20,10 @@ export function createFaultPerNode<T extends { readonly name: string }>(
 ): Fault {
   const selectedNodes = nodes.filter((node) => names.includes(node.name));
   const [firstFault, ...otherFaults] = selectedNodes.map(createFault);
-  if (firstFault === undefined) throw new RangeError('the fault names no existing node');
+  if (firstFault === undefined)
+    throw new RangeError(
+      `none of the fault's nodes (${names.join(', ')}) exists. Check the node names in the step`,
+    );
   return otherFaults.length === 0 ? firstFault : new CompositeFault([firstFault, ...otherFaults]);
 }
 

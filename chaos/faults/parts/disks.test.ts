@@ -13,7 +13,10 @@ it.each([
   [['a', 'b'], null],
   [['c'], null],
   [['a', 'c'], expect.stringContaining('share one disk')],
-  [['c', 'd'], 'd has no disk; name one in the target'],
+  [
+    ['c', 'd'],
+    "d has no disk for this fault. In the target file, set the service's `disk` to its data directory",
+  ],
 ])('a fault of the disks of %j is refused with %s', (names, reason) => {
   expect(findDiskFaultUnsupportedReason(names, NODES)).toEqual(reason);
 });

@@ -44,11 +44,16 @@ export function findDiskFaultUnsupportedReason(
   const isSelected = (node: DiskUser): boolean => selectedNames.includes(node.name);
 
   const nodeWithoutDisk = allNodes.find((node) => node.disk === null && isSelected(node));
-  if (nodeWithoutDisk !== undefined) return `${nodeWithoutDisk.name} has no disk; name one in the target`;
+  if (nodeWithoutDisk !== undefined)
+    return (
+      `${nodeWithoutDisk.name} has no disk for this fault. In the target ` +
+      "file, set the service's `disk` to its data directory"
+    );
 
   const affectedDisks = listAffectedDisks(selectedNames, allNodes);
   const sharedDisk = affectedDisks.find(({ users }) => !users.every(isSelected));
   return sharedDisk === undefined
     ? null
-    : `${sharedDisk.name} share one disk, so the fault must hit all of them`;
+    : `${sharedDisk.name} share one disk, so the fault cannot affect only ` +
+        'some of them. Select all of these nodes in the step';
 }

@@ -46,8 +46,8 @@ const NO_DROPPED_PACKETS = { count: 0, bytes: 0 };
 
 const PORT_REACTION_DESCRIPTIONS = {
   refused: 'its port is closed',
-  silent: 'its port accepts connections, but never answers',
-  answered: 'a request is answered',
+  silent: 'its port accepts connections, but never responds',
+  answered: 'it responds to a request',
 } as const;
 
 /** Creates a fault that applies the same steps to all named nodes at once. */
@@ -80,7 +80,11 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
       await node.waitForRestart?.();
       statusBefore = await node.readStatus();
       if (statusBefore.state !== 'running')
-        throw new FaultError(`${name} is ${statusBefore.state}: a ${steps.kind} would prove nothing`);
+        throw new FaultError(
+          `cannot inject the fault ${steps.kind} into ${name}, because that node is ` +
+            `${statusBefore.state} instead of running. Check whether an earlier fault is ` +
+            "still active, or whether the node's log shows a crash",
+        );
 
       runningSince = null;
       const beganAt = await steps.inject(node, time);
@@ -109,7 +113,7 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
 
       // The node may not respond at once. After a freeze, it first has to process the data that arrived meanwhile.
       const recovery = await poll(() => probeRecovery(node), RECOVERY_POLL_OPTIONS);
-      const claim = recovery === 'unasked' ? `${name} runs again` : `${name} answers again`;
+      const claim = recovery === 'unasked' ? `${name} is running again` : `${name} responds again`;
       return createEvidence([{ claim, holds: recovery !== null }], NO_DROPPED_PACKETS);
     },
   };

@@ -8,6 +8,10 @@ import assert from 'node:assert/strict';
  * cluster that has this capability. An undefined value is therefore a bug in the definition of the fault.
  */
 export function requireCapability<T>(capability: T | undefined): T {
-  assert(capability !== undefined, 'a fault uses a capability that it does not name in `needs`');
+  assert(
+    capability !== undefined,
+    'a fault uses a capability that this cluster lacks. Name the ' +
+      "capability in `needs` in the fault's definition",
+  );
   return capability;
 }

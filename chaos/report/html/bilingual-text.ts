@@ -47,21 +47,28 @@ export const BILINGUAL_VERDICT_LABELS = {
 /** The sentence that explains each verdict of a run. */
 export const VERDICT_EXPLANATIONS = {
   pass: renderBilingual(
-    'Every claim held. Every fault is proven to have been in effect, and to be gone.',
+    'All checks passed. The lab verified that every fault took effect and was removed again.',
     'Todas as afirmações se confirmaram. Cada falha comprovadamente ocorreu e foi desfeita.',
   ),
-  fail: renderBilingual('At least one claim did not hold.', 'Pelo menos uma afirmação não se confirmou.'),
+  fail: renderBilingual(
+    'At least one claim about the system was violated. See the violations below.',
+    'Pelo menos uma afirmação sobre o sistema foi violada. Veja as violações abaixo.',
+  ),
   inconclusive: renderBilingual(
-    'A fault is not proven, or there was too little to judge. This is not a pass.',
-    'Uma falha não foi comprovada, ou houve muito pouco a julgar. Isto não é uma aprovação.',
+    'The lab could not verify a fault, or had too little data to check a claim. ' +
+      'This is not a pass. Fix the cause, and run the test again.',
+    'Uma falha não foi comprovada, ou houve poucos dados para verificar uma afirmação. ' +
+      'Isto não é uma aprovação. Corrija a causa e execute o teste novamente.',
   ),
   unsupported: renderBilingual(
-    'This scenario cannot run here, so this run proves nothing.',
-    'Este cenário não pode ser executado aqui; esta execução nada prova.',
+    'This scenario cannot run in this environment, so it was not tested.',
+    'Este cenário não pode ser executado neste ambiente e, por isso, não foi testado.',
   ),
   error: renderBilingual(
-    'The lab itself failed, so this run says nothing about the nodes.',
-    'O próprio laboratório falhou; esta execução nada diz sobre os nós.',
+    'The lab itself failed, so this run has no valid result for the ' +
+      'nodes. Fix the error, and run the test again.',
+    'O próprio laboratório falhou; esta execução nada diz sobre os ' +
+      'nós. Corrija o erro e execute o teste novamente.',
   ),
   interrupted: renderBilingual('The run was interrupted.', 'A execução foi interrompida.'),
 } as const;
@@ -75,8 +82,8 @@ export const BACKEND_LABELS = {
 
 /** The label for each result of checking a single claim. */
 export const CHECK_RESULT_LABELS = {
-  pass: renderBilingual('held', 'confirmada'),
-  fail: renderBilingual('broken', 'violada'),
+  pass: renderBilingual('passed', 'confirmada'),
+  fail: renderBilingual('violated', 'violada'),
   unknown: renderBilingual('undecided', 'indefinida'),
 } as const;
 

@@ -41,10 +41,13 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
   </tr>`;
 
   return html`<section>
-    <h2 id="services-title">${renderBilingual('What the services said', 'O que os serviços disseram')}</h2>
+    <h2 id="services-title">
+      ${renderBilingual('What the services logged', 'O que os serviços registraram')}
+    </h2>
     <p class="note">
       ${renderBilingual(
-        'Kinds of log line that are new since the first fault, from the first error on. Red marks a fault.',
+        'These kinds of log line appeared only after the first fault. Each ' +
+          'list starts at the first error. Red marks a fault.',
         'Tipos de linha de log novos desde a primeira falha, a partir do primeiro erro. Vermelho indica falha.',
       )}
     </p>
@@ -58,7 +61,7 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
 /** Renders a link to a node's log file, the number of the node's unexpected exits, and its notable log lines. */
 function renderNodeRow(nodeDiagnosis: Diagnosis['nodes'][number]): Markup {
   const { node, deaths: exitCount, firstError, lines } = nodeDiagnosis;
-  const exitNotice = renderBilingual(`ended by itself: ${exitCount} ×`, `parou sozinho: ${exitCount} ×`);
+  const exitNotice = renderBilingual(`exited unexpectedly: ${exitCount} ×`, `parou sozinho: ${exitCount} ×`);
   const logMessages = firstError === null ? lines : [firstError, ...lines];
   const hasFindings = logMessages.length > 0 || exitCount > 0;
 

@@ -15,7 +15,7 @@ export function renderEnvironment({ environment, cleanUp, calls }: RunResults): 
     `${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} with unknown outcome`,
     `${calls.ok} bem-sucedidas, ${calls.fail} malsucedidas, ${calls.info} de resultado desconhecido`,
   );
-  const callsFact = renderFact(renderBilingual('calls of clients', 'chamadas de clientes'), callCounts);
+  const callsFact = renderFact(renderBilingual('client calls', 'chamadas de clientes'), callCounts);
   const cleanUpFact = renderFact(renderBilingual('clean-up', 'limpeza'), renderCleanUpResult(cleanUp));
 
   return html`<section>

@@ -51,6 +51,6 @@ export function formatStartTime(isoTime: string): string {
 
 /** The buttons with which the reader switches between English and Portuguese. */
 export const LANGUAGE_SWITCH = html`<div class="languages" role="group" aria-label="Language / Idioma">
-  <button type="button" data-speak="en" aria-pressed="true">EN</button>
-  <button type="button" data-speak="pt-BR" aria-pressed="false">PT</button>
+  <button type="button" data-language="en" aria-pressed="true">EN</button>
+  <button type="button" data-language="pt-BR" aria-pressed="false">PT</button>
 </div>`;

@@ -2,7 +2,7 @@
  * The JavaScript that is embedded in every HTML report and runs in the browser. It has three tasks:
  *
  * - It selects the language of the page. The initial language comes from the query parameter `lang` or from the
- *   browser, and each button with the attribute `data-speak` switches to the language in that attribute.
+ *   browser, and each button with the attribute `data-language` switches to the language in that attribute.
  * - It shows a cursor with the time under the pointer in each timeline chart (`svg.lanes`). A chart's data attributes
  *   give its time range in ms (`from`, `to`) and the corresponding x coordinates (`left`, `right`).
  * - When the user clicks a button with the class `jump`, such as a violation, it moves the cursor to the time in the
@@ -13,38 +13,38 @@
  */
 export const REPORT_SCRIPT = `
 const page = document.documentElement;
-const speak = (language) => {
+const setLanguage = (language) => {
   page.dataset.lang = language;
   page.lang = language;
-  for (const button of document.querySelectorAll('[data-speak]'))
-    button.setAttribute('aria-pressed', String(button.dataset.speak === language));
+  for (const button of document.querySelectorAll('[data-language]'))
+    button.setAttribute('aria-pressed', String(button.dataset.language === language));
 };
-const asked = new URLSearchParams(location.search).get('lang') ?? navigator.language ?? 'en';
-speak(asked.toLowerCase().startsWith('pt') ? 'pt-BR' : 'en');
-for (const button of document.querySelectorAll('[data-speak]'))
-  button.addEventListener('click', () => speak(button.dataset.speak));
+const preferredLanguage = new URLSearchParams(location.search).get('lang') ?? navigator.language ?? 'en';
+setLanguage(preferredLanguage.toLowerCase().startsWith('pt') ? 'pt-BR' : 'en');
+for (const button of document.querySelectorAll('[data-language]'))
+  button.addEventListener('click', () => setLanguage(button.dataset.language));
 
-for (const lanes of document.querySelectorAll('svg.lanes')) {
-  const cursor = lanes.querySelector('.cursor');
-  const numbers = Object.entries(lanes.dataset).map(([name, text]) => [name, Number(text)]);
-  const { from, to, left, right } = Object.fromEntries(numbers);
-  const show = (at) => {
-    const x = left + ((Math.min(Math.max(at, from), to) - from) / (to - from)) * (right - left);
+for (const chart of document.querySelectorAll('svg.lanes')) {
+  const cursor = chart.querySelector('.cursor');
+  const numericAttributes = Object.entries(chart.dataset).map(([name, text]) => [name, Number(text)]);
+  const { from, to, left, right } = Object.fromEntries(numericAttributes);
+  const showCursor = (timeMs) => {
+    const x = left + ((Math.min(Math.max(timeMs, from), to) - from) / (to - from)) * (right - left);
     cursor.setAttribute('transform', 'translate(' + x + ' 0)');
     cursor.setAttribute('visibility', 'visible');
-    cursor.querySelector('text').textContent = (at / 1000).toFixed(2) + ' s';
+    cursor.querySelector('text').textContent = (timeMs / 1000).toFixed(2) + ' s';
   };
-  lanes.addEventListener('pointermove', (event) => {
-    const box = lanes.getBoundingClientRect();
-    const x = ((event.clientX - box.left) / box.width) * lanes.viewBox.baseVal.width;
-    if (x >= left && x <= right) show(from + ((x - left) / (right - left)) * (to - from));
+  chart.addEventListener('pointermove', (event) => {
+    const bounds = chart.getBoundingClientRect();
+    const x = ((event.clientX - bounds.left) / bounds.width) * chart.viewBox.baseVal.width;
+    if (x >= left && x <= right) showCursor(from + ((x - left) / (right - left)) * (to - from));
   });
-  for (const jump of document.querySelectorAll('button.jump')) jump.addEventListener('click', () => {
-    const at = Number(jump.dataset.at);
-    if (at < from || at > to) return;
-    show(at);
-    const isCalm = matchMedia('(prefers-reduced-motion: reduce)').matches;
-    lanes.scrollIntoView({ block: 'center', behavior: isCalm ? 'auto' : 'smooth' });
+  for (const button of document.querySelectorAll('button.jump')) button.addEventListener('click', () => {
+    const timeMs = Number(button.dataset.at);
+    if (timeMs < from || timeMs > to) return;
+    showCursor(timeMs);
+    const prefersReducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
+    chart.scrollIntoView({ block: 'center', behavior: prefersReducedMotion ? 'auto' : 'smooth' });
   });
 }
 `;

@@ -126,8 +126,8 @@ function renderKeyFigures({ results, evidence, timeline }: RunReportData): Marku
   return html`<dl class="figures">
     ${renderFigure(renderBilingual('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
     ${lostWritesFigure} ${renderLatencyFigures(timeline)}
-    ${renderFigure(renderBilingual('claims that held', 'afirmações confirmadas'), claimRatio)}
-    ${renderFigure(renderBilingual('fault checks that held', 'verificações das falhas'), faultCheckRatio)}
+    ${renderFigure(renderBilingual('claims that passed', 'afirmações confirmadas'), claimRatio)}
+    ${renderFigure(renderBilingual('fault checks that passed', 'verificações das falhas'), faultCheckRatio)}
     ${renderFigure(renderBilingual('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
   </dl>`;
 }
@@ -175,14 +175,15 @@ function renderLatencySection(timeline: Timeline): Markup | null {
   const englishWarning =
     unseenCount === 0
       ? ''
-      : ` ${unseenCount} writes were not seen on all nodes in time; the claims below say whether any is lost.`;
+      : ` ${unseenCount} writes were not seen on all nodes in time; the claims below show whether any was lost.`;
   const portugueseWarning =
     unseenCount === 0
       ? ''
       : ` ${unseenCount} escritas não chegaram a todos os nós a tempo; as afirmações abaixo dizem se alguma se perdeu.`;
 
   const englishNote =
-    'Each dot is one write or more. The budget applies to an undisturbed cluster; a fault may cost more.';
+    'Each dot is one or more writes. The budget applies without ' +
+    'faults; during a fault, writes may take longer.';
   const portugueseNote =
     'Cada ponto é uma ou mais escritas. A meta vale para um cluster sem falhas; uma falha pode custar mais.';
   const explanation = renderBilingual(englishNote + englishWarning, portugueseNote + portugueseWarning);

@@ -122,7 +122,8 @@ export function renderClaimsTable(
     <h2>${renderBilingual('Claims', 'Afirmações')}</h2>
     <p class="note">
       ${renderBilingual(
-        'Each claim is judged from the history of the run alone. Click a violation to see its moment on the timeline.',
+        "Each claim is checked only against the run's recorded history. " +
+          'Click a violation to see it on the timeline.',
         'Cada afirmação é julgada apenas pelo histórico da execução. Clique em uma violação para ver seu momento.',
       )}
     </p>
@@ -205,7 +206,7 @@ export function renderEvidenceTable(proofs: readonly Proof[]): Markup | null {
     <h2>${renderBilingual('Evidence of the faults', 'Evidências das falhas')}</h2>
     <p class="note">
       ${renderBilingual(
-        `Each fault is proven to have been in effect, and to be gone. Without this proof the verdict is inconclusive.`,
+        'The lab verifies that each fault took effect and was removed. If it cannot, the verdict is inconclusive.',
         `O laboratório comprova que cada falha ocorreu e foi desfeita. Sem essa prova, o veredito é inconclusivo.`,
       )}
     </p>

@@ -148,14 +148,14 @@ it('`target check` says which faults a service cannot take, and refuses a scenar
     steady: { connect: true },
   };
   const said = await command(0, ['target', 'check', file('target.json', target)]);
-  expect(said.match(/takes no .*/g)).toEqual([
-    'takes no restart-elsewhere: its address is fixed',
-    'takes no clock: its image has no shell',
-    'takes no cpu-hog: its image has no shell',
+  expect(said.match(/does not support the fault .*/g)).toEqual([
+    'does not support the fault restart-elsewhere: the service has a fixed IP address (`ipv4_address`)',
+    'does not support the fault clock: its image has no shell (/bin/sh)',
+    'does not support the fault cpu-hog: its image has no shell (/bin/sh)',
   ]);
   const gate = [{ scenario: file('move.json', { name: 'move', steps: [{ 'restart-elsewhere': 'bare' }] }) }];
   await expect(command(0, ['target', 'check', file('target.json', { ...target, gate })])).rejects.toThrow(
-    'is fixed',
+    'has a fixed IP address',
   );
   await docker(['rmi', 'aethel-target/empty']);
 });

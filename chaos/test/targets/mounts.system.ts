@@ -44,7 +44,7 @@ it('gives the copy its own data, with the same owners and the same sharing', asy
 
 it('refuses mounts that together exceed the limit', async () => {
   await expect(project({ 'copy-limit-mib': 1 }).start()).rejects.toThrow(
-    /cannot copy .*pg: with its 0.7 MiB.*raise copy-limit-mib/,
+    /cannot copy .*pg: its 0.7 MiB.*raise `copy-limit-mib`/,
   );
 });
 

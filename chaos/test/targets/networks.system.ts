@@ -45,5 +45,5 @@ it('kills a service in a shared network, cuts it with the owner, and reports whe
   await (await lab.kill(['web', 'a'])).heal();
   await (await lab.partition('a', { port: 'http' })).heal();
   await expect(lab.partition('web')).rejects.toThrow('web uses the network of a');
-  await expect((await lab.kill('a')).heal()).rejects.toThrow('its network ended with a');
+  await expect((await lab.kill('a')).heal()).rejects.toThrow('it lost its network when a stopped');
 });

@@ -15,7 +15,9 @@ const WEB = { image: FAULTS_IMAGE, init: true, command: ['perl', '-MIO::Socket::
 it('drafts what it sees, and the draft passes', async () => {
   const out = newDirectory();
   const choices = ['--profile', 'cache', '--env-file', path.join(OFFICE, 'page.env'), '--out', out];
-  expect(await lab(0, ['new', OFFICE, ...choices])).toContain('warm is a job');
+  expect(await lab(0, ['new', OFFICE, ...choices])).toContain(
+    'warm exited with code 0, so it is treated as a one-off job',
+  );
   const [target, first] = ['target.yml', 'first.yml'].map((name) =>
     parse(readFileSync(path.join(out, name), 'utf8')),
   );
@@ -46,7 +48,7 @@ it('says at once that a listed service is a job', async () => {
   const services = { web: WEB, seed: { image: FAULTS_IMAGE, command: ['true'] } };
   const target = written({ services }, { services: { web: { ports: { tcp: 80 } }, seed: {} } });
   expect(await lab(2, ['run', '--target', target])).toContain(
-    'seed ended with 0 before any fault, so it is a job',
+    'seed exited with code 0 before any fault was injected, so it seems to be a one-off job',
   );
 });
 
@@ -58,7 +60,9 @@ it('gives up at the start limit on a published port where nobody listens', async
       'start-limit': '2s',
     },
   );
-  expect(await lab(2, ['run', '--target', target])).toContain('not ready after 2 s: web: nobody listens');
+  expect(await lab(2, ['run', '--target', target])).toContain(
+    'not ready after 2 s: web: nothing is listening',
+  );
 });
 
 it('names a subnet that another network has', async () => {

@@ -19,7 +19,7 @@ it.each([
     'a queue and its workers, over IPv4 and IPv6',
     QUEUE,
     2,
-    /excuses: worker.*INCONCLUSIVE\n.*needed worker-1, so[^\n]*\n$/s,
+    /`may-restart` allows: worker.*INCONCLUSIVE\n.*needed worker-1, so[^\n]*\n$/s,
   ],
   ['our own compose file', 'docker-compose.yml', 0, /verdict: PASS/],
 ])('gives a first verdict on %s', async (_name, compose, exitCode, verdict) => {
@@ -30,7 +30,7 @@ it.each([
 
 it('exits with 1 if nobody restarts a service', async () => {
   const said = await chaos(1, ['run', '--target', await drafted(QUEUE), writeScenario({ crash: 'queue' })]);
-  expect(said).toMatch(/waiting for the recovery from fault 0/);
+  expect(said).toMatch(/waiting for the system to recover from fault 0/);
 });
 
 it('exits with 3 if an adapter throws in a callback', async () => {

@@ -51,5 +51,5 @@ it('uploads every name of a file and its links, but no pipe', async () => {
 it('refuses a directory above the limit', async () => {
   writeFileSync(path.join(source, 'other'), Buffer.alloc(2 ** 21));
 
-  await expect(upload(2)).rejects.toThrow(/with its 3\.0 MiB, the copies exceed 2 MiB/);
+  await expect(upload(2)).rejects.toThrow(/its 3\.0 MiB would bring all copies above the limit of 2 MiB/);
 });

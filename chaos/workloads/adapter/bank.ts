@@ -28,7 +28,9 @@ export function checkConservation(observations: Observations): Finding {
     const sum = sumBalances(balances);
     if (sum === 0) continue;
     violations.push({
-      what: `the balances that ${node} showed add up to ${sum}, not to 0`,
+      what:
+        `the balances that ${node} returned add up to ${sum} instead of 0, so the read saw only ` +
+        'part of a transfer. Check that transfers and reads are atomic',
       at: invokedAt,
       node,
     });
@@ -42,13 +44,16 @@ export function checkLinearizableBank(observations: Observations): Finding {
   const searchResult = searchBankLinearization(operations);
   if (searchResult.status === 'undecided')
     return createUnknownFinding(
-      `${COMMON_ACCOUNT}: no decision after ${searchResult.visitedStateCount} states`,
+      `the search for a valid order of the transfers from ${COMMON_ACCOUNT} gave up after ` +
+        `${searchResult.visitedStateCount} states. Try a shorter scenario`,
     );
   if (searchResult.status !== 'impossible') return createBankFinding(operations, []);
 
   const { f: kind, node, invokedAt } = searchResult.blockingOperation;
   const balances = searchResult.value ?? '';
-  const message = `no order fits the ${kind} on ${node}; the longest order ends with the balances ${balances}`;
+  const message =
+    `no sequential order of the operations explains the result of the ${kind} request on ` +
+    `${node}. The longest valid order ends with the balances ${balances}`;
   return createBankFinding(operations, [{ what: message, at: invokedAt, node }]);
 }
 
@@ -128,8 +133,12 @@ function createBankFinding(
   );
   const readCount = nonZeroReads.length;
   return requireCoverage(
-    createFinding(violations, `${readCount} reads with a value`),
-    [readCount >= MIN_NON_ZERO_READS, `only ${readCount} reads with a value`],
-    [hasOverlappingWrite(operations), 'no write overlapped another operation'],
+    createFinding(violations, `checked ${readCount} reads with a non-zero balance`),
+    [
+      readCount >= MIN_NON_ZERO_READS,
+      `only ${readCount} reads returned a non-zero balance, but at least ` +
+        `${MIN_NON_ZERO_READS} are needed. Make the scenario longer`,
+    ],
+    [hasOverlappingWrite(operations), 'no write overlapped another operation, so concurrency was not tested'],
   );
 }

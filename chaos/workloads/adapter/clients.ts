@@ -121,7 +121,7 @@ export class AdapterClients {
   /** The last node that has acknowledged a write or passed a probe. */
   #lastWorkingNode: ServerNode | undefined;
   /** The latest error of any request. The initial text applies if all requests are refused without an error. */
-  #lastError = 'all are refused';
+  #lastError = 'all requests are refused';
   #clientLoops: readonly Promise<void>[] = [];
   #isRunning = false;
   /** Whether `findOverwriteProblem` has written the first value of its key. */
@@ -185,7 +185,9 @@ export class AdapterClients {
     const updates = this.#finalWrites.filter((write) => write.f === 'update');
     const hasAcknowledgedUpdate = updates.some((update) => update.outcome === 'ok');
     const hasTriedEnoughUpdates = updates.length >= BASELINE_REQUEST_COUNT;
-    return hasAcknowledgedUpdate || hasTriedEnoughUpdates ? null : 'no update was acknowledged';
+    return hasAcknowledgedUpdate || hasTriedEnoughUpdates
+      ? null
+      : 'no update of an existing key was acknowledged';
   }
 
   /**
@@ -208,7 +210,9 @@ export class AdapterClients {
 
     const node = this.#lastWorkingNode as ServerNode;
     const value = await this.#callAdapter(node, 'key-0', writeTwiceAndRead).catch(() => null);
-    return value === 'v0' ? 'a key keeps its first value, even before any fault' : null;
+    return value === 'v0'
+      ? 'a key kept its first value after a second write, before any fault was injected'
+      : null;
   }
 
   /** Returns a kind of operation that was tried, but has not succeeded since the last fault. Otherwise returns null. */
@@ -514,7 +518,7 @@ export class AdapterClients {
         (probe) => probe.outcome === 'ok' && probe.value === statusClass,
       );
       if (wasSeenBefore) return statusClass;
-      throw new Error(`unlike before: ${statusClass}`);
+      throw new Error(`the response has status ${statusClass}, unlike the responses before the first fault`);
     });
   }
 
@@ -627,7 +631,7 @@ function interpretReturnValue(request: OperationRequest, returnValue: unknown): 
 
   return {
     outcome: isRead(request) ? 'fail' : 'info',
-    reason: `the adapter returned a wrong ${typeof returnValue}`,
+    reason: `the adapter returned an invalid value of type ${typeof returnValue}`,
   };
 }
 

@@ -45,7 +45,7 @@ export function createSuccessAfterFaultConditions(
     const hasSucceeded = operations.some(
       ({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= lastHealedAt,
     );
-    conditions.push([hasSucceeded, `no ${kind} succeeded after the last fault`]);
+    conditions.push([hasSucceeded, `no ${kind} request succeeded after the last fault`]);
   }
   return conditions;
 }

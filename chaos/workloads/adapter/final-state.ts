@@ -54,13 +54,17 @@ export function checkNoLostWrites(observations: Observations): Finding {
   const appliedRefusals = locateWrites(observations, ['fail'])
     .filter(({ presentNodeCount }) => presentNodeCount > 0)
     .map(({ write }) =>
-      createWriteViolation(write, `${write.node} refused to write ${write.key}, but the value is there`),
+      createWriteViolation(
+        write,
+        `${write.node} refused to write ${write.key}, but the value was stored anyway. If that response does not ` +
+          'guarantee that nothing was written, the adapter must not treat it as a refusal',
+      ),
     );
 
   const acknowledgedCount = acknowledgedWrites.length;
   const finding = createFinding(
     [...lostKeys, ...lostRegisters, ...appliedRefusals],
-    `${acknowledgedCount} acknowledged keys, read from ${nodeCount} nodes`,
+    `checked ${acknowledgedCount} acknowledged keys on ${nodeCount} nodes`,
     { acknowledged: acknowledgedCount, lost: lostKeys.length + lostRegisters.length },
   );
 
@@ -72,12 +76,16 @@ export function checkNoLostWrites(observations: Observations): Finding {
   );
   return requireCoverage(
     finding,
-    [unconfirmedCount === 0, `${unconfirmedCount} keys could not be read in the end`],
+    [unconfirmedCount === 0, `${unconfirmedCount} keys could not be read at the end of the run`],
     [
       acknowledgedCount >= MIN_ACKNOWLEDGED_WRITES,
-      `only ${acknowledgedCount} acknowledged keys were read in the end`,
+      `only ${acknowledgedCount} acknowledged keys were read at the end of the ` +
+        `run, but at least ${MIN_ACKNOWLEDGED_WRITES} are needed`,
     ],
-    [hasUpdateBeforeLastHeal, 'no update was acknowledged before the last fault ended'],
+    [
+      hasUpdateBeforeLastHeal,
+      'no update was acknowledged before the last fault ended, so the faults could not have lost one',
+    ],
   );
 }
 
@@ -132,7 +140,7 @@ export function checkConvergence(observations: Observations): Finding {
   const violations = [...keyViolations, ...listRegisterDivergences(readbacks)];
   const finding = createFinding(
     violations,
-    `${acknowledgedCount} acknowledged keys, read from ${nodeCount} nodes`,
+    `compared ${acknowledgedCount} acknowledged keys on ${nodeCount} nodes`,
   );
 
   const partlyReadKeys = writes.filter(
@@ -143,8 +151,12 @@ export function checkConvergence(observations: Observations): Finding {
   const checkedCount = nodeCount === 0 ? 0 : acknowledgedCount;
   return requireCoverage(
     finding,
-    [unreadCount === 0, `${unreadCount} keys could not be read in the end`],
-    [checkedCount >= MIN_ACKNOWLEDGED_WRITES, `only ${checkedCount} acknowledged keys were read in the end`],
+    [unreadCount === 0, `${unreadCount} keys could not be read at the end of the run`],
+    [
+      checkedCount >= MIN_ACKNOWLEDGED_WRITES,
+      `only ${checkedCount} acknowledged keys were read at the end of the run, ` +
+        `but at least ${MIN_ACKNOWLEDGED_WRITES} are needed`,
+    ],
   );
 }
 
@@ -157,7 +169,11 @@ function findKeyDivergence(
   const [node] = missingNodes;
   if (node === undefined) return null;
   if (presentNodeCount > 0)
-    return { what: `${key} is missing on ${node}, but others have it`, at: endedAt, node };
+    return {
+      what: `${key} is missing on ${node} at the end of the run, but other nodes have it`,
+      at: endedAt,
+      node,
+    };
 
   // No node has the written value. The nodes still agree if they all have no value, or all have the same wrong value.
   const findWrongValueHash = (nodeName: string): string | undefined =>
@@ -166,7 +182,11 @@ function findKeyDivergence(
     (otherNode) => findWrongValueHash(otherNode) !== findWrongValueHash(node),
   );
   if (differingNode === undefined) return null;
-  return { what: `${key} differs between ${node} and ${differingNode}`, at: endedAt, node };
+  return {
+    what: `${key} differs between ${node} and ${differingNode} at the end of the run`,
+    at: endedAt,
+    node,
+  };
 }
 
 /** Compares the registers of each node with those of the first node that has returned its registers. */
@@ -178,7 +198,11 @@ function listRegisterDivergences(readbacks: readonly Readback[]): readonly Viola
   for (const { node, at: readAt, registers } of otherReadbacks) {
     for (const [key, value] of Object.entries(registers ?? {})) {
       if (value === reference.registers?.[key]) continue;
-      violations.push({ what: `${key} differs between ${node} and ${reference.node}`, at: readAt, node });
+      violations.push({
+        what: `${key} differs between ${node} and ${reference.node} at the end of the run`,
+        at: readAt,
+        node,
+      });
     }
   }
   return violations;
@@ -206,12 +230,16 @@ function locateWrites(
 }
 
 function describeLostKey({ f: kind, key, node }: AdapterOperation): string {
-  if (kind === 'add') return `${node} acknowledged ${key}, but no node has it`;
-  return `${node} acknowledged an update of ${key}, but no node has the new value`;
+  if (kind === 'add')
+    return `${node} acknowledged the write of ${key}, but no node has that key at the end of the run`;
+  return `${node} acknowledged an update of ${key}, but no node has the new value at the end of the run`;
 }
 
 function describeLostRegister({ key, value, node }: AdapterOperation): string {
-  return `${node} acknowledged ${value ?? ''} for ${key}, but no node has it or a value that may be newer`;
+  return (
+    `${node} acknowledged the write of ${value ?? ''} to ${key}, but no node ` +
+    'has that value or a newer one at the end of the run'
+  );
 }
 
 function createWriteViolation(write: AdapterOperation, message: string): Violation {

@@ -277,5 +277,7 @@ describe('a run is inconclusive', () => {
 it('says how stale a read was', () => {
   const checks = checked(ALL, honest({ more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }));
   const [violation] = checks.find(({ checker }) => checker === 'no-stale-reads')?.violations ?? [];
-  expect(violation?.what ?? '').toBe('r: b showed v3, although v4 was acknowledged 30 ms before');
+  expect(violation?.what ?? '').toBe(
+    'r: b returned v3, although the newer value v4 was acknowledged 30 ms before the read began',
+  );
 });

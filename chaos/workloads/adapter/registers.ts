@@ -54,17 +54,23 @@ export function checkLinearizableRegisters(observations: Observations): Finding 
   const undecidedSearch = searches.find(({ result }) => result.status === 'undecided');
   if (violations.length === 0 && undecidedSearch !== undefined) {
     const { key, result } = undecidedSearch;
-    return createUnknownFinding(`${key}: no decision after ${result.visitedStateCount} states`);
+    return createUnknownFinding(
+      `the search for a valid order of the operations on ${key} gave up after ` +
+        `${result.visitedStateCount} states. Try a shorter scenario`,
+    );
   }
 
   const operationCount = registers.reduce((sum, register) => sum + register.operations.length, 0);
   const hasOverlap = registers.some((register) => hasOverlappingWrite(register.operations));
   const usesCas = registers.some((register) => register.writes.some((write) => write.f === 'cas'));
   return requireCoverage(
-    createFinding(violations, `${operationCount} operations on ${registers.length} keys`),
+    createFinding(violations, `checked ${operationCount} operations on ${registers.length} keys`),
     createEnoughReadsCondition(registers),
-    [hasOverlap, 'no write overlapped another operation'],
-    [!usesCas || registers.some(hasRefusedOutdatedCas), 'no cas of an old value was refused'],
+    [hasOverlap, 'no write overlapped another operation, so concurrency was not tested'],
+    [
+      !usesCas || registers.some(hasRefusedOutdatedCas),
+      'no compare-and-swap with an outdated expected value was refused',
+    ],
   );
 }
 
@@ -84,8 +90,9 @@ function createOrderViolation(
   const operationValue = formatValue(value);
   const message =
     isMismatch === true
-      ? `${key}: ${node} refused a cas as a mismatch, but the key had the expected ${lastValue}`
-      : `${key}: no order fits the ${kind} of ${operationValue} on ${node}; the longest order ends with ${lastValue}`;
+      ? `${key}: ${node} refused a compare-and-swap as a mismatch, but the key had the expected value ${lastValue}`
+      : `${key}: no sequential order of the operations explains the ${kind} of ${operationValue} on ` +
+        `${node}. The longest valid order ends with the value ${lastValue}`;
   return createViolation(message, operation);
 }
 
@@ -102,7 +109,7 @@ function listStaleFinalReads({ operations, readbacks }: Observations): readonly 
   return readbacks.flatMap(({ missing: missingKeys, node, at: readAt }) => {
     const staleKeys = missingKeys.filter((key) => acknowledgedKeys.has(key));
     return staleKeys.map((key) => ({
-      what: `in the end, ${node} does not show the acknowledged write of ${key}`,
+      what: `at the end of the run, ${node} does not return the acknowledged write of ${key}`,
       at: readAt,
       node,
     }));
@@ -133,7 +140,7 @@ export function checkNoStaleReads(observations: Observations): Finding {
   const registers = groupByRegister(observations);
   const violations = [...registers.flatMap(listStaleReads), ...listStaleFinalReads(observations)];
   return requireCoverage(
-    createFinding(violations, `${countReadsWithValue(registers)} reads with a value`),
+    createFinding(violations, `checked ${countReadsWithValue(registers)} reads that returned a value`),
     createEnoughReadsCondition(registers),
   );
 }
@@ -143,13 +150,16 @@ function listStaleReads({ key, reads, writes, sourceByValue }: RegisterHistory):
 
   const violations: Violation[] = [];
   for (const read of reads) {
-    const readDescription = `${key}: ${read.node} showed ${formatValue(read.value)}`;
+    const readDescription = `${key}: ${read.node} returned ${formatValue(read.value)}`;
 
     // The source is null for the register's initial state, and undefined for a value that no client has written.
     const source = read.value === null ? null : sourceByValue.get(read.value);
     if (source === undefined || (source !== null && !canBeSourceOfRead(source, read))) {
       violations.push(
-        createViolation(`${readDescription}, which nobody had written, or which was refused`, read),
+        createViolation(
+          `${readDescription}, but no client had written that value, or its write was refused`,
+          read,
+        ),
       );
       continue;
     }
@@ -161,7 +171,9 @@ function listStaleReads({ key, reads, writes, sourceByValue }: RegisterHistory):
 
     const missedValue = formatValue(missedWrite.value);
     const ageMs = Math.round(read.invokedAt - missedWrite.endedAt);
-    const message = `${readDescription}, although ${missedValue} was acknowledged ${ageMs} ms before`;
+    const message =
+      `${readDescription}, although the newer value ${missedValue} was ` +
+      `acknowledged ${ageMs} ms before the read began`;
     violations.push(createViolation(message, read));
   }
   return violations;
@@ -193,7 +205,7 @@ export function checkMonotonicReads(observations: Observations): Finding {
     return createUnknownFinding(firstRegression.message);
 
   return requireCoverage(
-    createFinding(violations, `${countReadsWithValue(registers)} reads with a value`),
+    createFinding(violations, `checked ${countReadsWithValue(registers)} reads that returned a value`),
     createEnoughReadsCondition(registers),
   );
 }
@@ -231,16 +243,20 @@ function listRegressions(
   };
 
   const findRegression = (read: AdapterOperation): ReadRegression | null => {
-    const readDescription = `${key}: ${read.node} showed ${formatValue(read.value)}`;
+    const readDescription = `${key}: ${read.node} returned ${formatValue(read.value)}`;
     const createCertainRegression = (newerValue: string | null): ReadRegression => {
-      const message = `${readDescription} after the newer ${formatValue(newerValue)}`;
+      const message = `${readDescription} after it had already returned the newer value ${formatValue(newerValue)}`;
       return { read, message, isCertain: true };
     };
 
     // The source is null for the register's initial state.
     const source = read.value === null ? null : findUniqueSource(read);
     if (source === undefined)
-      return { read, message: `${readDescription}, which cannot be traced to one write`, isCertain: false };
+      return {
+        read,
+        message: `${readDescription}, which cannot be traced to exactly one write`,
+        isCertain: false,
+      };
 
     // This is case 1.
     if (newestSource !== undefined && isCertainlyBefore(source, newestSource))
@@ -259,7 +275,9 @@ function listRegressions(
     if (!mayHaveBeenResent) return createCertainRegression(readOfOtherValue.value);
 
     const value = formatValue(read.value);
-    const message = `${key}: ${read.node} returned to ${value}, whose write may have been sent twice`;
+    const message =
+      `${key}: ${read.node} went back to the earlier value ${value}. This may be ` +
+      'correct, because the write of that value may have been sent twice';
     return { read, message, isCertain: false };
   };
 
@@ -324,7 +342,11 @@ function countReadsWithValue(registers: readonly RegisterHistory[]): number {
 
 function createEnoughReadsCondition(registers: readonly RegisterHistory[]): CoverageCondition {
   const readCount = countReadsWithValue(registers);
-  return [readCount >= MIN_READS_WITH_VALUE, `only ${readCount} reads with a value`];
+  return [
+    readCount >= MIN_READS_WITH_VALUE,
+    `only ${readCount} reads returned a value, but at least ` +
+      `${MIN_READS_WITH_VALUE} are needed. Make the scenario longer`,
+  ];
 }
 
 function createViolation(message: string, { invokedAt, node }: AdapterOperation): Violation {
@@ -332,5 +354,5 @@ function createViolation(message: string, { invokedAt, node }: AdapterOperation)
 }
 
 function formatValue(value: string | null): string {
-  return value ?? '∅';
+  return value ?? '(no value)';
 }

@@ -21,6 +21,8 @@ import type { CustomCall } from './history.ts';
 interface ItemRule {
   /** The description of the claim in reports. */
   readonly claim: string;
+  /** Completes the sentence "3 of 100 submitted items …", and tells the user what to look for. */
+  readonly failureSummary: string;
   /**
    * Returns what is wrong with an item, or null if the item satisfies the claim.
    *
@@ -34,13 +36,18 @@ interface ItemRule {
 export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
   'no-lost-items': {
     claim: 'nothing that was accepted is lost',
+    failureSummary: 'got lost. Check that the system stores an item durably before it reports success',
     findProblem: (isAccepted, processedCounts) =>
-      isAccepted && processedCounts.length === 0 ? 'was accepted, but is not listed' : null,
+      isAccepted && processedCounts.length === 0
+        ? "was accepted, but is missing from the result of the workload's list()"
+        : null,
   },
   'no-duplicates': {
     claim: 'nothing takes effect twice',
+    failureSummary: 'took effect more than once. Look for a retry or a redelivery that is not idempotent',
     findProblem: (_isAccepted, processedCounts) => {
-      if (processedCounts.length > 1) return `is listed ${processedCounts.length} times`;
+      if (processedCounts.length > 1)
+        return `appears ${processedCounts.length} times in the result of the workload's list()`;
 
       const processedCount = processedCounts[0] ?? 0;
       return processedCount > 1 ? `was processed ${processedCount} times` : null;
@@ -48,10 +55,12 @@ export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
   },
   'all-processed': {
     claim: 'everything that was accepted is processed in the end',
+    failureSummary:
+      'remained unprocessed. Check that workers reconnect and retry unfinished work after a fault',
     findProblem: (isAccepted, processedCounts) => {
       const isListed = processedCounts.length > 0;
       const isUnprocessed = processedCounts.every((count) => count === 0);
-      return isAccepted && isListed && isUnprocessed ? 'was never processed' : null;
+      return isAccepted && isListed && isUnprocessed ? 'was accepted, but was never processed' : null;
     },
   },
 };
@@ -60,10 +69,13 @@ export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
 export const ITEM_CLAIM_SCHEMAS = {
   'no-lost-items': z.boolean().optional(),
   'no-duplicates': z.boolean().optional(),
-  'all-processed': Budget.describe('how long items may take after the clients have stopped'),
+  'all-processed': Budget.describe(
+    'how long the system may take to process all items after the clients have stopped',
+  ),
 };
 
-const NO_COUNT_CAVEAT = 'list gives no count in `processed`, so a second effect on one item would not show';
+const NO_COUNT_CAVEAT =
+  'list() returns no count in `processed`, so an item that was processed twice would go unnoticed';
 /**
  * A pass proves less if the user's list has only ids, or only boolean flags instead of counts. These caveats are added
  * to the report. Their keys consist of the claim's name and the list's format.
@@ -71,7 +83,7 @@ const NO_COUNT_CAVEAT = 'list gives no count in `processed`, so a second effect 
 const PASS_CAVEATS: Readonly<Record<string, string>> = {
   'no-duplicates ids': NO_COUNT_CAVEAT,
   'no-duplicates flags': NO_COUNT_CAVEAT,
-  'all-processed ids': 'list gives bare ids, so each listed item counts as processed',
+  'all-processed ids': 'list() returns only ids, so each listed item counts as processed',
 };
 
 /** A pass needs at least this many accepted items, because fewer would prove little. */
@@ -99,7 +111,7 @@ export function createUserCheckChecker(name: string): Checker {
     name,
     claim: name,
     begin: () => {
-      let finding = createUnknownFinding('the check has not run');
+      let finding = createUnknownFinding('the run ended before this check could run');
 
       const add = (op: Op): void => {
         if (!CHECK_RESULT_EVENT.is(op) || op.value.name !== name) return;
@@ -108,8 +120,8 @@ export function createUserCheckChecker(name: string): Checker {
         const hasPassed = error === undefined;
         const violations = hasPassed ? [] : [{ what: error, at: op.time, node: null }];
         const detail = hasPassed
-          ? `held at try ${attemptCount}`
-          : `failed in all ${attemptCount} tries; the last error follows`;
+          ? `passed on attempt ${attemptCount}`
+          : `the check failed in all ${attemptCount} attempts`;
         finding = { ...createFinding(violations, ''), detail };
       };
       return { add, evaluate: () => finding };
@@ -150,7 +162,7 @@ class ItemLog {
   evaluateRule(claimName: string, rule: ItemRule): Finding {
     const hasListFailed = this.#listError !== undefined;
     if (this.#listedCallNames.size === 0 && !hasListFailed)
-      return createUnknownFinding('the run ended before the final list');
+      return createUnknownFinding("the run ended before the workload's list() could read the final items");
 
     const calls = this.#submitCalls.filter((call) => this.#listedCallNames.has(call.f));
     const violations = calls.flatMap((call) => this.#findViolation(call, rule) ?? []);
@@ -158,11 +170,11 @@ class ItemLog {
 
     const detailParts: string[] = [];
     if (violations.length === 0) {
-      detailParts.push(`true of all ${acceptedCount} accepted items`);
+      detailParts.push(`checked all ${acceptedCount} accepted items`);
       const caveat = PASS_CAVEATS[`${claimName} ${this.#listFormat}`];
       if (caveat !== undefined) detailParts.push(caveat);
     } else {
-      detailParts.push(`NOT true of ${violations.length} of ${calls.length} items`);
+      detailParts.push(`${violations.length} of ${calls.length} submitted items ${rule.failureSummary}`);
     }
     const finding = {
       ...createFinding(violations, '', { accepted: acceptedCount }),
@@ -173,8 +185,12 @@ class ItemLog {
     const hasTooFewItems = !hasListFailed && acceptedCount < MIN_ACCEPTED_ITEMS;
     return requireCoverage(
       finding,
-      [!hasListFailed, `list failed in the end: ${this.#listError}`],
-      [!hasTooFewItems, `only ${acceptedCount} items were accepted and listed`],
+      [!hasListFailed, `the workload's list() failed at the end of the run: ${this.#listError}`],
+      [
+        !hasTooFewItems,
+        `only ${acceptedCount} items were accepted, but at least ${MIN_ACCEPTED_ITEMS} are ` +
+          'needed. Make the scenario longer, or submit items more often',
+      ],
     );
   }
 
@@ -183,6 +199,10 @@ class ItemLog {
     if (problem === null) return null;
 
     const submittedAtSeconds = (invokedAt / 1000).toFixed(1);
-    return { what: `${input.id}, submitted at ${submittedAtSeconds} s, ${problem}`, at: invokedAt, node };
+    return {
+      what: `item ${input.id}, submitted ${submittedAtSeconds} s into the run, ${problem}`,
+      at: invokedAt,
+      node,
+    };
   }
 }

@@ -111,7 +111,10 @@ export class CustomClients implements WorkloadClients {
       this.#describeFailingCalls(0),
     );
     if (callProblem !== null)
-      throw new NotSteadyError(`a call never succeeded in ${successLimitMs / 1000} s: ${callProblem}`);
+      throw new NotSteadyError(
+        `a call of the workload never succeeded in ${successLimitMs / 1000} s, although no fault had been ` +
+          `injected yet. Check that the call works against the healthy system: ${callProblem}`,
+      );
 
     for (const { name, hasItems } of workloads) {
       if (!hasItems) continue;
@@ -120,7 +123,9 @@ export class CustomClients implements WorkloadClients {
         this.#findListProblem(name, successLimitMs),
       );
       if (listProblem !== null)
-        throw new NotSteadyError(`${name}.list does not work before any fault: ${listProblem}`);
+        throw new NotSteadyError(
+          `${name}.list does not work, although no fault has been injected yet: ${listProblem}`,
+        );
     }
   }
 
@@ -139,7 +144,12 @@ export class CustomClients implements WorkloadClients {
     const problem = await this.#waitForNoProblem(successLimitMs, async () =>
       this.#describeFailingCalls(healedAt),
     );
-    if (problem !== null) throw new LimitExceededError('each call to succeed again', successLimitMs, problem);
+    if (problem !== null)
+      throw new LimitExceededError(
+        'each call of the workload to succeed again after the fault',
+        successLimitMs,
+        problem,
+      );
   }
 
   /** Stops the clients and waits for their open calls. A call is aborted once it exceeds the limit of `calls-end`. */
@@ -167,7 +177,7 @@ export class CustomClients implements WorkloadClients {
     const { workloads, checkNames, claims } = this.#options;
     if (!hasRecovered) return;
 
-    this.#context.reportProgress('final checks');
+    this.#context.reportProgress('running the final checks');
     for (const { name, hasItems } of workloads) {
       if (hasItems) await this.#recordFinalList(name);
     }
@@ -179,7 +189,7 @@ export class CustomClients implements WorkloadClients {
   #startClients(workload: CustomWorkload): void {
     for (const functionName of workload.calls) {
       const callName = `${workload.name}.${functionName}`;
-      this.#statusByCallName.set(callName, { lastSuccessAt: -1, lastError: 'no call has ended' });
+      this.#statusByCallName.set(callName, { lastSuccessAt: -1, lastError: 'no call has finished yet' });
     }
 
     const clientCount = workload.clients ?? Math.max(DEFAULT_CLIENT_COUNT, this.#servers.length);
@@ -253,10 +263,10 @@ export class CustomClients implements WorkloadClients {
   async #findListProblem(workloadName: string, limitMs: number): Promise<string | null> {
     const itemsOrError = await this.#fetchList(workloadName, limitMs);
     if (typeof itemsOrError === 'string') return itemsOrError;
-    if (itemsOrError.length === 0) return 'it has none of the ids that were given to submit';
+    if (itemsOrError.length === 0) return 'its result contains none of the ids that were passed to submit()';
 
     const hasProcessedItem = itemsOrError.some(([, processedCount]) => processedCount > 0);
-    return hasProcessedItem ? null : 'no item is processed';
+    return hasProcessedItem ? null : 'it reports none of the submitted items as processed';
   }
 
   /** Lists the items repeatedly until none is lost or unprocessed, or the time is up. Records only the last list. */
@@ -321,7 +331,7 @@ export class CustomClients implements WorkloadClients {
     if (items === undefined) {
       if (error !== undefined) return error;
       const quotedValue = JSON.stringify(value)?.slice(0, MAX_QUOTED_LENGTH);
-      return `it must return ids or { id, processed }, not ${quotedValue}`;
+      return `list() must return an array of ids or of { id, processed }, but it returned ${quotedValue}`;
     }
     this.#listFormatByWorkload.set(workloadName, detectListFormat(items));
 
@@ -351,7 +361,7 @@ export class CustomClients implements WorkloadClients {
 
       // A check that returns nothing passes, but any other falsy value fails.
       const hasPassed = value === undefined || Boolean(value);
-      return hasPassed ? null : `it returned ${JSON.stringify(value)}`;
+      return hasPassed ? null : `the check returned ${JSON.stringify(value)}`;
     });
 
     const errorField = problem === null ? {} : { error: secrets.redact(problem) };

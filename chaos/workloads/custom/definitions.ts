@@ -27,9 +27,11 @@ const MAX_CLIENTS = 1_000;
 const DEFAULT_CALL_INTERVAL_MS = 100;
 
 const FunctionPlaceholder = z.literal('function', 'must be a function');
-const CallName = z.string().regex(/^(?!submit$)[\w-]{1,40}$/, 'must be a word other than submit');
+const CallName = z
+  .string()
+  .regex(/^(?!submit$)[\w-]{1,40}$/, 'must be 1 to 40 letters, digits, _ or -, and must not be "submit"');
 /** The name `adapter` belongs to the lab's built-in workload. */
-const WorkloadName = Name.regex(/^(?!adapter$)/, 'this name is taken');
+const WorkloadName = Name.regex(/^(?!adapter$)/, 'the name "adapter" is reserved. Choose another name');
 
 const WorkloadOutline = z
   .strictObject({
@@ -68,7 +70,10 @@ export function parseDefinitions(sources: readonly UserFunctions[], target: Targ
     outlines.flatMap((outline) => Object.keys(outline[kind]));
 
   const duplicateNames = EXTENSION_KINDS.flatMap((kind) => listDuplicates(listNames(kind)));
-  if (duplicateNames.length > 0) throw new BadFileError(`${duplicateNames.join(', ')} is defined twice`);
+  if (duplicateNames.length > 0)
+    throw new BadFileError(
+      `${duplicateNames.join(', ')} is defined twice. Give each workload, check and fault its own name`,
+    );
 
   const checks = listNames('checks');
   const faults = listNames('faults');
@@ -119,7 +124,9 @@ function requireUnusedNames(
     ...faultNames.filter((name) => usedFaultNames.includes(name)),
   ];
   if (conflictingNames.length > 0)
-    throw new BadFileError(`the lab uses the name ${conflictingNames.join(', ')}; choose another`);
+    throw new BadFileError(
+      `the name ${conflictingNames.join(', ')} is reserved by the lab. Rename your check or fault`,
+    );
 }
 
 function toCustomWorkload(name: string, outline: z.output<typeof WorkloadOutline>): CustomWorkload {

@@ -58,7 +58,7 @@ function createFault(
     return results.map((result, index) => {
       const quotedResult = JSON.stringify(result)?.slice(0, MAX_QUOTED_LENGTH);
       return {
-        claim: `isActive on ${nodes[index]} is ${expectedResult} (${quotedResult})`,
+        claim: `isActive() on ${nodes[index]} returns ${expectedResult} (it returned ${quotedResult})`,
         holds: result === expectedResult,
       };
     });
@@ -68,7 +68,7 @@ function createFault(
   let healPromise: Promise<unknown> | undefined;
   return new StepFault({
     name,
-    means: `your function inject, on ${nodes.join(', ')}`,
+    means: `your inject() function, called for ${nodes.join(', ')}`,
     inject: async () => {
       await callForAllNodes('inject');
       isInjected = true;

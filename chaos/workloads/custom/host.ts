@@ -34,7 +34,10 @@ export type FunctionInvoker = (invocation: Invocation, signal: AbortSignal) => P
 
 export const EXTENSION_KINDS = ['workloads', 'checks', 'faults'] as const;
 /** The result of a call for which the lab has stopped waiting. */
-export const ABANDONED_CALL_RESULT: InvocationResult = { outcome: 'info', error: 'it did not end' };
+export const ABANDONED_CALL_RESULT: InvocationResult = {
+  outcome: 'info',
+  error: 'the function did not finish in time',
+};
 
 const MAX_ERROR_LENGTH = 2_000;
 /** An error quotes at most this many characters of a command's output or of a response's body. */
@@ -79,7 +82,7 @@ export function createLocalInvoker(
 
 /** Interprets the value that a user's function has returned, by the rules that `Workload` in ./types.ts documents. */
 async function toInvocationResult(returnValue: unknown): Promise<InvocationResult> {
-  if (returnValue === false) return { outcome: 'fail', error: 'it returned false' };
+  if (returnValue === false) return { outcome: 'fail', error: 'the function returned false' };
 
   // `Object()` makes it safe to read properties of any value, including null and undefined.
   const { exitCode = 0, output } = Object(returnValue) as {

@@ -73,7 +73,9 @@ describe('the claims about items', () => {
     const { shop, orders, outage } = shopWith('');
     const list = (): Item[] => shop.orders.map((one) => (one as { id: string }).id);
     const { checks } = await played({ workloads: { orders: { ...orders, list } }, faults: { outage } });
-    expect(checks.map(({ detail }) => detail).join()).toMatch(/second effect.*counts as processed/);
+    expect(checks.map(({ detail }) => detail).join()).toMatch(
+      /processed twice would go unnoticed.*counts as processed/,
+    );
   });
 
   it('wait for an item that is processed late', async () => {
@@ -93,7 +95,7 @@ describe('the claims about items', () => {
 
   it.each([
     ['other ids', () => ['other'], 'none of the ids'],
-    ['another shape', () => [{ ref: 'a' }], 'must return ids or { id, processed }'],
+    ['another shape', () => [{ ref: 'a' }], 'must return an array of ids or of { id, processed }'],
   ])('are not judged if list returns %s', async (_what, list, reason) => {
     const { orders, outage } = shopWith('');
     const { verdict, reasons } = await played({
@@ -207,7 +209,7 @@ describe('a workload', () => {
       w: { calls: { a: 'function' } },
     });
     writeFileSync(`${file}.cjs`, 'module.exports = { workloads: { w: {} }, check: { a() {} } };');
-    await expect(importUserModule(`${file}.cjs`)).rejects.toThrow('not check');
+    await expect(importUserModule(`${file}.cjs`)).rejects.toThrow('Remove these exports: check');
   });
 
   it.each([
@@ -215,8 +217,8 @@ describe('a workload', () => {
     [{ workloads: { w: {} } }, 'needs calls'],
     [{ workloads: { w: { clients: 0, calls: { a: () => 1 } } } }, 'workloads.w.clients'],
     [{ checks: { 'My check': () => 1 } }, 'a-z'],
-    [{ checks: { 'stays-up': () => 1 } }, 'the lab uses the name stays-up'],
-    [{ faults: { kill: shopWith('').outage } }, 'the lab uses the name kill'],
+    [{ checks: { 'stays-up': () => 1 } }, 'the name stays-up is reserved'],
+    [{ faults: { kill: shopWith('').outage } }, 'the name kill is reserved'],
     [{ faults: { mine: { inject: () => 1 } } }, 'faults.mine.isActive: must be a function'],
   ])('is refused before anything starts: %j', (extensions, message) => {
     expect(() => addUserExtensions(COMMON_TARGET_SCHEMA, [hosted(extensions as Extensions)])).toThrow(
@@ -238,14 +240,14 @@ describe('a check', () => {
     const { verdict, checks: results } = await played({ ...all, checks });
     expect([verdict, results.find(({ checker }) => checker === 'stock')?.detail]).toEqual([
       'pass',
-      'held at try 2',
+      'passed on attempt 2',
     ]);
   });
 
   it.each([
     ['throws', () => Promise.reject(new TypeError('3 are missing')), '3 are missing'],
-    ['returns false', () => false, 'it returned false'],
-    ['returns null', () => null, 'it returned null'],
+    ['returns false', () => false, 'the function returned false'],
+    ['returns null', () => null, 'the check returned null'],
     ['returns a failed command', () => ({ exitCode: 1, output: 'no' }), 'exit code 1: no'],
   ])('that %s is a failure', async (_what, stock, reason) => {
     const { verdict, reasons } = await played({ ...shopWith('').all, checks: { stock } }, { stock: '100ms' });

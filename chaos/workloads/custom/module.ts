@@ -48,7 +48,8 @@ export async function importUserModule(file: string): Promise<UserModule> {
   const unknownExports = Object.keys(extensions).filter((name) => !allowedExports.includes(name));
   if (unknownExports.length > 0)
     throw new BadFileError(
-      `${file}: may export only ${EXTENSION_KINDS.join(', ')}, adapter, not ${unknownExports.join(', ')}`,
+      `${file}: may export only ${EXTENSION_KINDS.join(', ')} and adapter. ` +
+        `Remove these exports: ${unknownExports.join(', ')}`,
     );
 
   if (adapter !== undefined && !isAdapter(adapter))
@@ -56,7 +57,9 @@ export async function importUserModule(file: string): Promise<UserModule> {
 
   const hasExtensions = Object.values(outline).some((definitions) => Object.keys(definitions).length > 0);
   if (!hasExtensions && adapter === undefined)
-    throw new BadFileError(`${file}: exports none of workloads, checks, faults and adapter`);
+    throw new BadFileError(
+      `${file}: the module must export at least one of workloads, checks, faults and adapter`,
+    );
 
   const userFunctions: UserFunctions = {
     source: file,
@@ -81,7 +84,7 @@ export function createNodeHandle({ nodes }: Cluster, name: string): NodeHandle {
     if (node !== undefined) return node;
 
     const nodeNames = nodes.map((candidate) => candidate.name);
-    throw new RangeError(`there is no node ${name}, only ${nodeNames.join(', ')}`);
+    throw new RangeError(`there is no node ${name}; the nodes are ${nodeNames.join(', ')}`);
   };
 
   return {
@@ -90,7 +93,8 @@ export function createNodeHandle({ nodes }: Cluster, name: string): NodeHandle {
     endpoint: async (role) => getNode().getStableEndpoint?.(role) ?? getNode().endpoint(role),
     exec: async (command) => {
       const node = getNode();
-      if (node.exec === undefined) throw new RangeError(`${name} is no container`);
+      if (node.exec === undefined)
+        throw new RangeError(`cannot run a command in ${name}, because that node is not a container`);
       return node.exec(command);
     },
     logs: async () => getNode().readLogs(),

@@ -46,8 +46,8 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
   const faultsImage = await inspectImage(engine, FAULTS_IMAGE);
   if (faultsImage === null)
     throw new BackendUnavailableError(
-      `the image ${FAULTS_IMAGE} is missing`,
-      'run scripts/bootstrap/base-image.sh',
+      `the Docker image ${FAULTS_IMAGE}, which the lab needs to inject faults, is missing`,
+      'build it with scripts/bootstrap/base-image.sh',
     );
 
   const { project, containerIds } = await waitForReplicas(engine, options.project);
@@ -88,8 +88,8 @@ async function waitForReplicas(
 
   const projectDescription = project === null ? 'any compose project' : `the compose project ${project}`;
   throw new BackendUnavailableError(
-    `fewer than ${MIN_NODE_COUNT} nodes of ${projectDescription}`,
-    'docker compose … up --scale node=5',
+    `found fewer than ${MIN_NODE_COUNT} running nodes in ${projectDescription}`,
+    'start the nodes first, for example with `docker compose up --scale node=5`',
   );
 }
 
@@ -113,8 +113,8 @@ async function findRunningProject(engine: ContainerRuntimeClient): Promise<strin
   const projectNames = [...projects].toSorted();
   if (projectNames.length > 1)
     throw new BackendUnavailableError(
-      `several compose projects run here: ${projectNames.join(', ')}`,
-      'set COMPOSE_PROJECT_NAME',
+      `several compose projects are running nodes on this machine (${projectNames.join(', ')})`,
+      'set COMPOSE_PROJECT_NAME to the project that you want to use',
     );
   return projectNames[0] ?? null;
 }

@@ -142,10 +142,17 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   override explainMissingCapability(capability: Capability): string | null {
     if (capability === 'clock' && this.#options.preparation?.needsClocks !== true)
-      return 'the cluster was opened without separate clocks for the nodes';
+      return (
+        'the nodes were started without separately adjustable clocks; put the clock fault in ' +
+        'a scenario, so that the lab prepares the clocks before it starts the nodes'
+      );
 
     const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
-    if (needsOwnNodes && this.isAdopted) return 'it needs a lattice that the lab has started';
+    if (needsOwnNodes && this.isAdopted)
+      return (
+        'this fault needs nodes that the lab has started itself, not ' +
+        'an existing compose project; use --cluster containers'
+      );
 
     return super.explainMissingCapability(capability);
   }
@@ -200,7 +207,10 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
   async startDetachedNode(name: string): Promise<LatticeContainer> {
-    assert(this.#replicaTemplate !== null, 'an adopted project gets no further nodes');
+    assert(
+      this.#replicaTemplate !== null,
+      'the lab cannot add nodes to a compose project that it did not start',
+    );
     const { id } = await cloneContainer(this.engine, this.#replicaTemplate, {
       name: `${this.project}-${name}`,
     });
@@ -360,7 +370,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const { signal, reportProgress } = this.#options;
     while (this.nodes.length < nodeCount) {
       signal?.throwIfAborted();
-      reportProgress?.(`${this.nodes.length} nodes answer`);
+      reportProgress?.(`${this.nodes.length} of ${nodeCount} nodes are responding`);
 
       const batchSize = Math.min(GROWTH_BATCH_SIZE, nodeCount - this.nodes.length);
       await waitForAll(Array.from({ length: batchSize }, () => this.grow()));
@@ -416,10 +426,13 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   async #createNextNode(guest: Partial<GuestOptions> = {}): Promise<LatticeContainer> {
     const { program, env = {} } = guest;
     const isNormalProgram = program === undefined;
-    assert(this.#replicaTemplate !== null, 'compose scales the nodes of an adopted project');
+    assert(
+      this.#replicaTemplate !== null,
+      'the lab cannot add nodes to a compose project that it did not start; use `docker compose up --scale`',
+    );
     assert(
       isNormalProgram || this.#options.preparation?.needsGuests,
-      'the cluster was not prepared for guests',
+      'a node with a different program can be added only if the cluster was opened with `needsGuests`',
     );
 
     const number = this.nodes.length + 1;

@@ -43,7 +43,9 @@ export async function openCpuReader({ engine, runId }: ContainerNodeContext): Pr
 
   const initProcessFiles = await shell.run(['cat', '/proc/1/stat', '/proc/1/schedstat']);
   if (parseCpuTimes(initProcessFiles.output) === null)
-    throw new Error('the engine does not show how long processes wait');
+    throw new Error(
+      'the kernel of the Docker host does not report how long processes wait for a CPU (/proc/PID/schedstat)',
+    );
 
   return async (nodes) => {
     const runningNodes = nodes.filter(({ pid }) => pid !== null);

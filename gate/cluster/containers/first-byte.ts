@@ -46,7 +46,9 @@ async function measureDelay(
   const { output } = await source.exec(['bash', '-c', createMeasurementScript(target.address, port)]);
   const fastestMs = Number(output);
   return {
-    claim: `${source.name} → ${target.name}:${port}: first byte after ${fastestMs} ms (${minExpectedMs} at least)`,
+    claim:
+      `${source.name} → ${target.name}:${port}: first byte after ` +
+      `${fastestMs} ms (expected at least ${minExpectedMs} ms)`,
     holds: Number.isFinite(fastestMs) && fastestMs >= minExpectedMs - TOLERANCE_MS,
   };
 }

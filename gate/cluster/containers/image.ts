@@ -95,10 +95,10 @@ export async function requireDifferentImage(
 ): Promise<void> {
   const image = await inspectImage(engine, name);
   if (image === null)
-    throw new BackendUnavailableError(`the engine has no image ${name}`, 'pull or build it first');
+    throw new BackendUnavailableError(`Docker has no image named ${name}`, 'pull or build it first');
   if (image.id === imageUnderTestId)
     throw new BackendUnavailableError(
-      `${name} is the image under test`,
-      'name another one, or run rolling-restart',
+      `${name} is the same image as the one under test, so there is nothing to upgrade`,
+      'pass an older image with --var from=IMAGE, or run the scenario rolling-restart instead',
     );
 }

@@ -48,7 +48,7 @@ export interface LatticeContainerDependencies extends ContainerNodeContext {
 const UNREACHABLE_URL = 'http://127.0.0.1:1';
 
 /** Ends the wait for a starting node when the lab has abandoned the node, for example because the run was aborted. */
-const ABANDONED_REASON = 'it was given up';
+const ABANDONED_REASON = 'the lab stopped waiting for the node';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORT_ROLES;
@@ -158,7 +158,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const findReasonToStop = async (): Promise<string | null> => {
       if (this.isAbandoned) return ABANDONED_REASON;
       const hasExited = this.#startPhase === 'failed' || !this.isUp;
-      return hasExited ? 'it ended' : null;
+      return hasExited ? "its container exited during startup. Check the node's log for the cause" : null;
     };
 
     // The outcome is an object if the node serves, a string if there was a reason to stop, and null on a timeout.
@@ -175,7 +175,10 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     if (outcome === null || typeof outcome === 'string') {
       // Unless the container is killed, its restart policy would keep starting it.
       if (!isAdopted) await this.kill();
-      const reason = outcome ?? `it does not serve within ${timing.budgetMs} ms`;
+      const reason =
+        outcome ??
+        `the node did not respond to HTTP requests within ${timing.budgetMs} ` +
+          "ms. Check the node's log, and whether the machine is overloaded";
       throw new NodeStartError(this.name, reason, await this.readLogs());
     }
 
@@ -237,7 +240,10 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    */
   async runCommand(args: readonly string[]): Promise<string> {
     const { exitCode, output } = this.isUp ? await this.#runInContainer(args) : await this.#runInClone(args);
-    if (exitCode !== 0) throw new FaultError(`aethel ${args.join(' ')} failed at ${this.name}: ${output}`);
+    if (exitCode !== 0)
+      throw new FaultError(
+        `the command \`aethel ${args.join(' ')}\` failed on ${this.name} with exit code ${exitCode}: ${output}`,
+      );
     return output;
   }
 
@@ -247,7 +253,11 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   }
 
   override runInStateDirectory(script: string): Promise<string> {
-    if (this.#cluster.isAdopted) throw new FaultError("the state of an adopted node is the user's");
+    if (this.#cluster.isAdopted)
+      throw new FaultError(
+        `the lab does not touch the data of ${this.name}, because the node belongs to a compose ` +
+          'project that the lab did not start. Use --cluster containers for this fault',
+      );
     return super.runInStateDirectory(script);
   }
 
@@ -306,6 +316,9 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const directory = slot === null ? STATE_ROOT : `${STATE_ROOT}/slot-${slot}`;
     this.#stateDirectory ??= directory;
     if (this.#stateDirectory !== directory)
-      throw new FaultError(`${this.name} came back on ${directory} instead of ${this.#stateDirectory}`);
+      throw new FaultError(
+        `${this.name} restarted with the data directory ${directory} instead of its previous directory ` +
+          `${this.#stateDirectory}, so the lab can no longer track its data. Run the scenario again`,
+      );
   }
 }

@@ -158,15 +158,15 @@ export class ProcessCluster implements LatticeCluster {
   explainMissingCapability(capability: Capability): string | null {
     const usesBash = capability === 'runInStateDirectory' || capability === 'changeState';
     if (usesBash && process.platform === 'win32')
-      return 'on Windows, the lab cannot change the files of a process; run the nodes in containers';
+      return 'on Windows, the lab cannot change the files of a node that runs as a process; use --cluster containers';
     if (capability === 'startCpuHogs' && process.platform !== 'linux')
-      return 'only Linux shows the processor time that proves it; run the nodes in containers';
+      return 'the lab verifies this fault by measuring CPU time, which works only on Linux; use --cluster containers';
     return null;
   }
 
   async readCpuTimes(): Promise<ClusterCpuTimes> {
     const isSupported = readLocalCpuTimes(process.pid) !== null;
-    if (!isSupported) throw new Error('only Linux shows how long processes wait');
+    if (!isSupported) throw new Error('only Linux reports how long processes wait for a CPU');
 
     const timesByName = new Map<string, CpuTimes>();
     for (const { name, pid } of this.#nodes) {
@@ -238,7 +238,7 @@ export class ProcessCluster implements LatticeCluster {
     const survivingNodes = this.#allNodes.filter((node) => node.pid !== null);
     const leftovers = survivingNodes.map((node) => `process ${node.pid} (${node.name})`);
     const hasReaperExited = await this.#reaper.dismiss();
-    if (!hasReaperExited) leftovers.push('the reaper');
+    if (!hasReaperExited) leftovers.push("the lab's clean-up helper process (the reaper)");
 
     // If any process is left, the directory stays, because `chaos clean` finds the processes through its run file.
     if (leftovers.length === 0) {
@@ -401,6 +401,7 @@ async function reserveNodePorts(): Promise<NodePorts> {
 
 function getPortAtIndex(ports: readonly number[], index: number): number {
   const port = ports[index];
-  if (port === undefined) throw new RangeError(`no port number ${index}`);
+  if (port === undefined)
+    throw new RangeError(`too few ports were reserved: there is no port at index ${index}`);
   return port;
 }

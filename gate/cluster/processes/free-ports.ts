@@ -30,7 +30,11 @@ export async function reserveFreePorts(count: number): Promise<readonly number[]
   const startOffset = Math.floor(Math.random() * (LAST_PORT - FIRST_PORT));
 
   for (let attempt = 0; reservedPorts.length < count; attempt += 1) {
-    if (attempt >= PORT_COUNT) throw new Error(`no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT}`);
+    if (attempt >= PORT_COUNT)
+      throw new Error(
+        `could not find ${count} free TCP ports between ${FIRST_PORT} and ${LAST_PORT} ` +
+          'for the nodes. Stop programs that use these ports, or start fewer nodes',
+      );
 
     const port = FIRST_PORT + ((startOffset + attempt) % PORT_COUNT);
     if (await tryReserve(port)) reservedPorts.push(port);

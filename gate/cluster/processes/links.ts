@@ -102,7 +102,7 @@ export class LinkManager {
     return checkProbeMatrix(async () => {
       const links = this.#listLinks().filter((link) => this.areBothEndsRunning(link));
       return Promise.all(links.map(checkLink));
-    }, 'every ordered pair, every lung');
+    }, 'every pair of nodes, in both directions, over P2P and HTTP');
   }
 
   /** Connects through these links only to create traffic, so that a fault on an idle link has something to drop. */

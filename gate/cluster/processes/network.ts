@@ -31,7 +31,10 @@ export function createProxyNetwork(links: LinkManager): Network {
     findUnsupportedReason: (spec) => {
       // `grudges` lists, for each node, the nodes whose packets it must not receive.
       const isSupported = spec['how'] === 'drop' || isMutual(spec.grudges ?? {});
-      return isSupported ? null : 'a proxy resets a connection for both ends, not for one';
+      return isSupported
+        ? null
+        : 'with --cluster processes, a connection can be reset only in both ' +
+            'directions; make the partition symmetric, or use --cluster containers';
     },
   };
 }
@@ -53,7 +56,7 @@ class PartitionFault implements Fault {
   #countsAtInjection: ReadonlyMap<Link, ProxyCounts> = new Map();
 
   constructor(spec: CutSpec, links: LinkManager) {
-    const effect = spec.how === 'drop' ? 'go silent' : 'are reset';
+    const effect = spec.how === 'drop' ? 'drop all traffic' : 'are reset';
     this.name = spec.kind;
     this.mechanism = `userspace proxies: links (${getAffectedLungs(spec)}) ${effect}`;
     this.#method = spec.how;
@@ -122,7 +125,10 @@ class PartitionFault implements Fault {
         claim: `${linkCount} links are affected, and no others`,
         holds: linkCount > 0 && this.#links.isRuleActive(this.#rule),
       },
-      { claim: this.#hasBlockedNodeTraffic ? claim : `${claim} (only the lab's probes)`, holds },
+      {
+        claim: this.#hasBlockedNodeTraffic ? claim : `${claim} (only the lab's probes)`,
+        holds,
+      },
     ];
     if (this.#isNodeTrafficMissing)
       checks.push({ claim: "the fault hit the target's own traffic 0 times", holds: false });

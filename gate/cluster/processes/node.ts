@@ -112,7 +112,7 @@ export class ProcessNode implements LatticeNode {
 
   endpoint(role = 'http'): Endpoint {
     const port = this.#options.findPort(role);
-    if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
+    if (port === undefined) throw new RangeError(`${this.name} has no port named "${role}"`);
     return { host: '127.0.0.1', port };
   }
 
@@ -146,13 +146,20 @@ export class ProcessNode implements LatticeNode {
       apiToken: this.#options.bank?.apiToken ?? null,
       findAbortReason: async () => {
         const hasExited = this.#child !== child;
-        return hasExited ? `it ended with ${child.exitCode ?? child.signalCode}` : null;
+        return hasExited
+          ? 'its process exited during startup (exit code or signal: ' +
+              `${child.exitCode ?? child.signalCode}). Check the node's log for the ` +
+              'cause'
+          : null;
       },
       everyMs: START_POLL_INTERVAL_MS,
       budgetMs: START_LIMIT_MS,
     });
     if (outcome === null || typeof outcome === 'string') {
-      const reason = outcome ?? `it does not serve within ${START_LIMIT_MS} ms`;
+      const reason =
+        outcome ??
+        `the node did not respond to HTTP requests within ${START_LIMIT_MS} ms. ` +
+          "Check the node's log, and whether the machine is overloaded";
       await this.kill();
       throw new NodeStartError(this.name, reason, await this.readLogs());
     }

@@ -22,7 +22,7 @@ it('refuses the faults that need SIGSTOP, bash or /proc on Windows', async () =>
   expect(findUnsupportedReason({ kind: 'freeze', nodes })).toMatch(/cannot freeze processes/);
   expect(findUnsupportedReason({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toMatch(/on Windows/);
   expect(findUnsupportedReason({ kind: 'failpoint', nodes })).toMatch(/on Windows/);
-  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only on Linux/);
   expect(findUnsupportedReason({ kind: 'kill', nodes })).toBeNull();
 });
 
@@ -34,6 +34,6 @@ it('lets a node shut down on Windows', async () => {
 
 it('refuses the fault that needs /proc on macOS', async () => {
   const { findUnsupportedReason } = await startClusterOn('darwin');
-  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only on Linux/);
   expect(findUnsupportedReason({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toBeNull();
 });

@@ -1,6 +1,10 @@
 /**
- * A client of a simulated node. It asks the protocol's core directly and answers as the node's HTTP API would, after
- * the same delay. The public client cannot run here, because it uses the machine's clock.
+ * Implements the client with which chaos tests send requests to a simulated node. The client calls the node's protocol
+ * core directly, and returns what the node's HTTP API would return, after the same delay. Our public client library
+ * cannot run in the simulator, because it uses the machine's real clock.
+ *
+ * A root is the Merkle root of a node's records. Concurrent writes to one key leave several records, of which one is
+ * the winner and the others are its siblings.
  */
 import {
   LatticeError,
@@ -13,7 +17,12 @@ import {
 } from '../../../client/index.ts';
 import { stringify } from '../../../client/json.ts';
 import type { LinkStatusResponse, StatusResponse } from '../../../node/http/schemas.ts';
-import type { WriteEntry, WriteOutcome } from '../../../node/protocol/inputs-effects.ts';
+import type {
+  AckDemand,
+  Precondition,
+  WriteEntry,
+  WriteOutcome,
+} from '../../../node/protocol/inputs-effects.ts';
 import type { LinkHealth } from '../../../node/protocol/contact/detector.ts';
 import type { ReadView, StateView } from '../../../node/protocol/read-view.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../node/protocol/state/key-range.ts';
@@ -25,27 +34,46 @@ import type { Host } from '../../../sim/host.ts';
 import { NodeUnreachableError, type FoundEntry, type NodeClient, type KeyValueClient } from '../client.ts';
 import type { VirtualTime } from './time.ts';
 
-/** Round trip on loopback, in ms. A guess; it is constant so that runs are deterministic. */
+/** The round-trip time on the loopback interface. It is an estimate, and is constant so that runs are deterministic. */
 const ROUND_TRIP_MS = 1;
-/** A node shows only what is on its disk. By this time, the sync under way and the next one have ended. */
-const DURABLE_MS = 3;
-const TIMEOUT_MS = 5_000;
-/** How soon a client notices that its node was killed. */
-const RESET_MS = 100;
+/**
+ * The delay of the response to a read. A node shows only data that is on its disk, and after this delay both the
+ * current flush and the next flush have ended.
+ */
+const DURABILITY_DELAY_MS = 3;
+const REQUEST_TIMEOUT_MS = 5_000;
+/** The interval at which a waiting client checks whether its node was killed. */
+const CONNECTION_CHECK_INTERVAL_MS = 100;
 
-const ANY_VALUE = { ifNoneMatch: '*' } as const;
-/** The statuses of refusals that the model reads; all others are 503. */
-const STATUSES: Readonly<Record<string, number>> = { precondition: 412, 'not-found': 404, acks: 504 };
+/** The status code of an error for which there was no HTTP response. */
+const NO_RESPONSE_STATUS = 0;
+const SERVICE_UNAVAILABLE_STATUS = 503;
+/** The HTTP status for each reason for a refused write that the checkers distinguish. All other reasons get 503. */
+const STATUS_BY_REFUSAL_REASON: Readonly<Record<string, number>> = {
+  precondition: 412,
+  'not-found': 404,
+  acks: 504,
+};
 
-type Listed = Entry & FoundEntry;
+/** The precondition of a write that may only create a key, as with the HTTP header `If-None-Match: *`. */
+const KEY_MUST_BE_ABSENT = { ifNoneMatch: '*' } as const;
+
+/** An entry with all fields that either the public client library or the gate's own client returns. */
+type FullEntry = Entry & FoundEntry;
 
 export class SimulatedClient implements NodeClient {
+  /** This is null because a simulated node has no HTTP API. */
   readonly http = null;
   readonly #name: string;
   readonly #host: Host;
   readonly #time: VirtualTime;
   readonly #checks: Checks;
 
+  /**
+   * @param name The name of the node.
+   * @param host The simulated machine on which the node runs.
+   * @param checks The simulator's own checks, which are notified of every acknowledged write.
+   */
   constructor(name: string, host: Host, time: VirtualTime, checks: Checks) {
     this.#name = name;
     this.#host = host;
@@ -54,11 +82,12 @@ export class SimulatedClient implements NodeClient {
   }
 
   async fetchStatus(): Promise<StatusResponse> {
-    const core = await this.#ask<ReadView>((done) => done(this.#host.core));
+    const core = await this.#sendRequest<ReadView>((respond) => respond(this.#host.core));
     const { mode, forced, since, lastSwitch } = core.mode();
     const now = this.#time.now();
     const peers = core.peers();
-    const reached = peers.filter(({ p2p }) => p2p.state === 'alive').length;
+    const livePeerCount = peers.filter(({ p2p }) => p2p.state === 'alive').length;
+
     return {
       success: true,
       name: this.#name,
@@ -77,79 +106,89 @@ export class SimulatedClient implements NodeClient {
       topic: 'simulated',
       listen_multiaddrs: [],
       bootstrap_peers: [],
-      peer_count: reached,
-      has_peers: reached > 0,
+      peer_count: livePeerCount,
+      has_peers: livePeerCount > 0,
       merkle_root: core.state.root(),
       state_size: core.state.size(),
       local_health: this.#host.health,
       peers: peers.map(({ id, root, p2p, http }) => ({
         peer_id: id,
         url: null,
-        p2p: linkOf(p2p, now),
-        http: linkOf(http, now),
+        p2p: toLinkStatus(p2p, now),
+        http: toLinkStatus(http, now),
         merkle_root: root,
       })),
     };
   }
 
+  /** Creates an object with the key-value methods of the public client library. */
   createKeyValueClient(): KeyValueClient {
-    const list = (range: Range): Promise<Listed[]> => this.#read((state) => entriesIn(state, range));
-    const write = async (entry: WriteEntry, options?: PutOptions) => {
-      const { entries, ...written } = await this.#write([entry], options);
-      return { key: entry.key, version: entries[0]?.version ?? '', ...written };
+    const readEntries = (range: Range): Promise<FullEntry[]> =>
+      this.#read((state) => listEntries(state, range));
+    const writeEntry = async (entry: WriteEntry, options?: PutOptions) => {
+      const result = await this.#write([entry], options);
+      const version = result.entries[0]?.version ?? '';
+      return { key: entry.key, version, acks: result.acks, merkle_root: result.merkle_root };
     };
+
     return {
       get: (key) => this.get(key),
-      count: async () => (await list({})).length,
+      count: async () => {
+        const entries = await readEntries({});
+        return entries.length;
+      },
       async *keys() {
-        for (const { key } of await list({})) yield key;
+        const entries = await readEntries({});
+        for (const { key } of entries) yield key;
       },
       async *list(range = {}) {
-        yield* await list(range);
+        const entries = await readEntries(range);
+        yield* entries;
       },
       put: (key, value, options?: PutOptions) => {
-        const ttlMs = options?.ttlMs;
-        return write({ key, value: stringify(value, key), ...(ttlMs !== undefined && { ttlMs }) }, options);
+        const expiry = options?.ttlMs === undefined ? {} : { ttlMs: options.ttlMs };
+        return writeEntry({ key, value: stringify(value, key), ...expiry }, options);
       },
-      delete: (key, options?: PutOptions) => write({ key, value: null }, options),
-      batch: (entries, options?: PutOptions) =>
-        this.#write(
-          entries.map((one) => ({
-            key: one.key,
-            value: 'value' in one ? stringify(one.value, one.key) : null,
-            ...('ttl_ms' in one && { ttlMs: one.ttl_ms }),
-          })),
-          options,
-        ),
+      // The protocol core treats the value null as a delete.
+      delete: (key, options?: PutOptions) => writeEntry({ key, value: null }, options),
+      batch: (batchEntries, options?: PutOptions) => {
+        const writeEntries = batchEntries.map((entry) => {
+          const value = 'value' in entry ? stringify(entry.value, entry.key) : null;
+          const expiry = 'ttl_ms' in entry ? { ttlMs: entry.ttl_ms } : {};
+          return { key: entry.key, value, ...expiry };
+        });
+        return this.#write(writeEntries, options);
+      },
       deletePrefix: async (prefix) => {
-        const entries = (await list({ prefix })).map(({ key }): WriteEntry => ({
-          key,
-          value: null,
-          skipsAbsent: true,
-        }));
-        return (await this.#write(entries)).entries.length;
+        const entries = await readEntries({ prefix });
+        const deletes = entries.map(({ key }): WriteEntry => ({ key, value: null, skipsAbsent: true }));
+        const result = await this.#write(deletes);
+        return result.entries.length;
       },
     };
   }
 
   get(key: string): Promise<FoundEntry | null> {
-    return this.#read((state) => entryOf(state, key));
+    return this.#read((state) => findEntry(state, key));
   }
 
-  listKeys(prefix: string, after: string): Promise<readonly string[]> {
-    return this.#read((state) => [...state.keysIn(inBoth(keysWithPrefix(prefix), keysBehind(after)))]);
+  listKeys(prefix: string, afterKey: string): Promise<readonly string[]> {
+    return this.#read((state) => {
+      const keyRange = inBoth(keysWithPrefix(prefix), keysBehind(afterKey));
+      return [...state.keysIn(keyRange)];
+    });
   }
 
   fetchProof(key: string): ReturnType<NodeClient['fetchProof']> {
     const host = this.#host;
     return this.#read((state) => {
-      const signed = signRoot(state.root(), host.wallMs(), {
+      const signedRoot = signRoot(state.root(), host.wallMs(), {
         id: host.id,
         sign: (bytes) => host.signAs(bytes),
       });
-      const [winner, ...siblings] = contenders(state.live(key)).map(shownOf);
+      const [winner, ...siblings] = contenders(state.live(key)).map(toApiRecord);
       const entry = winner === undefined ? null : { ...winner, conflict: siblings.length > 0, siblings };
-      return { entry, proof: proofDocument(state, key, signed) };
+      return { entry, proof: proofDocument(state, key, signedRoot) };
     });
   }
 
@@ -159,94 +198,156 @@ export class SimulatedClient implements NodeClient {
 
   fetchBackup(): ReturnType<NodeClient['fetchBackup']> {
     return this.#read((state) => {
+      // A backup has the clients' keys, and also the keys that the nodes reserve for their own use.
       const keys = [...state.keysIn(), ...state.keysIn(ALL_KEYS, { areReserved: true })];
       return { root: state.root(), size: state.size(), records: keys.flatMap((key) => state.live(key)) };
     });
   }
 
   forceMode(mode: 'P2P' | 'HTTP' | null): Promise<void> {
-    return this.#ask((done) => done(this.#host.force(mode)));
+    return this.#sendRequest((respond) => {
+      this.#host.force(mode);
+      respond();
+    });
   }
 
+  /** Does nothing, because a simulated client has no connections to close. */
   close(): void {}
 
-  #read<T>(read: (state: StateView) => T): Promise<T> {
-    return this.#ask((done) => {
-      const found = read(this.#host.core.state);
-      this.#host.later(DURABLE_MS, () => done(found));
+  /** Reads from the node's state, and returns the result once the data that was read is on the node's disk. */
+  #read<T>(readFromState: (state: StateView) => T): Promise<T> {
+    return this.#sendRequest((respond) => {
+      const result = readFromState(this.#host.core.state);
+      this.#host.later(DURABILITY_DELAY_MS, () => respond(result));
     });
   }
 
+  /**
+   * Writes the entries as one batch.
+   *
+   * @throws UnknownOutcomeError if the node does not respond, or LatticeError if the node is down or refuses the write.
+   */
   async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<BatchWriteResult> {
-    const { w, timeoutMs = TIMEOUT_MS, ifMatch, ifNoneMatch } = options;
-    const acks = w === 'majority' || w === 'all' || typeof w === 'number' ? { need: w, timeoutMs } : null;
-    const condition = ifMatch !== undefined ? { ifMatch: [ifMatch] } : ifNoneMatch === '*' ? ANY_VALUE : null;
-    if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, 0);
-    // Until then, the node does not know how many members there are.
-    if (acks !== null && this.#host.core.initialSync !== 'done') throw new LatticeError('catching up', 503);
-    const outcome = await this.#ask<WriteOutcome>((done) => {
-      const { restores } = this.#checks;
-      const answered = (answer: WriteOutcome): void => {
-        if (answer.ok && answer.written.length > 0)
-          this.#checks.acknowledge(this.#host, answer, restores, acks);
-        done(answer);
+    const requiredAcks = toRequiredAcks(options);
+    const precondition = toPrecondition(options);
+
+    if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, NO_RESPONSE_STATUS);
+    // Until its initial sync has ended, the node does not know how many members there are to wait for.
+    if (requiredAcks !== null && this.#host.core.initialSync !== 'done')
+      throw new LatticeError('catching up', SERVICE_UNAVAILABLE_STATUS);
+
+    const pendingOutcome = this.#sendRequest<WriteOutcome>((respond) => {
+      const restoreCountAtStart = this.#checks.restores;
+      const handleOutcome = (outcome: WriteOutcome): void => {
+        if (outcome.ok && outcome.written.length > 0)
+          this.#checks.acknowledge(this.#host, outcome, restoreCountAtStart, requiredAcks);
+        respond(outcome);
       };
-      this.#host.write(entries, answered, acks, condition);
-    }).catch((error: unknown) => {
-      throw error instanceof NodeUnreachableError ? new UnknownOutcomeError(error.message, 0) : error;
+      this.#host.write(entries, handleOutcome, requiredAcks, precondition);
     });
+    const outcome = await pendingOutcome.catch((error: unknown) => {
+      // A node that has not responded may have stored the write all the same.
+      if (error instanceof NodeUnreachableError)
+        throw new UnknownOutcomeError(error.message, NO_RESPONSE_STATUS);
+      throw error;
+    });
+
     if (outcome.ok)
       return { entries: outcome.written, acks: outcome.acks, merkle_root: this.#host.core.state.root() };
-    throw new LatticeError(outcome.reason, STATUSES[outcome.reason] ?? 503, {
-      accepted: outcome.reason === 'acks',
-    });
+
+    const status = STATUS_BY_REFUSAL_REASON[outcome.reason] ?? SERVICE_UNAVAILABLE_STATUS;
+    // The reason `acks` means that this node has stored the write, but too few other nodes have acknowledged it.
+    throw new LatticeError(outcome.reason, status, { accepted: outcome.reason === 'acks' });
   }
 
-  /** A frozen node acts when it thaws, even if the client has given up by then. @throws NodeUnreachableError */
-  async #ask<T>(act: (done: (answer: T) => void) => void): Promise<T> {
-    const [host, time] = [this.#host, this.#time];
-    await time.wait(ROUND_TRIP_MS);
-    const { life } = host;
-    const answer = time.happening<[T]>((done) => host.receive(() => act((value) => done([value]))));
-    answer.catch(() => undefined);
-    for (let ms = 0; ms < TIMEOUT_MS && host.isUp && host.life === life; ms += RESET_MS) {
-      const answered = await Promise.race([answer, time.wait(RESET_MS)]);
-      if (answered !== undefined) return answered[0];
+  /**
+   * Simulates one request and its response. A frozen node handles the request when it resumes, even if the client has
+   * given up by then.
+   *
+   * @param handleOnNode Runs on the node when the request arrives, and passes the result to `respond`.
+   * @throws NodeUnreachableError if the node is down, restarts, or does not respond in time.
+   */
+  async #sendRequest<T>(handleOnNode: (respond: (value: T) => void) => void): Promise<T> {
+    const host = this.#host;
+    await this.#time.wait(ROUND_TRIP_MS);
+
+    const incarnation = host.life;
+    const isConnected = (): boolean => host.isUp && host.life === incarnation;
+
+    // The value is wrapped in an object, so that a response without a value differs from the end of a timer.
+    const pendingResponse = this.#time.happening<{ readonly value: T }>((resolve) => {
+      const respond = (value: T): void => resolve({ value });
+      host.receive(() => handleOnNode(respond));
+    });
+    // This prevents an unhandled rejection if the simulation fails after the client has given up.
+    pendingResponse.catch(() => undefined);
+
+    let waitedMs = 0;
+    while (waitedMs < REQUEST_TIMEOUT_MS && isConnected()) {
+      const response = await Promise.race([pendingResponse, this.#time.wait(CONNECTION_CHECK_INTERVAL_MS)]);
+      if (response !== undefined) return response.value;
+      waitedMs += CONNECTION_CHECK_INTERVAL_MS;
     }
     throw new NodeUnreachableError(`${this.#name} does not answer`);
   }
 }
 
-function linkOf({ state, heardAt, rttMs }: LinkHealth, now: number): LinkStatusResponse {
-  return { state, last_heard_ms: heardAt === null ? null : Math.max(0, now - heardAt), rtt_ms: rttMs };
+/**
+ * Converts the option `w`, which is the number of members that must store a write, to the protocol core's format.
+ *
+ * @returns Null if the write does not wait for other members.
+ */
+function toRequiredAcks({ w, timeoutMs = REQUEST_TIMEOUT_MS }: PutOptions): AckDemand | null {
+  const waitsForMembers = w === 'majority' || w === 'all' || typeof w === 'number';
+  return waitsForMembers ? { need: w, timeoutMs } : null;
 }
 
-function entriesIn(state: StateView, { prefix = '', start, end, reverse = false }: Range): Listed[] {
-  const [from = null, to = null] = [start, end].map((key) => (key === undefined ? null : Buffer.from(key)));
-  const keys = state.keysIn(inBoth(keysWithPrefix(prefix), { from, to }), { isReverse: reverse });
-  return [...keys].flatMap((key) => entryOf(state, key) ?? []);
+/** Converts the options of a conditional write to the protocol core's format. Returns null if there is no condition. */
+function toPrecondition({ ifMatch, ifNoneMatch }: PutOptions): Precondition | null {
+  if (ifMatch !== undefined) return { ifMatch: [ifMatch] };
+  if (ifNoneMatch === '*') return KEY_MUST_BE_ABSENT;
+  return null;
 }
 
-function entryOf(state: StateView, key: string): Listed | null {
+function toLinkStatus(link: LinkHealth, now: number): LinkStatusResponse {
+  const lastSeenAt = link.heardAt;
+  const silenceMs = lastSeenAt === null ? null : Math.max(0, now - lastSeenAt);
+  return { state: link.state, last_heard_ms: silenceMs, rtt_ms: link.rttMs };
+}
+
+function listEntries(state: StateView, range: Range): FullEntry[] {
+  const { prefix = '', start, end, reverse: isReverse = false } = range;
+  const from = start === undefined ? null : Buffer.from(start);
+  const to = end === undefined ? null : Buffer.from(end);
+  const keyRange = inBoth(keysWithPrefix(prefix), { from, to });
+
+  const keys = [...state.keysIn(keyRange, { isReverse })];
+  return keys.map((key) => findEntry(state, key)).filter((entry) => entry !== null);
+}
+
+function findEntry(state: StateView, key: string): FullEntry | null {
   const [winner, ...siblings] = contenders(state.live(key));
   const version = state.versionOf(key);
   if (winner === undefined || version === null) return null;
+
   return {
     key,
-    ...shownOf(winner),
+    ...toApiRecord(winner),
     version,
     conflict: siblings.length > 0,
-    siblings: siblings.map(shownOf),
+    siblings: siblings.map(toApiRecord),
   };
 }
 
-function shownOf({ value, id, dot, stamp, expiresAt }: SignedRecord) {
+/** Converts a stored record to the form in which the HTTP API shows it. */
+function toApiRecord(record: SignedRecord) {
+  const expiry = record.expiresAt === undefined ? {} : { expires_at: record.expiresAt };
   return {
-    value: JSON.parse(value ?? 'null') as Json,
-    deleted: value === null,
-    version: id,
-    author: dot.author,
-    timestamp: stamp.wallMs,
-    ...(expiresAt !== undefined && { expires_at: expiresAt }),
+    value: JSON.parse(record.value ?? 'null') as Json,
+    deleted: record.value === null,
+    version: record.id,
+    author: record.dot.author,
+    timestamp: record.stamp.wallMs,
+    ...expiry,
   };
 }

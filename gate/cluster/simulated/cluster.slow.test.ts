@@ -66,7 +66,7 @@ describe('a bug inside a node', () => {
     const { verdict, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(reasons.join()).toMatch(
-      /node\d ended with exit code 1: InvariantError: invariant broken: the top of the trie/,
+      /node\d exited unexpectedly with code 1\. Its log ends with: InvariantError: invariant broken: the top of the trie/,
     );
   });
 });

@@ -1,6 +1,10 @@
 /**
- * A cluster of simulated nodes: the protocol's real code on simulated machines, disks and networks, in virtual time.
- * Scenarios and checkers are the same as for real nodes.
+ * Implements a cluster of simulated nodes for the chaos lab. The nodes run the protocol's real code on simulated
+ * machines ("hosts"), disks and networks, in virtual time. Scenarios and checkers are the same as for real nodes.
+ *
+ * This is the main file of the folder, which connects the simulator in sim/ to the lab. Read ./time.ts next for virtual
+ * time, ./client.ts for requests to a node, ./network.ts for network faults, and ./oracle.ts for the simulator's own
+ * checks.
  */
 import { crc32 } from 'node:zlib';
 import type {
@@ -31,10 +35,11 @@ import { nameOf, Oracle } from './oracle.ts';
 import { VirtualTime } from './time.ts';
 
 export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'onDeath' | 'limitsSeed'> {
+  /** The seed for all random choices of the simulation. The same seed gives the same run. */
   readonly seed: number;
 }
 
-/** A disk sync, in ms: as measured. */
+/** The duration of a flush to disk. The value was measured on a real disk. */
 const FLUSH_MS = 1;
 
 export function startSimulatedCluster(options: SimulatedOptions): SimulatedCluster {
@@ -48,81 +53,103 @@ export class SimulatedCluster implements LatticeCluster {
   readonly time: VirtualTime;
   readonly nodes: readonly SimulatedNode[];
   readonly simulation: World;
+  /** The active network faults, which decide for each packet whether it passes, is delayed or is dropped. */
   readonly rules: Faults;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network = networkOf(this);
   readonly #oracle: Oracle;
-  readonly #passing: Promise<Error | null>;
-  #dropped = 0;
+  /** Resolves when the simulation has stopped, with the error that stopped it or with null after a normal end. */
+  readonly #simulationEnded: Promise<Error | null>;
+  #droppedPacketCount = 0;
 
-  constructor({ nodes, runId, seed, limitsSeed, onDeath = () => {} }: SimulatedOptions) {
+  constructor(options: SimulatedOptions) {
+    const { nodes: nodeCount, runId, seed, limitsSeed, onDeath = () => {} } = options;
     this.runId = runId;
+
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
-    this.rules = new Faults(nodes);
+    this.rules = new Faults(nodeCount);
+    // The simulation calls this function for every packet. A lung is one of a node's two transports, P2P or HTTP.
     this.simulation.rule = (from, to, lung) => {
-      const fate = this.rules.rule(from, to, lung);
-      if (fate === 'drop') this.#dropped += 1;
-      return fate;
+      const decision = this.rules.rule(from, to, lung);
+      if (decision === 'drop') this.#droppedPacketCount += 1;
+      return decision;
     };
     this.time = new VirtualTime(this.simulation);
-    const core =
+
+    const coreOptions =
       limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed));
-    this.#oracle = new Oracle(this.simulation, core, () => hosts, onDeath);
+    // The oracle and the hosts refer to each other, so the oracle gets a function that returns the hosts later.
+    this.#oracle = new Oracle(this.simulation, coreOptions, () => hosts, onDeath);
     const hosts: readonly Host[] = makeHosts(this.simulation, {
       seed,
-      hosts: Array.from({ length: nodes }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
-      topology: topologyOf(seed, nodes, null),
+      hosts: Array.from({ length: nodeCount }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
+      topology: topologyOf(seed, nodeCount, null),
       wire: true,
-      core,
+      core: coreOptions,
       sabotage: {},
       watch: this.#oracle,
       keepsEvents: false,
     });
     this.nodes = hosts.map((host) => new SimulatedNode(host, this.time, this.#oracle));
+
     for (const host of hosts) host.start();
-    this.#passing = this.time.pass();
+    this.#simulationEnded = this.time.pass();
   }
 
   readonly createClient = (node: LatticeNode): NodeClient => {
-    const found = this.nodes.find(({ name }) => name === node.name);
-    if (found === undefined) throw new RangeError(`${node.name} is not in this cluster`);
-    return new SimulatedClient(found.name, found.host, this.time, this.#oracle);
+    const simulatedNode = this.nodes.find(({ name }) => name === node.name);
+    if (simulatedNode === undefined) throw new RangeError(`${node.name} is not in this cluster`);
+    return new SimulatedClient(simulatedNode.name, simulatedNode.host, this.time, this.#oracle);
   };
 
+  /** The simulated machine of each node, by the node's name. */
   get hosts(): ReadonlyMap<string, Host> {
     return new Map(this.nodes.map(({ name, host }) => [name, host]));
   }
 
+  /** The number of packets that network faults have dropped so far. */
   get dropped(): number {
-    return this.#dropped;
+    return this.#droppedPacketCount;
   }
 
+  /** Stops the simulation and checks its final state. A failure of the simulator itself is listed in `leftovers`. */
   async close(): Promise<CloseReport> {
     this.time.end();
-    const failure = await this.#passing;
-    if (failure === null) this.#oracle.finish();
-    return { leftovers: failure === null ? [] : [`the simulator failed: ${failure.message}`], removed: 0 };
+    const failure = await this.#simulationEnded;
+    if (failure !== null) return { leftovers: [`the simulator failed: ${failure.message}`], removed: 0 };
+
+    this.#oracle.finish();
+    return { leftovers: [], removed: 0 };
   }
 }
 
+/** Presents one simulated machine as a node that the lab can start, kill and freeze. */
 class SimulatedNode implements LatticeNode {
   readonly name: string;
+  /** The URL is empty because a simulated node has no HTTP API. */
   readonly url = '';
+  /** A scenario may use either way of freezing a process. Both have the same effect in the simulator. */
   readonly freezeMethods = ['cgroup', 'sigstop'] as const;
-  /** A simulated disk keeps only what was flushed when its machine goes down. */
+  /**
+   * A simulated disk always loses its unflushed data when its machine goes down. So `losePower` has nothing to do, and
+   * only reports whether the machine is down.
+   */
   readonly disk: NodeDisk = { losePower: async () => !this.host.isUp };
   readonly clock: NodeClock;
   readonly host: Host;
   readonly #time: VirtualTime;
   readonly #oracle: Oracle;
+  /** The most recent backup of the node's disk, or undefined if there is none yet. */
   #backup: DiskImage | undefined;
-  #thaw: (() => void) | null = null;
+  /** The function that resumes the frozen node, or null if the node is not frozen. */
+  #resume: (() => void) | null = null;
 
   constructor(host: Host, time: VirtualTime, oracle: Oracle) {
     this.name = nameOf(host.number);
     this.#oracle = oracle;
     this.host = host;
     this.#time = time;
+
     this.clock = {
       uncertaintyMs: 0,
       lagMs: 0,
@@ -145,19 +172,36 @@ class SimulatedNode implements LatticeNode {
   }
 
   async readStatus(): Promise<ProcessStatus> {
-    return { state: this.state, incarnation: this.host.isUp ? String(this.host.life) : null };
+    const incarnation = this.host.isUp ? String(this.host.life) : null;
+    return { state: this.state, incarnation };
   }
 
+  /** Backs up, wipes or restores the node's disk, and returns the checksums that prove the change. */
   async changeState(change: StateChange): Promise<StateChecksums> {
-    const before = this.host.backup();
-    const sum = checksumOf(before);
-    if (change === 'backup') this.#backup = before;
-    else {
-      const image = change === 'wipe' ? { records: new Map(), meta: null } : (this.#backup ?? before);
-      this.#oracle.restoring(this.host, image);
-      this.host.restore(image);
+    const imageBefore = this.host.backup();
+    const checksumBefore = computeChecksum(imageBefore);
+
+    if (change === 'backup') {
+      this.#backup = imageBefore;
+    } else if (change === 'wipe') {
+      this.#replaceDisk({ records: new Map(), meta: null });
+    } else {
+      // Without a backup, a restore leaves the disk as it is.
+      this.#replaceDisk(this.#backup ?? imageBefore);
     }
-    return { before: sum, after: checksumOf(this.host.backup()), backup: checksumOf(this.#backup) };
+
+    const imageAfter = this.host.backup();
+    return {
+      before: checksumBefore,
+      after: computeChecksum(imageAfter),
+      backup: computeChecksum(this.#backup),
+    };
+  }
+
+  #replaceDisk(image: DiskImage): void {
+    // The oracle must be notified first, so that it does not count the discarded records as lost.
+    this.#oracle.restoring(this.host, image);
+    this.host.restore(image);
   }
 
   async start(): Promise<StartReport> {
@@ -165,37 +209,44 @@ class SimulatedNode implements LatticeNode {
     return { launchedAt: this.#time.getEpochMs() };
   }
 
+  /** Kills the node, and returns the time of the kill in milliseconds since the epoch. */
   async kill(): Promise<number> {
     if (this.host.isUp) this.host.kill();
     return this.#time.getEpochMs();
   }
 
+  /** Kills the node, and reports that as a clean stop. */
   async stop(): Promise<StopReport> {
     await this.kill();
     return { tookMs: 0, exitCode: 0, isGraceful: true };
   }
 
   async freeze(): Promise<number> {
-    this.#thaw ??= this.host.freeze();
+    this.#resume ??= this.host.freeze();
     return this.#time.getEpochMs();
   }
 
   async thaw(): Promise<number> {
-    this.#thaw?.();
-    this.#thaw = null;
+    this.#resume?.();
+    this.#resume = null;
     return this.#time.getEpochMs();
   }
 
+  /** Returns 0, because a simulated node uses no virtual time for its work. */
   async readCpuTimeMs(): Promise<number> {
     return 0;
   }
 
+  /** Returns an empty text, because a simulated node writes no log. */
   async readLogs(): Promise<string> {
     return '';
   }
 }
 
-function checksumOf(image: DiskImage | undefined): string {
-  const ids = Array.from(image?.records.values() ?? [], ({ id }) => id).toSorted();
-  return ids.length === 0 ? '' : String(crc32(ids.join()));
+/** Computes a checksum of the records on a disk. It is the empty string if there is no disk image or no record. */
+function computeChecksum(image: DiskImage | undefined): string {
+  if (image === undefined || image.records.size === 0) return '';
+
+  const recordIds = Array.from(image.records.values(), ({ id }) => id).toSorted();
+  return String(crc32(recordIds.join()));
 }

@@ -1,53 +1,86 @@
 /**
- * The simulator's own checks (sim/checks.ts) in a run of the lab. They see disks and messages, which the lab's checkers
- * do not. A violation is reported like a broken assertion, as the death of a node, so `stays-up` fails the run.
+ * Runs the simulator's own checks (sim/checks.ts) as a test oracle during a run of the chaos lab. These checks see the
+ * disks and messages of the simulated machines ("hosts"), which the lab's checkers cannot see.
+ *
+ * A violation is reported as the death of a node, just like a failed assertion in a real node. The lab's checker
+ * `stays-up` then fails the run.
  */
 import type { Death } from 'aethel-chaos/plugin';
 import type { CoreOptions } from '../../../node/protocol/defaults.ts';
 import { Checks } from '../../../sim/checks.ts';
 import type { PromiseId, Violation } from '../../../sim/checks.ts';
 import { haveEqualRoots } from '../../../sim/cluster.ts';
-import type { Host } from '../../../sim/host.ts';
+import type { Host, HostWatch } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 
-/** Virtual time for the last flushes, and for tombstones that are being collected. A guess. */
-const SETTLE_MS = 5_000;
-const LOOK_MS = 10;
+/**
+ * How much virtual time the nodes get after a run, to finish their last flushes and the garbage collection of deleted
+ * keys. The value is an estimate.
+ */
+const SETTLE_TIMEOUT_MS = 5_000;
+const SETTLE_POLL_INTERVAL_MS = 10;
 
-export class Oracle extends Checks {
+export class Oracle extends Checks implements HostWatch {
   readonly #world: World;
-  readonly #hosts: () => readonly Host[];
-  readonly #died: (death: Death) => void;
+  readonly #getHosts: () => readonly Host[];
+  readonly #onDeath: (death: Death) => void;
 
-  constructor(world: World, core: CoreOptions, hosts: () => readonly Host[], died: (death: Death) => void) {
-    super(world, hosts, { core, isFullMesh: true });
-    [this.#world, this.#hosts, this.#died] = [world, hosts, died];
+  constructor(
+    world: World,
+    coreOptions: CoreOptions,
+    getHosts: () => readonly Host[],
+    onDeath: (death: Death) => void,
+  ) {
+    super(world, getHosts, { core: coreOptions, isFullMesh: true });
+    this.#world = world;
+    this.#getHosts = getHosts;
+    this.#onDeath = onDeath;
   }
 
-  /** Reports only the first violation, and lets the run go on. @param text the first host that it names is blamed */
-  override fail(kind: Violation['kind'], promise: PromiseId | null, text: string): void {
+  /**
+   * Reports the first violation and ignores all later violations. Unlike the base class, it lets the run continue.
+   *
+   * @param promiseId The id of the violated guarantee, such as `P1`, or null if the code under test or the simulator
+   *   threw an error.
+   * @param text Describes the violation. The first host that the text mentions is reported as the dead node.
+   */
+  override fail(kind: Violation['kind'], promiseId: PromiseId | null, text: string): void {
     if (this.violations.length > 0) return;
-    this.violations.push({ kind, promise, at: this.#world.now, text });
-    const named = text.replaceAll(/\bhost (\d+)/g, (_, host: string) => nameOf(Number(host)));
-    const node = /\bnode\d+/.exec(named)?.[0] ?? nameOf(0);
-    this.#died({ node, exitCode: 1, said: `the oracle saw ${promise} broken: ${named}` });
+    this.violations.push({ kind, promise: promiseId, at: this.#world.now, text });
+
+    // The simulator calls the first machine "host 0", and the lab calls it "node1".
+    const textWithNodeNames = text.replaceAll(/\bhost (\d+)/g, (_match, hostNumber: string) =>
+      nameOf(Number(hostNumber)),
+    );
+    const firstMentionedNode = /\bnode\d+/.exec(textWithNodeNames)?.[0];
+    const message = `the oracle saw ${promiseId} broken: ${textWithNodeNames}`;
+    this.#onDeath({ node: firstMentionedNode ?? nameOf(0), exitCode: 1, said: message });
   }
 
-  /** The host ends, as a real node does. */
+  /** Handles an error that a node's code has thrown. The host is killed, because a real node would exit too. */
   crashed(host: Host, error: unknown): void {
-    this.#died({ node: nameOf(host.number), exitCode: 1, said: String(error) });
+    this.#onDeath({ node: nameOf(host.number), exitCode: 1, said: String(error) });
     host.kill();
   }
 
-  /** Compares the final state with all that was written. If the nodes do not converge, the lab's checkers say so. */
+  /**
+   * Compares the nodes' final state with all writes of the run. It does nothing if the nodes do not converge, because
+   * the lab's checkers report that.
+   */
   finish(): void {
-    const hosts = this.#hosts();
-    const isSettled = (): boolean =>
-      hosts.every(({ isUp, disk }) => isUp && disk.isIdle) && haveEqualRoots(hosts);
-    if (this.#world.pollUntil(isSettled, this.#world.now + SETTLE_MS, LOOK_MS)) this.settled(hosts);
+    const hosts = this.#getHosts();
+    const isSettled = (): boolean => {
+      const areAllUpAndFlushed = hosts.every(({ isUp, disk }) => isUp && disk.isIdle);
+      return areAllUpAndFlushed && haveEqualRoots(hosts);
+    };
+
+    const deadline = this.#world.now + SETTLE_TIMEOUT_MS;
+    const hasSettled = this.#world.pollUntil(isSettled, deadline, SETTLE_POLL_INTERVAL_MS);
+    if (hasSettled) this.settled(hosts);
   }
 }
 
-export function nameOf(host: number): string {
-  return `node${host + 1}`;
+/** Returns the lab's name for the node on a host. Hosts are numbered from 0, and nodes from 1. */
+export function nameOf(hostNumber: number): string {
+  return `node${hostNumber + 1}`;
 }

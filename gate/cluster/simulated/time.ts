@@ -1,22 +1,27 @@
 /**
- * Virtual time for asynchronous code. An event of the simulation resolves each wait, and the simulation advances only
- * when no other code can run. The same seed therefore gives the same run.
+ * Lets asynchronous code, such as the chaos lab's clients, wait in the virtual time of a simulation. Each wait is
+ * resolved by an event of the simulation, and the simulation advances only when no other code can run. The same seed
+ * therefore always gives the same run.
  */
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { Time } from 'aethel-chaos/plugin';
 import { EPOCH_MS } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 
-/** If no wait resolves, the simulation runs this long, in virtual ms, before it yields to other code. */
-const STRETCH_MS = 1_000;
+/** If no wait resolves, the simulation yields to other code after this much virtual time. */
+const MAX_TIME_SLICE_MS = 1_000;
 
 export class VirtualTime implements Time {
   readonly #world: World;
-  #isEnded = false;
-  #isWoken = false;
-  #pause: Promise<unknown> | null = null;
+  #isStopped = false;
+  /** Whether a wait has resolved since the simulation last yielded, so that the waiting code must run next. */
+  #hasResolvedWait = false;
+  /** Time does not advance until this promise resolves. It is null if time has never been paused. */
+  #pauseEnded: Promise<unknown> | null = null;
+  /** The error that an event of the simulation has thrown, or null if there was none. */
   #failure: Error | null = null;
-  readonly #waiting = new Set<(reason: Error) => void>();
+  /** The `reject` function of every pending wait. */
+  readonly #pendingRejecters = new Set<(reason: Error) => void>();
 
   constructor(world: World) {
     this.#world = world;
@@ -31,67 +36,81 @@ export class VirtualTime implements Time {
   }
 
   wait(ms: number): Promise<void> {
-    return this.happening((done) => void this.#world.after(ms, done));
+    return this.happening((resolve) => {
+      this.#world.after(ms, resolve);
+    });
   }
 
-  /** Resolves with the value that a simulated event passes to `done`. Rejects if the simulation has failed. */
-  happening<T>(begin: (done: (value: T) => void) => void): Promise<T> {
+  /**
+   * Waits for an event of the simulation. The promise rejects if the simulation fails or has already failed.
+   *
+   * @param scheduleEvent Is called immediately. It must arrange for the event to call `resolve` with the result.
+   */
+  happening<T>(scheduleEvent: (resolve: (value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== null) {
         reject(this.#failure);
         return;
       }
-      this.#waiting.add(reject);
-      begin((value) => {
-        this.#isWoken = true;
-        this.#waiting.delete(reject);
+
+      this.#pendingRejecters.add(reject);
+      scheduleEvent((value) => {
+        this.#hasResolvedWait = true;
+        this.#pendingRejecters.delete(reject);
         resolve(value);
       });
     });
   }
 
-  /** As `happening`; null on a timeout. */
-  async within<T>(ms: number, begin: (done: (value: T) => void) => void): Promise<T | null> {
-    return this.happening<T | null>((done) => {
-      begin(done);
-      this.#world.after(ms, () => done(null));
+  /** Works like `waitForEvent`, but resolves with null if the event does not happen in time. */
+  async within<T>(
+    timeoutMs: number,
+    scheduleEvent: (resolve: (value: T) => void) => void,
+  ): Promise<T | null> {
+    return this.happening<T | null>((resolve) => {
+      scheduleEvent(resolve);
+      this.#world.after(timeoutMs, () => resolve(null));
     });
   }
 
-  /** No virtual time passes until this has ended. */
+  /** Pauses virtual time until the given promise has settled, and returns that promise. */
   pausedFor<T>(work: Promise<T>): Promise<T> {
-    this.#pause = work.catch(() => undefined);
+    this.#pauseEnded = work.catch(() => undefined);
     return work;
   }
 
   /**
-   * Advances time until `end` is called. If an event throws, all pending waits reject.
-   * @returns what was thrown; null: nothing
+   * Advances time until `stop` is called. If an event of the simulation throws, all pending waits reject.
+   *
+   * @returns The error that an event has thrown, or null after a normal end.
    */
   async pass(): Promise<Error | null> {
-    while (!this.#isEnded) {
-      // Run all pending promise callbacks before the next event.
-      await turn();
-      await this.#pause;
-      this.#isWoken = false;
+    const shouldYield = (): boolean => this.#hasResolvedWait || this.#isStopped;
+
+    while (!this.#isStopped) {
+      // All pending promise callbacks must run before the next event of the simulation.
+      await yieldToEventLoop();
+      await this.#pauseEnded;
+
+      this.#hasResolvedWait = false;
       try {
-        this.#world.runUntil(() => this.#isWoken || this.#isEnded, this.#world.now + STRETCH_MS);
+        this.#world.runUntil(shouldYield, this.#world.now + MAX_TIME_SLICE_MS);
       } catch (error) {
-        return this.#fail(
-          error instanceof Error ? error : new Error('the simulator failed', { cause: error }),
-        );
+        const failure = error instanceof Error ? error : new Error('the simulator failed', { cause: error });
+        this.#rejectAllWaits(failure);
+        return failure;
       }
     }
     return null;
   }
 
-  #fail(failure: Error): Error {
-    this.#failure = failure;
-    for (const reject of this.#waiting) reject(failure);
-    return failure;
+  end(): void {
+    this.#isStopped = true;
   }
 
-  end(): void {
-    this.#isEnded = true;
+  /** Makes all pending and future waits reject with this error. */
+  #rejectAllWaits(failure: Error): void {
+    this.#failure = failure;
+    for (const reject of this.#pendingRejecters) reject(failure);
   }
 }

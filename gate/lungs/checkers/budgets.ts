@@ -1,7 +1,11 @@
 /**
- * Every measured time stays within its limit. In the simulator, the limit is the budget of DESIGN section 8. On real
- * nodes it is three times that, on the unstarved clock; a miss below the limit is only counted. With
- * strict timing, real nodes must also meet their budgets, over enough samples.
+ * Defines the checker `budgets`, which checks that every duration that a run has measured, such as the time for a
+ * failover, stays within its limit. The time budgets come from section 8 of docs/DESIGN.md.
+ *
+ * - In the simulator, the limit is the budget itself.
+ * - On real nodes, the limit is three times the budget, not counting the time in which the machine lacked CPU time. A
+ *   duration between the budget and the limit is counted as a miss, but does not fail the run.
+ * - With the option `--strict-timing`, real nodes must also meet the budgets themselves, over enough samples.
  */
 import { createFinding, LAB_EVENTS, getSeriesName, requireCoverage } from 'aethel-chaos/plugin';
 import type {
@@ -20,89 +24,128 @@ import { UnstarvedClock } from '../../unstarved-clock.ts';
 export const budgets: Checker = {
   name: 'budgets',
   claim: 'no time is far beyond its budget',
-  begin: (nodes, share) => new Budgets(nodes, share(Reachability)),
+  begin: (nodeNames, getSharedState) => new BudgetsCheckerState(nodeNames, getSharedState(Reachability)),
 };
 
 /**
- * Strict timing needs this many samples of each time, and allows one miss among them. A node that is exactly at its p99
- * then fails 1.7 % of runs, and one that misses a quarter of its samples fails 98 %.
+ * Strict timing needs this many samples of each kind of measurement, and allows one miss among that many samples. A
+ * node whose 99th percentile equals the budget then fails 1.7 % of runs. A node that misses the budget in a quarter of
+ * its samples fails 98 % of runs.
  */
 export const STRICT_SAMPLES = 20;
 
-type Measured = InferOp<typeof LAB_EVENTS.measured>['value'] & {
+/** A measurement that has a budget. It began at `from` and lasted `ms`, which is null if it never ended. */
+type BudgetedMeasurement = InferOp<typeof LAB_EVENTS.measured>['value'] & {
   readonly budgetMs: number;
-  readonly at: number;
+  readonly recordedAt: number;
 };
 
-class Budgets implements CheckerState {
-  readonly #measured: Measured[] = [];
-  readonly #unmeasured: InferOp<typeof LAB_EVENTS.unmeasured>['value'][] = [];
+class BudgetsCheckerState implements CheckerState {
+  readonly #measurements: BudgetedMeasurement[] = [];
+  /** The durations that have a budget, but that the run could not measure. */
+  readonly #skippedMeasurements: InferOp<typeof LAB_EVENTS.unmeasured>['value'][] = [];
   readonly #clock = new UnstarvedClock();
-  readonly #nodes: readonly string[];
+  readonly #nodeNames: readonly string[];
   readonly #reachability: Reachability;
 
-  constructor(nodes: readonly string[], reachability: Reachability) {
-    this.#nodes = nodes;
+  constructor(nodeNames: readonly string[], reachability: Reachability) {
+    this.#nodeNames = nodeNames;
     this.#reachability = reachability;
   }
 
   add(op: Op): void {
     this.#clock.add(op);
-    if (LAB_EVENTS.unmeasured.is(op)) this.#unmeasured.push(op.value);
+    if (LAB_EVENTS.unmeasured.is(op)) this.#skippedMeasurements.push(op.value);
     if (LAB_EVENTS.measured.is(op) && op.value.budgetMs !== null)
-      this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs, at: op.time });
+      this.#measurements.push({ ...op.value, budgetMs: op.value.budgetMs, recordedAt: op.time });
   }
 
   evaluate(): Finding {
-    const all = this.#measured;
-    const strict = all.filter(({ isStrict }) => isStrict === true && !this.#reachability.isSimulated);
-    const kinds = [...Map.groupBy(strict, ({ what }) => getSeriesName(what)).values()];
-    const tooOften = kinds.flatMap((samples) => {
-      const missed = samples.filter(isMissed);
-      return missed.length > Math.max(1, samples.length / STRICT_SAMPLES) ? missed : [];
-    });
-    const late = all.filter((one) => this.#isLate(one) || tooOften.includes(one));
-    const met = all.length - all.filter(isMissed).length;
-    const finding = requireCoverage(
-      createFinding(late.map(violation), `${met} of ${all.length} budgets met`),
-      [all.length > 0, 'nothing with a budget was measured'],
-      ...this.#unmeasured.map(({ what, why }): CoverageCondition => [
-        false,
-        `not measured: ${what} (${why})`,
-      ]),
-      ...kinds.map(({ length: count, 0: first }): CoverageCondition => [
-        count >= STRICT_SAMPLES,
-        `${first?.what ?? ''}: ${count} samples, and strict timing needs ${STRICT_SAMPLES}`,
-      ]),
+    const measurements = this.#measurements;
+    const strictSeries = this.#listStrictSeries();
+    const strictFailures = strictSeries.flatMap(findStrictFailures);
+    const failures = measurements.filter(
+      (measurement) => this.#exceedsLimit(measurement) || strictFailures.includes(measurement),
     );
-    return this.#clock.annotateFinding(finding);
+
+    const metBudgetCount = measurements.filter((measurement) => !isOverBudget(measurement)).length;
+    const finding = createFinding(
+      failures.map(toViolation),
+      `${metBudgetCount} of ${measurements.length} budgets met`,
+    );
+
+    // Each skipped measurement is an unmet condition, which makes a pass inconclusive.
+    const skippedConditions = this.#skippedMeasurements.map(
+      ({ what: name, why: reason }): CoverageCondition => [false, `not measured: ${name} (${reason})`],
+    );
+    const findingWithCoverage = requireCoverage(
+      finding,
+      [measurements.length > 0, 'nothing with a budget was measured'],
+      ...skippedConditions,
+      ...strictSeries.map(createSampleCountCondition),
+    );
+    return this.#clock.annotateFinding(findingWithCoverage);
   }
 
-  #isLate({ what, from, ms, budgetMs, at }: Measured): boolean {
-    const reachability = this.#reachability;
-    if (reachability.isSimulated) return (ms ?? Infinity) > budgetMs;
-    if (ms === null)
-      return this.#clock.exceedsLimit(from, at, budgetMs) || !this.#clock.isTooStarved(from, at);
-    const dampings =
-      what === RECOVERY_MEASUREMENT
-        ? this.#nodes.map((node) => reachability.computeExtraFailbackDelayMs(node, from))
-        : [];
-    return this.#clock.exceedsLimit(
-      from,
-      from + ms,
-      reachability.computeLimitMs(budgetMs) + Math.max(0, ...dampings),
+  /** Groups the measurements that need strict timing into series, each of which has one kind of measurement. */
+  #listStrictSeries(): readonly (readonly BudgetedMeasurement[])[] {
+    // In the simulator, every single miss fails anyway.
+    if (this.#reachability.isSimulated) return [];
+
+    const strictMeasurements = this.#measurements.filter(({ isStrict }) => isStrict === true);
+    const seriesByName = Map.groupBy(strictMeasurements, (measurement) => getSeriesName(measurement.what));
+    return [...seriesByName.values()];
+  }
+
+  #exceedsLimit(measurement: BudgetedMeasurement): boolean {
+    if (this.#reachability.isSimulated) return isOverBudget(measurement);
+
+    const { from, ms: durationMs, budgetMs, recordedAt } = measurement;
+    if (durationMs === null) {
+      // The awaited event never happened. That is a failure, unless the machine was too short of CPU time to decide.
+      // In that case `exceedsLimit` makes the finding inconclusive.
+      return (
+        this.#clock.exceedsLimit(from, recordedAt, budgetMs) || !this.#clock.isTooStarved(from, recordedAt)
+      );
+    }
+
+    const limitMs = this.#reachability.computeLimitMs(budgetMs) + this.#computeExtraTimeMs(measurement);
+    return this.#clock.exceedsLimit(from, from + durationMs, limitMs);
+  }
+
+  /** A node that has repeatedly lost P2P waits longer before it returns to P2P, so a recovery gets that extra time. */
+  #computeExtraTimeMs(measurement: BudgetedMeasurement): number {
+    if (measurement.what !== RECOVERY_MEASUREMENT) return 0;
+
+    const extraDelaysMs = this.#nodeNames.map((node) =>
+      this.#reachability.computeExtraFailbackDelayMs(node, measurement.from),
     );
+    return Math.max(0, ...extraDelaysMs);
   }
 }
 
-function isMissed({ ms, budgetMs }: Measured): boolean {
-  return (ms ?? Infinity) > budgetMs;
+function isOverBudget({ ms: durationMs, budgetMs }: BudgetedMeasurement): boolean {
+  return durationMs === null || durationMs > budgetMs;
 }
 
-function violation({ what, ms, budgetMs, from }: Measured): Violation {
-  const late =
-    ms === null
-      ? `${what}: never, budget ${budgetMs} ms`
-      : `${what}: ${Math.round(ms)} ms, budget ${budgetMs} ms`;
-  return { what: late, at: from, node: null };
+/** Returns all misses of a series if it has more misses than strict timing allows, and otherwise an empty list. */
+function findStrictFailures(series: readonly BudgetedMeasurement[]): readonly BudgetedMeasurement[] {
+  const misses = series.filter(isOverBudget);
+  const allowedMissCount = Math.max(1, series.length / STRICT_SAMPLES);
+  return misses.length > allowedMissCount ? misses : [];
+}
+
+function createSampleCountCondition(series: readonly BudgetedMeasurement[]): CoverageCondition {
+  const name = series[0]?.what ?? '';
+  const hasEnoughSamples = series.length >= STRICT_SAMPLES;
+  return [hasEnoughSamples, `${name}: ${series.length} samples, and strict timing needs ${STRICT_SAMPLES}`];
+}
+
+function toViolation(measurement: BudgetedMeasurement): Violation {
+  const { what: name, ms: durationMs, budgetMs } = measurement;
+  const description =
+    durationMs === null
+      ? `${name}: never, budget ${budgetMs} ms`
+      : `${name}: ${Math.round(durationMs)} ms, budget ${budgetMs} ms`;
+  return { what: description, at: measurement.from, node: null };
 }

@@ -1,13 +1,20 @@
 /**
- * P3: the mode is honest. The faults in force determine what a node should report (../../reachability.ts). The checker
- * splits the run into spans with one expected mode, and demands:
+ * Defines the checker `mode-honesty`, which checks that each node reports its true mode (guarantee P3 in
+ * docs/DESIGN.md). A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that
+ * carries its data, or is NONE.
  *
- * - a node never reports other modes for longer than the limit of a change;
- * - it keeps the expected mode once it has it, unless the machine has just stalled. A real node may lose it once in a
- *   span without that, because the lab does not see the stalls of a disk or a hypervisor;
- * - at no time does a node report a lung on which it counts no live peer itself;
- * - it gives up no peer on HTTP that no fault has touched, apart from stalls and once in a run. The other direction or
- *   a third node would hide a broken link from every other checker.
+ * The active faults determine which mode a node should report (see ../../reachability.ts). The checker splits each
+ * node's run into spans with one expected mode, and applies four rules:
+ *
+ * 1. A node never reports a wrong mode for longer than the time limit for a change of mode.
+ * 2. Once a node has the expected mode, it keeps that mode, unless the machine has just stalled. A real node may lose
+ *    the mode once per span without a known stall, because the test cannot see the stalls of a disk or a hypervisor.
+ * 3. A node never reports a lung on which it counts no live peer.
+ * 4. A node never considers a peer dead on HTTP unless a fault has affected that peer or the machine has stalled. Real
+ *    nodes may do so once per run. No other checker would notice such a broken link, because the data still flows in
+ *    the other direction or through a third node.
+ *
+ * All times are milliseconds on the history's clock.
  */
 import { createFinding, LAB_EVENTS, requireCoverage, createUnknownFinding } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aethel-chaos/plugin';
@@ -23,185 +30,275 @@ export const modeHonesty: Checker = {
   category: 'timing',
   claim: 'sync_mode names the lung that carries data',
   promises: ['P3'],
-  begin: (nodes) => new ModeHonesty(nodes),
+  begin: (nodeNames) => new ModeHonestyCheckerState(nodeNames),
 };
 
-/** So much starved time within so long before a wrong mode explains it: heartbeats were late. A guess. */
-const STALL = { starvedMs: 250, withinMs: 3_000 };
+// A stall of the machine delays heartbeats, and so excuses a wrong mode. The machine has stalled if it lacked a CPU for
+// at least `MIN_STALL_MS` during the preceding `STALL_WINDOW_MS`. Both values are estimates.
+const MIN_STALL_MS = 250;
+const STALL_WINDOW_MS = 3_000;
 
-/** For so long a fault may still make a node give up a peer. On sound nodes, the longest seen was below 10 s. */
-const AFTERMATH_MS = 10_000;
-/** While gossip works, two nodes take turns to poll, every 9 to 11 s. A fault may have cost them one turn. */
-const REGAIN_MS = 22_000;
+/**
+ * For this long after its end, a fault may still make a node consider a peer dead. The longest such delay that was
+ * observed on correct nodes was below 10 s.
+ */
+const MAX_FAULT_AFTEREFFECT_MS = 10_000;
+/**
+ * How long a node may take to notice that a peer is alive again on HTTP. While P2P works, two nodes take turns polling
+ * each other, every 9 to 11 s, and a fault may have made them miss one turn.
+ */
+const MAX_PEER_REDISCOVERY_MS = 22_000;
 
-interface Span {
+type StatusEvent = InferOp<typeof LATTICE_EVENTS.status>;
+
+/** An interval in which a node was expected to have one mode, or in which the node reported one mode. */
+interface ModeSpan {
   readonly node: string;
   readonly from: number;
   readonly to: number;
   readonly mode: SyncMode;
 }
 
-/** A time in which a node gave one answer. */
-type Report = Span;
+/** What rule 4 remembers of a node's earlier statuses. */
+interface HttpPeerHistory {
+  /** The number of live peers on HTTP in the node's previous status. */
+  readonly livePeerCount: number;
+  /** The last time until which the node was known to count all other nodes as alive on HTTP. */
+  readonly hadAllPeersAt: number;
+}
 
-class ModeHonesty implements CheckerState {
-  readonly #nodes: readonly string[];
+class ModeHonestyCheckerState implements CheckerState {
+  readonly #nodeNames: readonly string[];
   readonly #reachability: Reachability;
   readonly #clock = new UnstarvedClock();
-  readonly #answers: Op[] = [];
+  /** The events in which a node's status has changed, or in which the status could not be read. */
+  readonly #observations: Op[] = [];
+  /** When the cluster first reached a steady state, or null if it has not yet. */
   #steadyAt: number | null = null;
-  #endedAt = 0;
+  #historyEndedAt = 0;
 
-  constructor(nodes: readonly string[]) {
-    this.#nodes = nodes;
-    this.#reachability = new Reachability(nodes);
+  constructor(nodeNames: readonly string[]) {
+    this.#nodeNames = nodeNames;
+    this.#reachability = new Reachability(nodeNames);
   }
 
   add(op: Op): void {
     this.#reachability.add(op);
     this.#clock.add(op);
-    this.#endedAt = Math.max(this.#endedAt, op.time);
-    if (LATTICE_EVENTS.status.is(op) || LATTICE_EVENTS.unreachable.is(op)) this.#answers.push(op);
+    this.#historyEndedAt = Math.max(this.#historyEndedAt, op.time);
+    if (LATTICE_EVENTS.status.is(op) || LATTICE_EVENTS.unreachable.is(op)) this.#observations.push(op);
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
   }
 
   evaluate(): Finding {
     if (this.#steadyAt === null) return createUnknownFinding('the cluster never reached a steady state');
-    const periods = this.#reachability.listPeriods(this.#steadyAt, this.#endedAt);
-    const reports = new Map(this.#nodes.map((node) => [node, this.#reportsOf(node)]));
-    const spans = this.#nodes
-      .flatMap((node) => spansOf(node, periods))
-      .map((span) => ({ span, during: within(span, reports.get(span.node) ?? []) }));
-    const statuses = this.#answers.filter(LATTICE_EVENTS.status.is);
+
+    const periods = this.#reachability.listPeriods(this.#steadyAt, this.#historyEndedAt);
+    const reportsByNode = new Map(this.#nodeNames.map((node) => [node, this.#listReportedSpans(node)]));
+    const expectedSpans = this.#nodeNames.flatMap((node) => listExpectedSpans(node, periods));
+    const comparisons = expectedSpans.map((expected) => ({
+      expected,
+      reports: clipToSpan(reportsByNode.get(expected.node) ?? [], expected),
+    }));
+
+    const statuses = this.#observations.filter(LATTICE_EVENTS.status.is);
     const violations = [
-      ...statuses.flatMap(contradictions),
-      ...spans.flatMap(({ span, during }) => this.#judge(span, during)),
-      ...this.#falseAlarms(statuses, periods).slice(this.#reachability.isSimulated ? 0 : 1),
+      ...statuses.flatMap(checkModeHasLivePeer),
+      ...comparisons.flatMap(({ expected, reports }) => this.#checkSpan(expected, reports)),
+      ...this.#findFalseHttpFailures(statuses, periods).slice(this.#toleratedIncidentCount),
     ];
-    const confirmed = spans.filter(({ span, during }) => during.some(({ mode }) => mode === span.mode));
-    const other = confirmed.filter(({ span }) => span.mode !== 'P2P').length;
-    const hadToChange = spans.some(
-      ({ span }) => span.mode !== 'P2P' && span.to - span.from >= BUDGETS_MS.failover,
+
+    // A span is confirmed if the node has reported the expected mode at some time in the span.
+    const confirmedSpans = comparisons
+      .filter(({ expected, reports }) => reports.some(({ mode }) => mode === expected.mode))
+      .map(({ expected }) => expected);
+    const confirmedNonP2pCount = confirmedSpans.filter(({ mode }) => mode !== 'P2P').length;
+    const hadToLeaveP2p = expectedSpans.some(
+      ({ mode, from, to }) => mode !== 'P2P' && to - from >= BUDGETS_MS.failover,
     );
-    const silent = this.#nodes.filter((node) => reports.get(node)?.length === 0);
+    const silentNodes = this.#nodeNames.filter((node) => reportsByNode.get(node)?.length === 0);
+
+    const statusCount = statuses.length;
+    const spanCount = confirmedSpans.length;
     const finding = requireCoverage(
       createFinding(
         violations,
-        `${statuses.length} status changes, ${confirmed.length} periods judged, ${other} of them outside P2P`,
+        `${statusCount} status changes, ${spanCount} periods judged, ${confirmedNonP2pCount} of them outside P2P`,
       ),
-      [silent.length === 0, `${silent.join(', ')} never reported a mode`],
-      [!hadToChange || other > 0, 'no node was seen to leave P2P when it had to'],
+      [silentNodes.length === 0, `${silentNodes.join(', ')} never reported a mode`],
+      [!hadToLeaveP2p || confirmedNonP2pCount > 0, 'no node was seen to leave P2P when it had to'],
     );
     return this.#clock.annotateFinding(finding);
   }
 
-  #falseAlarms(
-    statuses: readonly InferOp<typeof LATTICE_EVENTS.status>[],
-    periods: readonly ConnectivityPeriod[],
-  ): readonly Violation[] {
-    // The nodes' own timeouts do not grow with a scenario's limits, so a starved peer really responds too late.
-    const delayed = this.#clock.hasLongerLimits ? 'work' : 'timer';
-    const before = new Map<string, { readonly httpUp: number; readonly hadAllAt: number }>();
-    return statuses.flatMap(({ node, time: at, value: { httpUp } }) => {
-      const last = before.get(node) ?? { httpUp: 0, hadAllAt: -Infinity };
-      const hadAllAt = last.httpUp >= this.#nodes.length - 1 ? at : last.hadAllAt;
-      before.set(node, { httpUp, hadAllAt });
-      const isStalled = (): boolean =>
-        this.#clock.computeStarvedMs(at - STALL.withinMs, at, delayed) >= STALL.starvedMs;
-      if (httpUp >= last.httpUp || isStalled()) return [];
-      // A node cannot give up a peer that it has not regained since an earlier fault.
-      const since = Math.max(at - REGAIN_MS, hadAllAt - AFTERMATH_MS);
-      const recent = periods.filter(({ from, to }) => to > since && from <= at);
-      const untouched = this.#nodes.filter(
-        (peer) =>
-          peer !== node &&
-          recent.every((one) => one.findExpectedMode(node) && one.isReachable(node, peer, 'http')),
-      ).length;
-      if (recent.length === 0 || httpUp >= untouched) return [];
-      return {
-        what: `${node} counted ${httpUp} peers on HTTP, although it could reach ${untouched}`,
-        at,
-        node,
-      };
+  /** How many unexplained incidents rules 2 and 4 tolerate. Only real machines have stalls that the test cannot see. */
+  get #toleratedIncidentCount(): number {
+    return this.#reachability.isSimulated ? 0 : 1;
+  }
+
+  /** Lists the modes that the node has reported. Each report lasts until the next observation of that node. */
+  #listReportedSpans(node: string): readonly ModeSpan[] {
+    const observations = this.#observations
+      .filter((op) => op.node === node)
+      .toSorted((a, b) => a.time - b.time);
+
+    return observations.flatMap((op, i) => {
+      if (!LATTICE_EVENTS.status.is(op)) return [];
+      const replacedAt = observations[i + 1]?.time ?? this.#historyEndedAt;
+      return [{ node, from: op.time, to: replacedAt, mode: op.value.mode }];
     });
   }
 
-  #reportsOf(node: string): readonly Report[] {
-    const own = this.#answers.filter((op) => op.node === node).toSorted((a, b) => a.time - b.time);
-    return own.flatMap((op, i) =>
-      LATTICE_EVENTS.status.is(op)
-        ? { node, from: op.time, to: own[i + 1]?.time ?? this.#endedAt, mode: op.value.mode }
-        : [],
-    );
-  }
+  /** Applies rules 1 and 2 to one span, and returns at most one violation. */
+  #checkSpan(expected: ModeSpan, reports: readonly ModeSpan[]): readonly Violation[] {
+    const { node } = expected;
 
-  #judge({ node, from, mode }: Span, reports: readonly Report[]): readonly Violation[] {
-    const wrong = wrongTimes(reports, mode);
-    const isLate = (one: Report, what: 'work' | 'timer'): boolean =>
-      this.#clock.exceedsLimit(
-        one.from,
-        one.to,
-        this.#reachability.computeModeLimitMs(node, mode, one.from),
-        what,
-      );
-    // A node needs no work to leave P2P, only the timeout of its failure detector.
-    const stale = reports.filter((one) => one.mode === 'P2P' && mode !== 'P2P');
-    const late = stale.find((one) => isLate(one, 'timer')) ?? wrong.find((one) => isLate(one, 'work'));
-    if (late !== undefined) {
-      const what = `${node} reported ${late.mode} for ${Math.round(late.to - late.from)} ms`;
-      return [{ what: `${what}, while ${mode} carried the data`, at: late.from, node }];
+    const overdueReport = this.#findOverdueReport(expected, reports);
+    if (overdueReport !== undefined) {
+      const durationMs = Math.round(overdueReport.to - overdueReport.from);
+      const description = `${node} reported ${overdueReport.mode} for ${durationMs} ms`;
+      return [
+        { what: `${description}, while ${expected.mode} carried the data`, at: overdueReport.from, node },
+      ];
     }
-    // The fault before this span may still change the mode.
-    const settledAt = Math.max(
-      from + this.#reachability.computeLimitMs(BUDGETS_MS.failover),
-      reports.find((one) => one.mode === mode)?.from ?? Infinity,
-    );
-    const relapse = wrong
-      .filter((one) => one.from > settledAt)
-      .filter((one) => this.#clock.computeStarvedMs(one.from - STALL.withinMs, one.from) < STALL.starvedMs)
-      .at(this.#reachability.isSimulated ? 0 : 1);
+
+    const relapse = this.#findRelapse(expected, reports);
     if (relapse === undefined) return [];
-    const at = Math.round(relapse.from);
-    return [
-      { what: `${node} reported ${relapse.mode} at ${at} ms, while ${mode} carried the data`, at, node },
-    ];
+
+    const relapsedAt = Math.round(relapse.from);
+    const description = `${node} reported ${relapse.mode} at ${relapsedAt} ms, while ${expected.mode} carried the data`;
+    return [{ what: description, at: relapsedAt, node }];
+  }
+
+  /** Applies rule 1, by finding a wrong report that has lasted longer than a change of mode may take. */
+  #findOverdueReport(expected: ModeSpan, reports: readonly ModeSpan[]): ModeSpan | undefined {
+    const lastsTooLong = (report: ModeSpan, activity: 'work' | 'timer'): boolean => {
+      const limitMs = this.#reachability.computeModeLimitMs(expected.node, expected.mode, report.from);
+      return this.#clock.exceedsLimit(report.from, report.to, limitMs, activity);
+    };
+
+    // To leave P2P, a node needs only the timeout of its failure detector. A lack of CPU time delays a timer less than
+    // it delays work, so less time is excused for these reports.
+    const staleP2pReports = expected.mode === 'P2P' ? [] : reports.filter(({ mode }) => mode === 'P2P');
+    const overdueP2pReport = staleP2pReports.find((report) => lastsTooLong(report, 'timer'));
+    if (overdueP2pReport !== undefined) return overdueP2pReport;
+
+    return mergeWrongReports(reports, expected.mode).find((report) => lastsTooLong(report, 'work'));
+  }
+
+  /** Applies rule 2, by finding an unexcused wrong report after the node had settled in the expected mode. */
+  #findRelapse(expected: ModeSpan, reports: readonly ModeSpan[]): ModeSpan | undefined {
+    // At the start of a span, the previous fault may still change the node's mode.
+    const transitionEndedAt = expected.from + this.#reachability.computeLimitMs(BUDGETS_MS.failover);
+    const firstCorrectReportAt = reports.find(({ mode }) => mode === expected.mode)?.from ?? Infinity;
+    const settledAt = Math.max(transitionEndedAt, firstCorrectReportAt);
+
+    const relapses = mergeWrongReports(reports, expected.mode).filter(
+      ({ from }) => from > settledAt && !this.#hasStalledBefore(from, 'work'),
+    );
+    // The result is the first relapse after those that are tolerated.
+    return relapses[this.#toleratedIncidentCount];
+  }
+
+  /** Applies rule 4, by finding the statuses in which a node has lost a peer on HTTP that it could still reach. */
+  #findFalseHttpFailures(
+    statuses: readonly StatusEvent[],
+    periods: readonly ConnectivityPeriod[],
+  ): readonly Violation[] {
+    // A scenario with longer time limits overloads the machine, but the nodes' own timeouts stay the same. A peer that
+    // lacks CPU time then really responds too late, so all of that time is excused, as it is for work.
+    const activity = this.#clock.hasLongerLimits ? 'work' : 'timer';
+    const allPeerCount = this.#nodeNames.length - 1;
+    const historyByNode = new Map<string, HttpPeerHistory>();
+    const violations: Violation[] = [];
+
+    for (const { node, time, value } of statuses) {
+      const livePeerCount = value.httpUp;
+      const previous = historyByNode.get(node) ?? { livePeerCount: 0, hadAllPeersAt: -Infinity };
+      const hadAllPeersAt = previous.livePeerCount >= allPeerCount ? time : previous.hadAllPeersAt;
+      historyByNode.set(node, { livePeerCount, hadAllPeersAt });
+
+      const hasLostPeer = livePeerCount < previous.livePeerCount;
+      if (!hasLostPeer || this.#hasStalledBefore(time, activity)) continue;
+
+      // An earlier fault explains a missing peer as long as the node may not have rediscovered that peer yet. Once the
+      // node has had all its peers again, only the aftereffects of a fault can explain a loss.
+      const relevantFrom = Math.max(time - MAX_PEER_REDISCOVERY_MS, hadAllPeersAt - MAX_FAULT_AFTEREFFECT_MS);
+      const recentPeriods = periods.filter(({ from, to }) => to > relevantFrom && from <= time);
+      if (recentPeriods.length === 0) continue;
+
+      const reachableCount = this.#countPeersReachableOverHttp(node, recentPeriods);
+      if (livePeerCount < reachableCount) {
+        const description = `${node} counted ${livePeerCount} peers on HTTP, although it could reach ${reachableCount}`;
+        violations.push({ what: description, at: time, node });
+      }
+    }
+    return violations;
+  }
+
+  /** Counts the peers that the node could certainly reach over HTTP during all these periods. */
+  #countPeersReachableOverHttp(node: string, periods: readonly ConnectivityPeriod[]): number {
+    const isAlwaysReachable = (peer: string): boolean =>
+      periods.every((period) => {
+        const isNodePredictable = period.findExpectedMode(node) !== null;
+        return isNodePredictable && period.isReachable(node, peer, 'http');
+      });
+
+    const peers = this.#nodeNames.filter((name) => name !== node);
+    return peers.filter(isAlwaysReachable).length;
+  }
+
+  #hasStalledBefore(time: number, activity: 'work' | 'timer'): boolean {
+    return this.#clock.computeStarvedMs(time - STALL_WINDOW_MS, time, activity) >= MIN_STALL_MS;
   }
 }
 
-/** Joins the reports of other modes that follow each other. */
-function wrongTimes(reports: readonly Report[], mode: SyncMode): readonly Report[] {
-  const times: Report[] = [];
-  for (const report of reports.filter((one) => one.mode !== mode)) {
-    const last = times.at(-1);
-    if (last?.to === report.from) times[times.length - 1] = { ...report, from: last.from };
-    else times.push(report);
-  }
-  return times;
+/** Applies rule 3 to one status. */
+function checkModeHasLivePeer({ time, node, value }: StatusEvent): readonly Violation[] {
+  const { mode, p2pUp: p2pPeerCount, httpUp: httpPeerCount } = value;
+  const lacksPeer = (mode === 'P2P' && p2pPeerCount === 0) || (mode === 'HTTP' && httpPeerCount === 0);
+  if (!lacksPeer) return [];
+
+  return [
+    { what: `${node} reported ${mode} at ${Math.round(time)} ms, but had no ${mode} peer`, at: time, node },
+  ];
 }
 
-function spansOf(node: string, periods: readonly ConnectivityPeriod[]): readonly Span[] {
-  const spans: Span[] = [];
+/** Merges consecutive periods with the same expected mode. Periods with an unpredictable mode are left out. */
+function listExpectedSpans(node: string, periods: readonly ConnectivityPeriod[]): readonly ModeSpan[] {
+  const spans: ModeSpan[] = [];
   for (const period of periods) {
-    const [mode, last] = [period.findExpectedMode(node), spans.at(-1)];
-    if (last?.mode === mode && last.to === period.from) spans[spans.length - 1] = { ...last, to: period.to };
-    else if (mode !== null) spans.push({ node, from: period.from, to: period.to, mode });
+    const mode = period.findExpectedMode(node);
+    if (mode === null) continue;
+
+    const lastSpan = spans.at(-1);
+    const continuesLastSpan = lastSpan !== undefined && lastSpan.mode === mode && lastSpan.to === period.from;
+    if (continuesLastSpan) spans[spans.length - 1] = { ...lastSpan, to: period.to };
+    else spans.push({ node, from: period.from, to: period.to, mode });
   }
   return spans;
 }
 
-function within({ from, to }: Span, reports: readonly Report[]): readonly Report[] {
-  return reports
-    .filter((report) => report.from < to && report.to > from)
-    .map((report) => ({ ...report, from: Math.max(from, report.from), to: Math.min(to, report.to) }));
+/** Returns the parts of the reports that lie within the span. */
+function clipToSpan(reports: readonly ModeSpan[], span: ModeSpan): readonly ModeSpan[] {
+  const overlappingReports = reports.filter((report) => report.from < span.to && report.to > span.from);
+  return overlappingReports.map((report) => ({
+    ...report,
+    from: Math.max(span.from, report.from),
+    to: Math.min(span.to, report.to),
+  }));
 }
 
-function contradictions({
-  time: at,
-  node,
-  value,
-}: InferOp<typeof LATTICE_EVENTS.status>): readonly Violation[] {
-  const { mode, p2pUp, httpUp } = value;
-  const isContradiction = (mode === 'P2P' && p2pUp === 0) || (mode === 'HTTP' && httpUp === 0);
-  if (!isContradiction) return [];
-  return [{ what: `${node} reported ${mode} at ${Math.round(at)} ms, but had no ${mode} peer`, at, node }];
+/** Returns the reports of wrong modes. Consecutive reports are merged into one report, which has the last mode. */
+function mergeWrongReports(reports: readonly ModeSpan[], expectedMode: SyncMode): readonly ModeSpan[] {
+  const wrongReports = reports.filter(({ mode }) => mode !== expectedMode);
+
+  const mergedReports: ModeSpan[] = [];
+  for (const report of wrongReports) {
+    const lastReport = mergedReports.at(-1);
+    const continuesLastReport = lastReport !== undefined && lastReport.to === report.from;
+    if (continuesLastReport) mergedReports[mergedReports.length - 1] = { ...report, from: lastReport.from };
+    else mergedReports.push(report);
+  }
+  return mergedReports;
 }

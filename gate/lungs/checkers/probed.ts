@@ -1,13 +1,20 @@
 /**
- * Checkers of probes. A probe is one question to a node, with the answers that are right. A wrong answer fails. No
- * answer leaves the verdict open. So does a wrong answer to a control, which shows that the other probes could work.
+ * Defines the checkers that evaluate probes. A probe is one test request to a node, which the run's history records
+ * together with the actual result and the results that count as correct (see ../probes/probe.ts).
+ *
+ * A wrong result fails the checker, and a missing response makes the checker inconclusive. Some probes are controls,
+ * which only show that the other probes were able to work. A wrong result of a control also makes the checker
+ * inconclusive.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, InferOp } from 'aethel-chaos/plugin';
+import type { Checker, CoverageCondition, Finding, InferOp } from 'aethel-chaos/plugin';
 import type { PromiseId } from '../../promises.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 
-type Asked = InferOp<typeof LATTICE_EVENTS.probe>;
+type ProbeEvent = InferOp<typeof LATTICE_EVENTS.probe>;
+
+/** An inconclusive finding lists at most this many unexpected results. */
+const MAX_REPORTED_PROBES = 10;
 
 export const PROBED: readonly Checker[] = [
   probed('members-only', 'non-members are rejected', 'P6'),
@@ -19,39 +26,66 @@ export const PROBED: readonly Checker[] = [
   probed('restored-copy', 'a restored node replaces no write that it has forgotten', 'P5'),
 ];
 
-export function probed(name: string, claim: string, promise: PromiseId): Checker {
+/**
+ * Creates a checker that evaluates all probes that were recorded with its name.
+ *
+ * @param promiseId The id of the guarantee that the checker tests (see ../../promises.ts).
+ */
+export function probed(name: string, claim: string, promiseId: PromiseId): Checker {
   return {
     name,
     claim,
-    promises: [promise],
+    promises: [promiseId],
     needsRealNodes: true,
     begin: () => {
-      const probes: Asked[] = [];
+      const probes: ProbeEvent[] = [];
       return {
-        add: (op) => void (LATTICE_EVENTS.probe.is(op) && op.value.check === name && probes.push(op)),
-        evaluate: () => {
-          const unexpected = probes.filter(
-            ({ value: { wanted, found } }) => found === null || !wanted.includes(found),
-          );
-          const wrong = unexpected.filter(
-            ({ value: { found, isControl } }) => found !== null && isControl !== true,
-          );
-          return requireCoverage(
-            createFinding(
-              wrong.map((probe) => ({ what: inWords(probe), at: probe.time, node: probe.node })),
-              `${probes.length} probes`,
-            ),
-            [probes.some(({ value: { isControl } }) => isControl !== true), 'no probe was made'],
-            ...unexpected.slice(0, 10).map((probe) => [false, inWords(probe)] as const),
-          );
+        add: (op) => {
+          if (LATTICE_EVENTS.probe.is(op) && op.value.check === name) probes.push(op);
         },
+        evaluate: () => evaluateProbes(probes),
       };
     },
   };
 }
 
-function inWords({ node, value: { what, wanted, found } }: Asked) {
-  return found === null
-    ? `${node}, ${what}: no answer`
-    : `${node}, ${what}: ${found} instead of ${wanted.join(' / ')}`;
+function evaluateProbes(probes: readonly ProbeEvent[]): Finding {
+  const unexpectedProbes = probes.filter((probe) => !hasExpectedResult(probe));
+  const failedProbes = unexpectedProbes.filter((probe) => hasResponse(probe) && !isControlProbe(probe));
+  const violations = failedProbes.map((probe) => ({
+    what: describeUnexpectedResult(probe),
+    at: probe.time,
+    node: probe.node,
+  }));
+
+  // If no probe has failed, each unexpected result is an unmet condition that makes the finding inconclusive.
+  const unmetConditions = unexpectedProbes
+    .slice(0, MAX_REPORTED_PROBES)
+    .map((probe): CoverageCondition => [false, describeUnexpectedResult(probe)]);
+  const hasRealProbe = probes.some((probe) => !isControlProbe(probe));
+
+  return requireCoverage(
+    createFinding(violations, `${probes.length} probes`),
+    [hasRealProbe, 'no probe was made'],
+    ...unmetConditions,
+  );
+}
+
+function hasResponse(probe: ProbeEvent): boolean {
+  return probe.value.found !== null;
+}
+
+function hasExpectedResult(probe: ProbeEvent): boolean {
+  const { wanted: expectedResults, found: actualResult } = probe.value;
+  return actualResult !== null && expectedResults.includes(actualResult);
+}
+
+function isControlProbe(probe: ProbeEvent): boolean {
+  return probe.value.isControl === true;
+}
+
+function describeUnexpectedResult(probe: ProbeEvent): string {
+  const { what: requestDescription, wanted: expectedResults, found: actualResult } = probe.value;
+  if (actualResult === null) return `${probe.node}, ${requestDescription}: no answer`;
+  return `${probe.node}, ${requestDescription}: ${actualResult} instead of ${expectedResults.join(' / ')}`;
 }

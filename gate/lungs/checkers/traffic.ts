@@ -1,88 +1,95 @@
-/** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
+/**
+ * Defines the two checkers that evaluate the captured traffic between members (see ../traffic.ts). Each capture covers
+ * the replication of one large value. One checker tests which lung has carried the value, and the other checker tests
+ * that an eavesdropper could read nothing.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode (`sync_mode`) names the lung that
+ * should carry its data. P3 and P10 are the ids of guarantees in docs/DESIGN.md.
+ */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, Finding } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, CoverageCondition, Finding, Violation } from 'aethel-chaos/plugin';
 
 import type { TrafficCapture } from '../../observations.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 
-type Capture = TrafficCapture & { readonly node: string; readonly at: number };
+/** A capture from the history, with its node and its time. The field `captured` is null for an incomplete capture. */
+type RecordedCapture = TrafficCapture & { readonly node: string; readonly time: number };
 
-/** P3: a large value leaves a node over the lung that its `sync_mode` names. */
+/** Checks that a large value leaves a node over the lung that the node's mode names. */
 export const modeTraffic: Checker = {
   name: 'mode-traffic',
   category: 'timing',
   claim: 'writes leave a node on the port that its sync_mode names',
   promises: ['P3'],
-  begin: ofTraffic((captures) =>
-    createFinding(
-      captures
-        .filter((one) => one.captured !== null && !isOnNamedLung(one))
-        .map(({ node, at, mode, valueBytes, captured }) => ({
-          what:
-            `${node} reported ${mode}, but sent ${captured?.p2p ?? 0} bytes over P2P and ` +
-            `${captured?.http ?? 0} over HTTP for ${valueBytes}`,
-          at,
-          node,
-        })),
-      summaryOf(captures),
-    ),
-  ),
+  begin: () => createCheckerState(findWrongLungViolations),
 };
 
-/** P10: that traffic shows no key, value, root or node id, and uses no keystream twice. */
+/** Checks that the traffic reveals no key, value, Merkle root or node id, and that no keystream is used twice. */
 export const privateTraffic: Checker = {
   name: 'private-traffic',
   claim: 'traffic between members shows no key, value, root or node id',
   promises: ['P10'],
   needsRealNodes: true,
-  begin: ofTraffic((captures) =>
-    createFinding(
-      captures.flatMap(({ node, at, captured }) =>
-        [
-          ...(captured?.readable ?? []).map(
-            (found) => `${node} sent ${found.text} in clear text over ${found.lung}`,
-          ),
-          ...(captured?.repeatsKeystream === true
-            ? [`${node} encrypted two HTTP messages with the same keystream`]
-            : []),
-        ].map((what) => ({ what, at, node })),
-      ),
-      summaryOf(captures),
-    ),
-  ),
+  begin: () => createCheckerState(findPrivacyViolations),
 };
 
+/** Returns whether the capture is complete, and the lung of the node's mode has carried at least the value's size. */
 export function isOnNamedLung({ mode, valueBytes, captured }: TrafficCapture): boolean {
-  return captured !== null && captured[mode === 'P2P' ? 'p2p' : 'http'] >= valueBytes;
+  if (captured === null) return false;
+
+  const bytesOnReportedLung = mode === 'P2P' ? captured.p2p : captured.http;
+  return bytesOnReportedLung >= valueBytes;
 }
 
-/** A pass needs a capture in every mode in which one was tried. */
-function ofTraffic(judge: (captures: readonly Capture[]) => Finding): Checker['begin'] {
-  return () => {
-    const captures: Capture[] = [];
-    return {
-      add: (op) =>
-        void (LATTICE_EVENTS.traffic.is(op) && captures.push({ ...op.value, node: op.node, at: op.time })),
-      evaluate: () => {
-        const modes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
-        const isCaptured = (mode: string): boolean =>
-          captures.some((one) => one.mode === mode && one.captured !== null);
-        return requireCoverage(
-          judge(captures),
-          ...[...modes].map((mode) => [isCaptured(mode), `no complete capture in mode ${mode}`] as const),
-        );
-      },
-    };
+function findWrongLungViolations(capture: RecordedCapture): readonly Violation[] {
+  const { node, time, mode, valueBytes, captured } = capture;
+  if (captured === null || isOnNamedLung(capture)) return [];
+
+  const description =
+    `${node} reported ${mode}, but sent ${captured.p2p} bytes over P2P and ` +
+    `${captured.http} over HTTP for ${valueBytes}`;
+  return [{ what: description, at: time, node }];
+}
+
+function findPrivacyViolations({ node, time, captured }: RecordedCapture): readonly Violation[] {
+  if (captured === null) return [];
+
+  const descriptions = captured.readable.map(
+    ({ text, lung }) => `${node} sent ${text} in clear text over ${lung}`,
+  );
+  if (captured.repeatsKeystream === true)
+    descriptions.push(`${node} encrypted two HTTP messages with the same keystream`);
+
+  return descriptions.map((description) => ({ what: description, at: time, node }));
+}
+
+/** Creates the state of a checker that collects the history's captures, and checks each with the given function. */
+function createCheckerState(
+  findViolations: (capture: RecordedCapture) => readonly Violation[],
+): CheckerState {
+  const captures: RecordedCapture[] = [];
+  return {
+    add: (op) => {
+      if (LATTICE_EVENTS.traffic.is(op)) captures.push({ ...op.value, node: op.node, time: op.time });
+    },
+    evaluate: () => createTrafficFinding(captures, captures.flatMap(findViolations)),
   };
 }
 
-function summaryOf(captures: readonly Capture[]): string {
-  const { p2p, http } = countsOf(captures);
-  return `${p2p} captures in mode P2P, ${http} in mode HTTP`;
-}
+/** A pass needs a complete capture in the mode P2P, and in every other mode in which a capture was attempted. */
+function createTrafficFinding(
+  captures: readonly RecordedCapture[],
+  violations: readonly Violation[],
+): Finding {
+  const countCompleteCaptures = (mode: string): number =>
+    captures.filter((capture) => capture.mode === mode && capture.captured !== null).length;
 
-function countsOf(captures: readonly Capture[]): { readonly p2p: number; readonly http: number } {
-  const count = (mode: string): number =>
-    captures.filter((one) => one.mode === mode && one.captured !== null).length;
-  return { p2p: count('P2P'), http: count('HTTP') };
+  const requiredModes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
+  const conditions = [...requiredModes].map((mode): CoverageCondition => [
+    countCompleteCaptures(mode) > 0,
+    `no complete capture in mode ${mode}`,
+  ]);
+
+  const detail = `${countCompleteCaptures('P2P')} captures in mode P2P, ${countCompleteCaptures('HTTP')} in mode HTTP`;
+  return requireCoverage(createFinding(violations, detail), ...conditions);
 }

@@ -1,44 +1,75 @@
 /**
- * P6: no node merges a record that its author did not sign. The Byzantine member sends genuine and forged records of
- * the same commits, one after the other (sim/lies/commits.ts). The genuine ones are the control.
+ * Defines the probe that tests that no node accepts a record that its author has not signed (guarantee P6 in
+ * docs/DESIGN.md). It runs during the fault `liar`, which adds a malicious member to the cluster.
+ *
+ * The malicious member sends genuine and forged records alternately (see sim/lies/commits.ts). The genuine records are
+ * the control, because their arrival shows that the forged records have reached the node too.
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { poll } from '../../util/poll.ts';
 import { ask, recorder } from './probe.ts';
-import type { FaultProbe } from './probe.ts';
+import type { ProbeSteps } from './probe.ts';
+import type { GateContext } from '../../context.ts';
+import type { Member } from '../../member.ts';
 
-export const forgery: FaultProbe = async (play, member) => {
-  const record = recorder(play, member, 'no-forgery');
-  const count = async (kind: 'genuine' | 'forged'): Promise<number | null> => {
-    const counts = await Promise.all(
-      ['path', 'count'].map(async (how) => {
-        const prefix = encodeURIComponent(`${TRIAL_KEY_PREFIX}liar/${how}/${kind}/`);
-        const { body } = await ask(play, member, `/api/lattice/state?entries=1&keys=1&prefix=${prefix}`);
-        return KeysResponse.safeParse(body).data?.keys?.length ?? NaN;
-      }),
-    );
-    const sum = counts.reduce((a, b) => a + b);
-    return Number.isNaN(sum) ? null : sum;
+/**
+ * The two ways in which a record's proof of authorship is forged: with a wrong hash in its Merkle path, or with a wrong
+ * count of the records that were signed together. The name of the method is part of the record's key.
+ */
+const FORGERY_METHODS = ['path', 'count'];
+
+/** Of any three genuine records, two belong to the same method, and a forged record was sent between those two. */
+const MIN_GENUINE_RECORDS = 3;
+const GENUINE_RECORDS_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
+
+export async function forgery(context: GateContext, member: Member): Promise<ProbeSteps> {
+  const recordProbe = recorder(context, member, 'no-forgery');
+
+  /** Returns null while the node has too few genuine records, which makes `poll` try again. */
+  const checkGenuineRecords = async (): Promise<true | null> => {
+    const genuineCount = await countRecords(context, member, 'genuine');
+    return genuineCount !== null && genuineCount >= MIN_GENUINE_RECORDS ? true : null;
   };
+
   return {
-    inForce: async () => {
-      // Between two genuine records, a forged one was sent.
-      const hasSeveral = async (): Promise<true | null> => ((await count('genuine')) ?? 0) > 2 || null;
-      const found = await poll(hasSeveral, { everyMs: 100, budgetMs: 20_000, signal: play.signal });
-      record({
+    onActive: async () => {
+      const result = await poll(checkGenuineRecords, {
+        ...GENUINE_RECORDS_POLL_TIMING,
+        signal: context.signal,
+      });
+      const hasGenuineRecords = result !== null;
+      recordProbe({
         what: 'has the genuine records of the forger',
         wanted: ['true'],
-        found: String(found ?? false),
+        found: String(hasGenuineRecords),
         isControl: true,
       });
     },
-    recovered: async () => {
-      record({
+    onRecovered: async () => {
+      const forgedCount = await countRecords(context, member, 'forged');
+      recordProbe({
         what: 'forged records',
         wanted: ['0'],
-        found: (await count('forged'))?.toString() ?? null,
+        found: forgedCount === null ? null : String(forgedCount),
       });
     },
   };
-};
+}
+
+/** Counts the node's records of this kind from the malicious member. Returns null if a request fails. */
+async function countRecords(
+  context: GateContext,
+  member: Member,
+  kind: 'genuine' | 'forged',
+): Promise<number | null> {
+  const fetchKeys = async (method: string): Promise<readonly string[] | undefined> => {
+    const prefix = encodeURIComponent(`${TRIAL_KEY_PREFIX}liar/${method}/${kind}/`);
+    const { body } = await ask(context, member, `/api/lattice/state?entries=1&keys=1&prefix=${prefix}`);
+    return KeysResponse.safeParse(body).data?.keys;
+  };
+
+  const keysPerMethod = await Promise.all(FORGERY_METHODS.map(fetchKeys));
+  if (keysPerMethod.includes(undefined)) return null;
+  return keysPerMethod.flat().length;
+}

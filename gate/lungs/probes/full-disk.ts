@@ -1,19 +1,43 @@
-/** P9: a node whose disk is full refuses writes. It does not acknowledge more than its files can hold. */
+/**
+ * Defines the probe that tests that a node with a full disk refuses writes, instead of acknowledging more data than its
+ * files can hold (guarantee P9 in docs/DESIGN.md). It runs during the fault `disk-full`.
+ */
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
-import type { FaultProbe } from './probe.ts';
+import type { ProbeSteps } from './probe.ts';
+import type { GateContext } from '../../context.ts';
+import type { Member } from '../../member.ts';
 
-/** In all, twice the size of the files of a small store. */
-const WRITES = { count: 128, bytes: 65_000 };
+// Together, these writes are twice as large as the files of a small store, so they cannot all fit into those files.
+const MAX_WRITE_COUNT = 128;
+const VALUE_BYTES = 65_000;
 
-export const fullDisk: FaultProbe = async (play, member) => ({
-  inForce: async () => {
-    let found: string | null = '201';
-    for (let i = 0; i < WRITES.count && found?.startsWith('2') === true; i += 1) {
-      const path = keyPath(`${TRIAL_KEY_PREFIX}full/${member.node.name}/${i}`);
-      found = (await ask(play, member, path, putOf('x'.repeat(WRITES.bytes)))).status;
-    }
-    const what = `the last of up to ${WRITES.count} writes of ${WRITES.bytes} bytes`;
-    recorder(play, member, 'refuses-when-full')({ what, wanted: ['507'], found });
-  },
-});
+const INSUFFICIENT_STORAGE_STATUS = '507';
+
+export async function fullDisk(context: GateContext, member: Member): Promise<ProbeSteps> {
+  const recordProbe = recorder(context, member, 'refuses-when-full');
+  return {
+    onActive: async () => {
+      const lastStatus = await writeUntilRefused(context, member);
+      recordProbe({
+        what: `the last of up to ${MAX_WRITE_COUNT} writes of ${VALUE_BYTES} bytes`,
+        wanted: [INSUFFICIENT_STORAGE_STATUS],
+        found: lastStatus,
+      });
+    },
+  };
+}
+
+/** Writes large values until a write fails. Returns the last write's HTTP status, or null if it got no response. */
+async function writeUntilRefused(context: GateContext, member: Member): Promise<string | null> {
+  let lastStatus: string | null = null;
+  for (let i = 0; i < MAX_WRITE_COUNT; i += 1) {
+    const path = keyPath(`${TRIAL_KEY_PREFIX}full/${member.node.name}/${i}`);
+    const response = await ask(context, member, path, putOf('x'.repeat(VALUE_BYTES)));
+    lastStatus = response.status;
+
+    const isSuccess = lastStatus !== null && lastStatus.startsWith('2');
+    if (!isSuccess) break;
+  }
+  return lastStatus;
+}

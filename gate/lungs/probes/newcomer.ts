@@ -1,53 +1,83 @@
 /**
- * P9: a node that starts empty while clients write denies no key of the cluster, and is not ready before it has them.
- * It is watched from its start until it is ready.
+ * Defines the probe for a node that starts with an empty disk after the fault `wipe`, while clients keep writing. The
+ * node must not respond with 404 for any key that the cluster has, and must not report that it is ready before it has
+ * those keys (guarantee P9 in docs/DESIGN.md). The probe watches the node from its start until it is ready.
  */
 import { poll } from '../../util/poll.ts';
 import { ask, keyPath, recorder } from './probe.ts';
-import type { FaultProbe } from './probe.ts';
+import type { ProbeSteps } from './probe.ts';
+import type { GateContext } from '../../context.ts';
+import type { Member } from '../../member.ts';
 
-/** from the last heal */
-const READY_LIMIT_MS = 30_000;
+/** The time limit counts from the healing of the last fault. */
+const READY_POLL_TIMING = { everyMs: 20, budgetMs: 30_000 };
 
-export const newcomer: FaultProbe = async (play, member) => {
-  const { facts, members, reachability, history, signal } = play;
-  const record = recorder(play, member, 'newcomer-waits');
-  const everywhere = members.map(({ node }) =>
-    facts.factsOf(node.name).filter(({ seenAt }) => seenAt.size === members.length - 1),
-  );
-  const keys = everywhere.flatMap((own) => [...own.slice(0, 1), ...own.slice(-1)]).map(({ key }) => key);
+export async function newcomer(context: GateContext, member: Member): Promise<ProbeSteps> {
+  const { reachability, history, signal } = context;
+  const recordProbe = recorder(context, member, 'newcomer-waits');
+  const keys = pickReplicatedKeys(context);
 
-  /** @returns whether there is nothing more to watch */
-  const look = async (): Promise<true | null> => {
-    const isReady = (await ask(play, member, '/ready')).status === '200';
-    const found = await Promise.all(keys.map(async (key) => (await ask(play, member, keyPath(key))).status));
-    if (!isReady && !found.includes('404')) return null;
-    const when = isReady ? 'when it is first ready' : 'before it is ready';
+  const fetchStatusCode = async (path: string): Promise<string | null> => {
+    const response = await ask(context, member, path);
+    return response.status;
+  };
+
+  /**
+   * Reads the keys, and records the results if the node is ready or has denied a key.
+   *
+   * @returns True if results were recorded, which ends the probe. Null makes `poll` try again.
+   */
+  const checkKeys = async (): Promise<true | null> => {
+    const readyStatus = await fetchStatusCode('/ready');
+    const isReady = readyStatus === '200';
+    const keyStatuses = await Promise.all(keys.map((key) => fetchStatusCode(keyPath(key))));
+    if (!isReady && !keyStatuses.includes('404')) return null;
+
+    const phase = isReady ? 'when it is first ready' : 'before it is ready';
+    const allowedStatuses = isReady ? ['200'] : ['200', '503'];
     for (const [i, key] of keys.entries())
-      record({
-        what: `${key} ${when}`,
-        wanted: isReady ? ['200'] : ['200', '503'],
-        found: found[i] ?? null,
-      });
+      recordProbe({ what: `${key} ${phase}`, wanted: allowedStatuses, found: keyStatuses[i] ?? null });
     return true;
   };
-  let isOver: true | null = null;
+
+  let hasRecordedResults = false;
   return {
-    healed: async () => {
-      if (reachability.computeSnapshot(history.now()).isIsolated(member.node.name)) {
-        const { status } = await ask(play, member, '/ready');
-        record({
+    onHealed: async () => {
+      // This control shows that an empty node that cannot fetch any data is not ready.
+      const isIsolated = reachability.computeSnapshot(history.now()).isIsolated(member.node.name);
+      if (isIsolated) {
+        const readyStatus = await fetchStatusCode('/ready');
+        recordProbe({
           what: '/ready while it is empty and cut off',
           wanted: ['503'],
-          found: status,
+          found: readyStatus,
           isControl: true,
         });
       }
-      isOver = await look();
+
+      const result = await checkKeys();
+      hasRecordedResults = result !== null;
     },
-    recovering: async () => {
-      isOver ??= await poll(look, { everyMs: 20, budgetMs: READY_LIMIT_MS, signal });
-      if (isOver === null) record({ what: 'GET /ready', wanted: ['200'], found: '503' });
+    onRecovering: async () => {
+      if (hasRecordedResults) return;
+
+      const result = await poll(checkKeys, { ...READY_POLL_TIMING, signal });
+      hasRecordedResults = result !== null;
+      // A node that never becomes ready fails the probe.
+      if (!hasRecordedResults) recordProbe({ what: 'GET /ready', wanted: ['200'], found: '503' });
     },
   };
-};
+}
+
+/** Picks, for each node, the oldest and the newest key that the node has written and that all other nodes have. */
+function pickReplicatedKeys({ facts, members }: GateContext): readonly string[] {
+  const otherNodeCount = members.length - 1;
+  return members.flatMap(({ node }) => {
+    // A fact is a write of a key that is never overwritten. `seenAt` has an entry for each other node that has the key.
+    const replicatedFacts = facts.factsOf(node.name).filter(({ seenAt }) => seenAt.size === otherNodeCount);
+    const oldestFact = replicatedFacts.at(0);
+    const newestFact = replicatedFacts.at(-1);
+    if (oldestFact === undefined || newestFact === undefined) return [];
+    return [oldestFact.key, newestFact.key];
+  });
+}

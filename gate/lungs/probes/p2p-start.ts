@@ -1,42 +1,78 @@
-/** P4: a node whose libp2p cannot start says so in its log and its status, and serves (DESIGN, section 6). */
+/**
+ * Defines the probe for a node whose libp2p transport cannot start, which runs during the fault `p2p-port-taken`. The
+ * node must report the failure in its log and its status, and must still serve requests (guarantee P4, and section 6 of
+ * docs/DESIGN.md).
+ */
 import { poll } from '../../util/poll.ts';
 import { ask, recorder } from './probe.ts';
-import type { FaultProbe } from './probe.ts';
+import type { ProbeResult, ProbeSteps } from './probe.ts';
+import type { GateContext } from '../../context.ts';
+import type { Member } from '../../member.ts';
 
-const LINES = ['[STARTUP] P2P failed to start: ', '[HTTP_SYNC] Heartbeat activated (secondary lung)'];
+const EXPECTED_LOG_LINES = [
+  '[STARTUP] P2P failed to start: ',
+  '[HTTP_SYNC] Heartbeat activated (secondary lung)',
+];
+const POLL_INTERVAL_MS = 200;
 
-export const p2pStart: FaultProbe = async (play, member) => {
-  const record = recorder(play, member, 'starts-without-p2p');
-  const { length: logged } = await member.node.readLogs();
-  const look = async () => {
-    const ready = (await ask(play, member, '/ready')).status ?? 'no answer';
-    const status = await member.client.fetchStatus().catch(() => null);
-    const log = (await member.node.readLogs()).slice(logged);
-    return [
-      { what: 'GET /ready', wanted: ['200'], found: ready },
-      {
-        what: '`started` and `error` of its status',
-        wanted: ['false p2p_listen_failed'],
-        found: `${status?.started} ${status?.error}`,
-      },
-      ...LINES.map((line) => ({
-        what: `its log has "${line}"`,
-        wanted: ['true'],
-        found: String(log.includes(line)),
-      })),
-    ];
+export async function p2pStart(context: GateContext, member: Member): Promise<ProbeSteps> {
+  const recordProbe = recorder(context, member, 'starts-without-p2p');
+  const logBeforeFault = await member.node.readLogs();
+  const logOffset = logBeforeFault.length;
+
+  /** Returns null while any result is wrong, which makes `poll` try again. */
+  const checkResults = async (): Promise<true | null> => {
+    const results = await inspectNode(context, member, logOffset);
+    return results.every(isExpectedResult) ? true : null;
   };
+
   return {
-    inForce: async () => {
-      const isRight = async (): Promise<true | null> =>
-        (await look()).every(({ wanted, found }) => wanted.includes(found)) || null;
-      await poll(isRight, {
-        everyMs: 200,
-        budgetMs: play.reachability.recoveryLimitMs,
-        time: play.clock.createStopwatch(play),
-        signal: play.signal,
+    onActive: async () => {
+      // The node may still be starting, so the results are recorded only when they are correct or the time is up.
+      await poll(checkResults, {
+        everyMs: POLL_INTERVAL_MS,
+        budgetMs: context.reachability.recoveryLimitMs,
+        time: context.clock.createStopwatch(context),
+        signal: context.signal,
       });
-      for (const probe of await look()) record(probe);
+
+      const results = await inspectNode(context, member, logOffset);
+      for (const result of results) recordProbe(result);
     },
   };
-};
+}
+
+/**
+ * Reads the node's readiness, its status and its log.
+ *
+ * @param logOffset The number of characters at the start of the log that are ignored.
+ */
+async function inspectNode(
+  context: GateContext,
+  member: Member,
+  logOffset: number,
+): Promise<readonly ProbeResult[]> {
+  const readyResponse = await ask(context, member, '/ready');
+  const status = await member.client.fetchStatus().catch(() => null);
+  const fullLog = await member.node.readLogs();
+  const newLog = fullLog.slice(logOffset);
+
+  const logResults = EXPECTED_LOG_LINES.map((line) => ({
+    what: `its log has "${line}"`,
+    wanted: ['true'],
+    found: String(newLog.includes(line)),
+  }));
+  return [
+    { what: 'GET /ready', wanted: ['200'], found: readyResponse.status ?? 'no answer' },
+    {
+      what: '`started` and `error` of its status',
+      wanted: ['false p2p_listen_failed'],
+      found: `${status?.started} ${status?.error}`,
+    },
+    ...logResults,
+  ];
+}
+
+function isExpectedResult({ wanted: expectedResults, found: actualResult }: ProbeResult): boolean {
+  return actualResult !== null && expectedResults.includes(actualResult);
+}

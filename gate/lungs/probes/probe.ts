@@ -1,4 +1,11 @@
-/** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
+/**
+ * Provides the types and helpers for probes. A probe sends one test request to a real node, and records the result in
+ * the run's history, together with the results that count as correct. The checkers in ../checkers/probe-checkers.ts
+ * evaluate these records.
+ *
+ * This is the main file of the folder. Most other files define the probes for one kind of fault, and ./probe-table.ts
+ * maps the faults to their probes. ./full-disk.ts is a short example.
+ */
 import { parseJsonOrText } from '../../util/json.ts';
 import { fetchFromNode } from '../../cluster/probe-fetch.ts';
 import type { Probe } from '../../observations.ts';
@@ -6,56 +13,82 @@ import type { Member } from '../../member.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 import type { GateContext } from '../../context.ts';
 
-/** What goes on around a fault, on one node. The function itself runs before the injection. */
+/** Starts the probes of one fault on one node. It runs before the injection, and returns hooks for the later phases. */
 export type FaultProbe = (context: GateContext, member: Member) => Promise<ProbeSteps>;
 
 export interface ProbeSteps {
-  inForce?(): Promise<void>;
-  healed?(): Promise<void>;
-  /** runs beside the recovery that follows the fault */
-  recovering?(): Promise<void>;
-  recovered?(): Promise<void>;
+  /** Runs while the fault is active. */
+  onActive?(): Promise<void>;
+  /** Runs when the fault has been healed. */
+  onHealed?(): Promise<void>;
+  /** Runs concurrently with the wait for the cluster's recovery. */
+  onRecovering?(): Promise<void>;
+  /** Runs when the cluster has recovered. */
+  onRecovered?(): Promise<void>;
 }
 
+/**
+ * The record of one probe. `what` describes the request, `wanted` lists the correct results, and `found` is the actual
+ * result, or null if the node did not respond. `isControl` marks a probe that only shows that other probes could work.
+ */
+export type ProbeResult = Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>;
+
+/** Adds the result of a probe to the history. */
+export type ProbeRecorder = (result: ProbeResult) => void;
+
 export interface Answer {
-  /** null: there was none */
+  /** The HTTP status code as text, or null if there was no response. */
   readonly status: string | null;
+  /** The parsed JSON of the body, or its text if it is not JSON. */
   readonly body: unknown;
 }
 
-const ANSWER_LIMIT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
-/** @returns a function that records the probes of one checker on this node */
-export function recorder({ history }: GateContext, { node }: Pick<Member, 'node'>, check: Probe['check']) {
-  return (probe: Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>): void =>
-    void history.add(LATTICE_EVENTS.probe.createOp({ check, ...probe }, node.name));
+/** Creates the function that records probes of this node for the checker with this name. */
+export function recorder(
+  { history }: GateContext,
+  { node }: Pick<Member, 'node'>,
+  checkerName: Probe['check'],
+): ProbeRecorder {
+  return (result) => {
+    history.add(LATTICE_EVENTS.probe.createOp({ check: checkerName, ...result }, node.name));
+  };
 }
 
-/** Sends one request, with the API token unless `init` has headers of its own. */
+/**
+ * Sends one request to the node's HTTP API, and never throws. The request has the API token, unless `options` has
+ * headers of its own.
+ */
 export async function ask(
   { cluster }: GateContext,
   { node }: Pick<Member, 'node'>,
   path: string,
-  init: RequestInit = {},
+  options: RequestInit = {},
 ): Promise<Answer> {
-  const token = cluster.apiToken === null ? {} : { authorization: `Bearer ${cluster.apiToken}` };
-  const headers = { 'content-type': 'application/json', ...token };
+  const authorizationHeader =
+    cluster.apiToken === null ? {} : { authorization: `Bearer ${cluster.apiToken}` };
+  const headers = { 'content-type': 'application/json', ...authorizationHeader };
+
   try {
     const response = await fetchFromNode(node.url + path, {
       headers,
-      signal: AbortSignal.timeout(ANSWER_LIMIT_MS),
-      ...init,
+      signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
+      ...options,
     });
-    return { status: String(response.status), body: parseJsonOrText(await response.text()) };
+    const text = await response.text();
+    return { status: String(response.status), body: parseJsonOrText(text) };
   } catch {
     return { status: null, body: null };
   }
 }
 
+/** Returns the path at which the HTTP API reads and writes this key. */
 export function keyPath(key: string): string {
   return `/api/lattice/state/${encodeURIComponent(key)}`;
 }
 
+/** Creates the options of a request that writes this value. */
 export function putOf(value: unknown): RequestInit {
   return { method: 'PUT', body: JSON.stringify({ value }) };
 }

@@ -1,6 +1,13 @@
 /**
- * P5: a node that was restored from an old copy does not replace a write that it has forgotten. It writes 100 before
- * the backup and 0 after it. Restored and cut off, it writes 90 and 80. Afterwards 0 and 80 are siblings.
+ * Defines the probes that test that a node that was restored from an old copy of its disk does not overwrite a write
+ * that it has forgotten (guarantee P5 in docs/DESIGN.md). The test has four steps, which all use one key:
+ *
+ * 1. Before the fault `backup`, the node writes 100.
+ * 2. After that fault, the node writes 0.
+ * 3. The fault `restore` takes the node back to the value 100. While the node is cut off from the other nodes, it
+ *    writes 90 and then 80.
+ * 4. After the recovery, every node must show both 0 and 80 as conflicting values, because neither write knew of the
+ *    other.
  *
  * @see https://github.com/basho/riak_kv/issues/679
  */
@@ -9,58 +16,89 @@ import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { tryWaitUntil } from '../../best-effort-wait.ts';
 import type { Member } from '../../member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
-import type { FaultProbe } from './probe.ts';
+import type { ProbeSteps } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 
-const SIBLINGS = '0, 80';
+/** The result of `readValues` that every node must give in step 4. */
+const EXPECTED_FINAL_VALUES = '0, 80';
+/** With this query, a write is acknowledged only when a majority of the members has stored it. */
+const MAJORITY_QUERY = '?w=majority';
 
-export const aroundBackup: FaultProbe = async (context, member) => {
-  await write(context, member, 100, '?w=majority');
-  return { recovered: async () => void (await write(context, member, 0, '?w=majority')) };
-};
-
-export const afterRestore: FaultProbe = async (context, member) => {
-  const what = `the values of the key that ${member.node.name} wrote`;
-  const valuesOn = async (reader: Member): Promise<string | null> => {
-    const { status, body } = await ask(context, reader, pathOf(member));
-    const entry = EntryResponse.safeParse(body).data;
-    if (entry === undefined) return status;
-    return [entry, ...entry.siblings]
-      .map(({ value }) => JSON.stringify(value))
-      .sort()
-      .join(', ');
-  };
-  let isConcurrent = false;
+/** Performs steps 1 and 2. */
+export async function aroundBackup(context: GateContext, member: Member): Promise<ProbeSteps> {
+  await writeValue(context, member, 100, MAJORITY_QUERY);
   return {
-    healed: async () => {
-      // A node that has caught up rightly replaces the 0.
-      if (!context.reachability.computeSnapshot(context.history.now()).isIsolated(member.node.name)) return;
-      const found = await valuesOn(member);
-      recorder(context, member, 'restored-copy')({ what, wanted: ['100'], found, isControl: true });
-      isConcurrent =
-        found === '100' && (await write(context, member, 90)) && (await write(context, member, 80));
+    onRecovered: async () => {
+      await writeValue(context, member, 0, MAJORITY_QUERY);
     },
-    recovered: async () => {
-      for (const reader of isConcurrent ? context.members : []) {
-        await tryWaitUntil(context, async () => (await valuesOn(reader)) === SIBLINGS);
-        recorder(
-          context,
-          reader,
-          'restored-copy',
-        )({ what, wanted: [SIBLINGS], found: await valuesOn(reader) });
+  };
+}
+
+/** Performs steps 3 and 4. */
+export async function afterRestore(context: GateContext, member: Member): Promise<ProbeSteps> {
+  const description = `the values of the key that ${member.node.name} wrote`;
+  let hasCreatedConflict = false;
+
+  return {
+    onHealed: async () => {
+      // A node that is not cut off may already have received the 0, and is then right to overwrite that value.
+      const connectivity = context.reachability.computeSnapshot(context.history.now());
+      if (!connectivity.isIsolated(member.node.name)) return;
+
+      const restoredValues = await readValues(context, member, member);
+      const recordProbe = recorder(context, member, 'restored-copy');
+      recordProbe({ what: description, wanted: ['100'], found: restoredValues, isControl: true });
+      if (restoredValues !== '100') return;
+
+      const isFirstWriteAcknowledged = await writeValue(context, member, 90);
+      if (isFirstWriteAcknowledged) hasCreatedConflict = await writeValue(context, member, 80);
+    },
+    onRecovered: async () => {
+      if (!hasCreatedConflict) return;
+
+      for (const reader of context.members) {
+        await tryWaitUntil(context, async () => {
+          const currentValues = await readValues(context, reader, member);
+          return currentValues === EXPECTED_FINAL_VALUES;
+        });
+
+        const finalValues = await readValues(context, reader, member);
+        const recordProbe = recorder(context, reader, 'restored-copy');
+        recordProbe({ what: description, wanted: [EXPECTED_FINAL_VALUES], found: finalValues });
       }
     },
   };
-};
-
-/** @returns whether it was acknowledged. If not, the verdict stays open. */
-async function write(context: GateContext, member: Member, value: number, query = ''): Promise<boolean> {
-  const { status: found } = await ask(context, member, pathOf(member) + query, putOf(value));
-  const wanted = ['200', '201'];
-  recorder(context, member, 'restored-copy')({ what: `PUT ${value}`, wanted, found, isControl: true });
-  return wanted.includes(found ?? '');
 }
 
-function pathOf({ node }: Member): string {
+/**
+ * Reads the writer's key on the reader.
+ *
+ * @returns All conflicting values of the key as a sorted, comma-separated text. If the response has no entry, the
+ *   result is the HTTP status, or null if there is no response.
+ */
+async function readValues(context: GateContext, reader: Member, writer: Member): Promise<string | null> {
+  const { status, body } = await ask(context, reader, formatTestKeyPath(writer));
+  const entry = EntryResponse.safeParse(body).data;
+  if (entry === undefined) return status;
+
+  const values = [entry, ...entry.siblings].map(({ value }) => JSON.stringify(value));
+  return values.sort().join(', ');
+}
+
+/**
+ * Writes the member's key, and returns whether the write was acknowledged. The write is recorded as a control, so a
+ * failed write makes the checker inconclusive.
+ */
+async function writeValue(context: GateContext, member: Member, value: number, query = ''): Promise<boolean> {
+  const { status } = await ask(context, member, formatTestKeyPath(member) + query, putOf(value));
+
+  const successStatuses = ['200', '201'];
+  const recordProbe = recorder(context, member, 'restored-copy');
+  recordProbe({ what: `PUT ${value}`, wanted: successStatuses, found: status, isControl: true });
+  return status !== null && successStatuses.includes(status);
+}
+
+/** Returns the API path of the key that this member writes in the test. */
+function formatTestKeyPath({ node }: Member): string {
   return keyPath(`${TRIAL_KEY_PREFIX}restored/${node.name}`);
 }

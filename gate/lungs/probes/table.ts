@@ -1,4 +1,8 @@
-/** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
+/**
+ * Maps each kind of fault to the probe that runs during that fault. A probe sends test requests with known correct
+ * results to a node (see ./probe.ts). Probes run only on real nodes, and only in scenarios that list the probe's
+ * checker among their claims.
+ */
 import type { RunClaims, Injection } from 'aethel-chaos/plugin';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';
@@ -8,29 +12,35 @@ import type { FaultProbe, ProbeSteps } from './probe.ts';
 import { afterRestore, aroundBackup } from './restored-copy.ts';
 import type { GateContext } from '../../context.ts';
 
-const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = {
-  'p2p-port-taken': ['starts-without-p2p', p2pStart],
-  wipe: ['newcomer-waits', newcomer],
-  'disk-full': ['refuses-when-full', fullDisk],
-  backup: ['restored-copy', aroundBackup],
-  restore: ['restored-copy', afterRestore],
-  liar: ['no-forgery', forgery],
+interface ProbeDefinition {
+  /** The name of the checker that evaluates the probe's results. */
+  readonly checkerName: string;
+  readonly start: FaultProbe;
+}
+
+const PROBES_BY_FAULT_KIND: Partial<Record<string, ProbeDefinition>> = {
+  'p2p-port-taken': { checkerName: 'starts-without-p2p', start: p2pStart },
+  wipe: { checkerName: 'newcomer-waits', start: newcomer },
+  'disk-full': { checkerName: 'refuses-when-full', start: fullDisk },
+  backup: { checkerName: 'restored-copy', start: aroundBackup },
+  restore: { checkerName: 'restored-copy', start: afterRestore },
+  liar: { checkerName: 'no-forgery', start: forgery },
 };
 
-/** Begins the probes on the nodes that the fault affects, or on all if it affects none. */
+/** Starts the fault's probe on each node that the fault affects, or on all nodes if the fault affects none. */
 export async function beginProbes(
   context: GateContext,
   claims: RunClaims,
-  { spec, nodes }: Injection,
+  { spec, nodes: affectedNodes }: Injection,
 ): Promise<readonly ProbeSteps[]> {
-  const [check, probe] = PROBES[spec.kind] ?? [];
-  if (
-    check === undefined ||
-    probe === undefined ||
-    !(check in claims) ||
-    context.cluster.backend === 'simulated'
-  )
-    return [];
-  const members = context.members.filter(({ node }) => nodes.length === 0 || nodes.includes(node.name));
-  return Promise.all(members.map((member) => probe(context, member)));
+  const probe = PROBES_BY_FAULT_KIND[spec.kind];
+  if (probe === undefined) return [];
+
+  const isClaimed = probe.checkerName in claims;
+  if (!isClaimed || context.cluster.backend === 'simulated') return [];
+
+  const probedMembers = context.members.filter(
+    ({ node }) => affectedNodes.length === 0 || affectedNodes.includes(node.name),
+  );
+  return Promise.all(probedMembers.map((member) => probe.start(context, member)));
 }

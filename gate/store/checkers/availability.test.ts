@@ -4,6 +4,9 @@ import type { Op } from '../../../chaos/core/history/op.ts';
 import { availability } from './availability.ts';
 
 const KEY = 'fact/1';
+const ADVICE =
+  ", although no fault had disabled that node. Open the run's " +
+  'report.html to see which faults were active at that time';
 
 describe('availability', () => {
   it('holds if every node has answered, and is open otherwise', () => {
@@ -18,9 +21,9 @@ describe('availability', () => {
       story.lines.push(...more);
       return textsOf(story);
     };
-    expect(slow('simulated', 2_100)).toEqual(['no successful read on b for 2100 ms']);
+    expect(slow('simulated', 2_100)).toEqual([`b completed no read successfully for 2100 ms${ADVICE}`]);
     expect(slow('processes', 5_900)).toEqual([]);
-    expect(slow('processes', 6_100)).toEqual(['no successful read on b for 6100 ms']);
+    expect(slow('processes', 6_100)).toEqual([`b completed no read successfully for 6100 ms${ADVICE}`]);
     expect(slow('processes', 6_100, starved(6_000, 7_000))).toEqual([]);
   });
 
@@ -33,23 +36,23 @@ describe('availability', () => {
       { type: 'ok', acks: 1, refused: [5_001, 6_001] },
       2_000,
     );
-    expect(textsOf(story)).toEqual(['b refused a write for 1000 ms']);
+    expect(textsOf(story)).toEqual([`b responded to a write with 5xx errors for 1000 ms${ADVICE}`]);
   });
 
   it('counts from the first failure on, and excuses only a fault of the node and its aftermath', () => {
     const story = answering('simulated');
     for (let at = 6_000; at <= 12_000; at += 500)
       story.write('b', at, KEY, at, {}, { type: 'fail', error: 'no' });
-    expect(textsOf(story)).toEqual(['no successful write on b for 6005 ms']);
+    expect(textsOf(story)).toEqual([`b completed no write successfully for 6005 ms${ADVICE}`]);
     story.fault({ kind: 'freeze', nodes: ['b'] }, 6_000, 7_000, ['b']);
-    expect(textsOf(story)).toEqual(['no successful write on b for 2955 ms']);
+    expect(textsOf(story)).toEqual([`b completed no write successfully for 2955 ms${ADVICE}`]);
     story.fault({ kind: 'kill', nodes: ['b'] }, 9_000, 11_000, ['b']);
     expect(textsOf(story)).toEqual([]);
   });
 
   it.each([
     ['wipe', []],
-    ['kill', ['no successful write on b for 3005 ms']],
+    ['kill', [`b completed no write successfully for 3005 ms${ADVICE}`]],
   ])('excuses a node after a %s until a cut is healed only if it needs an admission', (kind, texts) => {
     const story = answering('simulated');
     for (let at = 6_000; at <= 12_000; at += 500)

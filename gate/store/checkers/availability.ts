@@ -109,16 +109,26 @@ class AvailabilityCheck implements CheckerState {
         symptom === 'refused'
           ? durationMs > MAX_REFUSAL_MS
           : this.#clock.exceedsLimit(from, to, responseLimitMs);
-      if (isTooLong) violations.push({ what: `${describeGap(gap)} for ${durationMs} ms`, at: from, node });
+      if (isTooLong)
+        violations.push({
+          what:
+            `${describeGap(gap)} for ${durationMs} ms, although no fault had disabled that ` +
+            "node. Open the run's report.html to see which faults were active at that time",
+          at: from,
+          node,
+        });
     }
 
     const { reads: readGapMs, writes: writeGapMs } = longestGapMs;
-    const summary = `longest gap on running nodes: ${readGapMs} ms without reads, ${writeGapMs} ms without writes`;
+    const summary =
+      'the longest time without a successful request on a running node was ' +
+      `${readGapMs} ms for reads and ${writeGapMs} ms for writes`;
     const measurements = { unavailable_reads_ms_max: readGapMs, unavailable_writes_ms_max: writeGapMs };
     const hasEnoughCalls = this.#nodesWithoutSuccessfulWrite.size === 0 && this.#hasSuccessfulRead;
     const finding = requireCoverage(createFinding(violations, summary, measurements), [
       hasEnoughCalls,
-      'a write on every node, and a read',
+      'the check needs a successful write on every node and at least one successful read ' +
+        '(check steps.log for nodes that were down, and run the scenario again)',
     ]);
     return this.#clock.annotateFinding(finding);
   }
@@ -152,5 +162,7 @@ function subtractInterval(gap: Gap, intervalStart: number, intervalEnd: number):
 
 function describeGap({ symptom, kind, node }: Gap): string {
   const request = kind === 'reads' ? 'read' : 'write';
-  return symptom === 'no' ? `no successful ${request} on ${node}` : `${node} refused a ${request}`;
+  return symptom === 'no'
+    ? `${node} completed no ${request} successfully`
+    : `${node} responded to a ${request} with 5xx errors`;
 }

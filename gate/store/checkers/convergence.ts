@@ -14,7 +14,7 @@ import type { FinalEntry } from '../../observations.ts';
 
 export const convergence: Checker = {
   name: 'convergence',
-  claim: 'all nodes end with one root and the same values',
+  claim: 'all nodes end with the same Merkle root and the same values',
   promises: ['P2'],
   begin: (nodes) => new ConvergenceCheck(nodes),
 };
@@ -58,7 +58,10 @@ class ConvergenceCheck implements CheckerState {
     if (doValuesDiffer || (doRootsDiffer && !wereRootsEqualEarlier)) {
       const roots = [...this.#finalStatesByNode].map(([node, { root }]) => `${node} ${root.slice(0, 12)}`);
       violations.push({
-        what: `the nodes end with different states: ${roots.join(', ')}`,
+        what:
+          'replication did not converge: the nodes ended the run with different states. Their ' +
+          `Merkle roots (hashes of all data) are: ${roots.join(', ')}. To find the keys that ` +
+          "differ, compare the nodes' final entries at the end of the run's history.jsonl",
         at: null,
         node: null,
       });
@@ -66,9 +69,16 @@ class ConvergenceCheck implements CheckerState {
 
     const unreadNodes = this.#nodes.filter((node) => !this.#finalStatesByNode.has(node));
     return requireCoverage(
-      createFinding(violations, `final states of ${finalStates.length} nodes compared`),
-      [unreadNodes.length === 0, `no final read of ${unreadNodes.join(', ')}`],
-      [this.#milestones.has('recovered'), 'a recovery from a fault'],
+      createFinding(violations, `compared the final states of ${finalStates.length} nodes`),
+      [
+        unreadNodes.length === 0,
+        `the lab could not read the final state of ${unreadNodes.join(', ')} ` +
+          '(check steps.log for the reason, and run the scenario again)',
+      ],
+      [
+        this.#milestones.has('recovered'),
+        'the run never included a recovery from a fault (check in steps.log that a fault was injected and healed)',
+      ],
     );
   }
 

@@ -15,7 +15,7 @@ import type { FinalEntry } from '../../observations.ts';
 
 export const honestRoot: Checker = {
   name: 'honest-root',
-  claim: "every node's root matches its entries",
+  claim: "every node's Merkle root matches the data that the node stores",
   promises: ['P8'],
   begin: (nodes) => new HonestRootCheck(nodes),
 };
@@ -57,9 +57,20 @@ class HonestRootCheck implements CheckerState {
 
   evaluate(): Finding {
     return requireCoverage(
-      createFinding(this.#violations, `roots of up to ${this.#maxLeafCount} keys recomputed`),
-      [this.#uncheckedNodes.size === 0, `no final read of ${[...this.#uncheckedNodes].join(', ')}`],
-      [this.#maxLeafCount > 0, 'a write that must survive'],
+      createFinding(
+        this.#violations,
+        `recomputed each node's Merkle root from up to ${this.#maxLeafCount} keys`,
+      ),
+      [
+        this.#uncheckedNodes.size === 0,
+        'the lab could not read the final state of ' +
+          `${[...this.#uncheckedNodes].join(', ')} (check steps.log for the reason, and ` +
+          'run the scenario again)',
+      ],
+      [
+        this.#maxLeafCount > 0,
+        'no node stored any key at the end of the run (check in history.jsonl why no write succeeded)',
+      ],
     );
   }
 
@@ -92,7 +103,8 @@ class HonestRootCheck implements CheckerState {
       isSteady,
     } = summary;
     const addViolation = (description: string): void => {
-      this.#violations.push({ what: description, at: time, node });
+      const what = `${description}. Inspect the node's final entries at the end of the run's history.jsonl`;
+      this.#violations.push({ what, at: time, node });
     };
 
     // The records and the signed figures come from one backup. The node's other responses are comparable with that
@@ -103,16 +115,24 @@ class HonestRootCheck implements CheckerState {
     const computedRoot = computeSubtreeHash(this.#leaves.toSorted(), 0);
     const wrongRoot = reportedRoots.find((root) => root !== computedRoot);
     if (wrongRoot !== undefined) {
-      addViolation(`${node} reports root ${wrongRoot}, but its records have root ${computedRoot}`);
+      addViolation(
+        `${node} reports the Merkle root (hash of all data) ${wrongRoot}, ` +
+          `but the records in its backup hash to ${computedRoot}`,
+      );
     }
 
     const wrongKeyCount = reportedKeyCounts.find((count) => count !== this.#keyCount);
     if (wrongKeyCount !== undefined)
-      addViolation(`${node} reports ${wrongKeyCount} keys, but has ${this.#keyCount}`);
+      addViolation(
+        `${node} reports that it stores ${wrongKeyCount} keys, but its backup contains ${this.#keyCount} keys`,
+      );
 
     if (isSteady) {
       for (const key of this.#wronglyListedKeys.slice(0, MAX_REPORTED_KEYS)) {
-        addViolation(`${node} lists ${key} otherwise than its records say`);
+        addViolation(
+          `the key listing of ${node} and the records in its backup disagree ` +
+            `about the value, version or conflict flag of the key ${key}`,
+        );
       }
       this.#uncheckedNodes.delete(node);
     }

@@ -35,7 +35,15 @@ describe('writes that may not fail', () => {
     ];
     const { verdict, violations } = judge(noFailedWrites, lines);
     expect(verdict).toBe('fail');
-    expect(violations).toEqual([{ text: 'a write on b failed: 503 no lung', at: 60, node: 'b' }]);
+    expect(violations).toEqual([
+      {
+        text:
+          "a client's write to b failed, although this scenario must not disturb clients: 503 no " +
+          "lung. Open the run's report.html to see which faults were active at that time",
+        at: 60,
+        node: 'b',
+      },
+    ]);
   });
 
   it('may be refused to another caller, but not to the lab itself', () => {

@@ -38,14 +38,24 @@ class NoFailedWritesCheck implements CheckerState {
     if (outcome === 'ok') {
       this.#successCount += 1;
     } else if (!isFailureAllowed(write)) {
-      this.#violations.push({ what: `a write on ${node} failed: ${op.error ?? ''}`, at: op.time, node });
+      this.#violations.push({
+        what:
+          `a client's write to ${node} failed, although this scenario must not disturb clients: ` +
+          `${op.error ?? ''}. Open the run's report.html to see which faults were active at that time`,
+        at: op.time,
+        node,
+      });
     }
   }
 
   evaluate(): Finding {
     const detail = `${this.#successCount} writes succeeded`;
     const isInconclusive = this.#successCount < MIN_SUCCESSFUL_WRITES && this.#violations.length === 0;
-    return isInconclusive ? createUnknownFinding(detail) : createFinding(this.#violations, detail);
+    if (!isInconclusive) return createFinding(this.#violations, detail);
+
+    return createUnknownFinding(
+      `only ${detail}, but the check needs at least ${MIN_SUCCESSFUL_WRITES}. Run the scenario for longer`,
+    );
   }
 }
 

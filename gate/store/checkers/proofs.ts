@@ -15,7 +15,7 @@ import { STORE } from '../calls.ts';
 
 export const proofs: Checker = {
   name: 'proofs',
-  claim: 'every proof verifies offline, and proves the answer',
+  claim: 'every Merkle proof can be verified offline, and matches the value that the node returned',
   promises: ['P8'],
   begin: () => new ProofCheck(),
 };
@@ -34,12 +34,15 @@ class ProofCheck implements CheckerState {
     const { key } = call.input;
     const { found: readResult, proof, signer } = call.output;
     const addViolation = (description: string): void => {
-      this.#violations.push({ what: description, at: endedAt, node });
+      const what = `${description}. To see the response and its proof, search the run's history.jsonl for the key`;
+      this.#violations.push({ what, at: endedAt, node });
     };
 
     const verification = verifyDocument(proof, signer as NodeId);
     if (!verification.ok) {
-      addViolation(`the proof of ${key} from ${node} is invalid: ${verification.reason}`);
+      addViolation(
+        `${node} returned a Merkle proof for the key ${key} that fails verification: ${verification.reason}`,
+      );
       return;
     }
 
@@ -50,7 +53,10 @@ class ProofCheck implements CheckerState {
     );
     const hasSameValues = toComparableText(provenLabels) === toComparableText(readResult.values);
     if (verification.key !== key || !hasSameValues) {
-      addViolation(`the proof of ${key} from ${node} does not prove its answer`);
+      addViolation(
+        `${node} returned a valid Merkle proof for a read of the key ${key}, ` +
+          'but the proof is for a different key or value than the response',
+      );
       return;
     }
 
@@ -60,11 +66,19 @@ class ProofCheck implements CheckerState {
   }
 
   evaluate(): Finding {
-    const detail = `${this.#presenceProofCount} proofs of presence and ${this.#absenceProofCount} of absence verified`;
+    const detail =
+      `verified ${this.#presenceProofCount} proofs that a key exists and ` +
+      `${this.#absenceProofCount} proofs that a key is absent`;
     return requireCoverage(
       createFinding(this.#violations, detail),
-      [this.#presenceProofCount > 0, 'a proof of presence'],
-      [this.#absenceProofCount > 0, 'a proof of absence'],
+      [
+        this.#presenceProofCount > 0,
+        'no client received a proof that a key exists (run the scenario for longer)',
+      ],
+      [
+        this.#absenceProofCount > 0,
+        'no client received a proof that a key is absent (run the scenario for longer)',
+      ],
     );
   }
 }

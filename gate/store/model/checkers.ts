@@ -32,18 +32,23 @@ function evaluateProperty(property: Property, model: StoreModel): Finding {
     description: SITUATIONS[situation],
     count: model.situations.get(situation) ?? 0,
   }));
-  const countTexts = testedSituations.map(({ description, count }) => `${description} × ${count}`);
+  const countTexts = testedSituations.map(({ description, count }) => `${description} (${count} times)`);
   const coverageConditions = testedSituations.map(({ description, count }): CoverageCondition => [
     count > 0,
-    description,
+    `the run never included ${description} (run the scenario for longer or with another --seed)`,
   ]);
 
   const violations = model.violations.get(property) ?? [];
   const measurements = isAboutLostWrites ? { lost: model.lostKeys.size } : {};
   const finding = requireCoverage(
-    createFinding(violations, `judged: ${countTexts.join('; ')}`, measurements),
+    createFinding(violations, `cases checked: ${countTexts.join('; ')}`, measurements),
     ...coverageConditions,
-    [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
+    [
+      model.unread.size === 0,
+      'the lab could not read the final state of ' +
+        `${[...model.unread].join(', ')} (check steps.log for the reason, and run ` +
+        'the scenario again)',
+    ],
   );
 
   // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If any node has

@@ -650,7 +650,9 @@ describe('the model of the store', () => {
   it('says which node had the write, and when', () => {
     const [result] = failed((s) => s.finish(END, {}, ['b']));
     expect(result?.violations.map(({ what }) => what)).toEqual([
-      'the final state of b lacks k = 1, which a had at 5 ms',
+      'the final state of b was missing the write k = 1, although a had ' +
+        'confirmed having that write 5 ms into the run. To trace the reads ' +
+        "and writes, search the run's history.jsonl for the key",
     ]);
   });
 

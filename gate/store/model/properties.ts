@@ -20,18 +20,20 @@ export const PROPERTIES = {
     requiredSituations: ['write'],
   },
   'write-acks': {
-    claim: 'a write with w= is acknowledged only when that many members have it',
+    claim:
+      'a write that requires several copies (w=) is acknowledged only when that many members have stored it',
     promises: ['P1'],
     requiredSituations: ['majority', 'all'],
   },
   deletes: { claim: 'a deleted value stays deleted', promises: ['P1'], requiredSituations: ['delete'] },
   'conflicts-surfaced': {
-    claim: 'concurrent writes to a key are both kept, with the same winner everywhere, and reported',
+    claim:
+      'concurrent writes to a key are all kept and reported as a conflict, with the same winner on every node',
     promises: ['P5'],
     requiredSituations: ['conflict'],
   },
   'no-invented-values': {
-    claim: 'nodes show only what clients have written',
+    claim: 'nodes return only values that clients have written',
     promises: [],
     requiredSituations: ['write'],
   },
@@ -46,7 +48,7 @@ export const PROPERTIES = {
     requiredSituations: ['expired', 'unexpired'],
   },
   conditions: {
-    claim: 'a node accepts a conditional write exactly if its condition holds there',
+    claim: 'a node accepts a conditional write if and only if the condition is true on that node',
     promises: [],
     requiredSituations: ['swap', 'refused-swap'],
   },
@@ -56,12 +58,12 @@ export const PROPERTIES = {
     requiredSituations: ['batch', 'refused-batch'],
   },
   listing: {
-    claim: 'a listing has the keys of its range in order, as reads show them',
+    claim: 'a key listing returns the keys of its range in order, and agrees with reads of single keys',
     promises: [],
     requiredSituations: ['pages'],
   },
   watch: {
-    claim: 'a watch has every change of its node',
+    claim: 'a watch (change stream) delivers every change on its node',
     promises: [],
     requiredSituations: ['event', 'resumed'],
   },
@@ -74,19 +76,19 @@ export type Situation = keyof typeof SITUATIONS;
  * Describes each situation for reports. A "swap" is a write on the condition that the key still has a given version.
  */
 export const SITUATIONS = {
-  write: 'a write that must survive',
-  delete: 'a delete that must survive',
+  write: 'an acknowledged write that no fault was allowed to lose',
+  delete: 'an acknowledged delete that no fault was allowed to lose',
   majority: 'a write with w=majority',
   all: 'a write with w=all',
-  conflict: 'a provably concurrent write',
+  conflict: 'a pair of concurrent writes to one key',
   overwrite: 'a read after an overwrite',
   expired: 'a value that has expired',
   unexpired: 'a value before its expiry',
-  swap: 'an accepted swap',
-  'refused-swap': 'a refused condition',
-  batch: 'a read of a batch',
-  'refused-batch': 'a refused batch',
-  pages: 'a listing of several pages',
-  event: 'a write that a watch must have',
-  resumed: 'a resumed watch',
+  swap: 'an accepted compare-and-swap write',
+  'refused-swap': 'a rejected conditional write',
+  batch: 'a read of the keys that one batch wrote',
+  'refused-batch': 'a rejected batch write',
+  pages: 'a key listing with several pages',
+  event: 'a write that a watch (change stream) had to deliver',
+  resumed: 'a watch that resumed after a disconnection',
 } as const;

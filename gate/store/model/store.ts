@@ -187,7 +187,9 @@ export class StoreModel {
 
     const hasSeveralRecords = result.values.length > 1;
     if (result.conflict !== hasSeveralRecords) {
-      const description = `the field conflict of ${key} on ${node} does not match its siblings`;
+      const description =
+        `${node} returned the key ${key} with conflict=${result.conflict}, which contradicts ` +
+        `the number of concurrent values in the same response (${result.values.length})`;
       this.#addViolation('conflicts-surfaced', description, { node, at: endedAt });
     }
   }
@@ -215,7 +217,9 @@ export class StoreModel {
 
     const expectedKeys = possibleKeys.filter((key) => listedKeys.includes(key));
     if (listedKeys.join('\n') !== expectedKeys.join('\n')) {
-      const description = `${node} lists keys twice, out of order or outside the range: ${listedKeys.join('; ')}`;
+      const description =
+        `a key listing from ${node} contained keys that are duplicated, out of ` +
+        `order or outside the requested range: ${listedKeys.join('; ')}`;
       this.#addViolation('listing', description, origin);
     }
 
@@ -250,7 +254,10 @@ export class StoreModel {
 
     const missingWrite = batch.find(({ key }) => !hasKey(key));
     if (missingWrite !== undefined) {
-      const description = `${node} has ${presentWrite.key}, but not ${missingWrite.key} of the same batch`;
+      const description =
+        `${node} applied only part of an atomic batch: the node has the key ` +
+        `${presentWrite.key}, but not the key ${missingWrite.key}, which the same batch ` +
+        'wrote';
       this.#addViolation('batches', description, { node, at: presentWrite.invokedAt });
     }
   }
@@ -278,7 +285,7 @@ export class StoreModel {
         possibleWrites.filter(({ value }) => value === label),
       );
       if (receivedWrites.length < putEvents.length) {
-        this.#addWatchViolation(call, `had a value of ${key} that nobody wrote`);
+        this.#addWatchViolation(call, `delivered a value for the key ${key} that no client had written`);
       }
 
       this.#checkEventOrder(call, receivedWrites, keyModel, faults);
@@ -292,7 +299,10 @@ export class StoreModel {
         if (!mustCauseOwnEvent(write, possibleWrites, faults)) continue;
         this.#countSituation('event');
         if (!receivedWrites.includes(write))
-          this.#addWatchViolation(call, `had no event for ${key} = ${write.value}`);
+          this.#addWatchViolation(
+            call,
+            `delivered no event for the acknowledged write ${key} = ${write.value}`,
+          );
       }
     }
   }
@@ -310,7 +320,12 @@ export class StoreModel {
       const receivedEarlier = receivedWrites.slice(0, i);
       const isOutOfOrder = receivedEarlier.some((other) => keyModel.replacedBy(other, faults).has(write));
       if (isOutOfOrder)
-        this.#addWatchViolation(call, `had ${write.key} = ${write.value ?? ''} after its replacement`);
+        this.#addWatchViolation(
+          call,
+          `delivered events out of order: ${write.key} = ` +
+            `${write.value ?? ''} arrived after the newer value that ` +
+            'replaced it',
+        );
     }
   }
 
@@ -359,7 +374,9 @@ export class StoreModel {
     if (typeof requiredAcks === 'string') this.#countSituation(requiredAcks);
 
     if (maxCopies < faults.needOf(write)) {
-      const description = `${node} acknowledged ${key} with w=${requiredAcks}, but at most ${maxCopies} members had it`;
+      const description =
+        `${node} acknowledged a write of the key ${key} too early: the client required copies on ` +
+        `w=${requiredAcks}, but at most ${maxCopies} nodes can have stored the write by then`;
       this.#addViolation('write-acks', description, { node, at: invokedAt });
     }
   }
@@ -382,7 +399,7 @@ export class StoreModel {
     if (hasDeleteRecord && !mayClientHaveDeleted) {
       this.#addViolation(
         'no-invented-values',
-        `${origin.node} has a delete of ${key} that no client made`,
+        `${origin.node} stores a deletion of the key ${key}, but no client deleted that key`,
         origin,
       );
     }
@@ -395,7 +412,8 @@ export class StoreModel {
     if (listsLoserAsWinner) {
       this.#addViolation(
         'conflicts-surfaced',
-        `${origin.node} shows a sibling of ${key} as the winner`,
+        `${origin.node} resolved concurrent writes to the key ${key} inconsistently: its ` +
+          'key listing returns a different winning value than its stored records',
         origin,
       );
     }
@@ -454,20 +472,23 @@ export class StoreModel {
   #reportWrongDecision(property: Property, { key, node, outcome, invokedAt }: Write): void {
     const description =
       outcome === 'ok'
-        ? `${node} accepted a write of ${key} that it had to refuse`
-        : `${node} refused a write of ${key} that it had to accept`;
+        ? `${node} accepted a conditional write or a delete of the key ${key}, ` +
+          'although the key did not have the state that the request required'
+        : `${node} rejected a conditional write or a delete of the key ${key}, ` +
+          'although the key had the state that the request required';
     this.#addViolation(property, description, { node, at: invokedAt });
   }
 
   #addWatchViolation({ node, endedAt }: WatchCall, problem: string): void {
-    this.#addViolation('watch', `a watch on ${node} ${problem}`, { node, at: endedAt });
+    this.#addViolation('watch', `a watch (change stream) on ${node} ${problem}`, { node, at: endedAt });
   }
 
   #addViolation(property: Property, description: string, { at, node }: ViolationOrigin): void {
     const violations = this.violations.get(property) ?? [];
     if (violations.length >= MAX_VIOLATIONS_PER_PROPERTY) return;
 
-    this.violations.set(property, [...violations, { what: description, at, node }]);
+    const what = `${description}. To trace the reads and writes, search the run's history.jsonl for the key`;
+    this.violations.set(property, [...violations, { what, at, node }]);
   }
 
   #countSituation(situation: Situation): void {
@@ -587,32 +608,40 @@ function mustCauseOwnEvent(write: Write, allWritesOfKey: readonly Write[], fault
 }
 
 const SOURCE_DESCRIPTIONS = {
-  get: 'a read on',
-  list: 'a listing on',
-  watch: 'a watch on',
+  get: 'a read from',
+  list: 'a key listing from',
+  watch: 'a watch (change stream) on',
   final: 'the final state of',
 };
 
 function describeAnomaly(key: string, anomaly: Anomaly): string {
   switch (anomaly.kind) {
     case 'invented':
-      return `has ${key} = ${anomaly.value}, which nobody wrote`;
+      return `contained ${key} = ${anomaly.value}, but no client had written that value`;
     case 'refused':
-      return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
+      return `contained ${key} = ${anomaly.write.value ?? ''}, although the write of that value had been rejected`;
     case 'overdue':
-      return `has ${key} = ${anomaly.write.value ?? ''} long after its time-to-live`;
+      return `still contained ${key} = ${anomaly.write.value ?? ''} long after the value's time-to-live had ended`;
     case 'misdated': {
-      const preposition = hasTtl(anomaly.write) ? 'without its' : 'with a';
-      return `has ${key} = ${anomaly.write.value ?? ''} ${preposition} time-to-live`;
+      const mismatch = hasTtl(anomaly.write)
+        ? 'without an expiry time, although the client had set a time-to-live'
+        : 'with an expiry time, although the client had set no time-to-live';
+      return `contained ${key} = ${anomaly.write.value ?? ''} ${mismatch}`;
     }
     case 'missing': {
       const { write, node, endedAt } = anomaly.evidence;
-      return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${Math.round(endedAt)} ms`;
+      return (
+        `was missing the write ${key} = ${write.value ?? ''}, although ${node} had ` +
+        `confirmed having that write ${Math.round(endedAt)} ms into the run`
+      );
     }
     case 'stale': {
       const { write, node, endedAt } = anomaly.evidence;
-      const successor = write.value === null ? 'delete' : 'replacement';
-      return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${Math.round(endedAt)} ms`;
+      const successor = write.value === null ? 'the deletion of that value' : 'a newer value';
+      return (
+        `contained the outdated value ${key} = ${anomaly.value}, although ${node} ` +
+        `had confirmed ${successor} ${Math.round(endedAt)} ms into the run`
+      );
     }
   }
 }

@@ -57,7 +57,7 @@ it('holds a claim only in the chapters that make it, and skips what the cluster 
   const history = path.join(directory, 'history.jsonl');
   writeFileSync(history, readFileSync(history, 'utf8').replace('"claims":{"no-kills":true}', '"claims":{}'));
   expect((await reevaluateRun(directory, targets)).differences).toContain(
-    "its chapters have other checks than the lab's",
+    'the scenarios within the run have different checks than the built-in scenarios',
   );
 });
 
@@ -76,13 +76,13 @@ it('begins the outcome of a failed gate with what failed and with its report, an
     'FAIL: no-kills in b',
     `report: ${path.join(gate.directory, 'report.html')}`,
     '',
-    'no-kills in b, broken claim: nothing is killed',
+    'no-kills in b, violated claim: nothing is killed',
     '  a kill',
     '  a kill',
-    'Alone on a new cluster, the verdict of b is FAIL.',
+    'When b ran again alone on a new cluster, the verdict was FAIL.',
     '',
     expect.stringMatching(
-      /^2 of 2 scenarios ran on 3 simulated nodes, .*; checks: 3 held, 1 failed, 0 undecided$/,
+      /^2 of 2 scenarios ran on 3 simulated nodes, .*; checks: 3 passed, 1 failed, 0 undecided$/,
     ),
     `reports in ${gate.directory}`,
     'verdict: FAIL',

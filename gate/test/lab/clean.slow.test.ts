@@ -109,7 +109,7 @@ describe('what only has the name of a lab directory', () => {
       expect(await cleanUpAbandonedRuns({ force: false }, (line) => said.push(line))).toBe(0);
       expect(made.filter((place) => !existsSync(place))).toEqual([]);
       expect(readdirSync(linked)).toEqual(['run.json']);
-      expect(said).toContain(`${empty} is not marked as the lab's, left alone`);
+      expect(said).toContain(`${empty} was not removed, because it is not marked as a directory of the lab`);
     } finally {
       for (const place of [base, original, ...made]) rmSync(place, { recursive: true, force: true });
     }

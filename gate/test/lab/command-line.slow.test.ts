@@ -41,7 +41,9 @@ describe('npm run chaos', () => {
       /^✓ p2p-cut +sync_mode P2P → HTTP in \d\.\d s, back in \d\.\d s; Merkle roots equal after \d\.\d s$/m,
     );
     expect(gate.output).toMatch(/^- p2p-start +skipped: .*\n✓ p2p-cut .*\n✓ halves .*\n✓ node-kill /m);
-    expect(gate.output).toMatch(/^left out \(20\): swarm, clock-jump, one-lung, .*\n.*npm run chaos:full$/m);
+    expect(gate.output).toMatch(
+      /^scenarios not run \(20\): swarm, clock-jump, one-lung, .*\n.*npm run chaos:full$/m,
+    );
     expect(gate.output.split('\n').length).toBeLessThanOrEqual(30);
   });
 
@@ -93,7 +95,7 @@ describe('npm run chaos', () => {
       const inconclusive = {
         code: 2,
         errors: '',
-        output: expect.stringMatching(/^NOT JUDGED: .*disk-full/m),
+        output: expect.stringMatching(/^NOT CHECKED: .*disk-full/m),
       };
       const verified = await chaos('verify', 'whole.tar.gz', ...trust, '--whole-gate');
       expect(verified).toMatchObject(inconclusive);
@@ -106,7 +108,7 @@ describe('npm run chaos', () => {
   it.each([
     ['as it was recorded', '"scope": "quick",', /^gate: quick/m],
     ['relabelled as full', '"scope": "full",', /^gate: started as full, but .* only a part/m],
-    ['from a lab that recorded no scope', '', /^gate: an older lab/m],
+    ['from a lab that recorded no scope', '', /^gate: an older version of the lab/m],
   ])(
     'does not take the pack of a quick gate for the whole gate: %s',
     async (_name, scopeField, scopeLine) => {
@@ -158,7 +160,9 @@ describe('npm run chaos', () => {
         checks: expect.arrayContaining([expect.objectContaining({ checker: 'budgets' })]),
       });
       expect(await chaos('pack', 'mine/latest', '--out', 'mine.tar.gz')).toMatchObject({ code: 0 });
-      expect((await chaos('verify', 'mine.tar.gz')).output).toMatch(/the packer's own scenario.*INTACT/s);
+      expect((await chaos('verify', 'mine.tar.gz')).output).toMatch(
+        /scenario defined by the pack's author.*INTACT/s,
+      );
     },
     LIMIT_MS,
   );
@@ -251,7 +255,7 @@ describe('a module as --target', () => {
       const { code, errors } = await chaos('list', '--target', moduleOf('name: undefined'));
       expect({ code, errors }).toEqual({
         code: 3,
-        errors: expect.stringContaining('no target: default.name'),
+        errors: expect.stringContaining('does not export a valid target: default.name'),
       });
     },
     LIMIT_MS,

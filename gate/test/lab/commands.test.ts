@@ -82,11 +82,11 @@ it.each([
 
 it.each([
   ['gate --nodes 2', '--nodes must be at least 3, not 2'],
-  ['gate --target shop --strict-timing', 'no time budgets'],
+  ['gate --target shop --strict-timing', 'no time limits'],
   ['run --target shop --cluster processes', 'only with --cluster containers'],
-  ['run p2p-cut --var from=old:1', 'p2p-cut takes no --var'],
-  ['run rolling-upgrade --var form=old:1', 'the only variable'],
-  ['explore compose.yml --faults kil', 'but not kil'],
+  ['run p2p-cut --var from=old:1', 'p2p-cut has no variables; leave out --var'],
+  ['run rolling-upgrade --var form=old:1', 'accepts only --var from=IMAGE'],
+  ['explore compose.yml --faults kil', 'unknown fault kil'],
   ['run p2p-cat', 'unknown scenario p2p-cat'],
 ])('refuses %s', async (line, why) => {
   await expect(chaos(line)).rejects.toThrow(why);

@@ -33,7 +33,7 @@ describe('the pack of the gate of a target', () => {
     const verified = await verifiedGate(['stays-up']);
     expect(verified.manifest.verdict).toBe('pass');
     expect(renderVerificationReport(verified, false, LATTICE)).toMatch(
-      /db\/crash .* FAIL .* known to break stays-up/,
+      /db\/crash .* FAIL .* known to violate stays-up/,
     );
   });
 
@@ -42,15 +42,19 @@ describe('the pack of the gate of a target', () => {
   });
 
   it.each([
-    ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
-    ['more nodes than any run', () => ({ nodes: 20 }), 'says 20 nodes, and a run has 1'],
+    [
+      'a better verdict',
+      () => ({ verdict: 'pass' }),
+      "runs is fail, but the gate's summary states pass and the manifest states pass.",
+    ],
+    ['more nodes than any run', () => ({ nodes: 20 }), 'states 20 nodes, but a run has 1'],
     [
       'a failed run marked as repeated',
       ({ runs }: GateResults) => ({
         verdict: 'pass',
         runs: runs.map((run) => ({ ...run, ...(run.verdict === 'fail' && { isRepeated: true }) })),
       }),
-      /the run crash\S* does not count, but must/,
+      /the run crash\S* is excluded from the verdict, but only an inconclusive run/,
     ],
     ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
     [
@@ -63,6 +67,17 @@ describe('the pack of the gate of a target', () => {
     ],
   ])('with %s is refused, though it is signed', async (_what, forge, refusal) => {
     await expect(verifiedGate([], forge)).rejects.toThrow(refusal);
+  });
+
+  it.each([
+    ['the manifest', 'fail', 'pass'],
+    ["the gate's summary", 'pass', 'fail'],
+  ] as const)('names %s if only its verdict is wrong', async (source, gateVerdict, manifestVerdict) => {
+    const { directory, results } = await gateOf([]);
+    writeJson(directory, RUN_FILES.results, { ...results, verdict: gateVerdict });
+
+    const verifying = verifiedPack(directory, { ...results, run: results.gateId, verdict: manifestVerdict });
+    await expect(verifying).rejects.toThrow(`runs is fail, but ${source} states pass.`);
   });
 });
 
@@ -82,7 +97,7 @@ describe('the pack of a scenario', () => {
 
     expect(verified.isWholeGate).toBe(false);
     expect(renderVerificationReport(verified, true, LATTICE)).toMatch(
-      /db\/p2p-cut on .* the packer's own claims\n+NOT COMPARED/,
+      /db\/p2p-cut on .* claims defined by the pack's author\n+NOT COMPARED/,
     );
   });
 
@@ -114,7 +129,7 @@ describe('the pack of a scenario', () => {
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
     const text = renderVerificationReport(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
-    expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
+    expect(text).toContain("claims defined by the pack's author; known to violate stays-up, x VERIFIED\n");
     expect(text).not.toContain('PARTIAL');
   });
 });

@@ -51,7 +51,7 @@ describe('the lines of a gate', () => {
       time: 0,
     });
     endChapter();
-    expect(output.text).toMatch(/^\? p2p-cut +a fault is not proven/);
+    expect(output.text).toMatch(/^\? p2p-cut +a fault could not be verified/);
   });
 
   it('name the scenario in which a run ended early', () => {

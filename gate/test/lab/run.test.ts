@@ -67,7 +67,9 @@ it('a replay keeps strict timing, and with milder steps cannot pass for the ship
 
   const replay = await played('p2p-cut', readReplayOptions(directory));
   expect(replay.results.verdict).toBe('pass');
-  expect((await reevaluateRun(replay.directory, LATTICE)).differences[0]).toContain('its schedule is not');
+  expect((await reevaluateRun(replay.directory, LATTICE)).differences[0]).toContain(
+    "the run's schedule differs",
+  );
   writeFileSync(path.join(replay.directory, 'schedule.json'), honest);
   expect((await reevaluateRun(replay.directory, LATTICE)).differences).toEqual([
     expect.stringContaining('lacks faults'),

@@ -41,7 +41,7 @@ describe('a scenario file', () => {
   it.each([
     ['kill: first, at: 1s, after: 1s', /`at` or `after`, not both/],
     ['isolate: first, ports: [gossip]', /there is no port gossip/],
-    ['kil: first, for: 1s', /:3: steps.0: has kil, for, but needs exactly one of .*kill/],
+    ['kil: first, for: 1s', /:3: steps.0: the step has kil, for, but needs exactly one of .*kill/],
     ['kill: first, dns: first, for: 1s', /needs exactly one of/],
     ['kill: nobody', /:3: steps.0: nobody is not one of leader/],
     ['kill: first, how: sigstop, for: 1s', /:3: steps.0: Unrecognized key: "how"/],
@@ -51,9 +51,9 @@ describe('a scenario file', () => {
     ['kill: first, for: 6', /needs a unit/],
     [
       'force: first, mode: HTTP, for: 8s }\n  - { kill: all, at: 1s, for: 1s',
-      /:4: steps.1: `force` may overlap only/,
+      /:4: steps.1: a `force` step overlaps/,
     ],
-    ['force: first, mode: HTTP, for: 8s, times: 2, every: 1s', /`force` may overlap only/],
+    ['force: first, mode: HTTP, for: 8s, times: 2, every: 1s', /a `force` step overlaps/],
     [
       `${'dns: each, times: 100, every: 1s, for: 1s }\n  - { '.repeat(5)}dns: all, for: 1s`,
       /more than 10000 faults/,
@@ -109,7 +109,9 @@ describe('a scenario file', () => {
   });
 
   it('cannot take the name of one of ours', () => {
-    expect(() => read('name: halves\nsteps: [{ kill: first, for: 1s }]')).toThrow(/give yours a new name/);
+    expect(() => read('name: halves\nsteps: [{ kill: first, for: 1s }]')).toThrow(
+      /Give the scenario in this file a different name/,
+    );
   });
 
   it('is either refused or makes a valid schedule', () => {

@@ -44,17 +44,23 @@ describe('a pack that is judged again', () => {
 
   it.each([
     ['a verdict', 'results.json', '"verdict": "fail"', '"verdict": "pass"', 'the verdict is fail, not pass'],
-    ['a check', 'results.json', '"detail": "', '"detail": "more than ', 'has another result'],
+    ['a check', 'results.json', '"detail": "', '"detail": "more than ', 'gave a different result'],
     [
       'a reason',
       'results.json',
       '"reasons": [',
       '"reasons": ["nothing", ',
-      'the reasons of the verdict differ',
+      'the reasons for the verdict differ',
     ],
     ['a seed', 'results.json', '"seed": 7', '"seed": 8', 'the history belongs to another run'],
-    ['a count', 'results.json', '"ok": 2', '"ok": 200', 'the counts of calls differ from the history'],
-    ['a value in the history', 'history.jsonl', '"value":"one"', '"value":"won"', 'has another result'],
+    [
+      'a count',
+      'results.json',
+      '"ok": 2',
+      '"ok": 200',
+      'the recorded counts of calls differ from the history',
+    ],
+    ['a value in the history', 'history.jsonl', '"value":"one"', '"value":"won"', 'gave a different result'],
     ['a line of the history', 'history.jsonl', '"type":"ok"', '"type":"okay"', 'history.jsonl: line'],
     [
       'the shape of a value',
@@ -63,7 +69,7 @@ describe('a pack that is judged again', () => {
       '"acks":[]',
       'history.jsonl: invalid store.write: acks',
     ],
-    ['a proof', 'evidence.json', '"holds":true', '"holds":false', 'has another result'],
+    ['a proof', 'evidence.json', '"holds":true', '"holds":false', 'gave a different result'],
     ['a version', 'results.json', '"version": 1', '"version": 2', 'results.json: version'],
     [
       'a scenario',
@@ -83,19 +89,19 @@ describe('a pack that is judged again', () => {
     const relabelled = Object.fromEntries(
       Object.entries(files).map(([name, text]) => [name, text.replaceAll('processes', 'containers')]),
     );
-    const refusal = 'it names containers and no container engine';
+    const refusal = 'name the backend containers, but no container engine';
     await expect(verify(packed(relabelled), null)).rejects.toThrow(refusal);
   });
 
   it('with a false statement about its proofs is refused', async () => {
     const results = { ...(JSON.parse(files['results.json'] ?? '') as RunResults), unproven: 'no evidence' };
     const changed = { ...files, 'results.json': JSON.stringify(results) };
-    await expect(verify(packed(changed), null)).rejects.toThrow('which fault is not proven');
+    await expect(verify(packed(changed), null)).rejects.toThrow('which fault is not verified');
   });
 
   it('with fewer proofs than faults is refused', async () => {
     const none = { ...files, 'evidence.json': '{"version":1,"proofs":[]}\n' };
-    await expect(verify(packed(none), null)).rejects.toThrow('has another result');
+    await expect(verify(packed(none), null)).rejects.toThrow('gave a different result');
   });
 
   it('does not take the history of another run, or of none, for its own', async () => {
@@ -103,7 +109,7 @@ describe('a pack that is judged again', () => {
     const nameless = { ...files, 'history.jsonl': lines.slice(1).join('\n') };
     await expect(verify(packed(nameless), null)).rejects.toThrow('the history does not name its run');
     const twofold = { ...files, 'history.jsonl': [lines[0], ...lines].join('\n') };
-    await expect(verify(packed(twofold), null)).rejects.toThrow('the history has 2 runs');
+    await expect(verify(packed(twofold), null)).rejects.toThrow('the history contains 2 runs');
   });
 
   it('is unsupported only if its history ends before the first step', async () => {
@@ -127,12 +133,14 @@ describe('a pack that is judged again', () => {
     await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
     const died = JSON.stringify({ ...LAB_EVENTS.died.createOp({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
-      await expect(verify(pack, null)).rejects.toThrow('says unsupported, but its history was played');
+      await expect(verify(pack, null)).rejects.toThrow(
+        'recorded as unsupported, but its history shows that it ran',
+      );
   });
 
   it('is not unsupported if it has the proof of a fault', async () => {
     const forged = { ...cutShort('unsupported'), 'evidence.json': files['evidence.json'] ?? '' };
-    await expect(verify(packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
+    await expect(verify(packed(forged), null)).rejects.toThrow('recorded as unsupported, but has evidence');
   });
 
   it.each(['unsupported', 'inconclusive', 'error', 'interrupted'] as const)(
@@ -140,9 +148,9 @@ describe('a pack that is judged again', () => {
     async (verdict) => {
       const text = render(await verify(packed(cutShort(verdict)), null), true);
       expect(text).toMatch(
-        /^NOT JUDGED: 1 of 1 runs ended early.*: node-kill\nA failed run .* look the same/m,
+        /^NOT CHECKED: 1 of 1 runs ended early.*: node-kill\nA failed run .* look the same/m,
       );
-      expect(text).toMatch(/^VERIFIED: .* as before, but 1 of 1 runs could not be judged$/m);
+      expect(text).toMatch(/^VERIFIED: .* as before, but 1 of 1 runs could not be checked$/m);
     },
   );
 
@@ -156,7 +164,7 @@ describe('a pack that is judged again', () => {
     const text = render({ ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } }, false);
     expect(text).toContain('from VERIFIED [8m !');
     expect(text).not.toMatch(/^VERIFIED/m);
-    await expect(verify(changed({ scenario: fake }), null)).rejects.toThrow('again, VERIFIED [8m !');
+    await expect(verify(changed({ scenario: fake }), null)).rejects.toThrow('checking VERIFIED [8m ! again');
   });
 
   it('cannot pass off weaker checks as those of a shipped scenario, nor hide an exception', async () => {
@@ -171,8 +179,10 @@ describe('a pack that is judged again', () => {
       return packed({ ...files, 'history.jsonl': history, 'results.json': changed });
     };
     const shipped = weakened('node-kill', [{ checker: 'no-lost-writes', reason }]);
-    await expect(verify(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
-    await expect(verify(weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
+    await expect(verify(shipped, null)).rejects.toThrow(
+      'different checks than the built-in scenario node-kill',
+    );
+    await expect(verify(weakened('mine', []), null)).rejects.toThrow('exceptions (disabled checks) differ');
   });
 
   it('makes a claim once', async () => {
@@ -182,12 +192,12 @@ describe('a pack that is judged again', () => {
       ...files,
       'results.json': JSON.stringify({ ...results, checks: [...results.checks, ...better] }),
     };
-    await expect(verify(packed(twice), null)).rejects.toThrow('is judged twice');
+    await expect(verify(packed(twice), null)).rejects.toThrow('the results list this check twice');
   });
 
   it('names the source that its run names', async () => {
     const pack = packed(files, { commit: 'f'.repeat(40), dirty: false });
-    await expect(verify(pack, null)).rejects.toThrow('different sources');
+    await expect(verify(pack, null)).rejects.toThrow('different versions of the source code');
   });
 
   it('has nothing in it that nobody judges', async () => {
@@ -282,9 +292,21 @@ describe('the pack of a gate', () => {
   });
 
   it.each([
-    ['another commit', 'one/results.json', '"commit": "0', '"commit": "f', 'different sources'],
-    ['uncommitted changes', 'one/results.json', '"dirty": false', '"dirty": true', 'different sources'],
-    ['fewer nodes', 'results.json', '"nodes":3', '"nodes":20', 'says 20 nodes, and a run has 3'],
+    [
+      'another commit',
+      'one/results.json',
+      '"commit": "0',
+      '"commit": "f',
+      'different versions of the source code',
+    ],
+    [
+      'uncommitted changes',
+      'one/results.json',
+      '"dirty": false',
+      '"dirty": true',
+      'different versions of the source code',
+    ],
+    ['fewer nodes', 'results.json', '"nodes":3', '"nodes":20', 'states 20 nodes, but a run has 3'],
   ])('is refused if a run has %s', async (_what, name, from, to, refusal) => {
     const gate = gateOf({});
     const changed = { ...gate, [name]: (gate[name] ?? '').replace(from, to) };
@@ -301,7 +323,7 @@ describe('the pack of a gate', () => {
     expect(await textOf(gateOf({}))).toMatch(
       /^PARTIAL: .* missing: p2p-start, .* restarts, .* power-loss, /m,
     );
-    expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
+    expect(await textOf(files)).not.toMatch(/PARTIAL|NOT CHECKED|not be checked/);
   });
 
   it('cannot be replaced by one run that passed', async () => {
@@ -312,7 +334,7 @@ describe('the pack of a gate', () => {
     const outside = `../../../chaos/${path.basename(place)}/made`;
     const gate = gateOf({ directory: outside });
     const alone = { 'results.json': gate['results.json'] ?? '' };
-    await expect(verify(packed(alone), null)).rejects.toThrow('is not in it');
+    await expect(verify(packed(alone), null)).rejects.toThrow('is not in the pack');
   });
 });
 

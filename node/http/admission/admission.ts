@@ -148,7 +148,8 @@ export class Admission {
    */
   async sendPage(response: Response, buildPage: () => Buffer | Promise<Buffer>): Promise<void> {
     const request = response.req;
-    const busyMessage = 'Too many listings are being read at once. Request this page again.';
+    const busyMessage =
+      'The node is serving too many listings at once. Wait a moment, and request this page again.';
     const lease = await this.acquire('pages', request, this.limits.pageBytesMax, busyMessage);
     releaseWhenResponseEnds(response, lease);
     if (response.destroyed) return;
@@ -223,7 +224,10 @@ export function unavailable(detail: string): HttpProblem {
 }
 
 function createTooManyRequestsProblem(): HttpProblem {
-  const problem = unavailable('Too many requests are under way, in total or from your address.');
+  const problem = unavailable(
+    'The node has too many requests in progress, in total or from your IP address. Retry later, or send ' +
+      'fewer requests at once.',
+  );
   return problem.withHeaders({ Connection: 'close' });
 }
 

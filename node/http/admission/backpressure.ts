@@ -30,11 +30,15 @@ const MAX_SMALL_WRITE_BYTES = 16_384;
  */
 const MIN_PROGRESS_FRACTION = 1 / 30;
 
-const BUSY_MESSAGE = 'Too many writes are under way. Nothing was written; send it again.';
+const BUSY_MESSAGE =
+  'The node has too many writes in progress. Nothing was written. Wait a moment, and retry.';
 const TOO_SLOW_MESSAGE =
-  'The body arrived too slowly while other writes were waiting. Nothing was written; send it again.';
+  'The request body arrived too slowly while other writes were waiting. Nothing was written. Retry over a ' +
+  'faster connection, or send a smaller body.';
 
-/** Runs writes when there is memory for them. A write keeps its leases until it ends, even if its client disconnects. */
+/**
+ * Runs each write when there is memory for it. A write keeps its leases until it ends, even if its client disconnects.
+ */
 export class Backpressure {
   readonly #admission: Pick<Admission, 'acquire'>;
   readonly #maxBodyBytes: number;
@@ -76,7 +80,10 @@ export class Backpressure {
     }
   }
 
-  /** Calls `write` when there is memory for `entryCount` entries. Used for deletes whose keys are not listed in a body. */
+  /**
+   * Calls `write` when there is memory for `entryCount` entries. This method admits deletes whose keys are not listed
+   * in a body.
+   */
   withoutBody(request: IncomingMessage, entryCount: number, write: () => Promise<void>): Promise<void> {
     return this.#runWithWriteLease(request, BYTES_PER_ENTRY * entryCount, write);
   }
@@ -102,7 +109,11 @@ export class Backpressure {
  *
  * @returns A function that must be called with the size of each chunk that arrives.
  */
-function trackUploadProgress(lease: Lease, bodyBytes: number, evict: () => void): (chunkBytes: number) => void {
+function trackUploadProgress(
+  lease: Lease,
+  bodyBytes: number,
+  evict: () => void,
+): (chunkBytes: number) => void {
   let bytesSinceTimerRestart = 0;
   lease.setEvictable(evict);
 

@@ -121,7 +121,10 @@ export function getPoolShares(options: PoolOptions): PoolShares {
 /** Returns the limits of this file with the overrides applied. */
 export function limitsOf(overrides: LimitOverrides): Limits {
   const connectionsMax = Math.min(overrides.connectionsMax ?? Infinity, MAX_CONNECTIONS);
-  const spareConnections = Math.max(MIN_SPARE_CONNECTIONS, Math.floor(connectionsMax * SPARE_CONNECTION_SHARE));
+  const spareConnections = Math.max(
+    MIN_SPARE_CONNECTIONS,
+    Math.floor(connectionsMax * SPARE_CONNECTION_SHARE),
+  );
 
   const pools: Record<PoolName, PoolOptions> = {
     ...POOLS,

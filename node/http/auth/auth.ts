@@ -46,7 +46,10 @@ const FORWARDING_HEADER_PATTERN =
 const MAX_QUOTED_HOST_LENGTH = 100;
 const MAX_QUOTED_KEY_LENGTH = 80;
 
-/** Caches the common name of each socket's client certificate. Reading a certificate costs as much as several requests. */
+/**
+ * Caches the common name of each socket's client certificate, because reading a certificate costs as much as handling
+ * several requests.
+ */
 const commonNameCache = new WeakMap<TLSSocket, string | null>();
 
 export interface WriterOptions {
@@ -107,7 +110,7 @@ export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck
       const needsToken = path === '/metrics' ? options.closedMetrics : options.closed;
       if (needsToken && hasTokens(tokens)) {
         const rights = authenticate(request, tokens);
-        if (!mayRead(rights, request, path)) throw createInsufficientRightsProblem('read this');
+        if (!mayRead(rights, request, path)) throw createInsufficientRightsProblem('read this path');
         return;
       }
 
@@ -175,7 +178,8 @@ export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck
 
     assertOperator: (request) => {
       const rights = authenticateWriter(request);
-      if (!rights.operate) throw createInsufficientRightsProblem('operate the node');
+      if (!rights.operate)
+        throw createInsufficientRightsProblem('make administrative requests, which need the role "operate"');
       return rights.holder ?? 'unnamed';
     },
   };
@@ -203,13 +207,21 @@ function authenticate(request: IncomingMessage, tokens: Tokens): Rights {
   if (rights !== null) return rights;
 
   if (findBearerToken(request) === null) {
-    throw new HttpProblem('unauthorized', 'Needs an API token: "Authorization: Bearer <token>".', {
-      headers: { 'WWW-Authenticate': 'Bearer realm="aethel"' },
-    });
+    throw new HttpProblem(
+      'unauthorized',
+      'This request needs an API token. Send the header "Authorization: Bearer <token>".',
+      {
+        headers: { 'WWW-Authenticate': 'Bearer realm="aethel"' },
+      },
+    );
   }
-  throw new HttpProblem('unauthorized', 'The bearer token is wrong.', {
-    headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="invalid_token"' },
-  });
+  throw new HttpProblem(
+    'unauthorized',
+    'This node does not accept the bearer token. Check that the token is complete and has not been revoked.',
+    {
+      headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="invalid_token"' },
+    },
+  );
 }
 
 /**
@@ -319,7 +331,12 @@ function createUnknownHostProblem(host: string): HttpProblem {
 }
 
 function createInsufficientRightsProblem(deniedAction: string): HttpProblem {
-  return new HttpProblem('forbidden', `This token may not ${deniedAction}.`, {
-    headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="insufficient_scope"' },
-  });
+  return new HttpProblem(
+    'forbidden',
+    `This token may not ${deniedAction}. Use a token that has this permission. \`aethel token list\` shows ` +
+      'the roles of each token.',
+    {
+      headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="insufficient_scope"' },
+    },
+  );
 }

@@ -41,11 +41,11 @@ export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
 /** Responds with 404. Mount this handler after all routes. */
 export const unknownRoute: RequestHandler = ({ path }) => {
   const hint = path.startsWith('/api/lattice/state/')
-    ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
+    ? ' Encode a slash in a key as %2F. If a proxy decodes %2F, use /api/lattice/entry?key=KEY instead.'
     : '';
   throw new HttpProblem(
     'unknown-route',
-    `There is no route ${path.slice(0, MAX_QUOTED_PATH_LENGTH)}; see /openapi.json.${hint}`,
+    `There is no route ${path.slice(0, MAX_QUOTED_PATH_LENGTH)}. /openapi.json lists all routes.${hint}`,
   );
 };
 
@@ -79,7 +79,9 @@ export function problemHandler(
   };
 }
 
-/** Sends a problem. The function does not use Express, because the server also refuses requests before the app exists. */
+/**
+ * Sends a problem. The function does not use Express, because the server also refuses requests before the app exists.
+ */
 export function sendProblem(response: ServerResponse, problem: HttpProblem): void {
   const request = response.req;
   const body = problem.text();
@@ -171,7 +173,10 @@ function toHttpProblem(error: unknown): HttpProblem {
   if (!(error instanceof Error)) return createInternalProblem();
 
   if (error instanceof URIError) {
-    return new HttpProblem('invalid-encoding', 'The path is not valid percent-encoded UTF-8.');
+    return new HttpProblem(
+      'invalid-encoding',
+      'The path is not valid percent-encoded UTF-8. Encode a literal % as %25.',
+    );
   }
   if (error instanceof NodeStoppingError) return stoppingProblem(error);
   if (error instanceof NodeHealingError || error instanceof NodeCatchingUpError) {
@@ -187,21 +192,32 @@ function toHttpProblem(error: unknown): HttpProblem {
 function toStorageProblem(error: StorageFailedError): HttpProblem {
   // The node has refused the write in advance, to keep a reserve of free space on the disk.
   if (error.code === 'DISK_RESERVE') {
-    const detail = `Nothing was written: ${error.detail} Only a few deletes fit at a time. Or enlarge the disk.`;
+    const detail =
+      `Nothing was written: ${error.detail} Send only a few deletes at a time, because deletes also need disk ` +
+      'space. Alternatively, enlarge the disk.';
     return new HttpProblem('storage-full', detail, { extra: { accepted: false } });
   }
 
   if (listErrorCodes(error).includes('ENOSPC')) {
     return new HttpProblem(
       'storage-full',
-      'The disk is full. The write is not acknowledged. The node retries it when there is room.',
+      'The node’s disk is full, so the write is not acknowledged. The write may still take effect, because ' +
+        'the node retries it when there is room. Free space on the disk, or enlarge the disk.',
     );
   }
-  return new HttpProblem('storage-failed', 'The disk failed, so the write is not acknowledged.');
+  return new HttpProblem(
+    'storage-failed',
+    'The node could not write to its disk, so the write is not acknowledged, although it may still take ' +
+      'effect. Check the node’s disk and log, and use another node in the meantime.',
+  );
 }
 
 function createInternalProblem(): HttpProblem {
-  return new HttpProblem('internal', 'An error in the node prevented an answer. Its log has the details.');
+  return new HttpProblem(
+    'internal',
+    'The request failed because of an internal error in the node. Please report the error with the details ' +
+      'from the node’s log.',
+  );
 }
 
 /** Returns whether the error has a `status` in the 4xx range, which is how Express marks a client's mistakes. */

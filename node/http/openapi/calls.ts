@@ -12,10 +12,10 @@ import * as schemas from '../schemas.ts';
 /** The groups of calls with their descriptions, in the order in which the documentation shows them. */
 export const TAGS = {
   Keys: 'Read, write, list and watch the replicated state.',
-  Node: 'What a node knows of itself and of the others.',
-  Operators: 'Changes of the cluster. They need a token that may operate.',
-  Health: 'For probes and monitoring.',
-  Documents: 'This description, for programs and people.',
+  Node: 'The status of this node and of the other nodes that it knows.',
+  Operators: 'Administrative changes to the cluster. These calls need a token with the role `operate`.',
+  Health: 'Health probes and metrics.',
+  Documents: 'The documentation of this API, as JSON and as web pages.',
 } as const;
 type Tag = keyof typeof TAGS;
 
@@ -95,9 +95,10 @@ export const CALLS: readonly Call[] = [
     path: '/health',
     id: 'getHealth',
     tag: 'Health',
-    summary: 'Tell whether the process lives',
+    summary: 'Check whether the process is running',
     description:
-      'Answers as soon as the process listens, also while it loads its state. Use it for liveness probes.',
+      'Responds as soon as the process is listening, even while the node is still loading its state. Use this ' +
+      'call for liveness probes.',
     query: NoQuery,
     answers: { 200: schemas.HealthResponse },
     problems: [],
@@ -107,11 +108,11 @@ export const CALLS: readonly Call[] = [
     path: '/ready',
     id: 'getReadiness',
     tag: 'Health',
-    summary: 'Tell whether the node can serve',
+    summary: 'Check whether the node is ready to serve requests',
     description:
-      'A node is ready when its store is open, its clock agrees with the members, and a lung is up. ' +
-      'Otherwise the answer is 503 with the same body, and `reasons` says why. Use it for readiness probes ' +
-      'and load balancers.',
+      'A node is ready when its store is open, its clock agrees with the clocks of the other members, and at ' +
+      'least one lung (the P2P or the HTTP transport) is up. Otherwise the status is 503, the body has the ' +
+      'same shape, and `reasons` explains why. Use this call for readiness probes and load balancers.',
     query: NoQuery,
     answers: { 200: schemas.ReadyResponse, 503: schemas.ReadyResponse.describe('The node is not ready.') },
     problems: ['internal'],
@@ -153,15 +154,15 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Get the signed Merkle root, or list entries',
     description:
-      'Without parameters the answer is the signed root, and its `ETag` is the root. Send it back in ' +
-      '`If-None-Match` to get 304 while nothing has changed, and add `wait` to hold the answer until ' +
-      'something does. With `entries=1` the answer is a page of entries instead, of all keys or of a range ' +
-      '(`prefix`, `start`, `end`). A page shows the state at the time of its request, so entries can change ' +
-      'between two pages.',
+      'Without parameters, the response is the signed Merkle root, which is also the `ETag`. Send the `ETag` ' +
+      'in `If-None-Match` to get 304 if nothing has changed, and add `wait` to delay the response until ' +
+      'something changes. With `entries=1`, the response is a page of entries instead, either of all keys or ' +
+      'of a range (`prefix`, `start`, `end`). Each page shows the state at the time of its own request, so ' +
+      'entries can change between two pages.',
     query: schemas.StateQuery,
     answers: {
       200: z.union([schemas.StateResponse, schemas.EntriesResponse, schemas.KeysResponse]),
-      304: 'The root is still the one in `If-None-Match`.',
+      304: 'The Merkle root still matches `If-None-Match`.',
     },
     problems: READ_PROBLEMS,
     conditions: ['If-None-Match'],
@@ -174,7 +175,7 @@ export const CALLS: readonly Call[] = [
     summary: 'Write and delete several keys at once',
     description:
       'The node accepts all entries or none. Deleting a key that has no value fails the whole batch with 404. ' +
-      'A batch is no transaction: other nodes may show a part of it until the rest arrives.',
+      'A batch is not a transaction: other nodes may show part of the batch until the rest arrives.',
     query: WriteQuery,
     body: schemas.BatchRequest,
     answers: { 200: schemas.BatchResponse },
@@ -187,10 +188,10 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Read a key',
     description:
-      'When writes were made without knowledge of each other, every node shows the same winner, `conflict` ' +
-      'is true, and `siblings` has the others. The `ETag` is the version.',
+      'If the key was written concurrently, every node returns the same winning value, `conflict` is true, ' +
+      'and `siblings` contains the other values. The `ETag` is the key’s version.',
     query: schemas.EntryQuery,
-    answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
+    answers: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
     problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
@@ -201,8 +202,9 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Write a key',
     description:
-      'The answer is 201 for a new key and 200 for a replaced value. It is sent when the write is on disk ' +
-      'here, and with `w` also on other members. The write replaces every sibling that this node knows.',
+      'The status is 201 for a new key and 200 for a replaced value. The node responds when the write is on ' +
+      'its own disk and, with `w`, on the disks of other members too. The write replaces all concurrent ' +
+      'values (siblings) that this node knows.',
     query: WriteQuery,
     body: schemas.PutRequest,
     answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
@@ -215,7 +217,7 @@ export const CALLS: readonly Call[] = [
     id: 'deleteKey',
     tag: 'Keys',
     summary: 'Delete a key',
-    description: 'The delete spreads like a write. A key without a value is answered with 404.',
+    description: 'A delete is replicated like a write. If the key has no value, the status is 404.',
     query: WriteQuery,
     answers: { 200: schemas.WriteResponse },
     problems: [...WRITE_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
@@ -227,9 +229,9 @@ export const CALLS: readonly Call[] = [
     id: 'getEntry',
     tag: 'Keys',
     summary: 'Read a key, safely behind a proxy',
-    description: `As \`GET ${KEY_PATH}\`. The key is in the query, because proxies may rewrite paths.`,
+    description: `Works like \`GET ${KEY_PATH}\`, but takes the key from the query, because proxies may rewrite paths.`,
     query: schemas.KeyQuery,
-    answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
+    answers: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
     problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
@@ -240,8 +242,9 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Write or delete a key, safely behind a proxy',
     description:
-      `As \`PUT\` and \`DELETE ${KEY_PATH}\`. A proxy may change the key of those calls. It may also repeat ` +
-      'them at another node, and report 412 or 404 for a write that was applied.',
+      `Works like \`PUT\` and \`DELETE ${KEY_PATH}\`, which are not safe behind a proxy. A proxy may rewrite ` +
+      'the key in their path. A proxy may also retry them at another node, and then report 412 or 404 for a ' +
+      'write that was applied.',
     query: WriteQuery,
     body: schemas.EntryRequest,
     answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
@@ -255,8 +258,9 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Delete the keys with a prefix',
     description:
-      'Deletes up to 1000 keys as one batch; repeat the call until `next_after` is null. Keys that are gone ' +
-      'meanwhile are skipped. Keys that have not reached this node stay.',
+      'Deletes up to 1000 keys as one batch. Repeat the call until `next_after` is null. Keys that were ' +
+      'deleted in the meantime are skipped. Keys that have not been replicated to this node yet are not ' +
+      'deleted.',
     query: WriteQuery,
     body: schemas.DeletePrefixRequest,
     answers: { 200: schemas.DeletePrefixResponse },
@@ -267,10 +271,11 @@ export const CALLS: readonly Call[] = [
     path: '/api/lattice/sync/switch',
     id: 'switchLung',
     tag: 'Operators',
-    summary: 'Force a lung, or let the node choose again',
+    summary: 'Force a lung (P2P or HTTP), or return to automatic selection',
     description:
-      'For operators. The choice holds until the next call or a restart. With `auto`, a node that already chooses ' +
-      'its lung polls all members over HTTP at once, so that its status shows whether that lung works now.',
+      'For operators. The choice applies until the next call or a restart. If the selection is already ' +
+      'automatic, `auto` makes the node poll all members over HTTP immediately, so that its status shows ' +
+      'whether HTTP currently works.',
     query: schemas.SwitchQuery,
     answers: { 200: schemas.SwitchResponse },
     problems: [...AUTH_PROBLEMS, 'internal'],
@@ -280,11 +285,11 @@ export const CALLS: readonly Call[] = [
     path: '/api/lattice/members',
     id: 'certifyMembers',
     tag: 'Operators',
-    summary: 'Admit members, or put them out',
+    summary: 'Admit, revoke or forget members',
     description:
       'For operators. The commands `member admit`, `revoke` and `forget` make this call. In a cluster with ' +
-      'AETHEL_OPERATOR_KEY, one node is enough: the signed certificates spread like writes. In other clusters, each ' +
-      'node acts only on what it is told itself.',
+      'AETHEL_OPERATOR_KEY, calling one node is enough, because the signed certificates are replicated like ' +
+      'writes. In other clusters, the call affects only the node that receives it.',
     query: NoQuery,
     body: schemas.MembersRequest,
     answers: { 200: schemas.CertifyResponse },
@@ -295,11 +300,11 @@ export const CALLS: readonly Call[] = [
     path: '/api/lattice/members/leave',
     id: 'leaveCluster',
     tag: 'Operators',
-    summary: 'Take this node out of the cluster for good',
+    summary: 'Remove this node from the cluster permanently',
     description:
-      'For operators. The node takes no more writes, waits until most other members have all its data, and ends ' +
-      'after the answer. If that takes more than 30 s, the answer is 503 and the node stays. The command ' +
-      '`member leave` makes this call.',
+      'For operators. The node stops accepting writes, waits until a majority of the other members has all ' +
+      'its data, responds, and exits. If the handover takes more than 30 s, the status is 503 and the node ' +
+      'stays in the cluster. The command `member leave` makes this call.',
     query: NoQuery,
     answers: { 200: schemas.LeaveResponse },
     problems: [...AUTH_PROBLEMS, 'too-few-members', 'internal'],
@@ -311,16 +316,18 @@ export const CALLS: readonly Call[] = [
     tag: 'Keys',
     summary: 'Follow the changes of keys as server-sent events',
     description:
-      'Every change of a value, in the order in which this node stored them. Four events describe the keys. ' +
-      '`put` has `key`, `value`, `version`, `author`, `timestamp`, `conflict` and, if the value expires, ' +
-      '`expires_at`. `delete` has `key`, and `"expired":true` if the value’s time has come. `snapshot` ' +
-      'means: forget all that you have, because every key with a value follows as a `put`. `live` ends the ' +
-      'snapshot.\n\nThe stream begins with a snapshot. To go on after a lost connection, send the `id` of the last ' +
-      'event as `from`, or as `Last-Event-ID`, as browsers do. If this node no longer knows what has changed since ' +
-      'then, or the `id` comes from another node, there is a snapshot again. The same happens to a client that reads ' +
-      'too slowly. So no change is left out unnoticed.\n\nWhile the node reaches no other member, it sends ' +
-      '`cut-off` every second: watch at another node then. `contact` says that it reaches one again.\n\nA damaged ' +
-      'value ends a snapshot. With the header `Prefer: handling=lenient`, an event `unreadable` names its `key`.',
+      'Streams every change of a value, in the order in which this node stored the changes. Four events ' +
+      'describe the keys. `put` has `key`, `value`, `version`, `author`, `timestamp`, `conflict` and, if the ' +
+      'value expires, `expires_at`. `delete` has `key`, and `"expired":true` if the value has expired. ' +
+      '`snapshot` means that the client must discard its copy of the data, because a `put` follows for every ' +
+      'key that has a value. `live` ends the snapshot.\n\nThe stream begins with a snapshot. To resume after ' +
+      'a lost connection, send the `id` of the last event as `from`, or as `Last-Event-ID`, as browsers do. ' +
+      'The node sends a new snapshot if it no longer knows what has changed since that event, if the `id` ' +
+      'comes from another node, or if the client reads too slowly. A client therefore never misses a change ' +
+      'without noticing.\n\nWhile the node cannot reach any other member, it sends `cut-off` every second. ' +
+      'The client should then watch at another node. `contact` means that the node can reach a member ' +
+      'again.\n\nA damaged value aborts a snapshot. With the header `Prefer: handling=lenient`, the node ' +
+      'instead sends the event `unreadable` with the value’s `key`.',
     query: schemas.WatchQuery,
     answers: { 200: 'A `text/event-stream` that does not end by itself.' },
     problems: ['cut-off', 'stopping', 'healing', 'catching-up', 'internal'],
@@ -332,11 +339,12 @@ export const CALLS: readonly Call[] = [
     tag: 'Operators',
     summary: 'Back up the whole state',
     description:
-      'For operators who may read all keys. The answer is a file with all records, their signatures and the ' +
-      'signed root of one moment; clients may write meanwhile. A file that is cut off is no backup. The commands ' +
-      '`backup`, `verify` and `restore` of `aethel` write and read it; docs/reference/protocol.md describes it. ' +
-      'One backup at a time. A full node that lacks records of other members adds the header `Aethel-Incomplete`. ' +
-      'A node that is recovering from a loss, and so may lack confirmed writes, adds `Aethel-Recovering`.',
+      'For operators who may read all keys. The response is a file with all records, their signatures and the ' +
+      'signed Merkle root at one point in time. Clients may keep writing during the backup. A truncated file ' +
+      'is not a valid backup. The commands `backup`, `verify` and `restore` of `aethel` write and read the ' +
+      'file, and docs/reference/protocol.md describes its format. A node runs only one backup at a time. A ' +
+      'node that is full and lacks records of other members adds the header `Aethel-Incomplete`. A node that ' +
+      'is recovering from data loss, and may therefore lack confirmed writes, adds `Aethel-Recovering`.',
     query: schemas.BackupQuery,
     answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
     problems: [...AUTH_PROBLEMS, 'internal', 'healing', 'catching-up', 'stopping'],
@@ -346,10 +354,10 @@ export const CALLS: readonly Call[] = [
     path: '/api/lattice/restores',
     id: 'markRestore',
     tag: 'Operators',
-    summary: 'Record that an operator takes the cluster back to a backup',
+    summary: 'Record that an operator is restoring the cluster from a backup',
     description:
-      'For operators. It changes nothing but the log of this node. The command `restore --cluster` makes this call, ' +
-      'and then writes the old values as any client does.',
+      'For operators. This call only writes to this node’s logs, and changes no data. The command `restore ' +
+      '--cluster` makes this call, and then writes the old values like any other client.',
     query: NoQuery,
     body: schemas.RestoreRequest,
     answers: { 200: schemas.RestoreResponse },
@@ -362,8 +370,9 @@ export const CALLS: readonly Call[] = [
     tag: 'Operators',
     summary: 'Acknowledge a gap in the audit log',
     description:
-      'For operators. It adds a line to the audit log of this node, and removes nothing. The node does not check ' +
-      'that the gap exists. The command `audit --acknowledge` checks that, and then makes this call.',
+      'For operators. This call adds a line to this node’s audit log, and removes nothing. The node does not ' +
+      'check that the gap exists. The command `audit --acknowledge` checks that first, and then makes this ' +
+      'call.',
     query: NoQuery,
     body: schemas.GapRequest,
     answers: { 200: schemas.GapResponse },
@@ -376,9 +385,10 @@ export const CALLS: readonly Call[] = [
     tag: 'Node',
     summary: 'Get a signed checkpoint of the node’s own commits, with proofs',
     description:
-      'Each node keeps the commits that it signed as an append-only log (RFC 6962). Keep a checkpoint, and ask later ' +
-      'with `from`: the answer proves that the node has not changed or dropped any earlier commit. ' +
-      '`scripts/verify-proof.ts` checks that offline. The node has proofs for its last 262,144 commits.',
+      'Each node keeps the commits that it has signed in an append-only log (RFC 6962). Save a checkpoint, ' +
+      'and later send its size as `from`. The response then proves that the node has not changed or dropped ' +
+      'any earlier commit. `scripts/verify-proof.ts` checks the proof offline. The node has proofs for its ' +
+      'last 262,144 commits.',
     query: schemas.LogQuery,
     answers: { 200: schemas.LogResponse },
     problems: ['not-in-log', 'internal'],
@@ -390,9 +400,10 @@ export const CALLS: readonly Call[] = [
     tag: 'Node',
     summary: 'Follow changes as server-sent events',
     description:
-      'The stream begins with a `snapshot`, which has the fields of `GET /api/lattice/p2p/status`. Every ' +
-      'change of mode, peers, root and reconciliation follows as an event named by its type. A client that ' +
-      'reads too slowly is disconnected; it gets a new snapshot when it comes back.',
+      'The stream begins with a `snapshot`, which has the fields of `GET /api/lattice/p2p/status`. After ' +
+      'that, each change of the mode, a peer or the Merkle root, and each reconciliation, is sent as an event ' +
+      'that is named after its type. A client that reads too slowly is disconnected, and gets a new snapshot ' +
+      'when it reconnects.',
     query: NoQuery,
     answers: { 200: 'A `text/event-stream` that does not end by itself.' },
     problems: ['stopping', 'internal'],
@@ -422,8 +433,9 @@ export const CALLS: readonly Call[] = [
     path: '/docs',
     id: 'getDocs',
     tag: 'Documents',
-    summary: 'Show this description as a page',
-    description: 'Swagger UI. The node serves all its files, so it works offline.',
+    summary: 'Show this document as a web page',
+    description:
+      'Swagger UI. The node serves all files of the page itself, so the page works without internet access.',
     query: NoQuery,
     answers: { 200: 'An HTML page.' },
     problems: [],
@@ -434,7 +446,7 @@ export const CALLS: readonly Call[] = [
     id: 'listProblems',
     tag: 'Documents',
     summary: 'Show what each problem type means',
-    description: 'In English or Portuguese, by `Accept-Language`.',
+    description: 'The page is in English or Portuguese, depending on `Accept-Language`.',
     query: NoQuery,
     answers: { 200: 'An HTML page.' },
     problems: [],
@@ -445,7 +457,8 @@ export const CALLS: readonly Call[] = [
     id: 'getProblem',
     tag: 'Documents',
     summary: 'Show what one problem type means',
-    description: 'The name is the last part of `type`: `not-found` of `urn:aethel:problem:not-found`.',
+    description:
+      'The name is the last part of `type`, such as `not-found` in `urn:aethel:problem:not-found`.',
     query: NoQuery,
     answers: { 200: 'An HTML page.' },
     problems: ['not-found'],

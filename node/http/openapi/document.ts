@@ -17,6 +17,18 @@ import * as schemas from '../schemas.ts';
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
+/** The OpenAPI description of one call. The optional fields are added step by step. */
+interface OpenApiOperation {
+  readonly operationId: string;
+  readonly tags: readonly string[];
+  readonly summary: string;
+  description?: string;
+  security?: readonly JsonObject[];
+  parameters?: readonly JsonObject[];
+  requestBody?: JsonObject;
+  responses?: JsonObject;
+}
+
 const SCHEMA_REF_PREFIX = '#/components/schemas/';
 
 /** The schemas of request and response bodies, with their exported names. Generated clients use these as type names. */
@@ -27,26 +39,33 @@ for (const [name, schema] of Object.entries(schemas)) {
 }
 
 const LOCAL_CONDITION_NOTE =
-  ' A condition is local, and is no lock: the node checks only its own data (`"condition": "local"`). Two nodes can ' +
-  'accept the same condition, whatever `w` is. Both writes are then a conflict, which the next write replaces.';
+  ' A condition is not a lock, because the node checks only its own data (`"condition": "local"`). Two ' +
+  'nodes can each accept a write with the same condition, whatever `w` is. The two writes then form a ' +
+  'conflict, which the next write resolves.';
 const IDEMPOTENCY_KEY_DESCRIPTION =
-  'Makes a write safe to repeat: 1–255 visible ASCII characters, with or without quotes. If the node gets the ' +
-  'same request with the same `Idempotency-Key` again, it does not write again. It repeats its first answer and ' +
-  'adds `Idempotency-Replayed: true`. A different request with the same `Idempotency-Key` gets 422. Only this ' +
-  'node remembers it, for each token apart, and not over a restart. It keeps the last 10,000 (8 MiB of answers) for ' +
-  'at most ten minutes: at 3,000 such writes a second, that is 3 s. It does not remember requests that wrote nothing.';
+  'Makes a write safe to retry. The value has 1–255 visible ASCII characters, with or without quotes. If ' +
+  'the node receives the same request with the same `Idempotency-Key` again, it does not write again, but ' +
+  'repeats its first response and adds `Idempotency-Replayed: true`. A different request with the same ' +
+  '`Idempotency-Key` gets 422. Only this node remembers the value, separately for each token, and only ' +
+  'until it restarts. The node keeps the last 10,000 values (8 MiB of responses) for at most ten minutes. ' +
+  'At 3,000 such writes per second, that covers 3 s. The node does not remember requests that wrote ' +
+  'nothing.';
 const DEADLINE_DESCRIPTION =
-  'Milliseconds since the Unix epoch. If the node has not begun the write by then, it answers 408 and writes ' +
-  'nothing. Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over ' +
-  'newer values.';
+  'A deadline in milliseconds since the Unix epoch. If the node has not begun the write by then, it ' +
+  'responds with 408 and writes nothing. Send the time at which your client times out. Without a deadline, ' +
+  'a frozen node may apply the write much later and overwrite newer values.';
 const SESSION_DESCRIPTION =
-  'To read your own writes at any node. With `new`, a write is answered with a token in the same header. Send up to ' +
-  '64 tokens, with commas between. The node waits 0.5 s for those writes, and otherwise answers 503.';
+  'Lets you read your own writes at any node. Send `new` with a write, and the response has a session ' +
+  'token in the same header. Send up to 64 such tokens, separated by commas, with later requests. The node ' +
+  'waits up to 0.5 s for those writes to arrive, and otherwise responds with 503.';
 const REQUIRE_DESCRIPTION =
-  'With `contact`, a node that reaches no other member answers 503 to calls about keys. Otherwise it serves them, ' +
-  'with `Aethel-Cut-Off: true`.';
+  'With `contact`, a node that cannot reach any other member responds with 503 to requests for keys. ' +
+  'Without this header, the node serves those requests and adds `Aethel-Cut-Off: true`.';
 
-/** The optional request headers. Each header can cause one problem, and a call supports the header if it lists that problem. */
+/**
+ * The optional request headers. Each header can cause one specific problem. A call supports the header if the call's
+ * entry in calls.ts lists that problem.
+ */
 const OPTIONAL_REQUEST_HEADERS = [
   { name: 'Idempotency-Key', problem: 'idempotency-key-reused', description: IDEMPOTENCY_KEY_DESCRIPTION },
   { name: 'Aethel-Deadline', problem: 'too-late', description: DEADLINE_DESCRIPTION },
@@ -56,9 +75,9 @@ const OPTIONAL_REQUEST_HEADERS = [
 
 /** The response headers that the document mentions, because they carry information that the body does not contain. */
 const RESPONSE_HEADER_DESCRIPTIONS = {
-  ETag: 'The version of the key, or the root. For `If-Match` and `If-None-Match`.',
-  'Idempotency-Replayed': '`true`: the node repeats its first answer to this `Idempotency-Key`.',
-  'Retry-After': 'Seconds until it makes sense to try again. Only with problems that pass soon.',
+  ETag: 'The key’s version, or the Merkle root. Use it in `If-Match` and `If-None-Match`.',
+  'Idempotency-Replayed': '`true` if the node is repeating its first response for this `Idempotency-Key`.',
+  'Retry-After': 'The number of seconds to wait before a retry. Sent only for short-lived problems.',
   'WWW-Authenticate': 'Which kind of token the call needs.',
 } as const;
 
@@ -99,12 +118,13 @@ export function openApiDocument(): JsonObject {
       title: 'Aethel Lattice',
       version: VERSION,
       description:
-        'A replicated key-value state with a Merkle root. The nodes exchange it over two lungs, P2P and ' +
-        'HTTP.\n\nSuccessful answers are JSON with `"success": true`. Failures are ' +
-        '`application/problem+json` (RFC 9457) with `"success": false`. Unknown paths are answered with 404, ' +
-        'other methods with 405.\n\nWrites and operator calls need an API token as a bearer token where there ' +
-        'are any. Without tokens, only clients on the same machine may make them. Reads need a token only if ' +
-        '`AETHEL_API_READS` says so.\n\n[/problems](/problems) explains each problem type, also in Portuguese.',
+        'A replicated key-value store with a Merkle root. The nodes exchange data over two transports, called ' +
+        'lungs: P2P and HTTP.\n\nSuccessful responses are JSON with `"success": true`. Failures are ' +
+        '`application/problem+json` (RFC 9457) with `"success": false`. An unknown path gets 404, and an ' +
+        'unsupported method gets 405.\n\nIf API tokens are configured, writes and operator calls need one as ' +
+        'a bearer token. Otherwise, only clients on the same machine may make these calls. Reads need a token ' +
+        'only if `AETHEL_API_READS` is `token`.\n\n[/problems](/problems) explains each problem type, in ' +
+        'English and Portuguese.',
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
     paths,
@@ -146,15 +166,19 @@ function buildComponentSchemas(): Readonly<Record<string, object>> {
   return schemasByName;
 }
 
-function buildOperation(call: Call): JsonObject {
-  const operation: Record<string, unknown> = { operationId: call.id, tags: [call.tag], summary: call.summary };
-  if (call.description !== undefined) operation['description'] = call.description;
+function buildOperation(call: Call): OpenApiOperation {
+  const operation: OpenApiOperation = {
+    operationId: call.id,
+    tags: [call.tag],
+    summary: call.summary,
+  };
+  if (call.description !== undefined) operation.description = call.description;
 
   // In OpenAPI, the empty requirement makes the token optional. Whether it is needed depends on the node's settings.
   const mayNeedToken = problemsOf(call).includes('unauthorized');
-  if (mayNeedToken) operation['security'] = [{}, { apiToken: [] }];
+  if (mayNeedToken) operation.security = [{}, { apiToken: [] }];
 
-  operation['parameters'] = [
+  operation.parameters = [
     ...buildPathParameters(call.path),
     ...buildQueryParameters(call.query),
     ...buildHeaderParameters(call),
@@ -162,19 +186,22 @@ function buildOperation(call: Call): JsonObject {
 
   if (call.body !== undefined) {
     const content = buildContent('application/json', call.body, EXAMPLES[call.id]?.body);
-    operation['requestBody'] = { required: true, content };
+    operation.requestBody = { required: true, content };
   }
 
   const responses = statusesOf(call).map((status) => [String(status), buildResponse(call, status)]);
-  operation['responses'] = Object.fromEntries(responses);
+  operation.responses = Object.fromEntries(responses);
   return operation;
 }
 
 function buildPathParameters(path: string): readonly JsonObject[] {
-  const schemasByPlaceholder = { key: schemas.Key, name: z.string() };
-  return Object.entries(schemasByPlaceholder)
-    .filter(([name]) => path.includes(`{${name}}`))
-    .map(([name, schema]) => ({ name, in: 'path', required: true, schema: toJsonSchema(schema) }));
+  const knownPlaceholders = [
+    { name: 'key', schema: schemas.Key },
+    { name: 'name', schema: z.string() },
+  ];
+  return knownPlaceholders
+    .filter(({ name }) => path.includes(`{${name}}`))
+    .map(({ name, schema }) => ({ name, in: 'path', required: true, schema: toJsonSchema(schema) }));
 }
 
 function buildQueryParameters(query: z.ZodObject): readonly JsonObject[] {
@@ -201,7 +228,7 @@ function buildHeaderParameter(name: string, description: string): JsonObject {
 
 function describeConditionalHeader(call: Call, headerName: 'If-Match' | 'If-None-Match'): string {
   if (call.id === 'getState') {
-    return 'The `ETag` of the root that you have. While it is the root, the answer is 304.';
+    return 'The `ETag` of the Merkle root that you already have. If the root is unchanged, the status is 304.';
   }
 
   const isRead = call.method === 'get';
@@ -210,14 +237,14 @@ function describeConditionalHeader(call: Call, headerName: 'If-Match' | 'If-None
   if (headerName === 'If-Match') {
     return (
       `A list of \`ETag\`s, or \`*\`. ${verb} only if the key has one of these versions, or any value (\`*\`). ` +
-      `Otherwise the answer is 412.${writeNote} A weak tag (\`W/"…"\`) never matches.`
+      `Otherwise the status is 412.${writeNote} A weak tag (\`W/"…"\`) never matches.`
     );
   }
 
   const failureStatus = isRead ? 304 : 412;
   return (
     `A list of \`ETag\`s, or \`*\`. ${verb} only if the key has none of these versions, or no value at all (\`*\`). ` +
-    `Otherwise the answer is ${failureStatus}.${writeNote}`
+    `Otherwise the status is ${failureStatus}.${writeNote}`
   );
 }
 
@@ -284,8 +311,10 @@ function getProblemSchema(call: Call, status: number): z.ZodType {
 
 /** Builds the value of the field `content` of a request body or a response. */
 function buildContent(mediaType: string, schema: z.ZodType, example?: unknown): JsonObject {
-  const mediaTypeObject: Record<string, unknown> = { schema: toReferenceOrInlineSchema(schema) };
-  if (example !== undefined) mediaTypeObject['example'] = example;
+  const mediaTypeObject: { schema: unknown; example?: unknown } = {
+    schema: toReferenceOrInlineSchema(schema),
+  };
+  if (example !== undefined) mediaTypeObject.example = example;
   return { [mediaType]: mediaTypeObject };
 }
 

@@ -16,7 +16,13 @@ const SAMPLE_ENTRY = {
   conflict: false,
   siblings: [],
 };
-const SAMPLE_WRITE_RESPONSE = { success: true, key: 'user/ada', version: SAMPLE_VERSION, merkle_root: SAMPLE_MERKLE_ROOT, acks: 1 };
+const SAMPLE_WRITE_RESPONSE = {
+  success: true,
+  key: 'user/ada',
+  version: SAMPLE_VERSION,
+  merkle_root: SAMPLE_MERKLE_ROOT,
+  acks: 1,
+};
 
 /** The sample bodies of one API call. */
 export interface Example {
@@ -30,7 +36,9 @@ export interface Example {
 export const EXAMPLES: Readonly<Record<string, Example>> = {
   getHealth: { answer: { status: 'healthy' } },
   getReadiness: { answer: { status: 'ready', reasons: [], warnings: [] } },
-  getIdentity: { answer: { success: true, peer_id: SAMPLE_NODE_ID, listen_addrs: ['/ip4/127.0.0.1/tcp/9000'] } },
+  getIdentity: {
+    answer: { success: true, peer_id: SAMPLE_NODE_ID, listen_addrs: ['/ip4/127.0.0.1/tcp/9000'] },
+  },
   listNodes: { answer: { success: true, nodes: ['http://127.0.0.1:8002'], count: 1 } },
   getState: {
     answer: {
@@ -66,7 +74,14 @@ export const EXAMPLES: Readonly<Record<string, Example>> = {
   writeEntry: { body: { key: 'user/ada', value: SAMPLE_VALUE }, answer: SAMPLE_WRITE_RESPONSE },
   deletePrefix: {
     body: { prefix: 'session/' },
-    answer: { success: true, entries: [], count: 0, merkle_root: SAMPLE_MERKLE_ROOT, acks: 1, next_after: null },
+    answer: {
+      success: true,
+      entries: [],
+      count: 0,
+      merkle_root: SAMPLE_MERKLE_ROOT,
+      acks: 1,
+      next_after: null,
+    },
   },
   switchLung: { answer: { success: true, forced_mode: 'HTTP', sync_mode: 'P2P' } },
   certifyMembers: { answer: { success: true, admitted: 5 } },

@@ -13,11 +13,13 @@ export type Language = (typeof LANGUAGES)[number];
 /** The help for each type of problem. The texts are plain text, with code in backticks. */
 export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt: string]>> = {
   'bad-request': [
-    'The request has a mistake: an unknown parameter, a wrong value, or broken HTTP. Correct it as `detail` says.',
+    'The request has an unknown parameter or an invalid value, or is not valid HTTP. `detail` describes what ' +
+      'to correct.',
     'A requisição tem um erro: um parâmetro desconhecido, um valor errado ou HTTP inválido. `detail` diz qual.',
   ],
   'malformed-json': [
-    'The body is not valid JSON, or has numbers or names that would be lost. `detail` says where.',
+    'The body is not valid JSON, or has numbers or field names that parsing would lose. `detail` gives the ' +
+      'location.',
     'O corpo não é JSON válido, ou tem números ou nomes que se perderiam. `detail` diz onde.',
   ],
   'invalid-key': [
@@ -37,15 +39,17 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O token não permite isso, ou não há token e o cliente não está na mesma máquina.',
   ],
   'not-found': [
-    'The key has no value. If writes lost against a delete, `siblings` has them.',
+    'The key has no value. If a delete won against concurrent writes, `siblings` contains those writes.',
     'A chave não tem valor. Se escritas perderam para uma exclusão, elas estão em `siblings`.',
   ],
   'not-in-log': [
-    'The node’s log of commits does not have this size or sequence, or no longer keeps it. `detail` says which.',
-    'O log de commits do nó não tem esse tamanho ou essa sequência, ou já não os guarda. `detail` diz qual.',
+    'The node’s commit log has not reached the requested size or sequence number, or no longer keeps it. ' +
+      '`detail` gives the range that the node keeps.',
+    'O log de commits do nó não chegou a esse tamanho ou a essa sequência, ou já não os guarda. `detail` ' +
+      'mostra o intervalo que o nó guarda.',
   ],
   'unknown-route': [
-    'The API has no such path. `/docs` has all of them.',
+    'The API has no such path. `/docs` lists all paths.',
     'A API não tem esse caminho. `/docs` mostra todos.',
   ],
   'method-not-allowed': [
@@ -57,11 +61,14 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'A requisição não chegou inteira a tempo. Envie-a mais rápido, ou em partes menores.',
   ],
   'too-late': [
-    'The write got its turn after its `Aethel-Deadline`, so nothing was written. Compare your clock with `now`.',
-    'A vez da escrita chegou depois do seu `Aethel-Deadline`, então nada foi escrito. Compare o seu relógio com `now`.',
+    'The `Aethel-Deadline` passed before the node could begin the write, so nothing was written. Compare ' +
+      'your clock with the node’s time in `now`, and retry with a later deadline.',
+    'O `Aethel-Deadline` passou antes de o nó começar a escrita, então nada foi escrito. Compare o seu ' +
+      'relógio com a hora do nó em `now`, e tente de novo com um prazo maior.',
   ],
   'precondition-failed': [
-    'The key has changed: the condition in `If-Match` or `If-None-Match` does not hold. Read it before you retry.',
+    'The key’s current version does not satisfy `If-Match` or `If-None-Match`. Read the key again before you ' +
+      'retry.',
     'A chave mudou: a condição em `If-Match` ou `If-None-Match` não vale. Leia-a de novo e decida outra vez.',
   ],
   'too-large': [
@@ -77,19 +84,21 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O nó só aceita `Expect: 100-continue`.',
   ],
   'unknown-host': [
-    'The node does not know the host name of the request. Add it to `AETHEL_HTTP_NAMES`, or use an address.',
+    'The node does not know the host name of the request. Add the name to `AETHEL_HTTP_NAMES`, or use an IP ' +
+      'address.',
     'O nó não conhece o nome de host da requisição. Acrescente-o a `AETHEL_HTTP_NAMES`, ou use um endereço.',
   ],
   'idempotency-key-reused': [
-    'This `Idempotency-Key` was already used for a different request. Use a new one for each write.',
+    'This `Idempotency-Key` was already used for a different request. Use a new value for each write.',
     'Esta `Idempotency-Key` já veio com uma requisição diferente. Use uma nova para cada escrita.',
   ],
   'headers-too-large': [
-    'A request may have 100 headers, of 16 KiB in all. Remove some, such as cookies.',
+    'A request may have at most 100 headers, with 16 KiB in total. Remove some headers, such as cookies.',
     'Uma requisição pode ter 100 cabeçalhos, com 16 KiB no total. Remova alguns, como cookies.',
   ],
   internal: [
-    'A bug in the node prevented an answer. Its log has the details; please report them.',
+    'The request failed because of a bug in the node. Please report the bug with the details from the node’s ' +
+      'log.',
     'Um defeito no nó impediu a resposta. O log tem os detalhes; por favor, relate-os.',
   ],
   unavailable: [
@@ -97,11 +106,13 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O nó está ocupado: conexões, escritas, listagens ou fluxos demais. Aguarde `Retry-After`, ou use outro nó.',
   ],
   'cut-off': [
-    'The node reaches no other member, so its data may be old. Use another node, or leave out `Aethel-Require`.',
+    'The node cannot reach any other member, so its data may be stale. Use another node, or omit ' +
+      '`Aethel-Require`.',
     'O nó não alcança outro membro, então os dados podem estar velhos. Use outro nó, ou omita `Aethel-Require`.',
   ],
   'behind-session': [
-    'A write in `Aethel-Session` has not reached this node. Retry, or check the node that took the write.',
+    'A write listed in `Aethel-Session` has not been replicated to this node yet. Retry, or check the node ' +
+      'that accepted the write.',
     'Uma escrita de `Aethel-Session` não chegou a este nó. Tente de novo, ou verifique o nó que a aceitou.',
   ],
   'too-few-members': [
@@ -109,15 +120,17 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'Há poucos membros ao alcance. Nada foi escrito. Verifique os outros nós, ou use um `w` menor.',
   ],
   'too-few-zones': [
-    'Too few zones can be reached. Nothing was written. Check the zones in `unreachable_zones`, or ask for fewer.',
+    'Too few zones can be reached. Nothing was written. Check the zones in `unreachable_zones`, or request ' +
+      'fewer zones.',
     'Há poucas zonas ao alcance. Nada foi escrito. Verifique as zonas em `unreachable_zones`, ou peça menos zonas.',
   ],
   'bad-clock': [
-    'The clock of the node differs too much from the others, so it takes no writes. Fix it, or use another node.',
+    'The node’s clock differs too much from the clocks of the other members, so the node refuses writes. ' +
+      'Correct the clock, or use another node.',
     'O relógio do nó está longe demais dos outros, então ele não aceita escritas. Acerte o relógio, ou use outro nó.',
   ],
   'identity-in-use': [
-    'Another running node has the same identity. Give each node a state directory of its own.',
+    'Another running node has the same identity. Give each node its own state directory.',
     'Outro nó em execução tem a mesma identidade. Dê a cada nó o seu próprio diretório de estado.',
   ],
   'not-admitted': [
@@ -129,15 +142,18 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O nó ainda está carregando o seu estado. Tente de novo após `Retry-After`.',
   ],
   'catching-up': [
-    'The node may lack records that the members had when it started. Nothing was done. Use another node, or wait.',
+    'The node has not caught up with the other members since it started, so it may lack records. The request ' +
+      'had no effect. Use another node, or retry later.',
     'O nó pode não ter registros que os membros tinham quando ele iniciou. Nada foi feito. Use outro nó, ou espere.',
   ],
   healing: [
-    'The store of the node lost records, and the members are returning them. Use another node until then.',
+    'The node’s store has lost records, and the node is fetching them from other members. Use another node ' +
+      'until then.',
     'O armazenamento do nó perdeu registros, e os membros os estão devolvendo. Até lá, use outro nó.',
   ],
   recovering: [
-    'The node has lost records, and refuses conditions and quorums until enough members respond. Use another node.',
+    'The node has lost records, and refuses conditional writes and quorum writes (`w`) until it has caught ' +
+      'up with enough members. Use another node.',
     'O nó perdeu registros. Ele recusa condições e quóruns até que membros suficientes respondam. Use outro nó.',
   ],
   stopping: ['The node is stopping. Use another node.', 'O nó está parando. Use outro nó.'],
@@ -146,7 +162,8 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O disco recusou a escrita, então ela não está confirmada. O nó continua tentando. Verifique o disco.',
   ],
   'too-few-acks': [
-    'The write is durable on this node and keeps spreading, but too few members had it in time. Do not repeat it.',
+    'The write is durable on this node and is still being replicated, but too few members confirmed it in ' +
+      'time. Do not repeat the write.',
     'A escrita é durável neste nó e continua a se espalhar, mas poucos membros a tinham a tempo. Não a repita.',
   ],
   'storage-full': [
@@ -154,26 +171,32 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'O disco está cheio, ou um limite de registros foi atingido. Libere espaço, aumente o limite ou apague chaves.',
   ],
   'not-a-member': createMemberOnlyHelp(
-    'It does not prove that it has the cluster key.',
-    'Ele não prova que tem a chave do cluster.',
+    'The sender could not prove that it has the cluster key.',
+    'O remetente não provou que tem a chave do cluster.',
   ),
-  outsider: createMemberOnlyHelp('The operator has not admitted it.', 'O operador não o admitiu.'),
+  outsider: createMemberOnlyHelp(
+    'The operator has not admitted the sender to the cluster.',
+    'O operador não o admitiu.',
+  ),
   'unknown-session': createMemberOnlyHelp(
-    'The session has ended, and a new one begins.',
+    'The session between the two nodes has ended, and the sender starts a new session.',
     'A sessão terminou, e uma nova começa.',
   ),
-  replayed: createMemberOnlyHelp('The message is a replay.', 'A mensagem já veio antes.'),
-  'other-body': createMemberOnlyHelp('The message was changed on its way.', 'A mensagem foi alterada no caminho.'),
+  replayed: createMemberOnlyHelp('The node has already received this message.', 'A mensagem já veio antes.'),
+  'other-body': createMemberOnlyHelp(
+    'The message was modified in transit.',
+    'A mensagem foi alterada no caminho.',
+  ),
   'not-understood': createMemberOnlyHelp(
-    'The versions of the nodes may differ.',
-    'As versões dos nós podem ser diferentes.',
+    'The node could not understand the message. The two nodes may run different versions.',
+    'O nó não entendeu a mensagem. As versões dos nós podem ser diferentes.',
   ),
   busy: createMemberOnlyHelp(
-    'This node is busy, and the other one tries again.',
+    'This node is busy, and the sender will retry.',
     'Este nó está ocupado, e o outro tenta de novo.',
   ),
   'no-answer': createMemberOnlyHelp(
-    'This node took too long, and the other one tries again.',
+    'This node took too long to respond, and the sender will retry.',
     'Este nó demorou demais, e o outro tenta de novo.',
   ),
 };
@@ -181,7 +204,7 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
 /** Creates the help for a problem that occurs only between members (the nodes of a cluster) and never for clients. */
 function createMemberOnlyHelp(english: string, portuguese: string): readonly [string, string] {
   return [
-    `Only members get this answer, when they exchange data. ${english}`,
+    `This problem occurs only when nodes exchange data with each other. ${english}`,
     `Só membros recebem esta resposta, ao trocar dados. ${portuguese}`,
   ];
 }

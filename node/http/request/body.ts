@@ -29,7 +29,10 @@ type ProgressListener = (chunkBytes: number) => void;
  * @param abortRead May be called later to fail the read with a problem. The part of the body that has arrived is then
  *   freed, and the rest is discarded.
  */
-type ReserveMemory = (bodyBytes: number, abortRead: (problem: HttpProblem) => void) => Promise<ProgressListener>;
+type ReserveMemory = (
+  bodyBytes: number,
+  abortRead: (problem: HttpProblem) => void,
+) => Promise<ProgressListener>;
 
 /** Reads a JSON body and validates it against the schema. Rejects with an HttpProblem if the body is not acceptable. */
 export async function readBody<S extends z.ZodType>(
@@ -74,14 +77,19 @@ export function readJsonBytes(
 
 /** Parses the bytes of a body. Throws an HttpProblem if the body is empty or cannot be parsed without loss. */
 export function parseJsonBody(bytes: Uint8Array): ExactJson {
-  if (bytes.length === 0) throw new HttpProblem('bad-request', 'The body is empty.');
+  if (bytes.length === 0)
+    throw new HttpProblem('bad-request', 'The request body is empty. This request needs a JSON body.');
   return parseJsonExactly(bytes);
 }
 
 function assertBodyHeaders({ headers }: IncomingMessage, maxBytes: number): void {
   const contentType = headers['content-type'] ?? '';
   const isJson = contentType === 'application/json' || JSON_CONTENT_TYPE_PATTERN.test(contentType.trimEnd());
-  if (!isJson) throw new HttpProblem('unsupported-media-type', 'The body must be application/json in UTF-8.');
+  if (!isJson)
+    throw new HttpProblem(
+      'unsupported-media-type',
+      'The body must be JSON in UTF-8. Send the header "Content-Type: application/json".',
+    );
 
   const encoding = headers['content-encoding'];
   const isCompressed = encoding !== undefined && encoding.toLowerCase() !== 'identity';
@@ -175,11 +183,14 @@ function concatenateChunks(chunks: readonly Buffer[]): Buffer {
 }
 
 function createIncompleteBodyProblem(): HttpProblem {
-  return new HttpProblem('bad-request', 'The connection closed before the whole body had arrived.');
+  return new HttpProblem(
+    'bad-request',
+    'The connection closed before the whole body had arrived. Send the request again.',
+  );
 }
 
 /** The response closes the connection, because the rest of the body may never end. */
 function createTooLargeProblem(maxBytes: number): HttpProblem {
-  const detail = `The body is larger than ${maxBytes} bytes, the most this node accepts.`;
+  const detail = `The body is larger than the limit of ${maxBytes} bytes. Split the data into smaller requests.`;
   return new HttpProblem('too-large', detail, { headers: { Connection: 'close' } });
 }

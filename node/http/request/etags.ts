@@ -30,7 +30,10 @@ export function ifNoneMatch(request: IncomingMessage): Tags {
   return header === undefined ? null : parseTags('If-None-Match', header, 'weak');
 }
 
-/** Parses If-Match. Weak tags are omitted, because this header uses the strong comparison, in which they never match. */
+/**
+ * Parses If-Match. Weak tags are omitted, because this header uses the strong comparison, in which weak tags never
+ * match.
+ */
 export function ifMatch(request: IncomingMessage): Tags {
   const header = request.headers['if-match'];
   return header === undefined ? null : parseTags('If-Match', header, 'strong');
@@ -71,13 +74,19 @@ function parseTags(headerName: string, header: string, comparison: 'weak' | 'str
   let position = 0;
   for (let elementCount = 0; position < header.length; elementCount += 1) {
     if (elementCount >= MAX_TAGS) {
-      throw new HttpProblem('bad-request', `${headerName}: more than ${MAX_TAGS} tags.`);
+      throw new HttpProblem(
+        'bad-request',
+        `${headerName}: the header has more than ${MAX_TAGS} entity tags. Send fewer tags.`,
+      );
     }
 
     const tagMatch = matchAtPosition(TAG_PATTERN, header, position);
     const elementMatch = tagMatch ?? matchAtPosition(EMPTY_ELEMENT_PATTERN, header, position);
     if (elementMatch === null) {
-      throw new HttpProblem('bad-request', `${headerName}: must be * or a list of quoted entity tags.`);
+      throw new HttpProblem(
+        'bad-request',
+        `${headerName}: must be * or a comma-separated list of entity tags, each in double quotes.`,
+      );
     }
 
     if (tagMatch !== null) {

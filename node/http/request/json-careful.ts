@@ -73,7 +73,8 @@ class ExactJsonReader {
     if (Object.hasOwn(object, name)) {
       throw new HttpProblem(
         'malformed-json',
-        `An object in the body has two members of the same name, at ${this.#describeLocation()}.`,
+        `An object in the body has two fields with the same name, at ${this.#describeLocation()}. Remove or ` +
+          'rename one of the fields.',
       );
     }
 
@@ -122,7 +123,8 @@ class ExactJsonReader {
     const location = this.#describeLocation();
     throw new HttpProblem(
       'bad-request',
-      `The number ${shownNumber} at ${location} does not fit a double exactly; send it as a string.`,
+      `The number ${shownNumber} at ${location} would lose precision as a 64-bit floating-point number. Send ` +
+        'it as a string.',
     );
   }
 

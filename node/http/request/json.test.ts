@@ -52,7 +52,7 @@ describe('numbers', () => {
     ['{"entries":[{"key":"k","value":-1e-400}]}', '"/entries/0/value"'],
     ['[[],{"x,y":[{}],"z":9007199254740993}]', '"/1/z"'],
   ])('are refused when no double holds them, with their place: %s', (text, place) => {
-    expect(() => parseJsonExactly(bytes(text))).toThrow(`at ${place} does not fit a double`);
+    expect(() => parseJsonExactly(bytes(text))).toThrow(`at ${place} would lose precision`);
   });
 });
 
@@ -101,7 +101,8 @@ it('accepts exactly what JSON.parse accepts, except duplicate names', () => {
   fc.assert(
     fc.property(tree, (one) => {
       const text = spelt(one);
-      if (isDoubled(one)) expect(() => parseJsonExactly(bytes(text))).toThrow('two members of the same name');
+      if (isDoubled(one))
+        expect(() => parseJsonExactly(bytes(text))).toThrow('two fields with the same name');
       else {
         const { value, textOf } = parseJsonExactly(bytes(text));
         expect(value).toEqual(meant(one));

@@ -39,7 +39,11 @@ export function parseJsonExactly(bytes: Uint8Array): ExactJson {
 
   const scan = survey(text);
   if (scan.depth > MAX_JSON_DEPTH) {
-    throw new HttpProblem('bad-request', `The body is nested deeper than ${MAX_JSON_DEPTH} levels.`);
+    throw new HttpProblem(
+      'bad-request',
+      `The JSON in the body is nested deeper than ${MAX_JSON_DEPTH} levels. Flatten the value, or send it as a ` +
+        'string.',
+    );
   }
 
   const isValueExact = !scan.needsCare && scan.members === countMembers(value);
@@ -51,7 +55,7 @@ function decodeUtf8(bytes: Uint8Array): string {
   try {
     return strictUtf8Decoder.decode(bytes);
   } catch {
-    throw new HttpProblem('malformed-json', 'The body is not UTF-8.');
+    throw new HttpProblem('malformed-json', 'The body is not UTF-8. Encode the JSON as UTF-8.');
   }
 }
 

@@ -48,7 +48,10 @@ export function parametersOf(request: IncomingMessage): ReadonlyMap<string, stri
     const name = decodeQueryComponent(hasValue ? pair.slice(0, equalsIndex) : pair);
     if (parameters.has(name)) {
       const shownName = name.slice(0, MAX_QUOTED_NAME_LENGTH);
-      throw new HttpProblem('bad-request', `The query parameter ${shownName} is given twice.`);
+      throw new HttpProblem(
+        'bad-request',
+        `The query parameter ${shownName} is given twice. Send it only once.`,
+      );
     }
 
     const value = hasValue ? decodeQueryComponent(pair.slice(equalsIndex + 1)) : '';
@@ -61,6 +64,9 @@ function decodeQueryComponent(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll('+', ' '));
   } catch {
-    throw new HttpProblem('invalid-encoding', 'The query is not valid percent-encoded UTF-8.');
+    throw new HttpProblem(
+      'invalid-encoding',
+      'The query is not valid percent-encoded UTF-8. Encode a literal % as %25.',
+    );
   }
 }

@@ -1,11 +1,15 @@
 /**
- * `GET /api/lattice/backup`: the whole state as a file. One backup runs at a time, as fast as the client reads.
- * `POST /api/lattice/restores`: logs that an operator is restoring the cluster from a backup.
+ * The routes with which operators back up and restore the cluster.
+ *
+ * - `GET /api/lattice/backup` streams the node's whole state as a file, as fast as the client reads. Only one backup
+ *   runs at a time.
+ * - `POST /api/lattice/restores` only logs that an operator is restoring the cluster from a backup. The operator's tool
+ *   then writes the old values as an ordinary client.
  */
 import { once } from 'node:events';
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
-import type { Logger } from '../../ports.ts';
+import type { LatticeApi, Logger } from '../../ports.ts';
 import type { Held } from '../../protocol/backup/format.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import { readBody } from '../request/body.ts';
@@ -17,35 +21,34 @@ import { newRouter, type RouteContext } from './context.ts';
 import { BackupQuery, NoQuery, RestoreRequest } from '../schemas.ts';
 import type { RestoreResponse } from '../schemas.ts';
 
-/** Both calls are for operators. */
-export function backupRoutes(
-  { api, closing, assertOperator, audit, limits }: RouteContext,
-  logger: Pick<Logger, 'warn'>,
-): Router {
-  let isTaken = false;
-  const hasCondition = (wanted: string): boolean => api.conditions().some(({ name }) => name === wanted);
-  const isIncomplete = (): boolean => hasCondition('missing_records');
+/** Creates the router for backups and restores. */
+export function backupRoutes(context: RouteContext, logger: Pick<Logger, 'warn'>): Router {
+  const { api, closing, assertOperator, audit, limits } = context;
+  let isBackupRunning = false;
   const router = newRouter();
 
   router
     .route('/api/lattice/backup')
     .get(async (request, response) => {
-      const by = assertOperator(request);
-      const held = heldIn(parseQuery(request, BackupQuery).held);
+      const operatorName = assertOperator(request);
+      const query = parseQuery(request, BackupQuery);
+      const downloadedSequences = parseDownloadedSequences(query.held);
+
       await api.caughtUp('all');
       if (response.destroyed) return;
       if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
-      if (isTaken) {
+      if (isBackupRunning) {
         throw new HttpProblem('unavailable', 'Another backup of this node is under way.', {
           headers: { 'Retry-After': '5' },
         });
       }
-      isTaken = true;
-      audit(request, by, 'backup');
+
+      isBackupRunning = true;
+      audit(request, operatorName, 'backup');
       try {
-        await send(response, held);
+        await streamBackup(context, response, downloadedSequences);
       } finally {
-        isTaken = false;
+        isBackupRunning = false;
       }
     })
     .all(onlyMethods('GET, HEAD'));
@@ -53,16 +56,21 @@ export function backupRoutes(
   router
     .route('/api/lattice/restores')
     .post(async (request, response: Response<RestoreResponse>) => {
-      const by = assertOperator(request);
+      const operatorName = assertOperator(request);
+      // This call takes no query parameters. Parsing the query refuses a request that has any.
       parseQuery(request, NoQuery);
       const body = await readBody(request, RestoreRequest, limits.bodyBytesMax);
+
       await api.caughtUp('all');
-      if (isIncomplete())
+      if (isMissingRecords(api)) {
         throw new HttpProblem(
           'unavailable',
-          'This node is full, so it cannot tell which keys differ from the backup.',
+          'This node is full and lacks records that other members have, so it cannot tell which keys differ ' +
+            'from the backup. Restore at another node, or first make room on this node (see `aethel doctor`).',
         );
-      audit(request, by, 'restore', body);
+      }
+
+      audit(request, operatorName, 'restore', body);
       logger.warn('an operator is restoring the cluster from a backup', {
         ...body,
         from: request.socket.remoteAddress,
@@ -72,37 +80,70 @@ export function backupRoutes(
     .all(onlyMethods('POST'));
 
   return router;
+}
 
-  async function send(response: Response, held: Held): Promise<void> {
-    const pieces = api.backup(held);
-    response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
-    if (isIncomplete()) response.set('Aethel-Incomplete', 'full');
-    if (hasCondition('recovering')) response.set('Aethel-Recovering', 'true');
-    if (response.req.method === 'HEAD') {
-      response.end();
-      return;
+/** Writes the backup file to the response. The download is aborted if the client stalls or the server closes. */
+async function streamBackup(
+  context: RouteContext,
+  response: Response,
+  downloadedSequences: Held,
+): Promise<void> {
+  const { api, closing, limits } = context;
+  const chunks = api.backup(downloadedSequences);
+
+  response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
+  // The value `full` is the reason why the backup is incomplete: the node has no room for the missing records.
+  if (isMissingRecords(api)) response.set('Aethel-Incomplete', 'full');
+  if (hasHealthCondition(api, 'recovering')) response.set('Aethel-Recovering', 'true');
+  if (response.req.method === 'HEAD') {
+    response.end();
+    return;
+  }
+
+  const stallTimeoutMs = PATIENCE_BEATS * limits.streamHeartbeatMs;
+  const download = new AbortController();
+  response.once('close', () => download.abort());
+  try {
+    for await (const chunk of chunks) {
+      if (download.signal.aborted || closing.aborted) break;
+
+      const hasBufferSpace = response.write(chunk);
+      if (hasBufferSpace) continue;
+
+      const stallTimer = setTimeout(() => download.abort(), stallTimeoutMs);
+      await once(response, 'drain', { signal: download.signal }).finally(() => clearTimeout(stallTimer));
     }
-    const gone = new AbortController();
-    response.once('close', () => gone.abort());
-    try {
-      for await (const piece of pieces) {
-        if (gone.signal.aborted || closing.aborted) break;
-        if (response.write(piece)) continue;
-        const patience = setTimeout(() => gone.abort(), PATIENCE_BEATS * limits.streamHeartbeatMs);
-        await once(response, 'drain', { signal: gone.signal }).finally(() => clearTimeout(patience));
-      }
-      // A truncated backup lacks its end marker, so every reader detects it.
-      if (closing.aborted) response.destroy();
-      else response.end();
-    } catch (error) {
-      if (!response.headersSent) throw error;
-      response.destroy();
-    }
+
+    // It is safe to cut a backup short. The file then lacks its end marker, so every reader detects the truncation.
+    if (closing.aborted) response.destroy();
+    else response.end();
+  } catch (error) {
+    // An error response is possible only as long as no part of the backup has been sent.
+    if (!response.headersSent) throw error;
+    response.destroy();
   }
 }
 
-/** Author names are not validated: an unknown one just matches no record. */
-function heldIn(text: string | undefined): Held {
-  const pairs = text?.split(',').map((pair) => pair.split(':')) ?? [];
-  return new Map(pairs.map(([author, sequence]) => [author as NodeId, Number(sequence)]));
+/** Returns whether this node is full and therefore lacks records that other nodes have. */
+function isMissingRecords(api: LatticeApi): boolean {
+  return hasHealthCondition(api, 'missing_records');
+}
+
+/** Returns whether the node currently reports the named condition. app/conditions.ts lists the possible names. */
+function hasHealthCondition(api: LatticeApi, conditionName: string): boolean {
+  return api.conditions().some(({ name }) => name === conditionName);
+}
+
+/**
+ * Parses the query parameter `held`, with which a client resumes an interrupted backup. The parameter is a list of
+ * `<author>:<sequence>` pairs. Each pair means that the client already has that node's records up to that sequence
+ * number. The authors are not validated, because an unknown author simply matches no record.
+ */
+function parseDownloadedSequences(parameter: string | undefined): Held {
+  const sequenceByAuthor = new Map<NodeId, number>();
+  for (const pair of parameter?.split(',') ?? []) {
+    const [author, sequence] = pair.split(':');
+    sequenceByAuthor.set(author as NodeId, Number(sequence));
+  }
+  return sequenceByAuthor;
 }

@@ -1,6 +1,12 @@
 /**
- * What a client can ask of whichever node gets its request (ADR 88): that it has the client's earlier writes
- * (`Aethel-Session`), and that it reaches another member (`Aethel-Require`).
+ * Implements the two consistency guarantees that a client can request from whichever node receives its request (see ADR
+ * 88 in docs/adr). The routes for keys, listings and watches use this file.
+ *
+ * - With the header `Aethel-Session`, the node must have the client's earlier writes. The response to a write contains
+ *   session tokens, which the client sends back with later requests. Each token encodes a span, which is a range of
+ *   sequence numbers of the node that accepted the writes.
+ * - With the header `Aethel-Require: contact`, the node must be able to reach another member of the cluster. A node
+ *   that reaches no other member is "cut off".
  *
  * @see Terry et al.: Session Guarantees for Weakly Consistent Replicated Data, 1994
  */
@@ -10,75 +16,124 @@ import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi, Span } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 
-/** Five times the budget of gossip. */
+/** How long a request waits for the client's earlier writes. This is five times as long as gossip may take. */
 const SESSION_WAIT_MS = 500;
-const SESSION = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
-/** nginx accepts 4 KiB of headers in an answer. */
-const SPANS_SENT_MAX = 32;
-const NOT_DONE = { headers: { 'Retry-After': '1' }, extra: { accepted: false } };
+/** Matches up to 64 comma-separated session tokens of the form `<author>.<run>.<from>.<to>`. See `Span` in ports.ts. */
+const SESSION_HEADER_PATTERN = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
+/** A response contains at most this many tokens, because nginx accepts only 4 KiB of response headers. */
+const MAX_TOKENS_PER_RESPONSE = 32;
+/** The options of an error response for a request that had no effect and may be retried. */
+const RETRYABLE_PROBLEM_OPTIONS = { headers: { 'Retry-After': '1' }, extra: { accepted: false } };
 
-/** Calls `act` when the node meets the request's demands; at once if it has no session. @throws HttpProblem */
+/**
+ * Calls `action` as soon as the node meets the guarantees that the request demands. If the request has no session
+ * tokens, `action` is called synchronously.
+ *
+ * @throws HttpProblem if a header is malformed or a guarantee cannot be met.
+ */
 export function whenConsistent<T>(
   api: LatticeApi,
   response: ServerResponse,
-  act: () => T | Promise<T>,
+  action: () => T | Promise<T>,
 ): T | Promise<T> {
   checkContact(api, response);
+
   const spans = sessionOf(response.req);
-  return spans.length === 0 ? act() : awaitSpans(api, spans).then(act);
+  if (spans.length === 0) return action();
+  return waitForSpans(api, spans).then(action);
 }
 
-/** Marks the answer of a node that is cut off. @throws HttpProblem if the client wants no such answer */
+/**
+ * Adds the header `Aethel-Cut-Off` to the response if this node reaches no other member.
+ *
+ * @throws HttpProblem if the node is cut off and the client has required contact.
+ */
 export function checkContact(api: LatticeApi, response: ServerResponse): void {
-  const isRequired = requiresContact(response.req);
+  // The header is parsed first, so that a malformed value is refused even if the node is not cut off.
+  const mustHaveContact = requiresContact(response.req);
   if (!api.isCutOff()) return;
+
   response.setHeader('Aethel-Cut-Off', 'true');
-  if (isRequired)
-    throw new HttpProblem('cut-off', 'This node reaches no other member. Use another node.', NOT_DONE);
+  if (mustHaveContact) {
+    const detail =
+      'This node cannot reach any other cluster member, so its data may be stale. Use another node, or omit ' +
+      'the header "Aethel-Require: contact" to accept stale data.';
+    throw new HttpProblem('cut-off', detail, RETRYABLE_PROBLEM_OPTIONS);
+  }
 }
 
-/** The session token for these writes, if the client has asked for one. */
+/**
+ * Returns the response header with the session tokens for these writes. Returns an empty object if the request has no
+ * `Aethel-Session` header or there are no tokens.
+ */
 export function sessionHeader(
   api: LatticeApi,
   { headers }: IncomingMessage,
   writes: Parameters<LatticeApi['spansOf']>[0],
 ): Readonly<Record<string, string>> {
-  const spans = headers['aethel-session'] === undefined ? [] : api.spansOf(writes).slice(0, SPANS_SENT_MAX);
-  const token = spans.map(({ author, run, from, to }) => `${author}.${run}.${from}.${to}`).join();
-  return token === '' ? {} : { 'Aethel-Session': token };
+  if (headers['aethel-session'] === undefined) return {};
+
+  const spans = api.spansOf(writes).slice(0, MAX_TOKENS_PER_RESPONSE);
+  if (spans.length === 0) return {};
+
+  const tokens = spans.map(({ author, run, from, to }) => `${author}.${run}.${from}.${to}`);
+  return { 'Aethel-Session': tokens.join() };
 }
 
-/** @throws HttpProblem for a malformed header */
+/** Returns whether the request has `Aethel-Require: contact`. Throws an HttpProblem if the header has another value. */
 export function requiresContact({ headers }: IncomingMessage): boolean {
-  const required = headers['aethel-require'];
-  if (required === undefined || required === 'contact') return required !== undefined;
-  throw new HttpProblem('bad-request', 'Aethel-Require: must be contact.');
+  const requirement = headers['aethel-require'];
+  if (requirement === undefined) return false;
+  if (requirement === 'contact') return true;
+  throw new HttpProblem(
+    'bad-request',
+    'Aethel-Require: the only supported value of this header is "contact".',
+  );
 }
 
-/** The client's earlier writes. @throws HttpProblem for a malformed header */
+/**
+ * Returns the spans of the client's earlier writes. The list is empty if the header `Aethel-Session` is absent or has
+ * the value `new`, which starts a session.
+ *
+ * @throws HttpProblem if the header is malformed.
+ */
 export function sessionOf({ headers }: IncomingMessage): readonly Span[] {
   const header = String(headers['aethel-session'] ?? 'new');
   if (header === 'new') return [];
-  if (!SESSION.test(header))
+
+  if (!SESSION_HEADER_PATTERN.test(header)) {
     throw new HttpProblem(
       'bad-request',
-      'Aethel-Session: must be new, or up to 64 tokens of earlier answers.',
+      'Aethel-Session: must be "new", or up to 64 comma-separated tokens from the Aethel-Session headers of ' +
+        'earlier responses.',
     );
-  return header.split(',').map((token) => {
-    const [author, run, from, to] = token.trim().split('.');
-    return { author: author as NodeId, run: Number(run), from: Number(from), to: Number(to) };
-  });
+  }
+  return header.split(',').map(parseSessionToken);
 }
 
-async function awaitSpans(api: LatticeApi, spans: readonly Span[]): Promise<void> {
-  const deadline = performance.now() + SESSION_WAIT_MS;
-  for (let pauseMs = 1; ; pauseMs *= 2) {
-    const missing = spans.find((span) => !api.hasSpan(span));
-    if (missing === undefined) return;
-    if (performance.now() >= deadline) {
-      const detail = `Your earlier write at ${missing.author} has not reached this node. Retry, or use another node.`;
-      throw new HttpProblem('behind-session', detail, NOT_DONE);
+function parseSessionToken(token: string): Span {
+  const [author, run, from, to] = token.trim().split('.');
+  return { author: author as NodeId, run: Number(run), from: Number(from), to: Number(to) };
+}
+
+/** Polls with exponential backoff until the node has all spans. Rejects with an HttpProblem after `SESSION_WAIT_MS`. */
+async function waitForSpans(api: LatticeApi, spans: readonly Span[]): Promise<void> {
+  const deadlineMs = performance.now() + SESSION_WAIT_MS;
+  let pauseMs = 1;
+  while (true) {
+    const missingSpan = spans.find((span) => !api.hasSpan(span));
+    if (missingSpan === undefined) return;
+
+    if (performance.now() >= deadlineMs) {
+      const { author } = missingSpan;
+      const detail =
+        `Your earlier write at node ${author}, which the header Aethel-Session lists, has not been replicated ` +
+        'to this node yet. Retry, or use another node.';
+      throw new HttpProblem('behind-session', detail, RETRYABLE_PROBLEM_OPTIONS);
     }
-    await sleep(Math.min(pauseMs, Math.ceil(deadline - performance.now())));
+
+    const remainingMs = Math.ceil(deadlineMs - performance.now());
+    await sleep(Math.min(pauseMs, remainingMs));
+    pauseMs *= 2;
   }
 }

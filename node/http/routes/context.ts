@@ -1,4 +1,7 @@
-/** The context that every group of routes receives, and the router that it starts from. */
+/**
+ * Defines the context that app.ts passes to each router of the HTTP API, and creates the empty router from which each
+ * file in this folder starts.
+ */
 import type { IncomingMessage } from 'node:http';
 import { Router, type Response } from 'express';
 import type { LatticeApi, OperatorAction } from '../../ports.ts';
@@ -6,29 +9,34 @@ import type { Admission } from '../admission/admission.ts';
 import type { IdempotencyOptions } from './idempotency-cache.ts';
 import type { ReaderCheck, WriterCheck } from '../auth/auth.ts';
 
-/** What routes need from the app. */
+/** Everything that the routes need from the app, including the access checks. */
 export interface RouteContext extends WriterCheck, ReaderCheck {
   readonly api: LatticeApi;
+  /** Limits the memory that clients can occupy. */
   readonly admission: Admission;
+  /** Returns the node's metrics in the Prometheus text format. */
   readonly metricsText: () => Promise<string>;
-  /** whether this answer goes to a member */
+  /** Returns whether the response goes to an authenticated member (another node of the cluster). */
   readonly isForMember: (response: Response) => boolean;
-  /** records an operator's action in the audit log */
+  /** Records an operator's action in the audit log. */
   readonly audit: (
     request: IncomingMessage,
-    by: string,
+    operatorName: string,
     action: OperatorAction['action'],
     detail?: Readonly<Record<string, unknown>>,
   ) => void;
-  /** aborted when the server begins to close */
+  /** Aborted when the server begins to close. */
   readonly closing: AbortSignal;
-  /** of the store; null: it has never lost records */
+  /**
+   * The store's incarnation: a random id that changes whenever the store loses records or is restored. Null means that
+   * the store has never lost records.
+   */
   readonly incarnation: string | null;
   readonly limits: RouteLimits;
 }
 
-/** The limits of AppOptions. */
-interface RouteLimits {
+/** The limits on single requests, with their defaults filled in. `AppOptions` in app.ts explains each limit. */
+export interface RouteLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly bodyBytesMax: number;
@@ -39,8 +47,8 @@ interface RouteLimits {
 }
 
 /**
- * Paths are matched exactly: case-sensitively, and without an optional trailing slash. So no key can match the route of
- * the whole state.
+ * Creates a router that matches paths exactly: case matters, and so does a trailing slash. Otherwise a request for the
+ * empty key, `/api/lattice/state/`, would match `/api/lattice/state`, which is the route of the whole state.
  */
 export function newRouter(): Router {
   return Router({ strict: true, caseSensitive: true });

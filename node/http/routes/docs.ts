@@ -1,43 +1,51 @@
-/** Serves the API documentation: for programs at `/openapi.json`, for people at `/problems`. */
+/**
+ * The routes that document the HTTP API. `/openapi.json` serves the OpenAPI document. `/problems` and `/problems/:name`
+ * serve HTML pages that explain each type of problem (error response). The pages load no scripts or other files, so
+ * they work offline.
+ */
+import { hash } from 'node:crypto';
 import type { Request, Router, Response } from 'express';
-import { HttpProblem, isProblem, PROBLEM_SLUGS, statusOf, titleOf } from '../../errors.ts';
+import { HttpProblem, isProblem, PROBLEM_SLUGS, statusOf, titleOf, type ProblemSlug } from '../../errors.ts';
 import { openApiDocument } from '../openapi/document.ts';
 import { LANGUAGES, PROBLEM_HELP, type Language } from '../openapi/problem-help.ts';
 import { noQuery } from '../request/query.ts';
 import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter } from './context.ts';
-import { hash } from 'node:crypto';
 
-const TITLES: Readonly<Record<Language, string>> = { en: 'Problems', 'pt-BR': 'Problemas' };
+const PROBLEM_LIST_TITLES: Readonly<Record<Language, string>> = { en: 'Problems', 'pt-BR': 'Problemas' };
 
-/** These routes need no token. */
+const STYLESHEET =
+  ':root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:62rem;' +
+  'margin:2rem auto;padding:0 1rem}' +
+  'code{font:0.9em ui-monospace,monospace}table{border-collapse:collapse;width:100%}' +
+  'td,th{border:1px solid #8886;padding:.3rem .5rem;text-align:left;vertical-align:top}';
+/** The Content-Security-Policy allows the inline stylesheet by this hash. */
+const STYLESHEET_HASH = `'sha256-${hash('sha256', STYLESHEET, 'base64')}'`;
+
+interface HtmlPage {
+  /** The title as plain text. */
+  readonly title: string;
+  readonly language: Language;
+  readonly bodyHtml: string;
+}
+
+/** Creates the router for the documentation. Its routes need no token. */
 export function docRoutes(): Router {
-  let json: string | null = null;
+  let cachedOpenApiJson: string | null = null;
   const router = newRouter();
 
   router
     .route('/openapi.json')
     .get(noQuery, (_request, response) => {
-      json ??= JSON.stringify(openApiDocument());
-      response.type('application/json').send(json);
+      cachedOpenApiJson ??= JSON.stringify(openApiDocument());
+      response.type('application/json').send(cachedOpenApiJson);
     })
     .all(onlyMethods('GET, HEAD'));
 
   router
     .route('/problems')
     .get(noQuery, (request, response) => {
-      const language = languageOf(request);
-      const rows = PROBLEM_SLUGS.map((slug) => [
-        `\`${slug}\``,
-        String(statusOf(slug)),
-        PROBLEM_HELP[slug][LANGUAGES.indexOf(language)] ?? '',
-      ]);
-      const title = TITLES[language];
-      sendPage(response, {
-        title,
-        language,
-        body: `<h1>${title}</h1>${table(['type', 'status', ''], rows)}`,
-      });
+      sendHtmlPage(response, buildProblemListPage(chooseLanguage(request)));
     })
     .all(onlyMethods('GET, HEAD'));
 
@@ -45,57 +53,78 @@ export function docRoutes(): Router {
     .route('/problems/:name')
     .get(noQuery, (request, response) => {
       const name = String(request.params['name']);
-      if (!isProblem(name)) throw new HttpProblem('not-found', 'There is no such problem; see /problems.');
-      const language = languageOf(request);
-      const help = PROBLEM_HELP[name][LANGUAGES.indexOf(language)] ?? '';
-      const body =
-        `<h1>${statusOf(name)} ${titleOf(name)}</h1><p>${inline(help)}</p>` +
-        `<p><code>urn:aethel:problem:${name}</code> · <a href="/problems">${TITLES[language]}</a></p>`;
-      sendPage(response, { title: titleOf(name), language, body });
+      if (!isProblem(name))
+        throw new HttpProblem(
+          'not-found',
+          'There is no problem type with this name. /problems lists all types.',
+        );
+      sendHtmlPage(response, buildProblemPage(name, chooseLanguage(request)));
     })
     .all(onlyMethods('GET, HEAD'));
 
   return router;
 }
 
-function languageOf(request: Request): Language {
-  const language = request.acceptsLanguages('en', 'pt-BR', 'pt');
-  return language === 'pt-BR' || language === 'pt' ? 'pt-BR' : 'en';
+/** Chooses the language of a page from the request's Accept-Language header. The default is English. */
+function chooseLanguage(request: Request): Language {
+  const preferredLanguage = request.acceptsLanguages('en', 'pt-BR', 'pt');
+  const prefersPortuguese = preferredLanguage === 'pt-BR' || preferredLanguage === 'pt';
+  return prefersPortuguese ? 'pt-BR' : 'en';
 }
 
-// The HTML of the pages that explain problems. They load no scripts or other files, so they work offline.
-
-const STYLE =
-  ':root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:62rem;' +
-  'margin:2rem auto;padding:0 1rem}' +
-  'code{font:0.9em ui-monospace,monospace}table{border-collapse:collapse;width:100%}' +
-  'td,th{border:1px solid #8886;padding:.3rem .5rem;text-align:left;vertical-align:top}';
-const STYLE_HASH = `'sha256-${hash('sha256', STYLE, 'base64')}'`;
-
-/** @param body HTML */
-function sendPage(
-  response: Response,
-  { title, language, body }: { readonly title: string; readonly language: string; readonly body: string },
-): void {
-  const text =
-    `<!doctype html><html lang="${language}"><head><meta charset="utf-8"><title>${escaped(title)}</title>` +
-    `<meta name="viewport" content="width=device-width"><style>${STYLE}</style></head><body>${body}</body></html>`;
-  const policy = `default-src 'none'; style-src ${STYLE_HASH}; frame-ancestors 'none'`;
-  response.set('Content-Security-Policy', policy).type('html').send(text);
+/** Builds the page with a table of all types of problem. */
+function buildProblemListPage(language: Language): HtmlPage {
+  const rows = PROBLEM_SLUGS.map((slug) => [
+    `\`${slug}\``,
+    String(statusOf(slug)),
+    getHelpText(slug, language),
+  ]);
+  const tableHtml = renderTable(['type', 'status', ''], rows);
+  const title = PROBLEM_LIST_TITLES[language];
+  return { title, language, bodyHtml: `<h1>${title}</h1>${tableHtml}` };
 }
 
-function escaped(text: string): string {
+/** Builds the page that explains one type of problem. */
+function buildProblemPage(slug: ProblemSlug, language: Language): HtmlPage {
+  const helpHtml = renderText(getHelpText(slug, language));
+  const bodyHtml =
+    `<h1>${statusOf(slug)} ${titleOf(slug)}</h1><p>${helpHtml}</p>` +
+    `<p><code>urn:aethel:problem:${slug}</code> · <a href="/problems">${PROBLEM_LIST_TITLES[language]}</a></p>`;
+  return { title: titleOf(slug), language, bodyHtml };
+}
+
+function getHelpText(slug: ProblemSlug, language: Language): string {
+  const translations = PROBLEM_HELP[slug];
+  return translations[LANGUAGES.indexOf(language)] ?? '';
+}
+
+function sendHtmlPage(response: Response, page: HtmlPage): void {
+  const { title, language, bodyHtml } = page;
+  const html =
+    `<!doctype html><html lang="${language}"><head><meta charset="utf-8"><title>${escapeHtml(title)}</title>` +
+    `<meta name="viewport" content="width=device-width"><style>${STYLESHEET}</style></head><body>${bodyHtml}` +
+    '</body></html>';
+  const policy = `default-src 'none'; style-src ${STYLESHEET_HASH}; frame-ancestors 'none'`;
+  response.set('Content-Security-Policy', policy).type('html').send(html);
+}
+
+/** Renders an HTML table. Each cell is plain text, which may contain code in backticks. */
+function renderTable(headerCells: readonly string[], rows: readonly (readonly string[])[]): string {
+  const headerHtml = renderRow(headerCells, 'th');
+  const rowsHtml = rows.map((cells) => renderRow(cells, 'td')).join('');
+  return `<table>${headerHtml}${rowsHtml}</table>`;
+}
+
+function renderRow(cells: readonly string[], cellTag: 'td' | 'th'): string {
+  const cellsHtml = cells.map((cell) => `<${cellTag}>${renderText(cell)}</${cellTag}>`).join('');
+  return `<tr>${cellsHtml}</tr>`;
+}
+
+/** Converts plain text to HTML, and marks the parts between backticks as code. */
+function renderText(text: string): string {
+  return escapeHtml(text).replaceAll(/`([^`]+)`/g, '<code>$1</code>');
+}
+
+function escapeHtml(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
-}
-
-/** Escapes the text, and shows what stands in backticks as code. */
-function inline(text: string): string {
-  return escaped(text).replaceAll(/`([^`]+)`/g, '<code>$1</code>');
-}
-
-/** @param rows cells as text with `code` */
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const row = (cells: readonly string[], tag: 'td' | 'th'): string =>
-    `<tr>${cells.map((cell) => `<${tag}>${inline(cell)}</${tag}>`).join('')}</tr>`;
-  return `<table>${row(head, 'th')}${rows.map((cells) => row(cells, 'td')).join('')}</table>`;
 }

@@ -1,6 +1,6 @@
 /**
- * What all streams of server-sent events have in common: a limit on clients, heartbeats, and closing when the client
- * disconnects or the server stops.
+ * The code that the two routes with server-sent events (events.ts and watch.ts) share. It limits the number of clients,
+ * triggers heartbeats, and ends a stream when its client disconnects or the server stops.
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
@@ -11,65 +11,80 @@ import { succeeds } from '../auth/grants.ts';
 import { stoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
 
-/** A reader that reads nothing for this many heartbeats is disconnected. */
+/** The client of a watch or a backup is disconnected if it reads nothing for this many heartbeat intervals. */
 export const PATIENCE_BEATS = 4;
 
-/** Proxies would hold events back to buffer or to compress them. */
-const UNBUFFERED = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
+/** Without these headers, proxies would delay events in order to buffer or compress them. */
+const NO_BUFFERING_HEADERS = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
 
+/** The pools (see admission/limits.ts) that limit the number of concurrent streams. */
+type StreamPoolName = 'eventStreams' | 'watchers';
+
+/** The setting that changes the capacity of each pool. */
 const SETTING_BY_POOL = { eventStreams: 'AETHEL_EVENT_STREAMS_MAX', watchers: 'AETHEL_WATCHERS_MAX' };
 
-/** The streams of one route. */
+/** Admits clients and starts their streams for one route. */
 export class EventStreams {
   readonly #context: RouteContext;
-  readonly #pool: 'eventStreams' | 'watchers';
+  readonly #poolName: StreamPoolName;
 
-  /** @param pool limits the clients at a time */
-  constructor(context: RouteContext, pool: 'eventStreams' | 'watchers') {
+  constructor(context: RouteContext, poolName: StreamPoolName) {
     this.#context = context;
-    this.#pool = pool;
-  }
-
-  /** Holds a place until the answer ends. @throws HttpProblem when no place is free */
-  accept(request: Request, response: Response): void {
-    if (this.#context.closing.aborted) throw stoppingProblem({ mayBeWritten: false });
-    const mayOperate = succeeds(() => this.#context.assertOperator(request));
-    if (!this.#context.admission.tryHold(this.#pool, response, mayOperate)) {
-      const pool = this.#context.admission.limits.pools[this.#pool];
-      const { perOwner, reserved } = getPoolShares(pool);
-      const detail =
-        `Too many clients are subscribed. This node takes ${pool.capacity - reserved}, and ${perOwner} from one ` +
-        `address. Use another node, or raise ${SETTING_BY_POOL[this.#pool]}.`;
-      throw new HttpProblem('unavailable', detail, { headers: { 'Retry-After': '5' } });
-    }
+    this.#poolName = poolName;
   }
 
   /**
-   * Begins the stream. HEAD gets the headers only.
+   * Reserves a place in the route's pool until the response ends.
    *
-   * @param beat called periodically while the stream is open
-   * @param closed called once when it has ended
-   * @returns false when nothing may be written
+   * @throws HttpProblem if the pool has no room for this client, or the server is closing.
    */
-  begin(request: Request, response: Response, beat: () => void, closed: () => void): boolean {
+  accept(request: Request, response: Response): void {
+    const { admission, assertOperator, closing } = this.#context;
+    if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
+
+    // Operators may also use the reserved part of the pool.
+    const isOperator = succeeds(() => assertOperator(request));
+    const isAdmitted = admission.tryHold(this.#poolName, response, isOperator);
+    if (isAdmitted) return;
+
+    const poolOptions = admission.limits.pools[this.#poolName];
+    const { perOwner, reserved } = getPoolShares(poolOptions);
+    const unreservedCapacity = poolOptions.capacity - reserved;
+    const detail =
+      `Too many clients are subscribed. This node allows ${unreservedCapacity} such streams in total, and ` +
+      `${perOwner} per IP address. Use another node, or raise ${SETTING_BY_POOL[this.#poolName]}.`;
+    throw new HttpProblem('unavailable', detail, { headers: { 'Retry-After': '5' } });
+  }
+
+  /**
+   * Sets the response headers and starts the heartbeat timer.
+   *
+   * @param onHeartbeat Called periodically while the stream is open.
+   * @param onClose Called once when the response has closed.
+   * @returns Whether the caller may now write events. The result is false for a HEAD request, which gets only headers.
+   */
+  begin(request: Request, response: Response, onHeartbeat: () => void, onClose: () => void): boolean {
     const { closing, limits } = this.#context;
-    response.once('close', closed);
-    response.status(200).set({ 'Content-Type': 'text/event-stream; charset=utf-8', ...UNBUFFERED });
-    const end = (): void => {
+    response.once('close', onClose);
+    response.status(200).set({ 'Content-Type': 'text/event-stream; charset=utf-8', ...NO_BUFFERING_HEADERS });
+
+    const endStream = (): void => {
       response.end();
     };
     if (request.method === 'HEAD') {
-      end();
+      endStream();
       return false;
     }
-    const heartbeat = setInterval(beat, limits.streamHeartbeatMs);
-    closing.addEventListener('abort', end, { once: true });
+
     const { socket } = request;
-    socket.once('end', end);
+    const heartbeatTimer = setInterval(onHeartbeat, limits.streamHeartbeatMs);
+    closing.addEventListener('abort', endStream, { once: true });
+    socket.once('end', endStream);
+
     response.once('close', () => {
-      clearInterval(heartbeat);
-      closing.removeEventListener('abort', end);
-      socket.off('end', end);
+      clearInterval(heartbeatTimer);
+      closing.removeEventListener('abort', endStream);
+      socket.off('end', endStream);
     });
     return true;
   }

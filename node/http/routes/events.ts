@@ -1,7 +1,9 @@
 /**
- * The live stream of the node's events: one `snapshot` with the status, then every event, named by its type. Each
- * client has a bounded backlog. A client that cannot keep up is disconnected and gets a new snapshot when it returns,
- * so a slow reader cannot fill the node's memory.
+ * The route `GET /api/lattice/events`, which streams the node's events, such as changes of its peers, as server-sent
+ * events. The stream begins with a `snapshot` of the node's status. Every later event is named after its type.
+ *
+ * The unsent data of each client is limited, so that a slow client cannot fill the node's memory. A client that falls
+ * too far behind is disconnected, and gets a new snapshot when it reconnects.
  */
 import { encode, encodeComment } from 'eventsource-encoder';
 import type { Request, Response, Router } from 'express';
@@ -12,9 +14,8 @@ import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter, type RouteContext } from './context.ts';
 import { statusView } from './views.ts';
 
-/** `GET /api/lattice/events` */
+/** Creates the router for the event stream. */
 export function eventRoutes(context: RouteContext): Router {
-  const { api, limits } = context;
   const streams = new EventStreams(context, 'eventStreams');
   const router = newRouter();
 
@@ -22,32 +23,42 @@ export function eventRoutes(context: RouteContext): Router {
     .route('/api/lattice/events')
     .get(noQuery, (request, response) => {
       streams.accept(request, response);
-      stream(request, response);
+      streamEvents(context, streams, request, response);
     })
     .all(onlyMethods('GET, HEAD'));
 
   return router;
-
-  function stream(request: Request, response: Response): void {
-    const send = (text: string): void => {
-      if (response.writableEnded || response.destroyed) return;
-      response.write(text);
-      if (response.writableLength > limits.streamBufferBytesMax) response.destroy();
-    };
-    const status = JSON.stringify(statusView(api.status()));
-    let unsubscribe = (): void => undefined;
-    const mayWrite = streams.begin(
-      request,
-      response,
-      () => send(encodeComment('still here')),
-      () => unsubscribe(),
-    );
-    if (!mayWrite) return;
-    send(encode({ event: 'snapshot', data: status }));
-    unsubscribe = api.subscribe((dated) => send(eventText(dated)));
-  }
 }
 
-function eventText(dated: DatedEvent): string {
-  return encode({ event: dated.event.type, id: String(dated.id), data: JSON.stringify(dated) });
+/** Sends the snapshot to one client, and then forwards the node's events until the response closes. */
+function streamEvents(
+  context: RouteContext,
+  streams: EventStreams,
+  request: Request,
+  response: Response,
+): void {
+  const { api, limits } = context;
+  const send = (text: string): void => {
+    if (response.writableEnded || response.destroyed) return;
+    response.write(text);
+
+    const isClientTooSlow = response.writableLength > limits.streamBufferBytesMax;
+    if (isClientTooSlow) response.destroy();
+  };
+  const statusJson = JSON.stringify(statusView(api.status()));
+
+  // The variable stays undefined for a HEAD request, which never subscribes.
+  let unsubscribe: (() => void) | undefined = undefined;
+  const sendHeartbeat = (): void => send(encodeComment('still here'));
+  const onClose = (): void => unsubscribe?.();
+  const isStreaming = streams.begin(request, response, sendHeartbeat, onClose);
+  if (!isStreaming) return;
+
+  send(encode({ event: 'snapshot', data: statusJson }));
+  unsubscribe = api.subscribe((timestampedEvent) => send(encodeNodeEvent(timestampedEvent)));
+}
+
+function encodeNodeEvent(timestampedEvent: DatedEvent): string {
+  const { id, event } = timestampedEvent;
+  return encode({ event: event.type, id: String(id), data: JSON.stringify(timestampedEvent) });
 }

@@ -1,11 +1,15 @@
 /**
- * `Idempotency-Key`: a client that lost an answer can repeat the write. The node then sends the first answer again
- * instead of writing twice, or refusing the repetition because of the first write (If-Match, a second DELETE).
+ * Implements the request header `Idempotency-Key` for the routes that write keys. A client that has lost a response can
+ * repeat its write with the same idempotency key. The node then sends the first response again. Without the header, the
+ * node would write twice, or would refuse the repetition because of the first write (for example with If-Match, or for
+ * a second DELETE).
  *
- * The cache is in this node's memory and bounded. A restart clears it, and other nodes do not have it. Each token has
- * its own keys. When the cache is full, the token that uses most of it loses its oldest key. Requests that wrote
- * nothing (4xx, bad clock, too few members) are not kept, so the client may try them again. Neither are requests with
- * an unknown outcome (the store failed).
+ * The cache is bounded and lives only in this node's memory, so a restart clears it and other nodes do not have it.
+ * Each API token has its own idempotency keys. When the cache is full, the token that uses the largest part of the
+ * cache loses its oldest idempotency key.
+ *
+ * Requests that wrote nothing (a 4xx status, a bad clock, too few reachable nodes) are not cached, so the client may
+ * try them again. Requests whose outcome is unknown because the store failed are not cached either.
  *
  * @see draft-ietf-httpapi-idempotency-key-header
  */
@@ -14,25 +18,26 @@ import type { IncomingMessage } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { HttpProblem } from '../../errors.ts';
 
-/** The successful answer to a write. */
+/** The response to a successful write, ready to be sent. */
 export interface Reply {
   readonly status: number;
-  /** JSON */
+  /** The body as JSON text. */
   readonly text: string;
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Limits of the cache, for all tokens together. */
+/** The limits of the cache. They apply to all API tokens together. */
 export interface IdempotencyOptions {
-  /** how long a key is kept; above 0 */
+  /** How long an idempotency key is remembered. The value must be greater than 0. */
   readonly windowMs: number;
   readonly keysMax: number;
-  /** of all kept answers together */
+  /** The maximum total size of all cached responses. */
   readonly bytesMax: number;
 }
 
 /**
- * Guesses: clients give up within minutes, and `bytesMax` fits 10,000 answers to single writes or some large batches.
+ * The defaults are guesses. Clients give up retrying within minutes, and 8 MiB holds the responses to 10,000 single
+ * writes or to a few large batches.
  */
 export const IDEMPOTENCY_DEFAULTS: IdempotencyOptions = {
   windowMs: 600_000,
@@ -40,119 +45,175 @@ export const IDEMPOTENCY_DEFAULTS: IdempotencyOptions = {
   bytesMax: 8_388_608,
 };
 
-interface Entry {
+/** What the cache remembers about the first request with an idempotency key. */
+interface CacheEntry {
+  /** A hash of the request, which distinguishes a repetition from a different request with the same idempotency key. */
   readonly fingerprint: string;
-  readonly reply: Promise<Reply>;
+  /** The promise is cached while the write is still running, so that an early repetition waits for the same write. */
+  readonly response: Promise<Reply>;
 }
 
-/** The entries of one token, by Idempotency-Key. */
-type Cache = LRUCache<string, Entry>;
+/** The entries of one credential (an API token or a client certificate), by idempotency key. */
+type CredentialCache = LRUCache<string, CacheEntry>;
 
-/** A string of RFC 8941, or the same without quotes, as many clients send it. */
-const KEY = /^(?:"([\x21\x23-\x5b\x5d-\x7e]{1,255})"|([\x21\x23-\x5b\x5d-\x7e]{1,255}))$/;
-const REPLAYED = { 'Idempotency-Replayed': 'true' };
+/**
+ * Matches 1 to 255 visible ASCII characters other than quotes and backslashes. Group 1 captures a quoted string as in
+ * RFC 8941. Group 2 captures the same text without quotes, which is how many clients send it.
+ */
+const IDEMPOTENCY_KEY_PATTERN = /^(?:"([\x21\x23-\x5b\x5d-\x7e]{1,255})"|([\x21\x23-\x5b\x5d-\x7e]{1,255}))$/;
+const REPLAYED_HEADER = { 'Idempotency-Replayed': 'true' };
 
-/** Remembers the answers to writes that carry an `Idempotency-Key`. */
+/** Remembers the responses to writes that have an `Idempotency-Key` header. */
 export class IdempotencyCache {
   readonly #options: IdempotencyOptions;
-  readonly #credentialOf: (request: IncomingMessage) => string;
-  /** by credential. Only valid tokens get here, so there are no more caches than tokens */
-  readonly #caches = new Map<string, Cache>();
+  readonly #getCredential: (request: IncomingMessage) => string;
+  /** Only authorised requests reach the cache, so this map has at most one entry for each configured credential. */
+  readonly #cachesByCredential = new Map<string, CredentialCache>();
 
-  constructor(credentialOf: (request: IncomingMessage) => string, options: IdempotencyOptions) {
-    this.#credentialOf = credentialOf;
+  constructor(getCredential: (request: IncomingMessage) => string, options: IdempotencyOptions) {
+    this.#getCredential = getCredential;
     this.#options = options;
   }
 
   /**
-   * @param content the body as text; called only when the request has a key
-   * @returns the answer of `act`, from this call or from the first one with this key
-   * @throws HttpProblem when the key belongs to another request, and whatever `act` throws
+   * Calls `write`, unless an earlier request had the same idempotency key.
+   *
+   * @param serializeContent Returns what the request writes, as text. It is called only if the request has an
+   *   idempotency key.
+   * @returns The response of `write`, either from this call or from the first call with the same idempotency key.
+   * @throws HttpProblem if the idempotency key was used for a different request. Errors of `write` are passed on.
    */
-  once(request: IncomingMessage, content: () => string, act: () => Promise<Reply>): Promise<Reply> {
-    const key = idempotencyKeyOf(request);
-    return key === null
-      ? act()
-      : this.#once(this.#credentialOf(request), key, fingerprintOf(request, content()), act);
+  once(
+    request: IncomingMessage,
+    serializeContent: () => string,
+    write: () => Promise<Reply>,
+  ): Promise<Reply> {
+    const idempotencyKey = idempotencyKeyOf(request);
+    if (idempotencyKey === null) return write();
+
+    const credential = this.#getCredential(request);
+    const fingerprint = computeFingerprint(request, serializeContent());
+    return this.#writeOrReplay(credential, idempotencyKey, fingerprint, write);
   }
 
-  async #once(
+  async #writeOrReplay(
     credential: string,
-    key: string,
+    idempotencyKey: string,
     fingerprint: string,
-    act: () => Promise<Reply>,
+    write: () => Promise<Reply>,
   ): Promise<Reply> {
-    const cache = this.#cacheOf(credential);
-    const first = cache.peek(key);
-    if (first !== undefined) return replay(first, fingerprint);
-    const entry: Entry = { fingerprint, reply: act() };
-    cache.set(key, entry, { size: key.length });
+    const cache = this.#getOrCreateCache(credential);
+    const earlierEntry = cache.peek(idempotencyKey);
+    if (earlierEntry !== undefined) return replayResponse(earlierEntry, fingerprint);
+
+    const entry: CacheEntry = { fingerprint, response: write() };
+    cache.set(idempotencyKey, entry, { size: idempotencyKey.length });
+    // The entry may expire or be evicted while the write is running.
+    const isStillCached = (): boolean => cache.peek(idempotencyKey) === entry;
+
     try {
-      const reply = await entry.reply;
-      // The cache takes a new size only with a new value.
-      if (cache.peek(key) === entry) cache.set(key, { ...entry }, { size: key.length + reply.text.length });
-      return reply;
+      const response = await entry.response;
+      if (isStillCached()) {
+        // The entry is copied because LRUCache updates an entry's size only if the value changes too.
+        cache.set(idempotencyKey, { ...entry }, { size: idempotencyKey.length + response.text.length });
+      }
+      return response;
     } catch (error) {
-      if (!isWritten(error) && cache.peek(key) === entry) cache.delete(key);
+      if (!isFailureAfterDurableWrite(error) && isStillCached()) cache.delete(idempotencyKey);
       throw error;
     } finally {
-      this.#limit(this.#options.keysMax, ({ size }) => size);
-      this.#limit(this.#options.bytesMax, ({ calculatedSize }) => calculatedSize);
-      for (const [one, { size }] of this.#caches) if (size === 0) this.#caches.delete(one);
+      this.#enforceLimits();
     }
   }
 
-  #cacheOf(credential: string): Cache {
-    const { windowMs: ttl, bytesMax: maxSize } = this.#options;
-    const cache = this.#caches.get(credential) ?? new LRUCache({ ttl, ttlAutopurge: true, maxSize });
-    this.#caches.set(credential, cache);
+  #getOrCreateCache(credential: string): CredentialCache {
+    const existingCache = this.#cachesByCredential.get(credential);
+    if (existingCache !== undefined) return existingCache;
+
+    const cache: CredentialCache = new LRUCache({
+      ttl: this.#options.windowMs,
+      ttlAutopurge: true,
+      maxSize: this.#options.bytesMax,
+    });
+    this.#cachesByCredential.set(credential, cache);
     return cache;
   }
 
-  /** Takes from the token that uses most, so that a busy token cannot push out the keys of a quiet one. */
-  #limit(max: number, useOf: (cache: Cache) => number): void {
-    const caches = [...this.#caches.values()];
-    while (caches.reduce((sum, cache) => sum + useOf(cache), 0) > max)
-      caches.reduce((a, b) => (useOf(b) > useOf(a) ? b : a)).pop();
+  /** Evicts entries until the number of entries and their size are within the limits, and drops empty caches. */
+  #enforceLimits(): void {
+    this.#evictUntilWithin(this.#options.keysMax, (cache) => cache.size);
+    this.#evictUntilWithin(this.#options.bytesMax, (cache) => cache.calculatedSize);
+
+    for (const [credential, cache] of this.#cachesByCredential) {
+      if (cache.size === 0) this.#cachesByCredential.delete(credential);
+    }
+  }
+
+  /**
+   * Evicts entries until the total usage is at most `limit`. Each eviction removes the oldest entry of the credential
+   * with the highest usage, so that a busy client cannot push out the entries of a quiet client.
+   */
+  #evictUntilWithin(limit: number, getUsage: (cache: CredentialCache) => number): void {
+    const caches = [...this.#cachesByCredential.values()];
+    const computeTotalUsage = (): number => caches.reduce((sum, cache) => sum + getUsage(cache), 0);
+
+    while (computeTotalUsage() > limit) {
+      const largestCache = caches.reduce((largest, cache) =>
+        getUsage(cache) > getUsage(largest) ? cache : largest,
+      );
+      largestCache.pop();
+    }
   }
 }
 
-async function replay(first: Entry, fingerprint: string): Promise<Reply> {
-  if (first.fingerprint !== fingerprint) throw reused();
-  const reply = await first.reply.catch((error: unknown) => {
-    throw isWritten(error) ? error.withHeaders(REPLAYED) : error;
-  });
-  return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
-}
-
-/** @throws HttpProblem for a malformed header */
+/**
+ * Returns the request's idempotency key without quotes, or null if the request has no `Idempotency-Key` header.
+ *
+ * @throws HttpProblem if the header is malformed.
+ */
 export function idempotencyKeyOf({ headers }: IncomingMessage): string | null {
   const header = headers['idempotency-key'];
   if (header === undefined) return null;
-  const parts = KEY.exec(String(header));
-  const key = parts?.[1] ?? parts?.[2];
-  if (key !== undefined) return key;
+
+  const match = IDEMPOTENCY_KEY_PATTERN.exec(String(header));
+  const idempotencyKey = match?.[1] ?? match?.[2];
+  if (idempotencyKey !== undefined) return idempotencyKey;
+
   throw new HttpProblem(
     'bad-request',
     'Idempotency-Key: must be 1–255 visible ASCII characters except quotes and backslashes. The value may be quoted.',
   );
 }
 
-/** Two requests are the same when these parts are equal. */
-function fingerprintOf({ method, url, headers }: IncomingMessage, content: string): string {
+/** Returns the outcome of the earlier request, marked as a replay. Rejects if the new request is not a repetition. */
+async function replayResponse(earlierEntry: CacheEntry, fingerprint: string): Promise<Reply> {
+  if (earlierEntry.fingerprint !== fingerprint) throw createKeyReusedProblem();
+
+  const response = await earlierEntry.response.catch((error: unknown) => {
+    if (isFailureAfterDurableWrite(error)) throw error.withHeaders(REPLAYED_HEADER);
+    throw error;
+  });
+  return { ...response, headers: { ...response.headers, ...REPLAYED_HEADER } };
+}
+
+/** Hashes the parts in which two requests must agree to count as the same request. */
+function computeFingerprint({ method, url, headers }: IncomingMessage, content: string): string {
   const conditions = [headers['if-match'] ?? null, headers['if-none-match'] ?? null];
   return hash('sha256', JSON.stringify([method, url, conditions, content]), 'base64');
 }
 
-/** 504: the write is durable here, but fewer members acknowledged it than the client asked for. */
-function isWritten(error: unknown): error is HttpProblem {
+/**
+ * Returns whether the error is the 504 response for a write that is durable on this node, but was acknowledged by fewer
+ * nodes than the client requested. Such a write must not be repeated, so its error is cached like a success.
+ */
+function isFailureAfterDurableWrite(error: unknown): error is HttpProblem {
   return error instanceof HttpProblem && error.slug === 'too-few-acks';
 }
 
-function reused(): HttpProblem {
+function createKeyReusedProblem(): HttpProblem {
   return new HttpProblem(
     'idempotency-key-reused',
     'This Idempotency-Key was already used for a request with a different path, query, condition or body. ' +
-      'Nothing was written.',
+      'Nothing was written. Use a new Idempotency-Key for each distinct write.',
   );
 }

@@ -1,4 +1,13 @@
-/** Reads and writes of keys: one by one, in batches, and by prefix. */
+/**
+ * The routes that read and write keys: one at a time, in batches, and by prefix. app.ts mounts them.
+ *
+ * A write passes these steps. Its rights and headers are checked. It waits until there is memory for its body
+ * (admission/backpressure.ts). If it repeats an earlier request, it gets the earlier response (idempotency-cache.ts).
+ * It waits for the guarantees that the client has requested (consistency.ts). Finally, writes.ts passes it to the node.
+ *
+ * The other files in this folder contain the remaining routes of the API and the helpers that the routes share.
+ * context.ts lists what every route receives from the app.
+ */
 import type { Request, Response, Router } from 'express';
 import type { ProofDocument, ReadEntry, WriteAnswer } from '../../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../../protocol/inputs-effects.ts';
@@ -15,7 +24,7 @@ import { HttpProblem } from '../../errors.ts';
 import { describeIssues } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
 import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { newRouter, type RouteContext, type RouteLimits } from './context.ts';
 import {
   BATCH_ENTRIES_MAX,
   BatchRequest,
@@ -30,294 +39,464 @@ import { stateHandler } from './state.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
 import { ackDemandOf, acksText, assertWriteHeaders, LOCAL, write } from './writes.ts';
 
-/** Two keys fit, even if each of their bytes is escaped. */
-const PREFIX_BODY_BYTES_MAX = 8_192;
-const JSON_TYPE = 'application/json; charset=utf-8';
+/** The size limit for the body of `delete-prefix`. Its two keys fit even if every byte is escaped in JSON. */
+const MAX_DELETE_PREFIX_BODY_BYTES = 8_192;
+const JSON_CONTENT_TYPE = 'application/json; charset=utf-8';
+/** One UTF-16 code unit of a JavaScript string takes at most this many bytes in UTF-8. */
+const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
+/** An error message quotes at most this many characters of a key. */
+const MAX_QUOTED_KEY_LENGTH = 80;
 
-/** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
+/** The result of the checks that every write passes before its body is read. */
+interface WriteCheckResult {
+  /** The prefixes of the keys that the client may write. */
+  readonly writablePrefixes: Prefixes;
+  /** The acknowledgements that the write must wait for. Null means that this node's own disk is enough. */
+  readonly ackDemand: AckDemand | null;
+}
+
+/** Creates the router for the state, for single keys, and for deleting keys by prefix. */
 export function keyRoutes(context: RouteContext): Router {
-  const { api, admission, assertWriter, incarnation, limits } = context;
-  const incarnationText = incarnation === null ? '' : `"incarnation":"${incarnation}"`;
-  const idempotency = new IdempotencyCache(context.credentialOf, limits.idempotency);
-  const backpressure = new Backpressure(admission, limits.bodyBytesMax);
+  const reader = new KeyReader(context);
+  const writer = new KeyWriter(context);
   const router = newRouter();
 
   router
     .route('/api/lattice/state/:key')
     .get((request, response) => {
       const { proof } = parseQuery(request, EntryQuery);
-      return whenConsistent(api, response, () =>
-        readKey(request, response, request.params.key, proof === '1'),
-      );
+      return reader.handleGet(request, response, request.params.key, proof === '1');
     })
-    .put((request, response) => {
-      const { key } = request.params;
-      const { writable, acks } = checkWrite(request);
-      assertKey(key);
-      assertCovered(writable, key);
-      assertNoDots(key);
-      const precondition = preconditionOf(request);
-      return backpressure.withBody(request, 1, (json) =>
-        writeOne(request, response, entryOf(key, json, parseBody(json, PutRequest)), precondition, acks),
-      );
-    })
-    .delete((request, response) => {
-      const { key } = request.params;
-      const { writable, acks } = checkWrite(request);
-      assertKey(key);
-      assertCovered(writable, key);
-      const precondition = preconditionOf(request);
-      return backpressure.withoutBody(request, 1, () =>
-        writeOne(request, response, { key, value: null }, precondition, acks),
-      );
-    })
+    .put((request, response) => writer.handlePut(request, response, request.params.key))
+    .delete((request, response) => writer.handleDelete(request, response, request.params.key))
     .all(onlyMethods('GET, HEAD, PUT, DELETE'));
 
-  // The same calls with the key in the query or the body, because proxies may rewrite paths.
+  // This route offers the same operations with the key in the query or the body, because proxies may rewrite paths.
   router
     .route('/api/lattice/entry')
     .get((request, response) => {
       const { key, proof } = parseQuery(request, KeyQuery);
-      return whenConsistent(api, response, () => readKey(request, response, key, proof === '1'));
+      return reader.handleGet(request, response, key, proof === '1');
     })
-    .post((request, response) => {
-      const { writable, acks } = checkWrite(request);
-      const precondition = preconditionOf(request);
-      return backpressure.withBody(request, 1, (json) => {
-        const entry = readEntry(json, parseBody(json, EntryRequest));
-        assertCovered(writable, entry.key);
-        return writeOne(request, response, entry, precondition, acks);
-      });
-    })
+    .post((request, response) => writer.handlePostEntry(request, response))
     .all(onlyMethods('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/state')
     .get(stateHandler(context))
-    .post((request, response) => {
-      const { writable, acks } = checkWrite(request);
-      assertUnconditional(request);
-      return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
-        // mutation point: read-batch
-        const entries = readBatch(json);
-        for (const { key } of entries) assertCovered(writable, key);
-        return answerOnce(response, entries, () => writeBatch(request, entries, acks));
-      });
-    })
+    .post((request, response) => writer.handleBatch(request, response))
     .all(onlyMethods('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/delete-prefix')
-    .post(async (request, response) => {
-      const { writable, acks } = checkWrite(request);
-      assertUnconditional(request);
-      const { prefix, after = null } = await readBody(request, DeletePrefixRequest, PREFIX_BODY_BYTES_MAX);
-      assertCovered(writable, prefix);
-      const range = inBoth(keysWithPrefix(prefix), after === null ? ALL_KEYS : keysBehind(after));
-      await backpressure.withoutBody(request, BATCH_ENTRIES_MAX, () =>
-        answerOnce(response, [prefix, after], async () => {
-          await api.caughtUp('all');
-          const { keys, next } = await api.keys(range, BATCH_ENTRIES_MAX);
-          const entries = keys.map((key): WriteEntry => ({ key, value: null, skipsAbsent: true }));
-          return writeBatch(request, entries, acks, `,"next_after":${JSON.stringify(next)}`);
-        }),
-      );
-    })
+    .post((request, response) => writer.handleDeletePrefix(request, response))
     .all(onlyMethods('POST'));
 
   return router;
+}
 
-  /** What all writes check before they read a body. */
-  function checkWrite(request: Request): { readonly writable: Prefixes; readonly acks: AckDemand | null } {
-    const writable = assertWriter(request);
-    assertWriteHeaders(request);
-    return { writable, acks: ackDemandOf(context, request) };
+/** Handles the reads of single keys. */
+class KeyReader {
+  readonly #context: RouteContext;
+  /**
+   * The JSON field with the store's incarnation (an id that changes whenever the store loses records), or an empty
+   * string if the store has no incarnation.
+   */
+  readonly #incarnationField: string;
+
+  constructor(context: RouteContext) {
+    const { incarnation } = context;
+    this.#context = context;
+    this.#incarnationField = incarnation === null ? '' : `"incarnation":"${incarnation}"`;
   }
 
-  function readKey(
-    request: Request,
-    response: Response,
-    key: string,
-    isProofWanted: boolean,
-  ): Promise<void> | void {
-    assertKey(key);
-    const match = ifMatch(request);
-    const noneMatch = ifNoneMatch(request);
-    const show = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
-      const extraText = proof === null ? '' : proofText(proof);
-      if (entry === null || entry.value === null) throw absent(entry, extraText);
-      if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
-      // A proof changes with the root, so the key's version cannot be the ETag of an answer with a proof.
-      if (proof === null) response.set({ ETag: etag(entry.version), 'Cache-Control': 'no-cache' });
-      const fieldsText = [extraText, incarnationText].filter((text) => text !== '').join(',');
-      if (proof === null && includes(noneMatch, entry.version)) response.status(304).end();
-      else response.type('json').send(entryResponseText(entry, fieldsText));
+  /**
+   * Sends the entry of a key. The method returns a promise only if it has to wait.
+   *
+   * @param wantsProof Whether the response must include a Merkle proof of the key's value or of its absence.
+   */
+  handleGet(request: Request, response: Response, key: string, wantsProof: boolean): Promise<void> | void {
+    return whenConsistent(this.#context.api, response, () =>
+      this.#readAndSend(request, response, key, wantsProof),
+    );
+  }
+
+  #readAndSend(request: Request, response: Response, key: string, wantsProof: boolean): Promise<void> | void {
+    assertValidKey(key, this.#context.limits);
+    const ifMatchTags = ifMatch(request);
+    const ifNoneMatchTags = ifNoneMatch(request);
+
+    const sendEntry = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
+      const proofField = proof === null ? '' : proofText(proof);
+      if (entry === null || entry.value === null) throw createKeyNotFoundProblem(entry, proofField);
+      if (ifMatchTags !== null && !includes(ifMatchTags, entry.version)) {
+        throw createVersionMismatchProblem(request, entry.version);
+      }
+
+      // A proof changes whenever any key changes, so the key's version is not a valid ETag for a response with a proof.
+      if (proof === null) {
+        response.set({ ETag: etag(entry.version), 'Cache-Control': 'no-cache' });
+        if (includes(ifNoneMatchTags, entry.version)) {
+          response.status(304).end();
+          return;
+        }
+      }
+
+      const extraFields = joinJsonFields([proofField, this.#incarnationField]);
+      response.type('json').send(entryResponseText(entry, extraFields));
     };
-    if (isProofWanted) return prove(request, key, show);
-    const read = api.read(key);
-    if (read instanceof Promise) return read.then((entry) => show(entry, null));
-    return show(read, null);
+
+    if (wantsProof) return this.#readWithProof(request, key, sendEntry);
+
+    // The node returns a promise only if the key's latest change is not on disk yet.
+    const entryOrPromise = this.#context.api.read(key);
+    if (entryOrPromise instanceof Promise) return entryOrPromise.then((entry) => sendEntry(entry, null));
+    sendEntry(entryOrPromise, null);
   }
 
-  async function prove(
+  async #readWithProof(
     request: Request,
     key: string,
-    show: (entry: ReadEntry | null, proof: ProofDocument) => void,
+    sendEntry: (entry: ReadEntry | null, proof: ProofDocument) => void,
   ): Promise<void> {
+    const { api, admission } = this.#context;
+    // A node that has just started must catch up with the cluster before it may claim that a key is absent.
     await api.caughtUp('absence');
-    const lease = await admission.acquire('proofs', request, 1, 'Too many proofs are under way.');
+
+    const lease = await admission.acquire(
+      'proofs',
+      request,
+      1,
+      'The node is computing too many proofs at once. Wait a moment, and retry.',
+    );
     try {
-      // Both start in this turn, so they read the same state.
-      show(...(await Promise.all([api.read(key, { isForProof: true }), api.proof(key)])));
+      // Both calls start in the same turn of the event loop, so they see the same state.
+      const [entry, proof] = await Promise.all([api.read(key, { isForProof: true }), api.proof(key)]);
+      sendEntry(entry, proof);
     } finally {
-      // Other requests run first, and the connections of slow readers close.
+      // The delay lets other requests run, and the connections of slow clients close, before the next proof is built.
       setImmediate(() => lease.release());
     }
   }
+}
 
-  /** @param content what the request writes, to recognise a repetition */
-  async function answerOnce(response: Response, content: unknown, act: () => Promise<Reply>): Promise<void> {
-    const reply = await idempotency.once(
-      response.req,
-      () => JSON.stringify(content),
-      () => Promise.resolve(whenConsistent(api, response, act)),
+/** Handles all writes and deletes. */
+class KeyWriter {
+  readonly #context: RouteContext;
+  readonly #idempotencyCache: IdempotencyCache;
+  readonly #backpressure: Backpressure;
+
+  constructor(context: RouteContext) {
+    this.#context = context;
+    this.#idempotencyCache = new IdempotencyCache(context.credentialOf, context.limits.idempotency);
+    this.#backpressure = new Backpressure(context.admission, context.limits.bodyBytesMax);
+  }
+
+  /** Writes the key that the path names. */
+  handlePut(request: Request, response: Response, key: string): Promise<void> {
+    const { limits } = this.#context;
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+    assertValidKey(key, limits);
+    assertCovered(writablePrefixes, key);
+    assertNotDotSegment(key);
+    const precondition = preconditionOf(request);
+
+    return this.#backpressure.withBody(request, 1, (json) => {
+      const entry = createPutEntry(key, parseBody(json, PutRequest), json, limits);
+      return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
+    });
+  }
+
+  /** Deletes the key that the path names. */
+  handleDelete(request: Request, response: Response, key: string): Promise<void> {
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+    assertValidKey(key, this.#context.limits);
+    assertCovered(writablePrefixes, key);
+    const precondition = preconditionOf(request);
+
+    // An entry with the value null is a delete.
+    return this.#backpressure.withoutBody(request, 1, () =>
+      this.#writeSingleEntry(request, response, { key, value: null }, precondition, ackDemand),
     );
-    // `send` would parse the content type again for each answer.
-    response.status(reply.status).set(reply.headers).setHeader('Content-Type', JSON_TYPE).end(reply.text);
   }
 
-  async function writeBatch(
-    request: Request,
-    entries: readonly WriteEntry[],
-    acks: AckDemand | null,
-    extraText = '',
-  ): Promise<Reply> {
-    const outcome = await write(context, request, entries, null, acks);
-    const { written, root } = outcome;
-    const text =
-      `{"success":true,"entries":[${written.map(writtenText).join(',')}],"count":${written.length},` +
-      `"merkle_root":"${root}",${acksText(outcome)}${extraText}}`;
-    return { status: 200, text, headers: sessionHeader(api, request, written) };
+  /** Writes or deletes the key that the body names. */
+  handlePostEntry(request: Request, response: Response): Promise<void> {
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+    const precondition = preconditionOf(request);
+
+    return this.#backpressure.withBody(request, 1, (json) => {
+      const entry = toWriteEntry(parseBody(json, EntryRequest), json, this.#context.limits);
+      assertCovered(writablePrefixes, entry.key);
+      return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
+    });
   }
 
-  function writeOne(
+  /** Writes or deletes all keys that the body lists. */
+  handleBatch(request: Request, response: Response): Promise<void> {
+    const { limits } = this.#context;
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+    assertNoConditionalHeaders(request);
+
+    return this.#backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+      // mutation point: read-batch
+      const entries = parseBatch(json, limits);
+      for (const { key } of entries) assertCovered(writablePrefixes, key);
+      return this.#writeAndRespond(response, entries, () => this.#writeBatch(request, entries, ackDemand));
+    });
+  }
+
+  /** Deletes one batch of the keys with a prefix. The client continues by sending `next_after` back as `after`. */
+  async handleDeletePrefix(request: Request, response: Response): Promise<void> {
+    const { api } = this.#context;
+    const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
+    assertNoConditionalHeaders(request);
+
+    const { prefix, after = null } = await readBody(
+      request,
+      DeletePrefixRequest,
+      MAX_DELETE_PREFIX_BODY_BYTES,
+    );
+    assertCovered(writablePrefixes, prefix);
+    const remainingKeys = after === null ? ALL_KEYS : keysBehind(after);
+    const keyRange = inBoth(keysWithPrefix(prefix), remainingKeys);
+
+    const deleteNextBatch = async (): Promise<Reply> => {
+      await api.caughtUp('all');
+      const page = await api.keys(keyRange, BATCH_ENTRIES_MAX);
+      // A key that another client has deleted in the meantime is skipped, so that it does not fail the batch.
+      const deletes = page.keys.map((key): WriteEntry => ({ key, value: null, skipsAbsent: true }));
+      return this.#writeBatch(request, deletes, ackDemand, `,"next_after":${JSON.stringify(page.next)}`);
+    };
+    await this.#backpressure.withoutBody(request, BATCH_ENTRIES_MAX, () =>
+      this.#writeAndRespond(response, [prefix, after], deleteNextBatch),
+    );
+  }
+
+  /** Checks the client's rights, the headers and the query. Every write calls this method before it reads its body. */
+  #checkWriteRequest(request: Request): WriteCheckResult {
+    const writablePrefixes = this.#context.assertWriter(request);
+    assertWriteHeaders(request);
+    return { writablePrefixes, ackDemand: ackDemandOf(this.#context, request) };
+  }
+
+  /**
+   * Runs a write and sends its response. If the request repeats an earlier request with the same `Idempotency-Key`, the
+   * earlier response is sent instead.
+   *
+   * @param content What the request writes. The idempotency cache compares it to recognise a repetition.
+   */
+  async #writeAndRespond(
+    response: Response,
+    content: unknown,
+    runWrite: () => Promise<Reply>,
+  ): Promise<void> {
+    const serializeContent = (): string => JSON.stringify(content);
+    const writeWhenConsistent = (): Promise<Reply> =>
+      Promise.resolve(whenConsistent(this.#context.api, response, runWrite));
+    const result = await this.#idempotencyCache.once(response.req, serializeContent, writeWhenConsistent);
+
+    response.status(result.status).set(result.headers);
+    // `end` is faster than Express's `send`, which would parse the content type again for every response.
+    response.setHeader('Content-Type', JSON_CONTENT_TYPE).end(result.text);
+  }
+
+  /** Writes or deletes one key, and sends the response. */
+  #writeSingleEntry(
     request: Request,
     response: Response,
     entry: WriteEntry,
     precondition: Precondition | null,
-    acks: AckDemand | null,
+    ackDemand: AckDemand | null,
   ): Promise<void> {
-    return answerOnce(response, entry, async () => {
-      const outcome = await write(context, request, [entry], precondition, acks);
-      const [one] = outcome.written;
-      if (one === undefined) throw new Error('a write of one entry returned no result');
-      const text = writeText(one, outcome, precondition !== null);
-      const headers = sessionHeader(api, request, outcome.written);
-      if (entry.value === null) return { status: 200, text, headers };
-      return { status: one.created ? 201 : 200, text, headers: { ETag: etag(one.version), ...headers } };
+    return this.#writeAndRespond(response, entry, async () => {
+      const outcome = await write(this.#context, request, [entry], precondition, ackDemand);
+      const [writtenEntry] = outcome.written;
+      if (writtenEntry === undefined) throw new Error('a write of one entry returned no result');
+
+      const isConditional = precondition !== null;
+      const text = formatSingleWriteResponse(writtenEntry, outcome, isConditional);
+      const headers = sessionHeader(this.#context.api, request, outcome.written);
+
+      const isDelete = entry.value === null;
+      if (isDelete) return { status: 200, text, headers };
+
+      const status = writtenEntry.created ? 201 : 200;
+      return { status, text, headers: { ETag: etag(writtenEntry.version), ...headers } };
     });
   }
 
-  function assertKey(key: string): void {
-    // The UTF-8 of n code units takes at most 3n bytes.
-    const isShort = key.length > 0 && key.length * 3 <= limits.keyBytesMax;
-    if (isShort && key.isWellFormed()) return;
-    const parsed = Key.safeParse(key);
-    if (!parsed.success)
-      throw new HttpProblem('invalid-key', `The key ${describeIssues(parsed.error.issues)}.`);
-    if (Buffer.byteLength(key) > limits.keyBytesMax) {
-      throw new HttpProblem('invalid-key', `The key is longer than ${limits.keyBytesMax} bytes of UTF-8.`);
-    }
-  }
+  /**
+   * Writes several entries at once, and returns the response without sending it.
+   *
+   * @param extraFields JSON text to append to the fields of the response. It must begin with a comma.
+   */
+  async #writeBatch(
+    request: Request,
+    entries: readonly WriteEntry[],
+    ackDemand: AckDemand | null,
+    extraFields = '',
+  ): Promise<Reply> {
+    const outcome = await write(this.#context, request, entries, null, ackDemand);
+    const { written, root } = outcome;
 
-  /** The value is stored as compact JSON text. @param given a part of `json` */
-  function entryOf(key: string, json: ExactJson, given: PutRequest): WriteEntry {
-    const { ttl_ms: ttlMs, expires_at: expiresAt } = given;
-    // mutation point: one-expiry
-    if (ttlMs !== undefined && expiresAt !== undefined)
-      throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
-    const value = json.textOf(given.value);
-    if (Buffer.byteLength(value) > limits.valueBytesMax)
-      throw new HttpProblem('too-large', `The value is larger than ${limits.valueBytesMax} bytes of JSON.`);
-    if (ttlMs !== undefined) return { key, value, ttlMs };
-    return { key, value, expiresAt };
+    const entriesJson = written.map(formatBatchResponseEntry).join(',');
+    const text =
+      `{"success":true,"entries":[${entriesJson}],"count":${written.length},` +
+      `"merkle_root":"${root}",${acksText(outcome)}${extraFields}}`;
+    return { status: 200, text, headers: sessionHeader(this.#context.api, request, written) };
   }
+}
 
-  function readBatch(json: ExactJson): readonly WriteEntry[] {
-    const batch = parseBody(json, BatchRequest);
-    const keys = new Set<string>();
-    return batch.entries.map((entry) => {
-      const { key } = entry;
-      if (keys.has(key))
-        throw new HttpProblem('bad-request', `Body: the key ${key.slice(0, 80)} appears twice.`);
-      keys.add(key);
-      return readEntry(json, entry);
-    });
-  }
-
-  function readEntry(json: ExactJson, entry: EntryRequest): WriteEntry {
+/** Validates the body of a batch, and converts it to the entries that the node writes. */
+function parseBatch(json: ExactJson, limits: RouteLimits): readonly WriteEntry[] {
+  const batch = parseBody(json, BatchRequest);
+  const seenKeys = new Set<string>();
+  return batch.entries.map((entry) => {
     const { key } = entry;
-    assertKey(key);
-    if ('delete' in entry) return { key, value: null };
-    assertNoDots(key);
-    return entryOf(key, json, entry);
-  }
+    if (seenKeys.has(key)) {
+      const shownKey = key.slice(0, MAX_QUOTED_KEY_LENGTH);
+      throw new HttpProblem(
+        'bad-request',
+        `Body: the key ${shownKey} appears twice. A batch may contain each key only once.`,
+      );
+    }
+    seenKeys.add(key);
+    return toWriteEntry(entry, json, limits);
+  });
 }
 
 /**
- * Refuses `.` and `..`. Clients that follow the URL standard resolve them as path steps, also as `%2E`, so nobody could
- * read such a key. If a member sent one, listings show it and a batch can delete it.
+ * Converts a requested write or delete to the entry that the node writes.
+ *
+ * @param json The parsed body that contains `entry`.
  */
-function assertNoDots(key: string): void {
-  if (key !== '.' && key !== '..') return;
-  throw new HttpProblem(
-    'invalid-key',
-    `The key ${key} cannot be written, because clients that follow the URL standard would drop it from the path. ` +
-      'It can be deleted.',
-  );
+function toWriteEntry(entry: EntryRequest, json: ExactJson, limits: RouteLimits): WriteEntry {
+  const { key } = entry;
+  assertValidKey(key, limits);
+  if ('delete' in entry) return { key, value: null };
+
+  assertNotDotSegment(key);
+  return createPutEntry(key, entry, json, limits);
 }
 
 /**
- * A condition on a batch would concern the root of the whole state, which is not supported. Ignoring it would mislead.
+ * Creates the entry that stores a value as compact JSON text.
+ *
+ * @param json The parsed body that contains `fields`. It can serialise the value without loss.
  */
-function assertUnconditional(request: Request): void {
-  for (const name of ['If-Match', 'If-None-Match']) {
-    if (request.headers[name.toLowerCase()] === undefined) continue;
+function createPutEntry(key: string, fields: PutRequest, json: ExactJson, limits: RouteLimits): WriteEntry {
+  const { ttl_ms: ttlMs, expires_at: expiresAt } = fields;
+  // mutation point: one-expiry
+  if (ttlMs !== undefined && expiresAt !== undefined)
+    throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
+
+  const value = json.textOf(fields.value);
+  if (Buffer.byteLength(value) > limits.valueBytesMax) {
     throw new HttpProblem(
-      'bad-request',
-      `Batches do not support ${name}. Write the key in a request of its own.`,
+      'too-large',
+      `The value is larger than the limit of ${limits.valueBytesMax} bytes of JSON. Split it across several ` +
+        'keys.',
+    );
+  }
+
+  if (ttlMs !== undefined) return { key, value, ttlMs };
+  return { key, value, expiresAt };
+}
+
+/** Throws an HttpProblem if the key is empty, too long, or not well-formed Unicode. */
+function assertValidKey(key: string, limits: RouteLimits): void {
+  // Most keys are so short that they need neither the schema nor a count of their bytes.
+  const isCertainlyShortEnough = key.length * MAX_UTF8_BYTES_PER_CODE_UNIT <= limits.keyBytesMax;
+  if (key.length > 0 && isCertainlyShortEnough && key.isWellFormed()) return;
+
+  const result = Key.safeParse(key);
+  if (!result.success)
+    throw new HttpProblem('invalid-key', `The key ${describeIssues(result.error.issues)}.`);
+  if (Buffer.byteLength(key) > limits.keyBytesMax) {
+    throw new HttpProblem(
+      'invalid-key',
+      `The key is longer than the limit of ${limits.keyBytesMax} bytes of UTF-8. Use a shorter key.`,
     );
   }
 }
 
-/** A deleted key has no value, but the answer lists the concurrent writes that lost against the delete. */
-function absent(entry: ReadEntry | null, extraText: string): HttpProblem {
-  const detail =
-    entry === null
-      ? 'This key has no value here.'
-      : 'This key was deleted while others wrote it. Their writes are kept as siblings until a write replaces them.';
-  const texts = [entry === null ? '' : absentText(entry), extraText].filter((text) => text !== '');
-  return new HttpProblem('not-found', detail, { extraText: texts.join(',') });
+/**
+ * Refuses to write the keys `.` and `..`. Clients that follow the URL standard treat them as relative path segments,
+ * even when they are encoded as `%2E`, so those clients could never read such a key. If another node has replicated
+ * such a key anyway, listings show the key and a batch can delete it.
+ */
+function assertNotDotSegment(key: string): void {
+  if (key !== '.' && key !== '..') return;
+  throw new HttpProblem(
+    'invalid-key',
+    `The key "${key}" cannot be written, because clients that follow the URL standard would drop it from the ` +
+      'path. Choose another key. If this key already exists, you can still delete it.',
+  );
 }
 
-function unmatched(request: Request, version: string): HttpProblem {
-  const detail = `The key is at version ${version}.${weakTagsNote(request)}`;
+/**
+ * Refuses If-Match and If-None-Match on a batch. Such a condition would refer to the Merkle root of the whole state,
+ * which is not supported. Ignoring the header would mislead the client.
+ */
+function assertNoConditionalHeaders(request: Request): void {
+  for (const name of ['If-Match', 'If-None-Match']) {
+    if (request.headers[name.toLowerCase()] === undefined) continue;
+    throw new HttpProblem(
+      'bad-request',
+      `Batches do not support ${name}. Send each conditional write as a separate request.`,
+    );
+  }
+}
+
+/**
+ * Creates the 404 response for a key without a value.
+ *
+ * @param entry Null for a key that is simply absent. Otherwise, a delete has won against concurrent writes, and the
+ *   response lists the losing writes (the siblings).
+ * @param proofField The JSON field with the proof of absence, or an empty string.
+ */
+function createKeyNotFoundProblem(entry: ReadEntry | null, proofField: string): HttpProblem {
+  if (entry === null)
+    return new HttpProblem('not-found', 'This key has no value on this node.', { extraText: proofField });
+
+  const detail =
+    'This key was deleted, and the delete won against concurrent writes. The field "siblings" lists those ' +
+    'writes until the key is written again.';
+  return new HttpProblem('not-found', detail, { extraText: joinJsonFields([absentText(entry), proofField]) });
+}
+
+function createVersionMismatchProblem(request: Request, version: string): HttpProblem {
+  const detail =
+    `The key is at version ${version}, which does not satisfy If-Match. Read the key without that header to ` +
+    `get its current value.${weakTagsNote(request)}`;
   return new HttpProblem('precondition-failed', detail, { extra: { version } });
 }
 
-function writeText(
+/** Returns the JSON body of the response to a successful write or delete of one key. */
+function formatSingleWriteResponse(
   { key, version, replaced }: Written,
   outcome: Extract<WriteAnswer, { ok: true }>,
   isConditional: boolean,
 ): string {
-  const more =
-    (isConditional ? `,"condition":"${LOCAL}"` : '') +
-    (replaced.length === 0 ? '' : `,"replaced":${replacedText(replaced)}`);
-  const stored = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${outcome.root}"`;
-  return `{"success":true,${stored},${acksText(outcome)}${more}}`;
+  const mainFields = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${outcome.root}"`;
+  const conditionField = isConditional ? `,"condition":"${LOCAL}"` : '';
+  const replacedField = formatReplacedField(replaced);
+  return `{"success":true,${mainFields},${acksText(outcome)}${conditionField}${replacedField}}`;
 }
 
-function writtenText({ key, version, created, replaced }: Written): string {
-  const more = replaced.length === 0 ? '' : `,"replaced":${replacedText(replaced)}`;
-  return `{"key":${JSON.stringify(key)},"version":"${version}","created":${created}${more}}`;
+/** Returns the JSON text of one element of `entries` in the response to a batch. */
+function formatBatchResponseEntry({ key, version, created, replaced }: Written): string {
+  const replacedField = formatReplacedField(replaced);
+  return `{"key":${JSON.stringify(key)},"version":"${version}","created":${created}${replacedField}}`;
+}
+
+/** Returns the JSON field that lists the conflicting records that a write has replaced, or an empty string. */
+function formatReplacedField(replacedRecords: Written['replaced']): string {
+  return replacedRecords.length === 0 ? '' : `,"replaced":${replacedText(replacedRecords)}`;
+}
+
+/** Joins pieces of JSON text such as `"a":1` with commas, and skips empty strings. */
+function joinJsonFields(fields: readonly string[]): string {
+  return fields.filter((field) => field !== '').join(',');
 }

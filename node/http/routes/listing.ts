@@ -1,6 +1,9 @@
 /**
- * Listings: pages of entries, of keys, or only their number, for a range of keys. Keys whose winner is a tombstone are
- * left out, whatever siblings they have. Clients can still read such keys one by one.
+ * Serves listings, which a client requests with `GET /api/lattice/state?entries=1`. state.ts passes such requests to
+ * this file. For a range of keys, a listing returns one page of entries, one page of keys, or only the number of keys.
+ *
+ * A listing omits deleted keys, even if concurrent writes that lost against the delete are still stored. Clients can
+ * see those writes by reading the key directly.
  */
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
@@ -18,8 +21,8 @@ import { COUNTED_MAX, PAGE_ENTRIES_DEFAULT } from '../schemas.ts';
 import type { StateQuery } from '../schemas.ts';
 import { entryText } from './views.ts';
 
-/** Parameters that make sense for listings only. */
-const OF_LISTINGS = [
+/** The query parameters that are valid only together with `entries=1`. */
+const LISTING_PARAMETERS = [
   'reserved',
   'prefix',
   'start',
@@ -32,101 +35,151 @@ const OF_LISTINGS = [
   'count',
 ] as const;
 
-/** @throws HttpProblem if the query has a parameter of listings */
-export function assertNoListing(query: StateQuery): void {
-  const given = OF_LISTINGS.find((name) => query[name] !== undefined);
-  if (given !== undefined) throw refused(`${given} requires entries=1.`);
+/** The part of a response that depends on the kind of listing. */
+interface PageContent {
+  /** The number of keys on the page. */
+  readonly count: number;
+  /** The key after which the next page begins, or null if this is the last page. */
+  readonly continueAfterKey: string | null;
+  /** The JSON fields with the keys or entries, beginning with a comma. The text is empty if keys are only counted. */
+  readonly jsonFields: string;
 }
 
-/** Answers with one page. Rejects with HttpProblem for a contradictory query, and if the node is too busy. */
-export async function sendPage(
-  { api, admission }: RouteContext,
-  response: Response,
-  query: StateQuery,
-): Promise<void> {
-  if (query.wait !== undefined || query.note !== undefined)
-    throw refused('wait and note cannot be combined with entries=1.');
-  if (query.count === '1' && (query.keys === '1' || query.limit !== undefined))
-    throw refused('count=1 cannot be combined with keys=1 or limit.');
-  const listed = listedBy(query);
-  const limit = Number(query.limit ?? PAGE_ENTRIES_DEFAULT);
+/** Throws an HttpProblem if the query has a parameter that only listings accept. */
+export function assertNoListing(query: StateQuery): void {
+  const listingParameter = LISTING_PARAMETERS.find((name) => query[name] !== undefined);
+  if (listingParameter !== undefined) throw createBadQueryProblem(`${listingParameter} requires entries=1.`);
+}
+
+/** Sends one page of a listing. Rejects with an HttpProblem if the query is contradictory or the node is too busy. */
+export async function sendPage(context: RouteContext, response: Response, query: StateQuery): Promise<void> {
+  const { api, admission } = context;
+  assertCompatibleParameters(query);
+  const selection = parseKeySelection(query);
+
+  // A node that has just started must catch up with the cluster first, because a listing implies that other keys are
+  // absent.
   await api.caughtUp('absence');
-  const { pageBytesMax } = admission.limits;
+
   await admission.sendPage(response.type('json'), async () => {
-    const [page, state] = await Promise.all([pageOf(), api.state()]);
-    const head = {
+    const [page, state] = await Promise.all([
+      readPageContent(context, response.req, query, selection),
+      api.state(),
+    ]);
+    const summary = {
       success: true,
       // mutation point: report-root
       merkle_root: state.root,
       state_size: state.size,
       count: page.count,
-      next_cursor: page.next === null ? null : cursorAfter(page.next),
+      next_cursor: page.continueAfterKey === null ? null : cursorAfter(page.continueAfterKey),
     };
-    return Buffer.from(`${JSON.stringify(head).slice(0, -1)}${page.text}}`);
-  });
 
-  async function pageOf(): Promise<{
-    readonly count: number;
-    readonly next: string | null;
-    readonly text: string;
-  }> {
-    if (query.count === '1') {
-      const { keys, next } = await api.keys(listed, COUNTED_MAX);
-      return { count: keys.length, next, text: '' };
-    }
-    if (query.keys === '1') {
-      const { keys, next } = await api.keys(listed, limit);
-      return { count: keys.length, next, text: `,"keys":${JSON.stringify(keys)}` };
-    }
-    // mutation point: page-of-entries
-    const { entries, unreadable, next } = await api.entries(
-      listed,
-      limit,
-      pageBytesMax,
-      isLenient(response.req),
-    );
-    const omitted = unreadable === undefined ? '' : `,"unreadable":${JSON.stringify(unreadable)}`;
-    return {
-      count: entries.length,
-      next,
-      text: `,"entries":[${entries.map(entryText).join(',')}]${omitted}`,
-    };
-  }
+    // The page is appended as text, so that stored values are sent without being parsed again.
+    const summaryWithoutClosingBrace = JSON.stringify(summary).slice(0, -1);
+    return Buffer.from(`${summaryWithoutClosingBrace}${page.jsonFields}}`);
+  });
 }
 
-/** Whether the client would rather have the readable values than an error. @see RFC 7240, section 4.4 */
+/**
+ * Returns whether the request has `Prefer: handling=lenient`. With that header, a damaged value is reported as
+ * unreadable instead of failing the whole request.
+ *
+ * @see RFC 7240, section 4.4
+ */
 export function isLenient(request: Request): boolean {
   return /\bhandling="?lenient\b/i.test(request.get('prefer') ?? '');
 }
 
-function listedBy(query: StateQuery): Listed {
+function assertCompatibleParameters(query: StateQuery): void {
+  if (query.wait !== undefined || query.note !== undefined) {
+    throw createBadQueryProblem('wait and note cannot be combined with entries=1.');
+  }
+
+  const hasPageParameters = query.keys === '1' || query.limit !== undefined;
+  if (query.count === '1' && hasPageParameters) {
+    throw createBadQueryProblem('count=1 cannot be combined with keys=1 or limit.');
+  }
+}
+
+/** Reads the number of keys, the keys or the entries, depending on the query. */
+async function readPageContent(
+  { api, admission }: RouteContext,
+  request: Request,
+  query: StateQuery,
+  selection: Listed,
+): Promise<PageContent> {
+  if (query.count === '1') {
+    const { keys, next } = await api.keys(selection, COUNTED_MAX);
+    return { count: keys.length, continueAfterKey: next, jsonFields: '' };
+  }
+
+  const limit = Number(query.limit ?? PAGE_ENTRIES_DEFAULT);
+  if (query.keys === '1') {
+    const { keys, next } = await api.keys(selection, limit);
+    return { count: keys.length, continueAfterKey: next, jsonFields: `,"keys":${JSON.stringify(keys)}` };
+  }
+
+  const maxBytes = admission.limits.pageBytesMax;
+  const toleratesDamage = isLenient(request);
+  // mutation point: page-of-entries
+  const { entries, unreadable, next } = await api.entries(selection, limit, maxBytes, toleratesDamage);
+
+  const entriesJson = entries.map(entryText).join(',');
+  const unreadableField = unreadable === undefined ? '' : `,"unreadable":${JSON.stringify(unreadable)}`;
+  return {
+    count: entries.length,
+    continueAfterKey: next,
+    jsonFields: `,"entries":[${entriesJson}]${unreadableField}`,
+  };
+}
+
+/** Converts the query into the range of keys to list and the direction of the listing. */
+function parseKeySelection(query: StateQuery): Listed {
   const isReverse = query.reverse === '1';
-  const { start, end } = query;
-  if (start !== undefined && end !== undefined && Buffer.compare(Buffer.from(start), Buffer.from(end)) >= 0)
-    throw refused(
-      'start must be less than end, by the order of their UTF-8 bytes. For the last keys first, use reverse=1.',
-    );
-  const asked: KeyRange = { from: bytesOf(start), to: bytesOf(end) };
-  const last = lastOf(query);
-  const left =
-    last === null ? ALL_KEYS : isReverse ? { from: null, to: Buffer.from(last) } : keysBehind(last);
-  const range = inBoth(inBoth(asked, keysWithPrefix(query.prefix ?? '')), left);
+  const boundsRange = parseStartAndEnd(query);
+  const remainingRange = getRemainingRange(parsePreviousKey(query), isReverse);
+  const prefixRange = keysWithPrefix(query.prefix ?? '');
+
+  const requestedRange = inBoth(boundsRange, prefixRange);
+  const range = inBoth(requestedRange, remainingRange);
+  // Reserved keys are the keys that the cluster stores for itself, such as the certificates of its nodes.
   return { ...range, isReverse, areReserved: query.reserved === '1' };
 }
 
-/** The key after which the listing begins or continues; null: at the first one. */
-function lastOf({ cursor, after }: StateQuery): string | null {
+/** Returns the range from `start` (inclusive) to `end` (exclusive). A missing parameter leaves that side unbounded. */
+function parseStartAndEnd({ start, end }: StateQuery): KeyRange {
+  const from = start === undefined ? null : Buffer.from(start);
+  const to = end === undefined ? null : Buffer.from(end);
+
+  const isEmptyRange = from !== null && to !== null && Buffer.compare(from, to) >= 0;
+  if (isEmptyRange) {
+    throw createBadQueryProblem(
+      'start must be less than end when compared as UTF-8 bytes. To list in descending order, use reverse=1.',
+    );
+  }
+  return { from, to };
+}
+
+/** Returns the key after which the listing begins or continues. Null means that it begins with the first key. */
+function parsePreviousKey({ cursor, after }: StateQuery): string | null {
   if (cursor === undefined) return after ?? null;
-  if (after !== undefined) throw refused('cursor and after cannot be combined.');
+  if (after !== undefined) throw createBadQueryProblem('cursor and after cannot be combined.');
+
   const key = keyOfCursor(cursor);
   if (key !== null) return key;
-  throw refused('cursor must be the next_cursor of an earlier page. To start after a key, use after.');
+  throw createBadQueryProblem(
+    'cursor must be the next_cursor of an earlier page. To start after a key, use after.',
+  );
 }
 
-function bytesOf(key: string | undefined): Uint8Array | null {
-  return key === undefined ? null : Buffer.from(key);
+/** Returns the range of keys that follow `previousKey` in the direction of the listing. */
+function getRemainingRange(previousKey: string | null, isReverse: boolean): KeyRange {
+  if (previousKey === null) return ALL_KEYS;
+  if (isReverse) return { from: null, to: Buffer.from(previousKey) };
+  return keysBehind(previousKey);
 }
 
-function refused(detail: string): HttpProblem {
+function createBadQueryProblem(detail: string): HttpProblem {
   return new HttpProblem('bad-request', `Query: ${detail}`);
 }

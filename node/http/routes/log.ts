@@ -1,4 +1,11 @@
-/** `GET /api/lattice/log`: a signed checkpoint of the node's own commits, with proofs (ADR 30). */
+/**
+ * The route `GET /api/lattice/log`, which lets a client verify that a node has not rewritten its history (see ADR 30 in
+ * docs/adr).
+ *
+ * A commit is a group of records that a node signs together. Each node keeps its own commits in an append-only Merkle
+ * log as in RFC 6962. The route returns a checkpoint (the signed size and root hash of that log), and optionally a
+ * consistency proof and an inclusion proof.
+ */
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import { originOf, writeCheckpoint } from '../../protocol/state/log/checkpoint.ts';
@@ -10,7 +17,7 @@ import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter, type RouteContext } from './context.ts';
 import { LogQuery, type LogResponse } from '../schemas.ts';
 
-/** Answers `not-in-log` for sizes and sequences that the node does not keep. */
+/** Creates the router for the log. It returns the error `not-in-log` if the node does not keep the requested data. */
 export function logRoutes({ api }: RouteContext): Router {
   const router = newRouter();
 
@@ -19,14 +26,22 @@ export function logRoutes({ api }: RouteContext): Router {
     .get((request, response: Response<LogResponse>) => {
       const query = parseQuery(request, LogQuery);
       const log = api.commitLog();
-      if (log === null) throw new HttpProblem('not-in-log', 'This node has not logged a commit yet.');
+      if (log === null)
+        throw new HttpProblem(
+          'not-in-log',
+          'This node’s commit log is empty, so there is no checkpoint yet. Retry after a write at this node.',
+        );
+
       const size = Number(query.size ?? log.size);
       const root = log.root(size);
-      if (root === null) throw notInLog(log, `There is no checkpoint of size ${size}.`);
-      const proofs = {
-        ...(query.from !== undefined && { consistency: consistencyOf(log, Number(query.from), size) }),
-        ...(query.sequence !== undefined && { inclusion: inclusionOf(log, Number(query.sequence), size) }),
-      };
+      if (root === null)
+        throw createNotInLogProblem(log, `This node’s commit log has no checkpoint of size ${size}.`);
+
+      const proofs: Pick<LogResponse, 'consistency' | 'inclusion'> = {};
+      if (query.from !== undefined) proofs.consistency = buildConsistencyProof(log, Number(query.from), size);
+      if (query.sequence !== undefined)
+        proofs.inclusion = buildInclusionProof(log, Number(query.sequence), size);
+
       const signer = { id: api.status().peerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
       response.set('Cache-Control', 'no-cache').json({
         success: true,
@@ -43,22 +58,37 @@ export function logRoutes({ api }: RouteContext): Router {
   return router;
 }
 
-function consistencyOf(log: CommitLog, from: number, size: number): LogResponse['consistency'] {
-  const proof = log.consistency(from, size);
-  if (proof === null) throw notInLog(log, `There is no proof from size ${from} to size ${size}.`);
-  return { from, proof: proof.map(base64) };
+/** Builds the proof that the log at `earlierSize` is a prefix of the log at `size`. */
+function buildConsistencyProof(
+  log: CommitLog,
+  earlierSize: number,
+  size: number,
+): LogResponse['consistency'] {
+  const proof = log.consistency(earlierSize, size);
+  if (proof === null) {
+    throw createNotInLogProblem(
+      log,
+      `This node’s commit log has no consistency proof from size ${earlierSize} to size ${size}.`,
+    );
+  }
+  return { from: earlierSize, proof: proof.map(base64) };
 }
 
-function inclusionOf(log: CommitLog, sequence: number, size: number): LogResponse['inclusion'] {
+/** Builds the proof that the log at `size` contains the commit of the record with this sequence number. */
+function buildInclusionProof(log: CommitLog, sequence: number, size: number): LogResponse['inclusion'] {
   const commit = log.find(sequence);
   const proof = commit === null ? null : log.inclusion(commit.index, size);
-  if (commit === null || proof === null)
-    throw notInLog(log, `There is no proof for the sequence ${sequence} at size ${size}.`);
+  if (commit === null || proof === null) {
+    throw createNotInLogProblem(
+      log,
+      `This node’s commit log has no inclusion proof for sequence number ${sequence} at size ${size}.`,
+    );
+  }
   return { index: commit.index, leaf_hash: base64(commit.hash), proof: proof.map(base64) };
 }
 
-function notInLog({ size, sizeMin }: CommitLog, sentence: string): HttpProblem {
-  return new HttpProblem('not-in-log', `${sentence} The node keeps the sizes ${sizeMin} to ${size}.`, {
+function createNotInLogProblem({ size, sizeMin }: CommitLog, reason: string): HttpProblem {
+  return new HttpProblem('not-in-log', `${reason} Only the sizes ${sizeMin} to ${size} are available.`, {
     extra: { size, size_min: sizeMin },
   });
 }

@@ -1,4 +1,4 @@
-/** The routes that monitors poll: health, readiness, status and metrics. */
+/** The routes of the HTTP API that probes and monitoring systems poll: health, readiness, status and metrics. */
 import type { Response, Router } from 'express';
 import { onlyMethods } from '../middleware/methods.ts';
 import { noQuery, parseQuery } from '../request/query.ts';
@@ -7,10 +7,10 @@ import { StatusQuery, type ReadyResponse } from '../schemas.ts';
 import { HEALTHY } from '../server/starting.ts';
 import { statusView, warningsView } from './views.ts';
 
-/** Replaces the reasons for clients that may not see them. */
-const HIDDEN = 'send a token that may read to see the reasons';
+/** `/ready` shows this text instead of the real reasons to a client that may not see why the node is not ready. */
+const REDACTED_REASON = 'the reasons are hidden; send an API token with read permission to see them';
 
-/** `/health`, `/ready`, `/api/lattice/p2p/status` and `/metrics`. */
+/** Creates the router for `/health`, `/ready`, `/api/lattice/p2p/status` and `/metrics`. */
 export function monitorRoutes({ api, mayKnowReasons, metricsText }: RouteContext): Router {
   const router = newRouter();
 
@@ -24,13 +24,19 @@ export function monitorRoutes({ api, mayKnowReasons, metricsText }: RouteContext
   router
     .route('/ready')
     .get(noQuery, (request, response: Response<ReadyResponse>) => {
+      // A condition is something that is currently wrong with the node. It either blocks readiness or is a warning.
       const conditions = api.conditions();
-      const reasons = conditions.filter((one) => one.blocksReadiness).map(({ text }) => text);
+      const blockingConditions = conditions.filter((condition) => condition.blocksReadiness);
+      const reasons = blockingConditions.map((condition) => condition.text);
       const isReady = reasons.length === 0;
+
+      const redactedReasons = isReady ? [] : [REDACTED_REASON];
       const details = mayKnowReasons(request)
         ? { reasons, warnings: warningsView(conditions) }
-        : { reasons: isReady ? [] : [HIDDEN], warnings: [] };
-      response.status(isReady ? 200 : 503).json({ status: isReady ? 'ready' : 'not ready', ...details });
+        : { reasons: redactedReasons, warnings: [] };
+
+      response.status(isReady ? 200 : 503);
+      response.json({ status: isReady ? 'ready' : 'not ready', ...details });
     })
     .all(onlyMethods('GET, HEAD'));
 
@@ -45,7 +51,8 @@ export function monitorRoutes({ api, mayKnowReasons, metricsText }: RouteContext
   router
     .route('/metrics')
     .get(noQuery, async (_request, response) => {
-      response.type('text/plain; version=0.0.4; charset=utf-8').send(await metricsText());
+      response.type('text/plain; version=0.0.4; charset=utf-8');
+      response.send(await metricsText());
     })
     .all(onlyMethods('GET, HEAD'));
 

@@ -1,6 +1,12 @@
-/** The node's identity and peers, and the calls of operators. */
-import type { Response, Router } from 'express';
+/**
+ * The routes that show the node's identity and peers, and the routes with which an operator manages the node. An
+ * operator can force a lung (one of the node's two transports, P2P or HTTP), admit and revoke members (the nodes of the
+ * cluster), take this node out of the cluster, and acknowledge a gap in the audit log.
+ */
+import type { Request, Response, Router } from 'express';
+import type { z } from 'zod';
 import { HttpProblem } from '../../errors.ts';
+import type { LatticeApi } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { readBody } from '../request/body.ts';
 import { noQuery, parseQuery } from '../request/query.ts';
@@ -16,11 +22,12 @@ import type {
   SwitchResponse,
 } from '../schemas.ts';
 
-const FORCED = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
+/** Maps the query parameter `mode` to the lung that the node must use. Null lets the node choose again. */
+const FORCED_MODE_BY_PARAMETER = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
 
-/** The identity, the list of nodes, the choice of the lung, membership, and gaps in the audit log. */
+/** Creates the router for information about the node and for operator calls. */
 export function nodeRoutes(context: RouteContext): Router {
-  const { api, assertOperator, audit, incarnation } = context;
+  const { api, assertOperator, audit, incarnation, limits } = context;
   const router = newRouter();
 
   router
@@ -31,7 +38,7 @@ export function nodeRoutes(context: RouteContext): Router {
         success: true,
         peer_id: status.peerId,
         listen_addrs: [...status.p2p.listenMultiaddrs],
-        ...(incarnation !== null && { incarnation }),
+        ...(incarnation === null ? {} : { incarnation }),
         time: Date.now(),
       });
     })
@@ -48,26 +55,30 @@ export function nodeRoutes(context: RouteContext): Router {
   router
     .route('/api/lattice/sync/switch')
     .post((request, response: Response<SwitchResponse>) => {
-      const by = assertOperator(request);
-      const { mode: asked } = parseQuery(request, SwitchQuery);
-      const mode = FORCED[asked];
-      api.force(mode);
-      audit(request, by, 'switch', { mode: asked });
-      response.json({ success: true, forced_mode: mode, sync_mode: api.status().mode });
+      const operatorName = assertOperator(request);
+      const query = parseQuery(request, SwitchQuery);
+
+      const forcedMode = FORCED_MODE_BY_PARAMETER[query.mode];
+      api.force(forcedMode);
+
+      audit(request, operatorName, 'switch', { mode: query.mode });
+      response.json({ success: true, forced_mode: forcedMode, sync_mode: api.status().mode });
     })
     .all(onlyMethods('POST'));
 
   router
     .route('/api/lattice/members')
     .post(async (request, response: Response<CertifyResponse>) => {
-      const by = assertOperator(request);
-      parseQuery(request, NoQuery);
-      const data = await readBody(request, MembersRequest, context.limits.bodyBytesMax);
-      const outcome = await ('word' in data
-        ? api.judge({ word: data.word, about: data.members.map(peerId) })
-        : api.certify(data.certificates.map((text) => Buffer.from(text, 'base64'))));
+      const operatorName = assertOperator(request);
+      assertNoQueryParameters(request);
+      const body = await readBody(request, MembersRequest, limits.bodyBytesMax);
+
+      const outcome = await changeMembership(api, body);
       if (!outcome.ok) throw new HttpProblem('bad-request', outcome.reason);
-      audit(request, by, 'members', 'word' in data ? data : { certificates: data.certificates.length });
+
+      // A body with `word` (an action and a list of nodes) is logged in full. Certificates are only counted.
+      const auditDetail = 'word' in body ? body : { certificates: body.certificates.length };
+      audit(request, operatorName, 'members', auditDetail);
       response.json({ success: true, admitted: api.status().members.admitted ?? 0 });
     })
     .all(onlyMethods('POST'));
@@ -75,11 +86,14 @@ export function nodeRoutes(context: RouteContext): Router {
   router
     .route('/api/lattice/members/leave')
     .post(async (request, response: Response<LeaveResponse>) => {
-      const by = assertOperator(request);
-      parseQuery(request, NoQuery);
-      const reason = await api.leave();
-      if (reason !== null) throw new HttpProblem('too-few-members', `The node stays. ${reason}`);
-      audit(request, by, 'leave');
+      const operatorName = assertOperator(request);
+      assertNoQueryParameters(request);
+
+      const failureReason = await api.leave();
+      if (failureReason !== null)
+        throw new HttpProblem('too-few-members', `The node has not left the cluster. ${failureReason}`);
+
+      audit(request, operatorName, 'leave');
       response.json({ success: true });
     })
     .all(onlyMethods('POST'));
@@ -87,10 +101,12 @@ export function nodeRoutes(context: RouteContext): Router {
   router
     .route('/api/lattice/audit/gaps')
     .post(async (request, response: Response<GapResponse>) => {
-      const by = assertOperator(request);
-      parseQuery(request, NoQuery);
-      const data = await readBody(request, GapRequest, context.limits.bodyBytesMax);
-      audit(request, by, 'acknowledge', data);
+      const operatorName = assertOperator(request);
+      assertNoQueryParameters(request);
+      const body = await readBody(request, GapRequest, limits.bodyBytesMax);
+
+      // The new line in the audit log is the only effect of this call.
+      audit(request, operatorName, 'acknowledge', body);
       response.json({ success: true });
     })
     .all(onlyMethods('POST'));
@@ -98,7 +114,31 @@ export function nodeRoutes(context: RouteContext): Router {
   return router;
 }
 
-function peerId(text: string): NodeId {
+/**
+ * Passes an operator's decision about members to the node. The body has one of two forms:
+ *
+ * - In a cluster without an operator key, `word` is the action (`admit`, `revoke` or `forget`), and `members` lists the
+ *   nodes to which the action applies.
+ * - In a cluster with an operator key, `certificates` contains decisions that the operator has signed.
+ */
+function changeMembership(
+  api: LatticeApi,
+  body: z.infer<typeof MembersRequest>,
+): Promise<{ ok: true } | { ok: false; reason: string }> {
+  if ('word' in body) return api.judge({ word: body.word, about: body.members.map(parsePeerId) });
+
+  const certificates = body.certificates.map((text) => Buffer.from(text, 'base64'));
+  return api.certify(certificates);
+}
+
+function assertNoQueryParameters(request: Request): void {
+  parseQuery(request, NoQuery);
+}
+
+function parsePeerId(text: string): NodeId {
   if (isNodeId(text)) return text;
-  throw new HttpProblem('bad-request', `${JSON.stringify(text)} is not a peer id.`);
+  throw new HttpProblem(
+    'bad-request',
+    `${JSON.stringify(text)} is not a peer id. A node shows its id as peer_id in /api/lattice/p2p/status.`,
+  );
 }

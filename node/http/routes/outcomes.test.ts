@@ -256,8 +256,8 @@ describe('a condition', () => {
     );
     expect((await send('PUT', KEY, put(1))).text).not.toContain('condition');
     const document = JSON.stringify(await json(send('GET', '/openapi.json'), 200));
-    expect(document.includes('A condition is local, and is no lock')).toBe(true);
-    expect(document.includes('other nodes may show a part of it')).toBe(true);
+    expect(document.includes('A condition is not a lock')).toBe(true);
+    expect(document.includes('other nodes may show part of the batch')).toBe(true);
   });
 
   it('with a weak tag never holds, and the problem says why', async () => {

@@ -1,4 +1,8 @@
-/** The whole state: its signed root, which can be awaited, and its entries in pages. */
+/**
+ * Handles `GET /api/lattice/state`, which keys.ts mounts. By default, the response contains the Merkle root of the
+ * node's whole state, signed by the node. With `wait`, the request is a long poll that waits for the root to change.
+ * With `entries=1`, the response is a page of a listing instead (see listing.ts).
+ */
 import type { Request, RequestHandler, Response } from 'express';
 import { whenConsistent } from './consistency.ts';
 import { etag, ifNoneMatch, includes } from '../request/etags.ts';
@@ -13,10 +17,67 @@ import { signRoot } from '../../protocol/state/proof/proof-document.ts';
 import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
 import type { StateSummary } from '../../ports.ts';
 
-/** The handler of `GET /api/lattice/state`. */
+/** Creates the handler of `GET /api/lattice/state`. */
 export function stateHandler(context: RouteContext): RequestHandler {
   const { api, admission, limits } = context;
-  let peerId: NodeId | undefined;
+  /** This node's id. It is cached because `api.status()` builds a complete status report. */
+  let cachedPeerId: NodeId | undefined;
+
+  /**
+   * Builds the body of the response.
+   *
+   * @param includesNote Whether to add the root as a signed note, which is a text format for external verifiers.
+   */
+  function buildSignedState(state: StateSummary, includesNote: boolean): StateResponse {
+    const timestamp = Date.now();
+    cachedPeerId ??= api.status().peerId;
+    const signer = { id: cachedPeerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
+    const { signature } = signRoot(state.root, timestamp, signer);
+
+    const body: StateResponse = {
+      success: true,
+      merkle_root: state.root,
+      state_size: state.size,
+      timestamp,
+      peer_id: cachedPeerId,
+      signature: Buffer.from(signature).toString('base64'),
+      signed: true,
+    };
+    if (includesNote) body.note = writeStateNote({ ...state, timestamp }, signer);
+    return body;
+  }
+
+  /**
+   * Sends the signed root, or 304 if If-None-Match lists the root.
+   *
+   * @param requestedWaitMs How long to wait for the root to change first. The request does not wait if it has
+   *   If-None-Match and the root already differs from the roots in that header.
+   */
+  async function sendRoot(
+    request: Request,
+    response: Response,
+    requestedWaitMs: number,
+    includesNote: boolean,
+  ): Promise<void> {
+    const knownRoots = ifNoneMatch(request);
+    // Only members (the other nodes of the cluster) receive this node's version vector.
+    const includesVersionVector = context.isForMember(response);
+    let state = await api.state(includesVersionVector);
+
+    const waitMs = Math.min(requestedWaitMs, limits.waitMaxMs);
+    const isClientUpToDate = knownRoots === null || includes(knownRoots, state.root);
+    const wantsToWait = waitMs > 0 && isClientUpToDate;
+    // If too many long polls are open, the client gets its response at once.
+    if (wantsToWait && admission.tryHold('longPolls', response)) {
+      await waitForRootChange(context, response, state.root, waitMs);
+      state = await api.state(includesVersionVector);
+    }
+    if (response.destroyed) return;
+
+    response.set({ ETag: etag(state.root), 'Cache-Control': 'no-cache' });
+    if (includes(knownRoots, state.root)) response.status(304).end();
+    else response.json({ ...buildSignedState(state, includesNote), ...buildVersionVectorField(state) });
+  }
 
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
@@ -24,76 +85,47 @@ export function stateHandler(context: RouteContext): RequestHandler {
       await whenConsistent(api, response, () => sendPage(context, response, query));
       return;
     }
+
     assertNoListing(query);
-    await sendRoot(request, response, Number(query.wait ?? 0) * 1000, query.note === '1');
+    const requestedWaitMs = Number(query.wait ?? 0) * 1000;
+    await sendRoot(request, response, requestedWaitMs, query.note === '1');
   };
+}
 
-  /**
-   * Sends the signed root. With `waitMs`, the answer is held while the root equals one of the client's tags (without
-   * tags, the present root).
-   */
-  async function sendRoot(
-    request: Request,
-    response: Response,
-    waitMs: number,
-    hasNote: boolean,
-  ): Promise<void> {
-    const known = ifNoneMatch(request);
-    const isForMember = context.isForMember(response);
-    let state = await api.state(isForMember);
-    const hold = Math.min(waitMs, limits.waitMaxMs);
-    if (
-      hold > 0 &&
-      (known === null || includes(known, state.root)) &&
-      admission.tryHold('longPolls', response)
-    ) {
-      await park(response, state.root, hold);
-      state = await api.state(isForMember);
-    }
-    if (response.destroyed) return;
-    response.set({ ETag: etag(state.root), 'Cache-Control': 'no-cache' });
-    if (includes(known, state.root)) response.status(304).end();
-    else response.json({ ...signedState(state, hasNote), ...vectorField(state) });
-  }
+/** Waits up to `waitMs` for the root to change. The wait ends early if the client disconnects or the server closes. */
+async function waitForRootChange(
+  context: RouteContext,
+  response: Response,
+  currentRoot: string,
+  waitMs: number,
+): Promise<void> {
+  const clientDisconnect = new AbortController();
+  const stopWaiting = (): void => clientDisconnect.abort();
+  const signal = AbortSignal.any([clientDisconnect.signal, context.closing]);
+  response.once('close', stopWaiting);
 
-  /** Waits for another root. Ends early when the client disconnects or the server closes. */
-  async function park(response: Response, root: string, waitMs: number): Promise<void> {
-    const gone = new AbortController();
-    const leave = (): void => gone.abort();
-    const signal = AbortSignal.any([gone.signal, context.closing]);
-    response.once('close', leave);
-    // A client that closes, or half-closes, is answered at once.
-    if (response.socket?.readableEnded === true) leave();
-    response.socket?.once('end', leave);
-    try {
-      await api.awaitChange(root, waitMs, signal);
-    } finally {
-      response.off('close', leave);
-      response.socket?.off('end', leave);
-    }
-  }
+  // A client that has closed only its sending side of the connection also gets its response at once.
+  if (response.socket?.readableEnded === true) stopWaiting();
+  response.socket?.once('end', stopWaiting);
 
-  function signedState(state: StateSummary, hasNote: boolean): StateResponse {
-    const timestamp = Date.now();
-    peerId ??= api.status().peerId;
-    const signer = { id: peerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
-    const { signature } = signRoot(state.root, timestamp, signer);
-    return {
-      success: true,
-      merkle_root: state.root,
-      state_size: state.size,
-      timestamp,
-      peer_id: peerId,
-      signature: Buffer.from(signature).toString('base64'),
-      signed: true,
-      ...(hasNote ? { note: writeStateNote({ ...state, timestamp }, signer) } : {}),
-    };
+  try {
+    await context.api.awaitChange(currentRoot, waitMs, signal);
+  } finally {
+    response.off('close', stopWaiting);
+    response.socket?.off('end', stopWaiting);
   }
 }
 
-/** From our version vector, a member sees that the records which it lacks are on their way. */
-function vectorField({ vector }: StateSummary): { readonly vector?: string } {
-  return vector
-    ? { vector: Buffer.from(vector.write(new ByteWriter(Infinity)).finish()).toString('base64') }
-    : {};
+/**
+ * Returns an object with the field `vector`, or an empty object if the summary has no version vector.
+ *
+ * The version vector lists the records that this node has seen. From it, a polling member can tell that the records
+ * that it lacks are already on their way.
+ */
+function buildVersionVectorField({ vector }: StateSummary): { readonly vector?: string } {
+  if (vector === undefined || vector === null) return {};
+
+  const unlimitedWriter = new ByteWriter(Infinity);
+  const bytes = vector.write(unlimitedWriter).finish();
+  return { vector: Buffer.from(bytes).toString('base64') };
 }

@@ -1,4 +1,7 @@
-/** The API for people: Swagger UI at `/docs`. The node serves the library's files itself, so the page works offline. */
+/**
+ * Serves Swagger UI at `/docs`, so that people can browse and try the HTTP API. The node serves the library's files
+ * itself, so the page works offline.
+ */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -7,13 +10,16 @@ import { onlyMethods } from '../middleware/methods.ts';
 import { noQuery } from '../request/query.ts';
 import { newRouter, type RouteContext } from './context.ts';
 
-const FILES = [
-  ['swagger-ui-bundle.js', 'js'],
-  ['swagger-ui.css', 'css'],
+/**
+ * The files of the package `swagger-ui-dist` that the page loads. Express derives the Content-Type from `extension`.
+ */
+const ASSETS = [
+  { fileName: 'swagger-ui-bundle.js', extension: 'js' },
+  { fileName: 'swagger-ui.css', extension: 'css' },
 ] as const;
 
-const SCRIPT = "SwaggerUIBundle({ url: '/openapi.json', dom_id: '#api', deepLinking: true });";
-const PAGE = `<!doctype html>
+const STARTUP_SCRIPT = "SwaggerUIBundle({ url: '/openapi.json', dom_id: '#api', deepLinking: true });";
+const PAGE_HTML = `<!doctype html>
 <html lang="en">
   <meta charset="utf-8">
   <meta name="viewport" content="width=device-width">
@@ -22,39 +28,47 @@ const PAGE = `<!doctype html>
   <noscript>This page needs JavaScript. It shows <a href="/openapi.json">openapi.json</a>.</noscript>
   <main id="api"></main>
   <script src="/docs/swagger-ui-bundle.js"></script>
-  <script>${SCRIPT}</script>
+  <script>${STARTUP_SCRIPT}</script>
 </html>`;
-/** The page may load from and call this node only. */
-const POLICY = [
+/** The policy lets the page load files only from this node, and send requests only to this node. */
+const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
-  `script-src 'self' 'sha256-${hash('sha256', SCRIPT, 'base64')}'`,
+  `script-src 'self' 'sha256-${hash('sha256', STARTUP_SCRIPT, 'base64')}'`,
   "style-src 'self'",
   'img-src data:',
   "connect-src 'self'",
   "frame-ancestors 'none'",
 ].join('; ');
 
-/** `/docs` and its files. They need no token. */
+/** Creates the router for `/docs` and its assets. These routes need no token. */
 export function swaggerUi({ admission }: RouteContext): Router {
   const router = newRouter();
 
   router
     .route('/docs')
     .get(noQuery, (_request, response) => {
-      response.set('Content-Security-Policy', POLICY).type('html').send(PAGE);
+      response.set('Content-Security-Policy', CONTENT_SECURITY_POLICY).type('html').send(PAGE_HTML);
     })
     .all(onlyMethods('GET, HEAD'));
 
-  for (const [name, type] of FILES) {
-    // Read once. `express.static` would hold a file descriptor for each slow client.
-    let bytes: Buffer | undefined;
-    const read = (): Buffer =>
-      (bytes ??= readFileSync(createRequire(import.meta.url).resolve(`swagger-ui-dist/${name}`)));
+  for (const { fileName, extension } of ASSETS) {
+    // Each file is read once and kept in memory. `express.static` would hold a file descriptor for each slow client.
+    let cachedContent: Buffer | undefined;
+    const loadContent = (): Buffer => {
+      cachedContent ??= readAsset(fileName);
+      return cachedContent;
+    };
+
     router
-      .route(`/docs/${name}`)
-      .get(noQuery, (_request, response) => admission.sendPage(response.type(type), read))
+      .route(`/docs/${fileName}`)
+      .get(noQuery, (_request, response) => admission.sendPage(response.type(extension), loadContent))
       .all(onlyMethods('GET, HEAD'));
   }
 
   return router;
+}
+
+function readAsset(fileName: string): Buffer {
+  const filePath = createRequire(import.meta.url).resolve(`swagger-ui-dist/${fileName}`);
+  return readFileSync(filePath);
 }

@@ -1,24 +1,35 @@
 /**
- * Converts the node's own types to the snake_case of the HTTP contract.
+ * Converts the node's internal types to the JSON of the HTTP API, whose field names are in snake_case. The routes in
+ * this folder use these functions to build their responses.
  *
- * Entries are concatenated as text, with each value's JSON inserted as it is stored. Values are not parsed again, so a
- * record cannot lose digits or exhaust the stack here.
+ * The `to…` functions return objects. The `format…` functions return JSON text, into which each value is inserted
+ * exactly as it is stored. Values are never parsed again, so a value cannot lose digits or overflow the stack here.
+ *
+ * Several functions handle conflicts. A key has a conflict if it was written concurrently. One record then wins, and
+ * the other records are its siblings.
  */
-import type { LinkStatus, NodeStatus, ProofDocument, ReadEntry } from '../../ports.ts';
+import type { LinkStatus, NodeStatus, PeerStatus, ProofDocument, ReadEntry } from '../../ports.ts';
 import type { RecordSummary } from '../../protocol/inputs-effects.ts';
 import type { Usage } from '../../protocol/state/write.ts';
 import { ABSENT_TOLD_MAX, VALUE_BYTES_MAX } from '../schemas.ts';
 import type { LinkStatusResponse, RecordSummaryResponse, StatusResponse } from '../schemas.ts';
 
-/** The answer of `GET /api/lattice/p2p/status`. */
-export function statusView(status: NodeStatus, { hasAllMembers } = { hasAllMembers: false }): StatusResponse {
-  const absent = hasAllMembers ? status.members.absent : status.members.absent.slice(0, ABSENT_TOLD_MAX);
-  const reached = status.peers.filter((peer) => peer.p2p.state === 'alive').length;
+interface StatusViewOptions {
+  /** Whether to list all members (nodes of the cluster). Otherwise only the first few absent members are listed. */
+  readonly hasAllMembers: boolean;
+}
+
+/** Builds the response to `GET /api/lattice/p2p/status`. */
+export function statusView(
+  status: NodeStatus,
+  options: StatusViewOptions = { hasAllMembers: false },
+): StatusResponse {
+  const aliveP2pPeerCount = status.peers.filter((peer) => peer.p2p.state === 'alive').length;
   return {
     success: true,
     name: status.name,
     slot: status.slot,
-    ...(status.zone !== null && { zone: status.zone }),
+    ...(status.zone === null ? {} : { zone: status.zone }),
     enabled: status.p2p.enabled,
     started: status.p2p.started,
     libp2p_available: true,
@@ -33,114 +44,152 @@ export function statusView(status: NodeStatus, { hasAllMembers } = { hasAllMembe
     topic: status.p2p.topic,
     listen_multiaddrs: [...status.p2p.listenMultiaddrs],
     bootstrap_peers: [...status.p2p.bootstrapPeers],
-    peer_count: reached,
-    has_peers: reached > 0,
+    peer_count: aliveP2pPeerCount,
+    has_peers: aliveP2pPeerCount > 0,
     merkle_root: status.root,
     state_size: status.size,
     state_bytes: status.usage.memory.bytes,
-    state_bytes_max: limitOf(status.usage.memory),
+    state_bytes_max: getFiniteLimit(status.usage.memory),
     store_bytes: status.usage.store.bytes,
-    store_bytes_max: limitOf(status.usage.store),
-    peers: status.peers.map((peer) => ({
-      peer_id: peer.peerId,
-      ...(peer.zone !== null && { zone: peer.zone }),
-      url: peer.url,
-      p2p: linkView(peer.p2p),
-      http: linkView(peer.http),
-      merkle_root: peer.root,
-    })),
-    local_health: Math.round(100 * status.localHealth) / 100,
+    store_bytes_max: getFiniteLimit(status.usage.store),
+    peers: status.peers.map(toPeerResponse),
+    local_health: roundToTwoDecimals(status.localHealth),
     warnings: warningsView(status.conditions),
-    conditions: status.conditions.map(({ blocksReadiness, ...rest }) => ({
-      ...rest,
+    conditions: status.conditions.map(({ blocksReadiness, ...otherFields }) => ({
+      ...otherFields,
       blocks_readiness: blocksReadiness,
     })),
-    members: {
-      ...(status.members.admitted !== null && { admitted: status.members.admitted }),
-      counted: status.members.counted,
-      needed_majority: status.members.majority,
-      ...(status.members.zones.length > 0 && { zones: [...status.members.zones] }),
-      ...(status.members.activeView && { active_view: [...status.members.activeView] }),
-      absent_count: status.members.absent.length,
-      ...(hasAllMembers && { counting: [...status.members.counting] }),
-      absent: absent.map(({ id, heardAtMs, countsUntilMs }) => ({
-        peer_id: id,
-        last_heard_at: heardAtMs,
-        counts_until: countsUntilMs,
-      })),
-    },
+    members: toMembersResponse(status.members, options),
   };
 }
 
-function limitOf({ bytesMax }: Usage): number | null {
-  return Number.isFinite(bytesMax) ? bytesMax : null;
+/** Returns a message with a remedy for each condition (current trouble of the node) that does not block readiness. */
+export function warningsView(conditions: NodeStatus['conditions']): string[] {
+  const warnings = conditions.filter((condition) => !condition.blocksReadiness);
+  return warnings.map(({ text, remedy }) => `${text}. ${remedy}`);
 }
 
-/** JSON text of an Entry of the contract. */
-export function entryText(entry: ReadEntry): string {
-  return `{${entryFieldsText(entry)}}`;
-}
-
-/** JSON text of an EntryResponse of the contract. @param extraText more members: `"a":1`, or '' */
-export function entryResponseText(entry: ReadEntry, extraText: string): string {
-  return `{"success":true,${entryFieldsText(entry)}${extraText === '' ? '' : `,${extraText}`}}`;
-}
-
-/** JSON members of a problem: the siblings of a key without a value. */
-export function absentText({ siblings }: ReadEntry): string {
-  return `"conflict":${siblings.length > 0},"siblings":[${siblings.map(siblingText).join(',')}]`;
-}
-
-/** The current record of a key, for a client whose write was refused because of it; null when the node has none. */
+/**
+ * Describes a record without its value. A refused write reports the key's current record in this form. Returns null if
+ * there is no record.
+ */
 export function summaryView(summary: RecordSummary | null): RecordSummaryResponse | null {
   if (summary === null) return null;
+
   const { version, author, timestamp, value } = summary;
   return { version, author, timestamp, deleted: value === null };
 }
 
-/**
- * JSON text of the records that a write over a conflict replaced. Values are included until their total reaches the
- * size limit of one value.
- */
-export function replacedText(replaced: readonly RecordSummary[]): string {
-  let left = VALUE_BYTES_MAX;
-  const texts = replaced.map((summary) => {
-    const { value } = summary;
-    left -= Buffer.byteLength(value ?? '');
-    const head = JSON.stringify(summaryView(summary));
-    // '' is the value of a record whose bytes are lost, or that a large batch left out.
-    return left < 0 || value === '' ? head : `${head.slice(0, -1)},"value":${value ?? 'null'}}`;
-  });
-  return `[${texts.join(',')}]`;
+/** Returns the JSON text of one entry of a listing. */
+export function entryText(entry: ReadEntry): string {
+  return `{${formatEntryFields(entry)}}`;
 }
 
-/** JSON members that a proof adds to an answer. */
+/**
+ * Returns the JSON body of the response to a read of one key.
+ *
+ * @param extraFields JSON text of additional fields, such as `"a":1`, or an empty string.
+ */
+export function entryResponseText(entry: ReadEntry, extraFields: string): string {
+  const suffix = extraFields === '' ? '' : `,${extraFields}`;
+  return `{"success":true,${formatEntryFields(entry)}${suffix}}`;
+}
+
+/** Returns the JSON fields that list the siblings of a deleted key, for the 404 response. */
+export function absentText({ siblings }: ReadEntry): string {
+  const siblingsJson = siblings.map(formatSibling).join(',');
+  return `"conflict":${siblings.length > 0},"siblings":[${siblingsJson}]`;
+}
+
+/**
+ * Returns a JSON array of the conflicting records that a write has replaced. Values are included only as long as their
+ * total size stays within the size limit of a single value.
+ */
+export function replacedText(replacedRecords: readonly RecordSummary[]): string {
+  let remainingBytes = VALUE_BYTES_MAX;
+  const recordTexts = replacedRecords.map((record) => {
+    const { value } = record;
+    remainingBytes -= Buffer.byteLength(value ?? '');
+    const jsonWithoutValue = JSON.stringify(summaryView(record));
+
+    // The empty string stands for a value that is lost, or that a large batch has omitted. Null stands for a delete.
+    const isValueUnavailable = value === '';
+    if (remainingBytes < 0 || isValueUnavailable) return jsonWithoutValue;
+
+    const jsonWithoutClosingBrace = jsonWithoutValue.slice(0, -1);
+    return `${jsonWithoutClosingBrace},"value":${value ?? 'null'}}`;
+  });
+  return `[${recordTexts.join(',')}]`;
+}
+
+/** Returns the JSON field that adds a Merkle proof to a response. */
 export function proofText(proof: ProofDocument): string {
   return `"proof":${JSON.stringify(proof)}`;
 }
 
-/** Authors and versions are generated by nodes and contain no character that JSON escapes. */
-function entryFieldsText({ key, value, version, author, timestamp, expiresAt, siblings }: ReadEntry): string {
-  const expiry = expiresAt === undefined ? '' : `"expires_at":${expiresAt},`;
-  const others = siblings.length === 0 ? '' : siblings.map(siblingText).join(',');
+function toPeerResponse(peer: PeerStatus): StatusResponse['peers'][number] {
+  return {
+    peer_id: peer.peerId,
+    ...(peer.zone === null ? {} : { zone: peer.zone }),
+    url: peer.url,
+    p2p: toLinkResponse(peer.p2p),
+    http: toLinkResponse(peer.http),
+    merkle_root: peer.root,
+  };
+}
+
+function toLinkResponse(link: LinkStatus): LinkStatusResponse {
+  return { state: link.state, last_heard_ms: link.lastHeardMs, rtt_ms: link.rttMs };
+}
+
+/** Builds the field `members` of the status. schemas/node.ts explains each of its fields. */
+function toMembersResponse(
+  members: NodeStatus['members'],
+  options: StatusViewOptions,
+): StatusResponse['members'] {
+  const listedAbsentMembers = options.hasAllMembers
+    ? members.absent
+    : members.absent.slice(0, ABSENT_TOLD_MAX);
+  return {
+    ...(members.admitted === null ? {} : { admitted: members.admitted }),
+    counted: members.counted,
+    needed_majority: members.majority,
+    ...(members.zones.length > 0 ? { zones: [...members.zones] } : {}),
+    ...(members.activeView ? { active_view: [...members.activeView] } : {}),
+    absent_count: members.absent.length,
+    ...(options.hasAllMembers ? { counting: [...members.counting] } : {}),
+    absent: listedAbsentMembers.map((member) => ({
+      peer_id: member.id,
+      last_heard_at: member.heardAtMs,
+      counts_until: member.countsUntilMs,
+    })),
+  };
+}
+
+/** Returns the limit in bytes, or null if there is no limit. JSON cannot represent Infinity. */
+function getFiniteLimit({ bytesMax }: Usage): number | null {
+  return Number.isFinite(bytesMax) ? bytesMax : null;
+}
+
+function roundToTwoDecimals(value: number): number {
+  return Math.round(100 * value) / 100;
+}
+
+/** The author and the version need no escaping, because nodes generate them from characters that are safe in JSON. */
+function formatEntryFields(entry: ReadEntry): string {
+  const { key, value, version, author, timestamp, expiresAt, siblings } = entry;
+  const expiryField = expiresAt === undefined ? '' : `"expires_at":${expiresAt},`;
+  const hasConflict = siblings.length > 0;
+  const siblingsJson = hasConflict ? siblings.map(formatSibling).join(',') : '';
   return (
     `"key":${JSON.stringify(key)},"value":${value ?? 'null'},"version":"${version}","author":"${author}",` +
-    `"timestamp":${timestamp},${expiry}"conflict":${siblings.length > 0},"siblings":[${others}]`
+    `"timestamp":${timestamp},${expiryField}"conflict":${hasConflict},"siblings":[${siblingsJson}]`
   );
 }
 
-function siblingText({ value, version, author, timestamp }: ReadEntry['siblings'][number]): string {
+function formatSibling({ value, version, author, timestamp }: ReadEntry['siblings'][number]): string {
   return (
     `{"value":${value ?? 'null'},"deleted":${value === null},"version":"${version}","author":"${author}",` +
     `"timestamp":${timestamp}}`
   );
-}
-
-function linkView(link: LinkStatus): LinkStatusResponse {
-  return { state: link.state, last_heard_ms: link.lastHeardMs, rtt_ms: link.rttMs };
-}
-
-/** The conditions that do not block readiness, each with its remedy. */
-export function warningsView(conditions: NodeStatus['conditions']): string[] {
-  return conditions.filter((one) => !one.blocksReadiness).map(({ text, remedy }) => `${text}. ${remedy}`);
 }

@@ -90,7 +90,7 @@ it('takes as many watchers as configured, and names the limit and its setting to
 
   const refused = open(port);
   await eventually(() => refused.text.includes('}'));
-  expect(refused.text).toMatch(/503.*300 from one address.*AETHEL_WATCHERS_MAX/s);
+  expect(refused.text).toMatch(/503.*300 per IP address.*AETHEL_WATCHERS_MAX/s);
 });
 
 function entry(value: string): ReadEntry {

@@ -1,10 +1,13 @@
 /**
- * Changes of keys as server-sent events (ADR 48). The next chunk of the stream is built only after the kernel has
- * accepted the previous one, so a reader costs the same memory whatever its speed and the rate of writes.
+ * The route `GET /api/lattice/watch`, which streams the changes of keys as server-sent events (see ADR 48 in docs/adr).
+ * Event ids are cursors, with which a client can resume the stream after it has lost its connection.
+ *
+ * The next chunk of a stream is built only after the kernel has accepted the previous chunk. Each client therefore
+ * needs the same amount of memory, however slowly it reads and however many writes there are.
  */
 import { encode, encodeComment } from 'eventsource-encoder';
 import type { NextFunction, Request, Response, Router } from 'express';
-import type { Watch, Watched } from '../../ports.ts';
+import type { LatticeApi, Watch, Watched } from '../../ports.ts';
 import { checkContact } from './consistency.ts';
 import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
 import { isLenient } from './listing.ts';
@@ -13,139 +16,226 @@ import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter, type RouteContext } from './context.ts';
 import { WatchQuery } from '../schemas.ts';
 
-/** Bytes of keys and values in one chunk; a single entry may be larger. A guess: larger chunks are hardly faster. */
-const PIECE_BYTES = 16_384;
-/** Chunks per turn of the event loop, about 2 ms, so that other requests run however many readers there are. */
-const PIECES_PER_TURN = 16;
-/** A turn ends earlier after this many ms. Under batch writes, one chunk of a snapshot takes about as long. */
-const TURN_MS_MAX = 8;
-/** How often a stream says that the node is cut off. The failure detector needs about as long. */
-const CONTACT_MS = 1_000;
+/**
+ * The size of the keys and values in one chunk. A chunk with a single entry may be larger. The size is a guess, and
+ * larger chunks are hardly faster.
+ */
+const CHUNK_BYTES = 16_384;
+/**
+ * The number of chunks that are built in one turn of the event loop, which takes about 2 ms. The limit lets other
+ * requests run, however many clients are watching.
+ */
+const MAX_CHUNKS_PER_TURN = 16;
+/** A turn also ends after this time. While batches are being written, one chunk of a snapshot takes about as long. */
+const MAX_TURN_MS = 8;
+/**
+ * How often a stream reports that this node is cut off from the other nodes. The failure detector needs about as long
+ * to notice that state.
+ */
+const CUT_OFF_REPORT_INTERVAL_MS = 1_000;
 
-/** `GET /api/lattice/watch` */
+/** Creates the router for watches. */
 export function watchRoutes(context: RouteContext): Router {
   const { api } = context;
   const streams = new EventStreams(context, 'watchers');
-  /** each builds the next chunk for one reader */
-  const due: (() => void)[] = [];
-  let isWorking = false;
+  const scheduler = new ChunkScheduler();
   const router = newRouter();
 
   router
     .route('/api/lattice/watch')
     .get(async (request, response, next) => {
-      const { prefix = '', from = null } = parseQuery(request, WatchQuery);
+      const query = parseQuery(request, WatchQuery);
       checkContact(api, response);
       await api.caughtUp('all');
       if (response.destroyed) return;
+
       streams.accept(request, response);
-      stream(request, response, next, prefix, lastEventId(request) ?? from);
+      const prefix = query.prefix ?? '';
+      const cursor = findLastEventId(request) ?? query.from ?? null;
+      const stream = new WatchStream(
+        { api, streams, scheduler, request, response, onError: next },
+        prefix,
+        cursor,
+      );
+      stream.start();
     })
     .all(onlyMethods('GET, HEAD'));
 
   return router;
+}
 
-  function soon(send: () => void): void {
-    due.push(send);
-    if (!isWorking) setImmediate(work);
-    isWorking = true;
+/** Spreads the work of all watches over turns of the event loop, in first-in, first-out order. */
+class ChunkScheduler {
+  /** Each task builds and sends the next chunk for one client. */
+  readonly #tasks: (() => void)[] = [];
+  #isTurnScheduled = false;
+
+  schedule(task: () => void): void {
+    this.#tasks.push(task);
+    if (!this.#isTurnScheduled) setImmediate(this.#runTurn);
+    this.#isTurnScheduled = true;
   }
 
-  function work(): void {
-    const endsAt = performance.now() + TURN_MS_MAX;
-    for (let left = PIECES_PER_TURN; left > 0 && performance.now() < endsAt; left--) due.shift()?.();
-    isWorking = due.length > 0;
-    if (isWorking) setImmediate(work);
+  readonly #runTurn = (): void => {
+    const deadlineMs = performance.now() + MAX_TURN_MS;
+    for (
+      let chunkCount = 0;
+      chunkCount < MAX_CHUNKS_PER_TURN && performance.now() < deadlineMs;
+      chunkCount++
+    ) {
+      const task = this.#tasks.shift();
+      task?.();
+    }
+
+    this.#isTurnScheduled = this.#tasks.length > 0;
+    if (this.#isTurnScheduled) setImmediate(this.#runTurn);
+  };
+}
+
+interface WatchStreamDependencies {
+  readonly api: LatticeApi;
+  readonly streams: EventStreams;
+  readonly scheduler: ChunkScheduler;
+  readonly request: Request;
+  readonly response: Response;
+  /** Passes an error to Express, which sends an error response or, once the stream has begun, closes the connection. */
+  readonly onError: NextFunction;
+}
+
+/** Streams the changes of keys to one client. */
+class WatchStream {
+  readonly #dependencies: WatchStreamDependencies;
+  readonly #watch: Watch;
+  /** True from the start, and after each chunk, until an attempt to build the next chunk finds no events. */
+  #isSending = true;
+  /** Whether a change has already scheduled the next chunk of an idle stream. */
+  #isChunkScheduled = false;
+  /** The number of heartbeat intervals since the kernel last accepted a chunk. Idle time does not count. */
+  #stalledHeartbeatCount = 0;
+  #wasCutOff = false;
+
+  /**
+   * @param prefix Only keys that begin with this text are watched.
+   * @param cursor The id of the client's last event, `now` for future changes only, or null to begin with a snapshot.
+   */
+  constructor(dependencies: WatchStreamDependencies, prefix: string, cursor: string | null) {
+    const { api, request } = dependencies;
+    this.#dependencies = dependencies;
+    this.#watch = api.watch(prefix, cursor, () => this.#onKeysChanged(), isLenient(request));
   }
 
-  function stream(
-    request: Request,
-    response: Response,
-    fail: NextFunction,
-    prefix: string,
-    cursor: string | null,
-  ): void {
-    let isSending = true;
-    let isWoken = false;
-    let beatsUnread = 0;
-    const wake = (): void => {
-      if (isSending || isWoken) return;
-      isWoken = true;
-      // All changes of this turn go into one chunk.
-      soon(send);
-    };
-    const watch: Watch = api.watch(prefix, cursor, wake, isLenient(request));
-    const mayWrite = streams.begin(request, response, beat, () => watch.close());
-    if (!mayWrite) return;
-    let wasCutOff = api.isCutOff();
-    const contact = setInterval(sendContact, CONTACT_MS);
-    response.once('close', () => clearInterval(contact));
-    // Runs before the headers are flushed, so that a failure can still be answered with a problem.
-    send();
-    // Without a cursor, a reader that began with `now` would begin with `now` again after a break, and miss changes.
-    if (!isSending) response.write(encode({ id: watch.cursor }));
+  start(): void {
+    const { api, streams, request, response } = this.#dependencies;
+    const onHeartbeat = (): void => this.#onHeartbeat();
+    const onClose = (): void => this.#watch.close();
+    const isStreaming = streams.begin(request, response, onHeartbeat, onClose);
+    if (!isStreaming) return;
+
+    this.#wasCutOff = api.isCutOff();
+    const cutOffTimer = setInterval(() => this.#reportCutOffState(), CUT_OFF_REPORT_INTERVAL_MS);
+    response.once('close', () => clearInterval(cutOffTimer));
+
+    // The first chunk is built before the headers are flushed, so that a failure can still become an error response.
+    this.#sendNextChunk();
+    // If there were no events, the client still needs a cursor. Otherwise a client that began with `now` would begin
+    // with `now` again after reconnecting, and would miss the changes in between.
+    if (!this.#isSending) response.write(encode({ id: this.#watch.cursor }));
     response.flushHeaders();
+  }
 
-    function send(): void {
-      isWoken = false;
-      if (response.writableEnded || response.destroyed) return;
-      try {
-        const told = watch.next(PIECE_BYTES);
-        isSending = told.length > 0;
-        // Sent as bytes: for a string, Node reserves three times the memory until the kernel accepts it.
-        if (isSending) response.write(Buffer.from(told.map(eventText).join('')), taken);
-      } catch (error) {
-        // The stream must end here, or the reader would silently miss changes.
-        fail(error);
-      }
+  #onKeysChanged(): void {
+    if (this.#isSending || this.#isChunkScheduled) return;
+
+    // The chunk is deferred, so that all changes of the current turn of the event loop go into one chunk.
+    this.#isChunkScheduled = true;
+    this.#dependencies.scheduler.schedule(this.#sendNextChunk);
+  }
+
+  readonly #sendNextChunk = (): void => {
+    const { response, onError } = this.#dependencies;
+    this.#isChunkScheduled = false;
+    if (this.#hasEnded()) return;
+
+    try {
+      const events = this.#watch.next(CHUNK_BYTES);
+      this.#isSending = events.length > 0;
+      if (!this.#isSending) return;
+
+      // For a string, Node.js would reserve three times as much memory as for a buffer until the kernel accepts it.
+      const chunk = Buffer.from(events.map(encodeWatchEvent).join(''));
+      response.write(chunk, this.#onChunkAccepted);
+    } catch (error) {
+      // The stream must end here. Otherwise the client would miss changes without noticing.
+      onError(error);
+    }
+  };
+
+  readonly #onChunkAccepted = (error: Error | null | undefined): void => {
+    this.#stalledHeartbeatCount = 0;
+    if (!error) this.#dependencies.scheduler.schedule(this.#sendNextChunk);
+  };
+
+  /** Sends `cut-off` while this node reaches no other node, and sends `contact` once when that state has ended. */
+  #reportCutOffState(): void {
+    const { api, response } = this.#dependencies;
+    if (this.#hasEnded() || response.writableNeedDrain) return;
+
+    const isCutOff = api.isCutOff();
+    if (isCutOff) response.write(encode({ event: 'cut-off', data: '{}' }));
+    else if (this.#wasCutOff) response.write(encode({ event: 'contact', data: '{}' }));
+    this.#wasCutOff = isCutOff;
+  }
+
+  /** Sends a heartbeat on an idle stream, and disconnects a client that has stopped reading. */
+  #onHeartbeat(): void {
+    const { response } = this.#dependencies;
+    if (this.#hasEnded()) return;
+
+    if (!this.#isSending) {
+      // The heartbeat includes the current cursor, so that a client whose keys rarely change can still resume.
+      response.write(encodeComment('still here') + encode({ id: this.#watch.cursor }));
+      return;
     }
 
-    function taken(error: Error | null | undefined): void {
-      beatsUnread = 0;
-      if (!error) soon(send);
-    }
+    this.#stalledHeartbeatCount += 1;
+    if (this.#stalledHeartbeatCount >= PATIENCE_BEATS) response.destroy();
+  }
 
-    function sendContact(): void {
-      if (response.writableEnded || response.destroyed || response.writableNeedDrain) return;
-      const isCutOff = api.isCutOff();
-      if (isCutOff || wasCutOff)
-        response.write(encode({ event: isCutOff ? 'cut-off' : 'contact', data: '{}' }));
-      wasCutOff = isCutOff;
-    }
-
-    /** The heartbeat carries the cursor, so that a reader whose keys rarely change can still resume. */
-    function beat(): void {
-      if (response.writableEnded || response.destroyed) return;
-      if (!isSending) response.write(encodeComment('still here') + encode({ id: watch.cursor }));
-      else if ((beatsUnread += 1) >= PATIENCE_BEATS) response.destroy();
-    }
+  #hasEnded(): boolean {
+    const { response } = this.#dependencies;
+    return response.writableEnded || response.destroyed;
   }
 }
 
-/** What a browser sends when it connects again. */
-function lastEventId(request: Request): string | null {
+/** Returns the Last-Event-ID header, which a browser sends when it reconnects, or null if it is absent or empty. */
+function findLastEventId(request: Request): string | null {
   const id = request.headers['last-event-id'];
   return typeof id === 'string' && id !== '' ? id : null;
 }
 
-function eventText(told: Watched): string {
-  return encode({ event: told.type, id: told.cursor, data: dataText(told) });
+function encodeWatchEvent(event: Watched): string {
+  return encode({ event: event.type, id: event.cursor, data: formatEventData(event) });
 }
 
-/** Values are inserted as they are stored. A line break, which only a hostile member sends, would split the line. */
-function dataText(told: Watched): string {
-  switch (told.type) {
+/** Returns the JSON text for the `data` line of an event. */
+function formatEventData(event: Watched): string {
+  switch (event.type) {
     case 'put': {
-      const { key, value, version, author, timestamp, expiresAt, siblings } = told.entry;
-      const text = value?.replaceAll(/[\r\n]/g, ' ') ?? 'null';
+      const { key, value, version, author, timestamp, expiresAt, siblings } = event.entry;
+      // The value is inserted as it is stored, except that line breaks would split the `data` line. Only a malicious
+      // node would send a value that contains a line break.
+      const valueJson = value?.replaceAll(/[\r\n]/g, ' ') ?? 'null';
+
+      // Siblings are concurrent writes of the same key that lost against this value.
       const conflict = siblings.length > 0;
-      const facts = JSON.stringify({ version, author, timestamp, expires_at: expiresAt, conflict });
-      return `{"key":${JSON.stringify(key)},"value":${text},${facts.slice(1)}`;
+      const metadataJson = JSON.stringify({ version, author, timestamp, expires_at: expiresAt, conflict });
+      const metadataWithoutOpeningBrace = metadataJson.slice(1);
+      return `{"key":${JSON.stringify(key)},"value":${valueJson},${metadataWithoutOpeningBrace}`;
     }
     case 'delete':
-      return JSON.stringify({ key: told.key, expired: told.isExpired });
+      return JSON.stringify({ key: event.key, expired: event.isExpired });
     case 'unreadable':
-      return JSON.stringify({ key: told.key });
+      return JSON.stringify({ key: event.key });
     case 'snapshot':
     case 'live':
       return '{}';

@@ -1,6 +1,9 @@
 /**
- * Turns a checked request into the node's write, and the outcome into an answer or a problem. PUT, DELETE and batches
- * share this table.
+ * Passes a validated write to the node, and turns each kind of failure into a problem (an error response as in RFC
+ * 9457). The routes in keys.ts use this file for PUT, DELETE and batches.
+ *
+ * A client can demand that a write is acknowledged by several members (nodes of the cluster) or in several zones (sites
+ * or racks that may fail as a whole). This file also parses that demand.
  */
 import type { IncomingMessage } from 'node:http';
 import type { WriteAnswer } from '../../ports.ts';
@@ -15,184 +18,285 @@ import type { RouteContext } from './context.ts';
 import { ACK_TIMEOUT_MS, WriteQuery } from '../schemas.ts';
 import { summaryView } from './views.ts';
 
-type Written = Extract<WriteAnswer, { ok: true }>;
-type Unwritten = Extract<WriteAnswer, { ok: false }>;
-
-const ZONES = 'zones:';
+type SuccessfulWrite = Extract<WriteAnswer, { ok: true }>;
+type FailedWrite = Extract<WriteAnswer, { ok: false }>;
+type WriteFailure<Reason extends FailedWrite['reason']> = Extract<FailedWrite, { reason: Reason }>;
 
 /**
- * `w`, `timeout_ms` and `signatures` of a write.
+ * The value of the field `condition` in the response to a conditional write. The node checks a condition only against
+ * its own state, and another node may have a different state at the same moment.
+ */
+export const LOCAL = 'local';
+
+/** The prefix with which the query parameter `w` counts zones instead of members, as in `w=zones:2`. */
+const ZONES_PREFIX = 'zones:';
+
+/** Error messages quote at most this many characters of a key or of the reason for a refusal. */
+const MAX_QUOTED_KEY_LENGTH = 80;
+const MAX_QUOTED_DETAIL_LENGTH = 300;
+
+/** For each limit on stored records: the words for the error message, the field of the response, and the setting. */
+const STORAGE_LIMIT_DESCRIPTIONS = {
+  memory: { location: 'of memory', field: 'state_bytes', setting: 'AETHEL_STATE_BYTES_MAX' },
+  store: { location: 'in the store', field: 'store_bytes', setting: 'AETHEL_STORE_BYTES_MAX' },
+} as const;
+
+/**
+ * Parses the query parameters of a write. `w` is the number of members or zones that must store the write, `timeout_ms`
+ * limits the wait for them, and `signatures=1` requests their signed acknowledgements.
  *
- * @returns null: this node alone and no signatures, which `w=1` means too
- * @throws HttpProblem for a bad query, or a client that may not see the signatures
+ * @returns Null if this node alone must store the write (`w=1`, the default) and no signatures are requested.
+ * @throws HttpProblem if the query is invalid, or if the client may not see the signatures.
  */
 export function ackDemandOf(
   { assertReaderOfAll }: Pick<RouteContext, 'assertReaderOfAll'>,
   request: IncomingMessage,
 ): AckDemand | null {
-  const { w = '1', timeout_ms: timeout, signatures } = parseQuery(request, WriteQuery);
-  const timeoutMs = timeout === undefined ? ACK_TIMEOUT_MS : Number(timeout);
-  if (signatures !== '1') return w === '1' ? null : { ...parseW(w), timeoutMs };
-  // A version is a hash of key and value, so it would let the client test guesses about other writes.
-  assertReaderOfAll(request);
-  return { ...parseW(w), timeoutMs, withSignatures: true };
+  const query = parseQuery(request, WriteQuery);
+  const quorum = query.w ?? '1';
+  const timeoutMs = query.timeout_ms === undefined ? ACK_TIMEOUT_MS : Number(query.timeout_ms);
+
+  if (query.signatures === '1') {
+    // Signed acknowledgements also list the versions of other clients' writes. A version is a hash of key and value, so
+    // it would let this client test guesses about those writes.
+    assertReaderOfAll(request);
+    return { ...parseQuorum(quorum), timeoutMs, withSignatures: true };
+  }
+
+  if (quorum === '1') return null;
+  return { ...parseQuorum(quorum), timeoutMs };
 }
 
-/** Refuses a write with a malformed header before its body is read. @throws HttpProblem */
+/** Throws an HttpProblem if a header of a write is malformed, so that the write is refused before its body is read. */
 export function assertWriteHeaders(request: IncomingMessage): void {
-  for (const parse of [deadlineOf, idempotencyKeyOf, requiresContact, sessionOf]) parse(request);
+  // Each function throws if its header is malformed. The results are not needed yet.
+  parseDeadline(request);
+  idempotencyKeyOf(request);
+  requiresContact(request);
+  sessionOf(request);
 }
 
-function parseW(w: string): Pick<AckDemand, 'need' | 'zones'> {
-  if (w === 'majority' || w === 'all') return { need: w };
-  if (!w.startsWith(ZONES)) return { need: Number(w) };
-  const zones = Number(w.slice(ZONES.length));
-  return { need: zones, zones };
+/**
+ * Writes the entries, and waits for the demanded acknowledgements.
+ *
+ * @throws HttpProblem if nothing was written, or if fewer members acknowledged the write than the client demanded.
+ */
+export async function write(
+  { api, closing }: Pick<RouteContext, 'api' | 'closing'>,
+  request: IncomingMessage,
+  entries: readonly WriteEntry[],
+  precondition: Precondition | null,
+  ackDemand: AckDemand | null,
+): Promise<SuccessfulWrite> {
+  if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
+
+  const outcome = await api.write(entries, precondition, ackDemand, parseDeadline(request));
+  if (outcome.ok) return outcome;
+
+  // Two failures still return session tokens (see consistency.ts), so that the client's later reads see their effect.
+  // A write with too few acknowledgements has been stored. A delete that finds no value may be the retry of a delete
+  // that succeeded.
+  const lacksAcknowledgements = outcome.reason === 'acks';
+  const mayBeRetriedDelete = outcome.reason === 'not-found' && entries.length === 1;
+  const effectiveEntries = lacksAcknowledgements || mayBeRetriedDelete ? entries : [];
+
+  const problem = toWriteProblem(request, outcome);
+  throw problem.withHeaders(sessionHeader(api, request, effectiveEntries));
 }
 
-/** The field `acks` of a successful answer, and the signatures if there are any, as JSON text. */
-export function acksText({ acks, acknowledgements }: Written): string {
+/** Returns the JSON field `acks` of a successful write, followed by the signed acknowledgements if there are any. */
+export function acksText({ acks, acknowledgements }: SuccessfulWrite): string {
   if (acknowledgements === undefined) return `"acks":${acks}`;
-  const shown = acknowledgements.map(({ records, signatures }) => ({
+
+  const acknowledgementResponses = acknowledgements.map(({ records, signatures }) => ({
     versions: records,
     signatures: signatures.map(({ member, signature }) => ({
       peer_id: member,
       signature: Buffer.from(signature).toString('base64'),
     })),
   }));
-  return `"acks":${acks},"acknowledgements":${JSON.stringify(shown)}`;
+  return `"acks":${acks},"acknowledgements":${JSON.stringify(acknowledgementResponses)}`;
 }
 
-/** Rejects with HttpProblem when nothing was written, or when fewer members acknowledged it than the client asked. */
-export async function write(
-  { api, closing }: Pick<RouteContext, 'api' | 'closing'>,
-  request: IncomingMessage,
-  entries: readonly WriteEntry[],
-  precondition: Precondition | null,
-  acks: AckDemand | null,
-): Promise<Written> {
-  if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
-  const outcome = await api.write(entries, precondition, acks, deadlineOf(request));
-  if (outcome.ok) return outcome;
-  // An earlier try of the same client may have deleted the key, so that delete belongs to its session too.
-  const isInEffect = outcome.reason === 'acks' || (outcome.reason === 'not-found' && entries.length === 1);
-  throw problemOf(request, outcome).withHeaders(sessionHeader(api, request, isInEffect ? entries : []));
+/** Parses the query parameter `w`, which is a number of members, `majority`, `all`, or `zones:N`. */
+function parseQuorum(quorum: string): Pick<AckDemand, 'need' | 'zones'> {
+  if (quorum === 'majority' || quorum === 'all') return { need: quorum };
+  if (!quorum.startsWith(ZONES_PREFIX)) return { need: Number(quorum) };
+
+  // The write needs one member in each of the zones.
+  const zoneCount = Number(quorum.slice(ZONES_PREFIX.length));
+  return { need: zoneCount, zones: zoneCount };
 }
 
-function deadlineOf({ headers }: IncomingMessage): number | undefined {
+/** Returns the time after which the write must not begin, in ms since the epoch, or undefined if there is none. */
+function parseDeadline({ headers }: IncomingMessage): number | undefined {
   const deadline = headers['aethel-deadline'];
   if (deadline === undefined) return undefined;
+
   if (/^[0-9]{1,15}$/.test(String(deadline))) return Number(deadline);
   throw new HttpProblem('bad-request', 'Aethel-Deadline: must be milliseconds since the Unix epoch.');
 }
 
-/**
- * Conditions are checked against this node's own state. Another node may have a different one at the same moment, so
- * the answer says that the check was local.
- */
-export const LOCAL = 'local';
-
-function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
+/** Converts a failed write to a problem. The field `accepted` of a problem states whether the write was stored. */
+function toWriteProblem(request: IncomingMessage, outcome: FailedWrite): HttpProblem {
   switch (outcome.reason) {
-    case 'acks': {
-      const { acks, need, root, zones } = outcome;
-      const where =
-        zones === undefined
-          ? `on ${acks} of the ${need} members`
-          : `in ${zones.have} of the ${zones.need} zones`;
-      const ofZones = zones && { zones: zones.have, need_zones: zones.need };
-      return new HttpProblem(
-        'too-few-acks',
-        `The write is durable ${where} that you asked for. It is accepted and will reach the others; ` +
-          'do not repeat it.',
-        { extra: { accepted: true, acks, need, ...ofZones, merkle_root: root } },
-      );
-    }
+    case 'acks':
+      return createTooFewAcksProblem(outcome);
     case 'members': {
       const { reachable, need } = outcome;
       return new HttpProblem(
         'too-few-members',
-        `Nothing was written: the write needs ${need} members, but only ${reachable} are reachable, including ` +
-          'this one.',
+        `Nothing was written: the write must be stored on ${need} members, but this node can reach only ` +
+          `${reachable}, including itself. Check the other nodes, or retry with a smaller w.`,
         { extra: { accepted: false, reachable, need } },
       );
     }
-    case 'zones': {
-      const { reachable, unreachable, need } = outcome;
-      const known = reachable.length + unreachable.length;
-      const why = known < need ? `knows only ${known}` : `reaches only ${reachable.length} of ${known}`;
+    case 'zones':
+      return createTooFewZonesProblem(outcome);
+    case 'clock':
       return new HttpProblem(
-        'too-few-zones',
-        `Nothing was written: the write needs ${need} zones, but this node ${why}, including its own.`,
+        'bad-clock',
+        `Nothing was written: ${outcome.detail}. Check the system clocks of the nodes, or use another node.`,
         {
-          extra: {
-            accepted: false,
-            reachable_zones: reachable,
-            unreachable_zones: unreachable,
-            need_zones: need,
-          },
+          extra: { accepted: false },
         },
       );
-    }
-    case 'clock':
-      return new HttpProblem('bad-clock', `Nothing was written: ${outcome.detail}`, {
-        extra: { accepted: false },
-      });
     case 'late':
-      return new HttpProblem('too-late', 'Nothing was written: the deadline has passed.', {
-        extra: { accepted: false, now: Date.now() },
-      });
+      return new HttpProblem(
+        'too-late',
+        'Nothing was written: the time in the header Aethel-Deadline passed before the node could begin the ' +
+          'write. Retry with a later deadline, and check that your clock agrees with the node’s clock.',
+        {
+          extra: { accepted: false, now: Date.now() },
+        },
+      );
     case 'outsider':
       return new HttpProblem(
         'not-admitted',
-        'Nothing was written: the operator has revoked this node, or has not admitted it. Use another node.',
+        'Nothing was written: this node is not a member of the cluster, because the operator has revoked it ' +
+          'or has not admitted it. Use another node, or admit this node with `aethel member admit`.',
         { extra: { accepted: false } },
       );
     case 'healing':
-      return new HttpProblem('healing', 'Nothing was written.', { extra: { accepted: false } });
+      // This node's store has lost records, and the other members are still sending them back.
+      return new HttpProblem(
+        'healing',
+        'Nothing was written: this node has lost records, and is waiting to fetch them from other members. Use ' +
+          'another node, or run `aethel doctor` for details.',
+        { extra: { accepted: false } },
+      );
     case 'recovering':
       return new HttpProblem(
         'recovering',
-        'Nothing was written: this node has lost records, and refuses conditional writes and writes with w= until it ' +
-          'has caught up with enough members. Use another node, or see `aethel doctor`.',
+        'Nothing was written: this node has lost records, and refuses conditional writes and quorum writes ' +
+          '(w=) until it has caught up with enough members. Use another node, or run `aethel doctor` to see ' +
+          'which members it is waiting for.',
         { extra: { accepted: false } },
       );
     case 'twin':
-      return new HttpProblem('identity-in-use', `Nothing was written: ${outcome.detail}.`, {
-        extra: { accepted: false },
-      });
-    case 'precondition': {
-      const { version, winner } = outcome;
-      const what = version === null ? 'The key has no value here.' : `The key is at version ${version}.`;
-      return new HttpProblem('precondition-failed', what + weakTagsNote(request), {
-        extra: { version, condition: LOCAL, current: summaryView(winner) },
-      });
-    }
-    case 'not-found': {
-      const { key, index, winner } = outcome;
-      const what = `Nothing to delete: the key ${JSON.stringify(key.slice(0, 80))} has no value here.`;
-      const isBatch = request.method === 'POST' && request.url?.includes('/lattice/state') === true;
-      return new HttpProblem('not-found', isBatch ? `${what} Nothing of the batch was written.` : what, {
-        extra: { key, ...(isBatch ? { index } : {}), current: summaryView(winner) },
-      });
-    }
-    case 'full': {
-      const { of, bytes, bytesMax, remedy } = outcome;
-      const { what, field, setting } = LIMITS[of];
+      // Another running process uses this node's identity key.
       return new HttpProblem(
-        'storage-full',
-        `Nothing was written: the records use ${bytes} of at most ${bytesMax} bytes ${what} (${setting}). ` +
-          `${remedy} Or raise the limit.`,
-        { extra: { accepted: false, [field]: bytes, [`${field}_max`]: bytesMax } },
+        'identity-in-use',
+        `Nothing was written: ${outcome.detail}. Use another node, and restart this node with an empty state ` +
+          'directory.',
+        {
+          extra: { accepted: false },
+        },
       );
-    }
+    case 'precondition':
+      return createPreconditionProblem(request, outcome);
+    case 'not-found':
+      return createNothingToDeleteProblem(request, outcome);
+    case 'full':
+      return createStorageLimitProblem(outcome);
     case 'invalid':
-      return new HttpProblem('bad-request', `Invalid write: ${outcome.detail.slice(0, 300)}`);
+      return new HttpProblem(
+        'bad-request',
+        `Invalid write: ${outcome.detail.slice(0, MAX_QUOTED_DETAIL_LENGTH)}`,
+      );
   }
 }
 
-/** How an answer describes each limit when it is reached. */
-const LIMITS = {
-  memory: { what: 'of memory', field: 'state_bytes', setting: 'AETHEL_STATE_BYTES_MAX' },
-  store: { what: 'in the store', field: 'store_bytes', setting: 'AETHEL_STORE_BYTES_MAX' },
-} as const;
+function createTooFewAcksProblem(outcome: WriteFailure<'acks'>): HttpProblem {
+  const { acks, need, root, zones } = outcome;
+  const progress =
+    zones === undefined ? `on ${acks} of the ${need} members` : `in ${zones.have} of the ${zones.need} zones`;
+  const zoneFields = zones === undefined ? {} : { zones: zones.have, need_zones: zones.need };
+  return new HttpProblem(
+    'too-few-acks',
+    `The write is durable, but before the timeout it was confirmed only ${progress} that you requested. The ` +
+      'write is accepted and will still be replicated to the others, so do not repeat it.',
+    { extra: { accepted: true, acks, need, ...zoneFields, merkle_root: root } },
+  );
+}
+
+function createTooFewZonesProblem(outcome: WriteFailure<'zones'>): HttpProblem {
+  const { reachable, unreachable, need } = outcome;
+  const knownZoneCount = reachable.length + unreachable.length;
+  const shortfall =
+    knownZoneCount < need
+      ? `knows only ${knownZoneCount}`
+      : `reaches only ${reachable.length} of ${knownZoneCount}`;
+  return new HttpProblem(
+    'too-few-zones',
+    `Nothing was written: the write must be stored in ${need} zones, but this node ${shortfall}, including ` +
+      'its own. Check the nodes in the other zones and their AETHEL_ZONE, or request fewer zones with w.',
+    {
+      extra: {
+        accepted: false,
+        reachable_zones: reachable,
+        unreachable_zones: unreachable,
+        need_zones: need,
+      },
+    },
+  );
+}
+
+function createPreconditionProblem(
+  request: IncomingMessage,
+  outcome: WriteFailure<'precondition'>,
+): HttpProblem {
+  const { version, winner: currentRecord } = outcome;
+  const detail =
+    version === null
+      ? 'The condition of the write failed, because the key has no value on this node. Read the key again before ' +
+        'you retry.'
+      : `The condition of the write failed, because the key is at version ${version}. Read the key again before ` +
+        'you retry.';
+  return new HttpProblem('precondition-failed', detail + weakTagsNote(request), {
+    extra: { version, condition: LOCAL, current: summaryView(currentRecord) },
+  });
+}
+
+function createNothingToDeleteProblem(
+  request: IncomingMessage,
+  outcome: WriteFailure<'not-found'>,
+): HttpProblem {
+  const { key, index, winner: currentRecord } = outcome;
+  const quotedKey = JSON.stringify(key.slice(0, MAX_QUOTED_KEY_LENGTH));
+  const detail = `Nothing to delete: the key ${quotedKey} has no value on this node.`;
+  const current = summaryView(currentRecord);
+
+  const isBatch = request.method === 'POST' && request.url?.includes('/lattice/state') === true;
+  if (!isBatch) return new HttpProblem('not-found', detail, { extra: { key, current } });
+
+  // The field `index` is the position of the failed delete in the batch.
+  return new HttpProblem(
+    'not-found',
+    `${detail} Nothing of the batch was written. Remove this delete, and send the batch again.`,
+    {
+      extra: { key, index, current },
+    },
+  );
+}
+
+function createStorageLimitProblem(outcome: WriteFailure<'full'>): HttpProblem {
+  const { of: limitName, bytes, bytesMax, remedy } = outcome;
+  const { location, field, setting } = STORAGE_LIMIT_DESCRIPTIONS[limitName];
+  return new HttpProblem(
+    'storage-full',
+    `Nothing was written: the records use ${bytes} of at most ${bytesMax} bytes ${location} (${setting}). ` +
+      `${remedy} Alternatively, raise ${setting}.`,
+    { extra: { accepted: false, [field]: bytes, [`${field}_max`]: bytesMax } },
+  );
+}

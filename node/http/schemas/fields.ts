@@ -1,49 +1,72 @@
-/** Limits and fields that several requests and answers share. */
+/**
+ * Defines the limits and the zod schemas of fields that several requests and responses of the HTTP API share. The text
+ * of each `describe` call appears in the OpenAPI document. ../schemas.ts exports all schemas of this folder.
+ */
 import * as z from 'zod';
 
+/** The maximum size of a key, encoded as UTF-8. */
 export const KEY_BYTES_MAX = 512;
-/** of a value's JSON text */
+/** The maximum size of a value's JSON text. */
 export const VALUE_BYTES_MAX = 65_536;
 
-const utf8 = new TextEncoder();
+const utf8Encoder = new TextEncoder();
 
-/** A bound of a range of keys. It may be empty, and need not be a key that can be written. */
+/**
+ * A prefix, or the start or end of a range of keys. Unlike a key, a bound may be empty, and it need not be a key that
+ * clients can write.
+ */
 export const KeyPart = z
   .string()
   .refine((text) => text.isWellFormed(), 'is not well-formed text (lone surrogate)')
   .refine(
-    (text) => utf8.encode(text).length <= KEY_BYTES_MAX,
+    (text) => utf8Encoder.encode(text).length <= KEY_BYTES_MAX,
     `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`,
   );
 
 export const PeerId = z.string().min(1).describe('A node’s id: the libp2p peer id of its Ed25519 key.');
+
 export const Digest = z
   .string()
   .regex(/^[0-9a-f]{64}$/)
   .describe('Merkle root of the live records: SHA-256 in lower-case hex. Equal roots mean equal records.');
+
 export const EpochMs = z.number().nonnegative().describe('Milliseconds since the Unix epoch.');
-export const Version = z.string().min(1).describe('Names one write of this key. It is also the key’s ETag.');
-/** Any JSON, but required. (zod accepts an absent field as `unknown`.) */
+
+export const Version = z
+  .string()
+  .min(1)
+  .describe('Identifies one write of this key. It is also the key’s ETag.');
+
+/** Accepts any JSON value. The refinement makes the field required, because `z.unknown()` accepts a missing field. */
 export const JsonValue = z
   .unknown()
   .refine((value) => value !== undefined, 'is required')
   .describe(`Any JSON, at most ${VALUE_BYTES_MAX} bytes of text.`);
 
+/** The lung that carries data between nodes now. A lung is one of the node's two transports, libp2p (P2P) or HTTP. */
 export const SyncModeSchema = z.enum(['P2P', 'HTTP', 'NONE']);
+
 export const ForcedModeSchema = z
   .enum(['P2P', 'HTTP'])
   .nullable()
-  .describe('The lung that an operator forced with `POST /api/lattice/sync/switch`. Null: the node chooses.');
+  .describe(
+    'The lung that an operator forced with `POST /api/lattice/sync/switch`. Null if the node chooses the lung itself.',
+  );
 
+/** The failure detector's assessment of one peer on one lung. */
 export const LinkStateSchema = z.enum(['unknown', 'alive', 'suspect', 'dead']);
+
 export const LungNameSchema = z.enum(['p2p', 'http']);
 
-/** A key: 1–512 bytes of well-formed UTF-8 text, `__proto__` included. */
+/** A key of the store. Any well-formed text of 1 to 512 bytes of UTF-8 is valid, even `__proto__`. */
 export const Key = z
   .string()
   .min(1, 'is empty')
   .refine((key) => key.isWellFormed(), 'is not well-formed text (lone surrogate)')
-  .refine((key) => utf8.encode(key).length <= KEY_BYTES_MAX, `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`)
+  .refine(
+    (key) => utf8Encoder.encode(key).length <= KEY_BYTES_MAX,
+    `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`,
+  )
   .describe(
     `1–${KEY_BYTES_MAX} bytes of UTF-8. In a URL, percent-encode the key, with slashes as \`%2F\`. ` +
       'You cannot write the keys `.` and `..`, because HTTP clients remove them from URLs, nor keys that begin with ' +
@@ -54,6 +77,6 @@ export const Incarnation = z
   .string()
   .optional()
   .describe(
-    'Names the store of the responding node, and changes whenever that store loses records or is restored. Writes ' +
+    'Identifies the store of the responding node, and changes whenever that store loses records or is restored. Writes ' +
       'that only this node had may then be gone. Absent if that has never happened.',
   );

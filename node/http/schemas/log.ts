@@ -1,22 +1,33 @@
-/** The log of a node's own commits: what can be asked, and the answer. */
+/**
+ * Defines the query and the response of `GET /api/lattice/log`, which lets clients audit what a node has written.
+ *
+ * A commit is a group of records that the node signs together. The node keeps its own commits in an append-only Merkle
+ * log, as in Certificate Transparency (RFC 6962). A checkpoint is the signed size and root hash of that log.
+ */
 import * as z from 'zod';
 import { PeerId } from './fields.ts';
 
-const positive = z
+/** A query parameter that holds a positive integer in decimal notation. */
+const positiveIntegerText = z
   .string()
-  .regex(/^[1-9][0-9]{0,15}$/, 'must be a whole number from 1 on')
+  .regex(/^[1-9][0-9]{0,15}$/, 'must be a whole number of at least 1')
   .refine((text) => Number.isSafeInteger(Number(text)), 'must be below 2^53');
 
 export const LogQuery = z.strictObject({
-  size: positive.describe('Answers for the log as it was with this many commits. Default: all.').optional(),
-  from: positive.describe('The size of an earlier checkpoint. Adds a consistency proof.').optional(),
-  sequence: positive
-    .describe('The sequence of a record that this node wrote. Adds an inclusion proof for its commit.')
+  size: positiveIntegerText
+    .describe('Describes the log as it was when it had this many commits. Default: all commits.')
+    .optional(),
+  from: positiveIntegerText
+    .describe('The size of an earlier checkpoint. Adds a consistency proof.')
+    .optional(),
+  sequence: positiveIntegerText
+    .describe('The sequence number of a record that this node wrote. Adds an inclusion proof for its commit.')
     .optional(),
 });
 
 const Count = z.number().int().nonnegative();
-const Hashes = z.array(z.base64()).max(64);
+/** The hashes that make up one Merkle proof. */
+const ProofHashes = z.array(z.base64()).max(64);
 
 export const LogResponse = z.object({
   success: z.literal(true),
@@ -24,13 +35,17 @@ export const LogResponse = z.object({
   checkpoint: z
     .string()
     .describe('The name, size and root of the log, signed by the node (https://c2sp.org/tlog-checkpoint).'),
-  verifier_key: z.string().describe('The key of the checkpoint, as tools for signed notes take it.'),
+  verifier_key: z
+    .string()
+    .describe(
+      'The public key that verifies the checkpoint, in the format that tools for signed notes accept.',
+    ),
   size: Count.describe('The number of commits that the checkpoint covers.'),
   size_min: Count.describe('The smallest `size` and `from` for which the node still has proofs.'),
   consistency: z
     .object({
       from: Count.describe('The size of the earlier checkpoint.'),
-      proof: Hashes.describe('The hashes of RFC 6962, section 2.1.2.'),
+      proof: ProofHashes.describe('The hashes of RFC 6962, section 2.1.2.'),
     })
     .optional()
     .describe('Proves that this log continues the earlier one. Present with `from`.'),
@@ -38,7 +53,7 @@ export const LogResponse = z.object({
     .object({
       index: Count.describe('The position of the commit in the log, from 0.'),
       leaf_hash: z.base64().describe('SHA-256 of a zero byte and the commit’s statement.'),
-      proof: Hashes.describe('The hashes of RFC 6962, section 2.1.1.'),
+      proof: ProofHashes.describe('The hashes of RFC 6962, section 2.1.1.'),
     })
     .optional()
     .describe('Proves that this log has the commit. Present with `sequence`.'),

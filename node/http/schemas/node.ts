@@ -1,4 +1,10 @@
-/** What a node says about itself and the members it knows. */
+/**
+ * Defines the responses in which a node describes itself and the other members of its cluster, and the responses to an
+ * operator's commands. A lung is one of the node's two transports, libp2p (P2P) or HTTP. The query parameter `w=` of a
+ * write sets how many members must store the write before the client gets its response.
+ *
+ * The exported names that end in `Response` become type names in the OpenAPI document.
+ */
 import * as z from 'zod';
 import {
   Digest,
@@ -10,63 +16,76 @@ import {
   Incarnation,
 } from './fields.ts';
 
-/** How many absent members a status lists; `absent_count` has the total. */
+/** The maximum number of absent members that a status lists by default. The field `absent_count` has the total. */
 export const ABSENT_TOLD_MAX = 64;
 
+/** The response to `GET /health`. */
 export const HealthResponse = z.object({ status: z.literal('healthy') });
 export type HealthResponse = z.infer<typeof HealthResponse>;
 
-const warnings = z
+const warningsField = z
   .array(z.string())
   .optional()
-  .describe('Problems that need attention although the node serves, such as a lung that reaches nobody.');
+  .describe(
+    'Problems that need attention although the node serves requests, such as a transport that reaches no member.',
+  );
 
+/** The response to `GET /ready`. */
 export const ReadyResponse = z.object({
   status: z.enum(['ready', 'not ready']),
   reasons: z
     .array(z.string())
     .describe(
-      'Why the node is not ready. Empty when it is. Where reads are closed, only clients with a token learn it.',
+      'Why the node is not ready. Empty if the node is ready. If reads require a token, only clients with a token receive the reasons.',
     ),
-  warnings,
+  warnings: warningsField,
 });
 export type ReadyResponse = z.infer<typeof ReadyResponse>;
 
+/** The state of the link to one peer over one lung. */
 const LinkStatusResponse = z.object({
   state: LinkStateSchema.describe(
-    'What the failure detector concludes from the last answers over this lung.',
+    'What the failure detector concludes from the latest responses over this lung.',
   ),
-  last_heard_ms: z.number().nullable().describe('Milliseconds since the peer was last heard. Null: never.'),
-  rtt_ms: z.number().nullable().describe('Last measured round trip in milliseconds. Null: not measured.'),
+  last_heard_ms: z
+    .number()
+    .nullable()
+    .describe('Milliseconds since the peer was last seen. Null if it was never seen.'),
+  rtt_ms: z
+    .number()
+    .nullable()
+    .describe('Last measured round trip in milliseconds. Null if it has not been measured.'),
 });
 export type LinkStatusResponse = z.infer<typeof LinkStatusResponse>;
 
 const PeerStatusResponse = z.object({
   peer_id: PeerId,
-  zone: z.string().optional().describe('The zone that the peer signed. Absent: it has none.'),
-  url: z.string().nullable().describe('Base URL at which the peer answers HTTP. Null: not known.'),
-  p2p: LinkStatusResponse.describe('The peer over P2P.'),
-  http: LinkStatusResponse.describe('The peer over HTTP.'),
-  merkle_root: Digest.nullable().describe('The root that the peer last reported. Null: not known.'),
+  zone: z.string().optional().describe('The zone that the peer signed. Absent if no zone is set.'),
+  url: z.string().nullable().describe('Base URL at which the peer serves HTTP. Null if unknown.'),
+  p2p: LinkStatusResponse.describe('The state of the peer over P2P.'),
+  http: LinkStatusResponse.describe('The state of the peer over HTTP.'),
+  merkle_root: Digest.nullable().describe('The root that the peer last reported. Null if unknown.'),
 });
 
+/** A member that was seen earlier but is unreachable now. */
 const AbsentMember = z.object({
   peer_id: PeerId,
-  last_heard_at: EpochMs.nullable().describe('Milliseconds since the Unix epoch. Null: not known.'),
+  last_heard_at: EpochMs.nullable().describe('Milliseconds since the Unix epoch. Null if unknown.'),
   counts_until: EpochMs.nullable().describe(
     'When the member stops counting if it stays silent and this node keeps running (AETHEL_MEMBER_ABSENCE_MS). ' +
-      'Null: it no longer counts.',
+      'Null if the member no longer counts.',
   ),
 });
 
+/** A site or rack that may fail as a whole. */
 const Zone = z.object({
-  name: z.string().describe('AETHEL_ZONE of its members.'),
-  counted: z.number().int().positive().describe('Its members that count for `w=`.'),
+  name: z.string().describe('The name of the zone, which is the AETHEL_ZONE of its members.'),
+  counted: z.number().int().positive().describe('The zone’s members that count for `w=`.'),
   reachable: z
     .number()
     .int()
     .nonnegative()
-    .describe('How many of them would answer now, this node included.'),
+    .describe('How many of these members are reachable now, this node included.'),
 });
 
 const MembersResponse = z
@@ -82,7 +101,7 @@ const MembersResponse = z
     zones: z
       .array(Zone)
       .optional()
-      .describe('The zones for `w=zones:N`, by name. Absent: no member has one.'),
+      .describe('The zones for `w=zones:N`, by name. Absent if no member has a zone.'),
     active_view: z
       .array(z.string())
       .optional()
@@ -94,7 +113,9 @@ const MembersResponse = z
       .number()
       .int()
       .nonnegative()
-      .describe('Members met before and not heard now, by this node or by those that watch them.'),
+      .describe(
+        'Known members that are not currently seen by this node or by the members that monitor them.',
+      ),
     absent: z
       .array(AbsentMember)
       .describe(
@@ -107,6 +128,15 @@ const MembersResponse = z
   })
   .describe('The members that a write with `w=` counts.');
 
+/** A problem that the node currently has. */
+const Condition = z.object({
+  name: z.string().describe('The label of the condition in the metrics.'),
+  text: z.string().describe('What is wrong.'),
+  remedy: z.string().describe('What to do.'),
+  blocks_readiness: z.boolean().describe('Whether `/ready` responds with 503 because of this condition.'),
+});
+
+/** The response to `GET /api/lattice/p2p/status`. */
 export const StatusResponse = z.object({
   success: z.literal(true),
   name: z.string().describe('The node’s name (AETHEL_NODE_NAME, or the host name).'),
@@ -116,29 +146,31 @@ export const StatusResponse = z.object({
     .nonnegative()
     .nullable()
     .describe(
-      'The slot of the shared volume that holds this node’s state. Null: the node has a directory of its own.',
+      'The slot of the shared volume that holds this node’s state. Null if the node has its own directory.',
     ),
-  zone: z.string().optional().describe('The node’s zone (AETHEL_ZONE). Absent: it has none.'),
+  zone: z.string().optional().describe('The node’s zone (AETHEL_ZONE). Absent if no zone is set.'),
   enabled: z.boolean().describe('Whether the configuration enables P2P.'),
   started: z.boolean().describe('Whether P2P is running.'),
   libp2p_available: z.boolean().describe('Always true: every build contains libp2p.'),
   error: z.string().nullable().describe('Why P2P is not running, as a code like `p2p_start_timeout`.'),
   http_sync_enabled: z.boolean().describe('Always true: the HTTP lung cannot be switched off.'),
   sync_mode: SyncModeSchema.describe(
-    'The lung that carries data now. `P2P` or `HTTP` means that members were heard over it; `NONE`, that ' +
-      'nobody is heard.',
+    'The lung that carries data now. `P2P` or `HTTP` means that members are reachable over that lung. `NONE` means that ' +
+      'no member is reachable.',
   ),
   forced_mode: ForcedModeSchema,
   mode_since: EpochMs.describe('When `sync_mode` last changed, in milliseconds since the Unix epoch.'),
   last_switch: z
     .object({ from: SyncModeSchema, to: SyncModeSchema, reason: z.string(), at: EpochMs })
     .nullable()
-    .describe('The last change of `sync_mode`. Null: none since the start.'),
+    .describe('The last change of `sync_mode`. Null if the mode has not changed since the node started.'),
   heartbeat_active: z.boolean().describe('Whether P2P runs or an HTTP peer is known.'),
   peer_id: PeerId,
   topic: z.string().describe('The gossipsub topic of the cluster.'),
   listen_multiaddrs: z.array(z.string()).describe('Addresses on which P2P listens.'),
-  bootstrap_peers: z.array(z.string()).describe('Addresses that the node dials for ever, as configured.'),
+  bootstrap_peers: z
+    .array(z.string())
+    .describe('The configured addresses, which the node never stops dialling.'),
   peer_count: z.number().int().nonnegative().describe('Peers that P2P reaches now.'),
   has_peers: z.boolean().describe('Whether P2P reaches any peer.'),
   merkle_root: Digest,
@@ -154,7 +186,7 @@ export const StatusResponse = z.object({
     .int()
     .nullable()
     .optional()
-    .describe('Limit of `state_bytes`. Writes beyond it are answered with 507.'),
+    .describe('Limit of `state_bytes`. Writes beyond the limit get status 507.'),
   store_bytes: z
     .number()
     .int()
@@ -166,7 +198,9 @@ export const StatusResponse = z.object({
     .int()
     .nullable()
     .optional()
-    .describe('Limit of `store_bytes`. Writes beyond it are answered with 507. Null: the disk is the limit.'),
+    .describe(
+      'Limit of `store_bytes`. Writes beyond the limit get status 507. Null if only the disk limits the size.',
+    ),
   peers: z.array(PeerStatusResponse).describe('Every member that this node knows.'),
   members: MembersResponse.optional(),
   local_health: z
@@ -175,21 +209,12 @@ export const StatusResponse = z.object({
     .describe(
       'The factor by which the node lengthens its timeouts because its own timers are late: 1 (none) to 9.',
     ),
-  conditions: z
-    .array(
-      z.object({
-        name: z.string().describe('The label of the condition in the metrics.'),
-        text: z.string().describe('What is wrong.'),
-        remedy: z.string().describe('What to do.'),
-        blocks_readiness: z.boolean().describe('Whether `/ready` answers 503 because of it.'),
-      }),
-    )
-    .optional()
-    .describe('Everything that is wrong with the node now.'),
-  warnings,
+  conditions: z.array(Condition).optional().describe('Everything that is wrong with the node now.'),
+  warnings: warningsField,
 });
 export type StatusResponse = z.infer<typeof StatusResponse>;
 
+/** The response to `GET /api/lattice/p2p/identity`. */
 export const IdentityResponse = z.object({
   success: z.literal(true),
   peer_id: PeerId,
@@ -201,6 +226,7 @@ export const IdentityResponse = z.object({
 });
 export type IdentityResponse = z.infer<typeof IdentityResponse>;
 
+/** The response to `GET /api/lattice/nodes`. */
 export const NodesResponse = z.object({
   success: z.literal(true),
   nodes: z.array(z.string()).describe('Base URLs of the HTTP peers that this node knows.'),
@@ -208,6 +234,7 @@ export const NodesResponse = z.object({
 });
 export type NodesResponse = z.infer<typeof NodesResponse>;
 
+/** The response to an operator who forces the node to use one lung, or lets the node choose again. */
 export const SwitchResponse = z.object({
   success: z.literal(true),
   forced_mode: ForcedModeSchema,
@@ -217,22 +244,29 @@ export const SwitchResponse = z.object({
 });
 export type SwitchResponse = z.infer<typeof SwitchResponse>;
 
+/** The response to an operator who records that the cluster is being restored from a backup. */
 export const RestoreResponse = z.object({ success: z.literal(true) });
 export type RestoreResponse = z.infer<typeof RestoreResponse>;
 
+/** The response to an operator who admits or removes members. */
 export const CertifyResponse = z.object({
   success: z.literal(true),
   admitted: z.number().int().nonnegative().describe('Members on the list now.'),
 });
 export type CertifyResponse = z.infer<typeof CertifyResponse>;
 
+/** The response to an operator who acknowledges a gap in the audit log. */
 export const GapResponse = z.object({ success: z.literal(true) });
 export type GapResponse = z.infer<typeof GapResponse>;
 
+/** The response to an operator who removes this node from the cluster permanently. */
 export const LeaveResponse = z.object({ success: z.literal(true) });
 export type LeaveResponse = z.infer<typeof LeaveResponse>;
 
-/** The data of a server-sent event. `event` is a LatticeEvent of node/protocol/events.ts, checked loosely here. */
+/**
+ * The data of a server-sent event. The field `event` holds a `LatticeEvent` (node/protocol/events.ts), of which this
+ * schema checks only the `type` field.
+ */
 export const EventEnvelope = z.object({
   id: z.number().int().nonnegative(),
   at: EpochMs,

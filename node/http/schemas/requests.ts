@@ -1,46 +1,62 @@
-/** Bodies and queries. They are strict: an unknown field is a mistake of the caller. */
+/**
+ * Defines the request bodies and query strings of the HTTP API. The routes validate requests with these schemas. The
+ * schemas reject unknown fields, because an unknown field is a mistake of the caller. Query parameters arrive as text,
+ * so the schemas validate numeric parameters as strings.
+ *
+ * The exported names that end in `Request` become type names in the OpenAPI document.
+ */
 import * as z from 'zod';
 import { Digest, EpochMs, JsonValue, Key, KeyPart, PeerId } from './fields.ts';
 
-/** Entries of one batch. */
+/** The maximum number of writes and deletes in one batch. */
 export const BATCH_ENTRIES_MAX = 1000;
-/** How long a write waits for acknowledgements by default, in ms. A guess: longer than two failovers. */
+
+/**
+ * How long a write waits by default for other members of the cluster to acknowledge it. The value is an estimate,
+ * chosen to be longer than two failovers from the P2P transport to HTTP.
+ */
 export const ACK_TIMEOUT_MS = 5000;
-const ACK_TIMEOUT_MS_MAX = 60_000;
-/** Longest hold of a conditional read, in seconds. */
+const MAX_ACK_TIMEOUT_MS = 60_000;
+
+/** The longest time for which a read with the `wait` parameter may wait for a change of the state. */
 export const WAIT_SECONDS_MAX = 30;
-const PAGE_ENTRIES_MAX = 1000;
+
+const MAX_PAGE_ENTRIES = 1000;
 export const PAGE_ENTRIES_DEFAULT = 100;
-/** Most keys that one answer counts. Counting them takes about 20 ms. */
+
+/** The maximum number of keys that one request with `count=1` counts. Counting that many takes about 20 ms. */
 export const COUNTED_MAX = 10_000;
 
-/** Ten years. */
-const TTL_MS_MAX = 315_576_000_000;
-/** A record stores its expiry time in 48 bits. */
-const EXPIRES_AT_MAX = 2 ** 48 - 1;
+/** The longest time to live is ten years. */
+const MAX_TTL_MS = 315_576_000_000;
+/** The latest expiry time, in ms since the Unix epoch. A record stores its expiry time in 48 bits. */
+const MAX_EXPIRES_AT_MS = 2 ** 48 - 1;
 
+/** The fields that describe a value to write. */
 const valueFields = {
   value: JsonValue,
   ttl_ms: z
     .int()
     .min(1)
-    .max(TTL_MS_MAX)
+    .max(MAX_TTL_MS)
     .optional()
     .describe(
-      'The value expires after so many milliseconds, ten years at most. Default: never, even if the value that it ' +
-        'replaces had a time.',
+      'The value expires after this many milliseconds, ten years at most. Default: never, even if the value that it ' +
+        'replaces had an expiry time.',
     ),
   expires_at: z
     .int()
     .min(0)
-    .max(EXPIRES_AT_MAX)
+    .max(MAX_EXPIRES_AT_MS)
     .optional()
     .describe('Instead of `ttl_ms`: when the value expires, in milliseconds since the Unix epoch.'),
 };
 
+/** The body of a request that writes the key that is named in the URL. */
 export const PutRequest = z.strictObject(valueFields);
 export type PutRequest = z.infer<typeof PutRequest>;
 
+/** A write or a delete of one key. */
 export const EntryRequest = z.union([
   z.strictObject({ key: Key, ...valueFields }),
   z.strictObject({ key: Key, delete: z.literal(true) }),
@@ -57,19 +73,24 @@ export const BatchRequest = z.strictObject({
 export type BatchRequest = z.infer<typeof BatchRequest>;
 
 export const DeletePrefixRequest = z.strictObject({
-  prefix: Key.describe('Keys that begin with this text are deleted. It may not be empty.'),
-  after: Key.nullish().describe('`next_after` of the previous answer.'),
+  prefix: Key.describe('Keys that begin with this text are deleted. The text must not be empty.'),
+  after: Key.nullish().describe('The `next_after` of the previous response.'),
 });
 
-/** The number of members that a node's store can remember. */
-const CERTIFICATES_MAX = 4096;
+/** One request may name as many members as a node's store can remember. */
+const MAX_MEMBERS_PER_REQUEST = 4096;
 
+/**
+ * The body of a request that admits or removes members of the cluster. If the cluster has an operator's key, the body
+ * holds certificates that were signed with that key. Otherwise, the field `word` holds the action that the node applies
+ * to the listed members.
+ */
 export const MembersRequest = z.union([
   z.strictObject({
     certificates: z
       .array(z.base64().max(2048))
       .min(1)
-      .max(CERTIFICATES_MAX)
+      .max(MAX_MEMBERS_PER_REQUEST)
       .describe(
         'With an operator’s key: certificates as `member admit` and `member revoke` sign them, base64.',
       ),
@@ -77,19 +98,25 @@ export const MembersRequest = z.union([
   z.strictObject({
     word: z
       .enum(['admit', 'revoke', 'forget'])
-      .describe('Without an operator’s key: what this node shall do with `members`.'),
-    members: z.array(z.string().max(64)).min(1).max(CERTIFICATES_MAX).describe('Their peer ids.'),
+      .describe('Without an operator’s key: the action that this node applies to `members`.'),
+    members: z
+      .array(z.string().max(64))
+      .min(1)
+      .max(MAX_MEMBERS_PER_REQUEST)
+      .describe('The peer ids of the members.'),
   }),
 ]);
 
+/** The body of a request that records that an operator restores the cluster from a backup. */
 export const RestoreRequest = z.strictObject({
   merkle_root: Digest.describe('The root in the backup.'),
-  peer_id: PeerId.describe('The node that signed it.'),
-  timestamp: EpochMs.describe('When it was signed, in milliseconds since the Unix epoch.'),
+  peer_id: PeerId.describe('The node that signed the root.'),
+  timestamp: EpochMs.describe('When the root was signed, in milliseconds since the Unix epoch.'),
   delete_others: z.boolean().describe('Whether keys that the backup does not have are deleted.'),
 });
 export type RestoreRequest = z.infer<typeof RestoreRequest>;
 
+/** The body of a request with which an operator acknowledges a gap in the audit log. */
 export const GapRequest = z.strictObject({
   gap: z
     .string()
@@ -98,9 +125,11 @@ export const GapRequest = z.strictObject({
   reason: z.string().min(1).max(500).describe('Why the lines are missing or changed.'),
 });
 
+/** The query of a route that takes no query parameters. */
 export const NoQuery = z.strictObject({});
 
-const flag = z.enum(['0', '1'], 'must be 0 or 1');
+/** A boolean query parameter. */
+const booleanFlag = z.enum(['0', '1'], 'must be 0 or 1');
 
 export const StatusQuery = z.strictObject({
   members: z
@@ -109,32 +138,33 @@ export const StatusQuery = z.strictObject({
     .optional(),
 });
 
+/** The query of all routes that write. `w` is the write concern, and `timeout_ms` limits the wait for it. */
 export const WriteQuery = z.strictObject({
   w: z
     .string()
     .regex(
       /^(majority|all|(zones:)?[1-9][0-9]{0,3})$/,
-      'must be a count, majority, all, or zones:N with N from 1',
+      'must be a count, majority, all, or zones:N with N of at least 1',
     )
     .describe(
-      'How many members must have the write on disk before the answer, this node included: a count, ' +
-        '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone answers 400. ' +
+      'How many members must have the write on disk before the node responds, this node included: a count, ' +
+        '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone responds with 400. ' +
         'Default: 1.',
     )
     .optional(),
   timeout_ms: z
     .string()
-    .regex(/^[0-9]{1,5}$/, 'must be milliseconds')
+    .regex(/^[0-9]{1,5}$/, 'must be a whole number of milliseconds')
     .refine(
-      (text) => Number(text) >= 1 && Number(text) <= ACK_TIMEOUT_MS_MAX,
-      `must be 1–${ACK_TIMEOUT_MS_MAX} milliseconds`,
+      (text) => Number(text) >= 1 && Number(text) <= MAX_ACK_TIMEOUT_MS,
+      `must be 1–${MAX_ACK_TIMEOUT_MS} milliseconds`,
     )
     .describe(
-      `Longest wait for the members of \`w\`, 1–${ACK_TIMEOUT_MS_MAX} milliseconds. Default: ${ACK_TIMEOUT_MS}. ` +
-        'After it the answer is 504, and the write keeps spreading.',
+      `Longest wait for the members of \`w\`, 1–${MAX_ACK_TIMEOUT_MS} milliseconds. Default: ${ACK_TIMEOUT_MS}. ` +
+        'After this time, the node responds with 504, and the write continues to replicate.',
     )
     .optional(),
-  signatures: flag
+  signatures: booleanFlag
     .describe(
       '`1` adds the signed acknowledgements of the members that `acks` counts. They also name the versions of other ' +
         'writes, so where reads need a token, it must allow reading all keys.',
@@ -143,28 +173,33 @@ export const WriteQuery = z.strictObject({
 });
 export type WriteQuery = z.infer<typeof WriteQuery>;
 
+/** The query of a read whose key is in the URL's path. */
 export const EntryQuery = z.strictObject({
-  proof: flag
+  proof: booleanFlag
     .describe('`1` adds a proof that the key has this value, or none, together with the signed root.')
     .optional(),
 });
 
+/** The query of a read whose key is in the query string, where proxies do not rewrite it. */
 export const KeyQuery = EntryQuery.extend({ key: Key });
 
-/** Either the root (`wait`), or a page of entries (`entries=1` and what follows it). */
+/**
+ * The query of `GET /api/lattice/state`. By default the route returns the signed Merkle root of the state, and accepts
+ * `wait` and `note`. With `entries=1` it returns a page of entries instead, and accepts the remaining parameters.
+ */
 export const StateQuery = z.strictObject({
   wait: z
     .string()
-    .regex(/^[0-9]{1,2}(\.[0-9]{1,3})?$/, 'must be seconds, like 25 or 0.5')
+    .regex(/^[0-9]{1,2}(\.[0-9]{1,3})?$/, 'must be a number of seconds, such as 25 or 0.5')
     .refine((text) => Number(text) <= WAIT_SECONDS_MAX, `must be at most ${WAIT_SECONDS_MAX} seconds`)
     .describe(
-      `How many seconds to wait for a change of the root before the answer, 0–${WAIT_SECONDS_MAX}. With ` +
-        '`If-None-Match`, the answer comes at once if the root already differs from that one.',
+      `How many seconds to wait for a change of the root before responding, 0–${WAIT_SECONDS_MAX}. With ` +
+        '`If-None-Match`, the node responds immediately if the root already differs from the given root.',
     )
     .optional(),
-  note: flag.describe('`1` adds a signed note of the root.').optional(),
-  entries: flag.describe('`1` returns a page of entries instead of the signed root.').optional(),
-  reserved: flag
+  note: booleanFlag.describe('`1` adds a signed note of the root.').optional(),
+  entries: booleanFlag.describe('`1` returns a page of entries instead of the signed root.').optional(),
+  reserved: booleanFlag
     .describe(
       '`1` returns the entries that the cluster keeps for itself, instead of those of its clients: the certificates ' +
         'of its members. The root covers both. Only with `entries=1`.',
@@ -175,11 +210,11 @@ export const StateQuery = z.strictObject({
     'Only keys from this one on, by the order of their UTF-8 bytes. Only with `entries=1`.',
   ).optional(),
   end: KeyPart.describe('Only keys before this one. Only with `entries=1`.').optional(),
-  reverse: flag.describe('`1` begins with the last key. Only with `entries=1`.').optional(),
-  keys: flag.describe('`1` returns keys without their values. Only with `entries=1`.').optional(),
-  count: flag
+  reverse: booleanFlag.describe('`1` begins with the last key. Only with `entries=1`.').optional(),
+  keys: booleanFlag.describe('`1` returns keys without their values. Only with `entries=1`.').optional(),
+  count: booleanFlag
     .describe(
-      `\`1\` only counts the keys, up to ${COUNTED_MAX} in one answer. Add up the answers to count more. Only with ` +
+      `\`1\` only counts the keys, up to ${COUNTED_MAX} in one response. To count more keys, add up the counts of all pages. Only with ` +
         '`entries=1`.',
     )
     .optional(),
@@ -195,38 +230,44 @@ export const StateQuery = z.strictObject({
   limit: z
     .string()
     .regex(/^[0-9]{1,4}$/, 'must be a number')
-    .refine((text) => Number(text) >= 1 && Number(text) <= PAGE_ENTRIES_MAX, `must be 1–${PAGE_ENTRIES_MAX}`)
+    .refine((text) => Number(text) >= 1 && Number(text) <= MAX_PAGE_ENTRIES, `must be 1–${MAX_PAGE_ENTRIES}`)
     .describe(
-      `Entries or keys per page, 1–${PAGE_ENTRIES_MAX}. Default: ${PAGE_ENTRIES_DEFAULT}. Only with \`entries=1\`.`,
+      `Entries or keys per page, 1–${MAX_PAGE_ENTRIES}. Default: ${PAGE_ENTRIES_DEFAULT}. Only with \`entries=1\`.`,
     )
     .optional(),
 });
 export type StateQuery = z.infer<typeof StateQuery>;
 
+/** The query of the route that streams the changes of keys as server-sent events. */
 export const WatchQuery = z.strictObject({
   prefix: KeyPart.describe('Only keys that begin with this text. Default: all keys.').optional(),
   from: z
     .string()
     .regex(/^(now|w1\.[\w.-]{1,1000})$/, 'must be now, or the id of an earlier event')
     .describe(
-      'Where to go on: the `id` of the last event that you have, or `now` for later changes only. Default: a ' +
-        'snapshot first. `Last-Event-ID` counts more than this.',
+      'Where to resume: the `id` of the last event that you received, or `now` for later changes only. Default: a ' +
+        'snapshot first. The header `Last-Event-ID` takes precedence over this parameter.',
     )
     .optional(),
 });
 export type WatchQuery = z.infer<typeof WatchQuery>;
 
+/** The query of a backup download. `held` names the records that the client has from an interrupted download. */
 export const BackupQuery = z.strictObject({
   held: z
     .string()
-    .regex(/^\w{52}:[0-9]{1,16}(,\w{52}:[0-9]{1,16}){0,63}$/, 'must be up to 64 of peer id:sequence')
+    .regex(
+      /^\w{52}:[0-9]{1,16}(,\w{52}:[0-9]{1,16}){0,63}$/,
+      'must be up to 64 comma-separated pairs of the form <peer id>:<sequence>',
+    )
     .describe(
-      'To go on with an interrupted backup: up to 64 authors, each as `<peer id>:<sequence>`, with commas between. ' +
-        'Of their records up to this sequence, the answer has only the ids.',
+      'Resumes an interrupted backup: up to 64 authors, each as `<peer id>:<sequence>`, separated by commas. ' +
+        'For each author’s records up to that sequence number, the response contains only the ids.',
     )
     .optional(),
 });
 
+/** The query of the route that forces the node to use one lung, which is one of its two transports. */
 export const SwitchQuery = z.strictObject({
   mode: z
     .enum(['p2p', 'http', 'auto'], 'must be p2p, http or auto')

@@ -1,9 +1,18 @@
-/** Answers about the replicated state: its root, entries and writes. */
+/**
+ * Defines the responses of the HTTP API that concern the replicated key-value state: its Merkle root, its entries, the
+ * results of writes, and the error responses of reads and writes.
+ *
+ * Every write or delete creates a record. If several records of one key were written concurrently, one record wins and
+ * is shown as the key's value. The other records are kept as its "siblings".
+ *
+ * The exported names that end in `Response` or `Problem` become type names in the OpenAPI document.
+ */
 import * as z from 'zod';
 import { Digest, EpochMs, PeerId, Version, Incarnation } from './fields.ts';
 
 const StateSize = z.number().int().nonnegative().describe('Keys that have a value.');
 
+/** The signed Merkle root of the state, as `GET /api/lattice/state` returns it. */
 export const StateResponse = z.object({
   success: z.literal(true),
   merkle_root: Digest,
@@ -20,7 +29,7 @@ export const StateResponse = z.object({
     .string()
     .optional()
     .describe(
-      'The same and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). docs/reference/protocol.md ' +
+      'The signed root and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). docs/reference/protocol.md ' +
         'describes its lines; `scripts/verify-proof.ts` checks it. Present with `note=1`.',
     ),
 });
@@ -37,12 +46,14 @@ const SiblingResponse = z.object({
   author: Author,
   timestamp: WrittenAt,
 });
+
 const Siblings = z
   .array(SiblingResponse)
   .describe(
-    'Concurrent writes that lost against the shown value. The next write that knows them replaces them.',
+    'Concurrent writes that lost against the shown value. The next write at a node that has received them replaces them.',
   );
 
+/** The fields of one key with its value, which single reads and listings share. */
 const entryFields = {
   key: z.string(),
   value: z.unknown().describe('The value, as JSON.'),
@@ -59,11 +70,11 @@ const entryFields = {
   siblings: Siblings,
 };
 
-const hex32 = z.string().regex(/^[0-9a-f]{64}$/);
+const Sha256Hex = z.string().regex(/^[0-9a-f]{64}$/);
 
 /**
- * As protocol/state/proof/proof-document.ts writes it. `scripts/verify-proof.ts` and other implementations check it
- * offline.
+ * A Merkle proof for one key, in the format that protocol/state/proof/proof-document.ts writes.
+ * `scripts/verify-proof.ts` and other implementations can verify such a proof offline.
  */
 const ProofResponse = z.object({
   version: z.literal(1),
@@ -71,43 +82,49 @@ const ProofResponse = z.object({
   root: Digest,
   timestamp: EpochMs,
   peer_id: PeerId,
-  signature: z.base64().describe('Signature of the root, as in the answer of `GET /api/lattice/state`.'),
+  signature: z.base64().describe('Signature of the root, as in the response to `GET /api/lattice/state`.'),
   records: z
     .array(z.base64())
-    .describe('The key’s live records in canonical, signed form, the winner first. Empty: the key has none.'),
+    .describe(
+      'The key’s live records in canonical, signed form, the winner first. Empty if the key has no records.',
+    ),
   path: z
     .object({
       version: z.literal(1),
-      siblings: z.array(z.array(hex32)),
-      entries: z.array(z.object({ path: hex32, ids: z.array(hex32) })),
+      siblings: z.array(z.array(Sha256Hex)),
+      entries: z.array(z.object({ path: Sha256Hex, ids: z.array(Sha256Hex) })),
     })
     .describe(
-      'Hashes from the root to the bucket where the key is, or would be. docs/reference/protocol.md tells how to ' +
+      'Hashes from the root to the bucket where the key is, or would be. docs/reference/protocol.md explains how to ' +
         'check them.',
     ),
 });
-const proof = ProofResponse.optional().describe(
+
+const proofField = ProofResponse.optional().describe(
   'Proves offline that the key has this value, or none, under a signed root. Present with `proof=1`.',
 );
 
+/** The response to a read of one key. */
 export const EntryResponse = z.object({
   success: z.literal(true),
   ...entryFields,
   incarnation: Incarnation,
-  proof,
+  proof: proofField,
 });
 export type EntryResponse = z.infer<typeof EntryResponse>;
 
+/** The fields that every page of a listing has. */
 const pageFields = {
   count: z.number().int().nonnegative().describe('Entries or keys on this page.'),
   next_cursor: z
     .string()
     .nullable()
     .describe(
-      'Pass this as `cursor` to get the next page. It needs no encoding in a URL. Null: this is the last page.',
+      'Pass this as `cursor` to get the next page. It needs no encoding in a URL. Null on the last page.',
     ),
 };
 
+/** One page of a listing of keys with their values. */
 export const EntriesResponse = z.object({
   success: z.literal(true),
   merkle_root: Digest,
@@ -126,7 +143,7 @@ export const EntriesResponse = z.object({
 });
 export type EntriesResponse = z.infer<typeof EntriesResponse>;
 
-/** With `keys=1` or `count=1`. */
+/** One page of a listing without values. It is the response to a query with `keys=1` or `count=1`. */
 export const KeysResponse = z.object({
   success: z.literal(true),
   merkle_root: Digest,
@@ -136,20 +153,20 @@ export const KeysResponse = z.object({
 });
 export type KeysResponse = z.infer<typeof KeysResponse>;
 
-const summaryFields = { version: Version, author: Author, timestamp: WrittenAt, deleted: Deleted };
+const recordSummaryFields = { version: Version, author: Author, timestamp: WrittenAt, deleted: Deleted };
 
-/** The record that wins now, without its value. */
+/** Describes the record that currently wins for a key, without its value. */
 const RecordSummaryResponse = z
-  .object(summaryFields)
+  .object(recordSummaryFields)
   .describe(
-    'The key’s current record, which may be a delete. Author and time tell whether it is your own write.',
+    'The key’s current record, which may be a delete. Its author and time show whether it is your own write.',
   );
 export type RecordSummaryResponse = z.infer<typeof RecordSummaryResponse>;
 
-const replaced = z
+const replacedField = z
   .array(
     z.object({
-      ...summaryFields,
+      ...recordSummaryFields,
       value: z
         .unknown()
         .optional()
@@ -162,7 +179,8 @@ const replaced = z
   .describe(
     'Every record that this write replaced, the shown one first. Present when the key was in conflict.',
   );
-const condition = z
+
+const conditionField = z
   .literal('local')
   .optional()
   .describe(
@@ -170,6 +188,7 @@ const condition = z
       'cluster’s.',
   );
 
+/** The signed statements of other members of the cluster that they have stored a write. */
 export const Acknowledgements = z
   .array(
     z.object({
@@ -188,8 +207,8 @@ export const WriteResponse = z.object({
   key: z.string(),
   version: Version,
   merkle_root: Digest,
-  condition,
-  replaced,
+  condition: conditionField,
+  replaced: replacedField,
   acks: z.number().int().positive().describe('Nodes that have the write on disk, this one included.'),
   acknowledgements: Acknowledgements.optional(),
 });
@@ -203,7 +222,7 @@ export const BatchResponse = z.object({
         key: z.string(),
         version: Version,
         created: z.boolean().describe('Whether the key had no value before.'),
-        replaced,
+        replaced: replacedField,
       }),
     )
     .describe('One result for each entry of the request, in its order.'),
@@ -219,13 +238,15 @@ export const DeletePrefixResponse = BatchResponse.extend({
   next_after: z
     .string()
     .nullable()
-    .describe('Send this as `after` to delete the next keys. Null: none are left.'),
+    .describe('Send this as `after` to delete the next keys. Null if no keys are left.'),
 });
 
-/** RFC 9457; `application/problem+json`. */
+/** The body of every error response. It follows RFC 9457, and has the content type `application/problem+json`. */
 export const Problem = z.looseObject({
   success: z.literal(false),
-  type: z.string().describe('`urn:aethel:problem:<slug>`. Programs tell problems apart by this field.'),
+  type: z
+    .string()
+    .describe('`urn:aethel:problem:<slug>`. Programs should use this field to distinguish problems.'),
   title: z.string().describe('The type in a few words.'),
   status: z.number().int().min(400).max(599).describe('The HTTP status.'),
   detail: z.string().describe('What went wrong and what to do about it. The wording may change.'),
@@ -233,20 +254,24 @@ export const Problem = z.looseObject({
 });
 export type Problem = z.infer<typeof Problem>;
 
-/** The key has no value. It may have siblings: a delete can win over writes that did not know of it. */
+/**
+ * The error for a read of a key that has no value. The key may still have siblings, because a delete can win over
+ * concurrent writes.
+ */
 export const AbsentProblem = Problem.extend({
   conflict: z.boolean().optional().describe('Whether writes lost against a concurrent delete.'),
   siblings: Siblings.optional(),
-  proof,
+  proof: proofField,
 });
 
+/** The error for a conditional write whose condition is not met. */
 export const PreconditionProblem = Problem.extend({
-  version: z.string().nullable().describe('The key’s current version. Null: it has no value.'),
-  condition,
+  version: z.string().nullable().describe('The key’s current version. Null if the key has no value.'),
+  condition: conditionField,
   current: RecordSummaryResponse.nullable().optional(),
 });
 
-/** The request deletes a key that has no value. Nothing of its batch was written. */
+/** The error for a delete of a key that has no value. If the delete is part of a batch, nothing was written. */
 export const NothingToDeleteProblem = Problem.extend({
   key: z.string().describe('The key that has no value.'),
   index: z.number().int().nonnegative().optional().describe('Position of the entry in the batch, from 0.'),
@@ -255,17 +280,20 @@ export const NothingToDeleteProblem = Problem.extend({
   ),
 });
 
-/** 504: the write is durable on `acks` members, this node included, and keeps spreading. */
+/**
+ * The error (status 504) for a write that too few members acknowledged in time. The write is durable on `acks` members,
+ * including this node, and continues to replicate.
+ */
 export const TooFewAcksProblem = Problem.extend({
   accepted: z
     .literal(true)
-    .describe('The write is durable on this node and keeps spreading. Do not repeat it.'),
+    .describe('The write is durable on this node and continues to replicate. Do not repeat it.'),
   acks: z
     .number()
     .int()
     .positive()
     .describe('Members that had the write on disk in time, this node included.'),
-  need: z.number().int().positive().describe('Members that the request asked for.'),
+  need: z.number().int().positive().describe('The number of members that the request required.'),
   zones: z
     .number()
     .int()

@@ -1,32 +1,44 @@
 /**
- * Decides when the clients of a stopping node have left. HTTP/1.1 cannot ask them, so the node goes by their silence.
- * A client that has written a lot and falls silent has probably just paused, for example to collect garbage. So the
- * more writes came in a row, the longer the silence must last.
+ * Estimates when the clients of a stopping node have moved to other nodes. The HTTP server waits until then before it
+ * closes its connections.
+ *
+ * HTTP/1.1 has no means to query a client, so the node assumes that its clients have left once no write has arrived for
+ * a "quiet period". A client that goes quiet after many writes has probably only paused, for example to collect
+ * garbage. The quiet period therefore grows with the number of consecutive writes.
  */
 
-/** After a single write. A guess: above the round trip of a distant client. */
-const SILENCE_MS_MIN = 250;
-/** For each further write; a guess. */
-const SILENCE_MS_PER_WRITE = 10;
-/** As long as a stop waits by default. A longer gap between two writes starts the count anew. */
-const SILENCE_MS_MAX = 2_000;
+/** The quiet period after a single write. The value is an estimate that exceeds a distant client's round-trip time. */
+const MIN_QUIET_PERIOD_MS = 250;
 
-/** The server notes each write of a client here. */
+/** Each further write lengthens the quiet period by this much. The value is an estimate. */
+const QUIET_PERIOD_PER_WRITE_MS = 10;
+
+/**
+ * The longest quiet period, which equals the time that a stopping node waits by default. If the gap between two writes
+ * is longer than this, the quiet period starts again from its minimum.
+ */
+const MAX_QUIET_PERIOD_MS = 2_000;
+
+/** Computes the end of the quiet period from the times of the clients' writes. */
 export class DrainTimer {
-  #lastWriteAt = Number.NEGATIVE_INFINITY;
-  #silenceMs = 0;
+  #lastWriteAtMs = Number.NEGATIVE_INFINITY;
+  #quietPeriodMs = 0;
 
-  /** When the clients count as gone, unless another write arrives. On the clock of `recordWrite`. */
+  /** The monotonic time, in ms, at which the clients are assumed to have left unless another write arrives. */
   get drainedAt(): number {
-    return this.#lastWriteAt + this.#silenceMs;
+    return this.#lastWriteAtMs + this.#quietPeriodMs;
   }
 
-  /** @param now monotonic, ms */
-  recordWrite(now: number): void {
-    const isFirst = now - this.#lastWriteAt > SILENCE_MS_MAX;
-    this.#silenceMs = isFirst
-      ? SILENCE_MS_MIN
-      : Math.min(this.#silenceMs + SILENCE_MS_PER_WRITE, SILENCE_MS_MAX);
-    this.#lastWriteAt = now;
+  /**
+   * Records that a client has sent a write.
+   *
+   * @param nowMs The current time on the monotonic clock.
+   */
+  recordWrite(nowMs: number): void {
+    const isFirstWriteOfSeries = nowMs - this.#lastWriteAtMs > MAX_QUIET_PERIOD_MS;
+    this.#quietPeriodMs = isFirstWriteOfSeries
+      ? MIN_QUIET_PERIOD_MS
+      : Math.min(this.#quietPeriodMs + QUIET_PERIOD_PER_WRITE_MS, MAX_QUIET_PERIOD_MS);
+    this.#lastWriteAtMs = nowMs;
   }
 }

@@ -26,7 +26,7 @@ it('refuses a write that announces no body', async () => {
   const { say } = await start();
   const client = say(PUT.replace(/Content-Length.*/s, '\r\n'), 'and ends');
   await eventually(() => client.isClosed);
-  expect(client.heard).toContain('The body is empty.');
+  expect(client.heard).toContain('The request body is empty.');
 });
 
 it.each([

@@ -1,15 +1,22 @@
 /**
- * The listening socket of the API. It listens before the app exists and answers that the node is starting
- * (starting.ts). The app takes over between two requests, on the same connections. On close the server stops accepting,
- * tells the app to release long polls and event streams, gives running requests `drainMs` to finish, and cuts the rest.
+ * The HTTP server of a node. It owns the listening socket, rejects malformed requests, and passes the other requests to
+ * the Express app. Both clients and members (the other nodes of the cluster) connect to this server. A "problem" is an
+ * error response in the format of RFC 9457.
  *
- * This file is loaded before the rest of the node, so it imports nothing heavy.
+ * The server starts to listen before the app exists, and responds that the node is starting. The app later takes over
+ * the open connections. When the server closes, it stops accepting connections and notifies the app, which ends its
+ * long polls and event streams. Running requests get `drainMs` to finish, and are then aborted.
+ *
+ * In this folder, starting.ts has the responses during startup, tls-listener.ts adds TLS, and drain-timer.ts estimates
+ * when the clients of a stopping node have left.
+ *
+ * This file is loaded before the rest of the node, so it must not import modules that are slow to load.
  */
 import { createServer, ServerResponse } from 'node:http';
 import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as waitForNextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Express } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import { answerHalfClosed, CoalescingRequest } from '../../internals/http-server.ts';
@@ -20,224 +27,309 @@ import { awaitsContinue, rawProblem, sendProblem } from '../middleware/problems.
 import { answerStarting } from './starting.ts';
 import type { TlsListener, TlsOptions } from './tls-listener.ts';
 
-/** An Express app. `claimsMember` tells which requests claim to come from a member. */
+/** The Express app that the server passes its requests to. */
 export type ServedApp = Express & {
+  /** Returns whether a request claims to come from a member. The app verifies the claim later. */
   readonly claimsMember?: (request: IncomingMessage) => boolean;
 };
 
-/** Where to listen, and how much to take from clients. */
+/** Sets where the server listens, and which limits it applies to clients. */
 export interface HttpServerOptions extends LimitOverrides {
   readonly host: string;
-  /** 0: any free port */
+  /** The port to listen on. With 0, the system chooses a free port. */
   readonly port: number;
-  /** longest time that running requests get to finish on close; a guess below the 5 s in which a container must stop */
+  /**
+   * How long running requests may take to finish when the server closes. The default of 2,000 ms is an estimate, chosen
+   * to stay below the 5 s within which a container must stop.
+   */
   readonly drainMs?: number;
   /**
-   * a request must arrive completely in this time, and its headers in a third of it, so that slow senders cannot occupy
-   * sockets; default 30000
+   * A request must arrive completely within this time, and its headers within a third of this time, so that slow
+   * senders cannot occupy sockets. The default is 30,000 ms.
    */
   readonly requestTimeoutMs?: number;
 }
 
-/** Emitted on the app when its server begins to close. */
+/** The event that the app receives when its server begins to close. */
 export const CLOSING = 'closing';
-/** Emitted on the app when tokens or access settings may have changed. */
+/** The event that the app receives when tokens or access settings may have changed. */
 export const RELOADED = 'reloaded';
 
-const DRAIN_MS = 2000;
-const REQUEST_TIMEOUT_MS = 30_000;
-const KEEP_ALIVE_MS = 65_000;
-/** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
-const BACKLOG = 4_096;
-/** Header fields of one request; the default of Apache and Envoy. Each takes about 150 bytes beside its text. */
-const HEADERS_MAX = 100;
+const DEFAULT_DRAIN_MS = 2000;
+const DEFAULT_REQUEST_TIMEOUT_MS = 30_000;
+const KEEP_ALIVE_TIMEOUT_MS = 65_000;
 
-type Partially<T> = { readonly [Name in keyof T]: T[Name] | null };
+/** While the server closes, it looks for connections that have become idle at this interval. */
+const IDLE_CHECK_INTERVAL_MS = 20;
 
-/** Listens, checks the framing of requests, and hands those that admission control admits to the app. */
+/**
+ * The number of connections that the operating system queues until the server accepts them. With the Node.js default of
+ * 511, any further client would have to retry after a second.
+ */
+const LISTEN_BACKLOG = 4_096;
+
+/**
+ * At its connection limit, admission control closes an old connection for each new connection, and both exist for a
+ * moment. The hard limit of the Node.js server is therefore higher by this factor.
+ */
+const CONNECTION_HEADROOM_FACTOR = 1.25;
+
+/**
+ * The maximum number of header fields in a request, which is also the default of Apache and Envoy. Each field takes
+ * about 150 bytes of memory in addition to its text.
+ */
+const MAX_HEADER_COUNT = 100;
+
+type WithNullableFields<T> = { readonly [Name in keyof T]: T[Name] | null };
+
+/** Listens on a port, checks that requests are well formed and within the limits, and passes them to the app. */
 export class HttpServer {
-  /** The app takes further leases from it. */
+  /** Limits the resources that clients may occupy. The app also uses it, for routes that need extra resources. */
   readonly admission: Admission;
+  /** Called for each request or connection that is refused before it reaches the app. */
+  onProblem: (problem: HttpProblem, clientAddress?: string) => void = () => undefined;
+
   readonly #options: HttpServerOptions;
-  /** The classes of this server's messages. `serve` gives them the methods of its app. */
-  readonly #Request = class extends CoalescingRequest {};
-  readonly #Response = class<R extends IncomingMessage> extends ServerResponse<R> {};
+  // Each server has its own request and response classes, because `attachApp` changes their prototypes.
+  readonly #RequestClass = class extends CoalescingRequest {};
+  readonly #ResponseClass = class<R extends IncomingMessage> extends ServerResponse<R> {};
   readonly #server: Server;
   readonly #drainTimer = new DrainTimer();
-  #tls: TlsListener | null = null;
+  /** Null unless TLS is enabled. */
+  #tlsListener: TlsListener | null = null;
+  /** Null while the node is starting. */
   #app: ServedApp | null = null;
-  readonly #claimsMember = (request: IncomingMessage): boolean => this.#app?.claimsMember?.(request) ?? false;
   #port = 0;
-  /** called for each request or connection that is refused before it reaches the app */
-  onProblem: (problem: HttpProblem, from?: string) => void = () => undefined;
-  #closing: Promise<void> | null = null;
+  /** Null until `close` is called. */
+  #closePromise: Promise<void> | null = null;
+
+  readonly #claimsToBeMember = (request: IncomingMessage): boolean =>
+    this.#app?.claimsMember?.(request) ?? false;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
-    const requestTimeout = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
+
+    const requestTimeoutMs = options.requestTimeoutMs ?? DEFAULT_REQUEST_TIMEOUT_MS;
     this.#server = createServer(
       {
-        IncomingMessage: this.#Request,
-        ServerResponse: this.#Response,
-        requestTimeout,
-        headersTimeout: requestTimeout / 3,
-        keepAliveTimeout: KEEP_ALIVE_MS,
-        connectionsCheckingInterval: requestTimeout / 6,
+        IncomingMessage: this.#RequestClass,
+        ServerResponse: this.#ResponseClass,
+        requestTimeout: requestTimeoutMs,
+        headersTimeout: requestTimeoutMs / 3,
+        keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
+        connectionsCheckingInterval: requestTimeoutMs / 6,
         noDelay: true,
-        // Node would use the first of two Host headers. Joined, they can be detected.
+        // By default Node.js keeps only the first of two Host headers. Joining them makes the duplicate detectable.
         joinDuplicateHeaders: true,
-        // Node would refuse such a request with an empty answer.
+        // This server checks for the Host header itself, because Node.js would refuse the request with an empty body.
         requireHostHeader: false,
-        // A request without a body skips the life cycle of a stream. It emits neither `end` nor `close`.
+        // A request without a body skips the life cycle of a stream, and so emits neither `end` nor `close`.
         optimizeEmptyRequests: true,
       },
-      (request, response) => this.#receive(request, response, null),
+      (request, response) => this.#handleRequest(request, response, null),
     );
-    // Node drops further headers silently. One more than the limit shows that the request must be refused.
-    this.#server.maxHeadersCount = HEADERS_MAX + 1;
+    // Node.js silently drops the headers beyond this count. Keeping one extra header reveals that there were too many.
+    this.#server.maxHeadersCount = MAX_HEADER_COUNT + 1;
+
     this.admission = new Admission(options);
-    // Connections that are being replaced still exist for a moment.
-    this.#server.maxConnections = Math.ceil(1.25 * this.admission.limits.connectionsMax);
+    this.#server.maxConnections = Math.ceil(
+      CONNECTION_HEADROOM_FACTOR * this.admission.limits.connectionsMax,
+    );
     this.#server.on('connection', (socket) => this.admission.connections.add(socket));
+
     answerHalfClosed(this.#server);
-    this.#server.on('clientError', (error, socket) => this.#refuseBroken(error, socket));
-    // Without this listener, Node would ask for every body. Now the route does, when it begins to read.
-    this.#server.on('checkContinue', (request, response) => this.#receive(request, response, null));
+    this.#server.on('clientError', (error, socket) => this.#handleClientError(error, socket));
+    // Without this listener, Node.js would send "100 Continue" at once. A route sends it when it reads the body.
+    this.#server.on('checkContinue', (request, response) => this.#handleRequest(request, response, null));
     this.#server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
       const problem = new HttpProblem('expectation-failed', 'Only "Expect: 100-continue" is supported.');
-      this.#receive(request, response, problem);
+      this.#handleRequest(request, response, problem);
     });
   }
 
-  /** @param refusal the answer, if it is known already */
-  #receive(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
-    const claimsMember = this.#claimsMember(request);
-    this.admission.accept(response, claimsMember, (overload) => {
-      if (isWrite(request) && !claimsMember) this.#drainTimer.recordWrite(performance.now());
-      if (this.#closing !== null) response.setHeader('Connection', 'close');
-      const problem = overload ?? refusal ?? this.#problemOf(request);
+  /**
+   * Passes a request through admission control, and then either refuses it or hands it to the app.
+   *
+   * @param knownProblem The reason to refuse the request, if the caller has already found one.
+   */
+  #handleRequest(request: IncomingMessage, response: ServerResponse, knownProblem: HttpProblem | null): void {
+    const claimsToBeMember = this.#claimsToBeMember(request);
+
+    this.admission.accept(response, claimsToBeMember, (overloadProblem) => {
+      const isClientWrite = isWrite(request) && !claimsToBeMember;
+      if (isClientWrite) this.#drainTimer.recordWrite(performance.now());
+      if (this.#closePromise !== null) response.setHeader('Connection', 'close');
+
+      const problem = overloadProblem ?? knownProblem ?? this.#findRequestProblem(request);
       if (problem !== null) {
         this.onProblem(problem, request.socket.remoteAddress);
-        return sendProblem(response, problem);
+        sendProblem(response, problem);
+        return;
       }
-      if (this.#app === null) return answerStarting(request, response);
-      // Only the body shows whether the claim is true.
-      if (claimsMember && awaitsContinue(request)) response.writeContinue();
+
+      if (this.#app === null) {
+        answerStarting(request, response);
+        return;
+      }
+
+      // A member authenticates itself in the body, so the app needs the body before it can check the claim.
+      if (claimsToBeMember && awaitsContinue(request)) response.writeContinue();
       this.#app(request, response);
     });
   }
 
-  /** Complete requests before the broken one are answered first, so that an applied write never gets a 400. */
-  #refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
-    const answer = this.admission.connections.of(socket).response;
-    // The upload was refused, and its client has stopped sending.
-    if (answer?.headersSent === true && !answer.req.complete) return void socket.end(() => socket.destroy());
-    const isUnderWay = answer !== null && answer.req.complete && !answer.writableFinished;
-    if (isUnderWay && socket.writable) answer.once('finish', () => refuseBrokenRequest(error, socket));
-    else refuseBrokenRequest(error, socket);
+  /**
+   * Handles a request that Node.js could not read. An earlier request on the same connection gets its response first,
+   * so that a write that has been applied never appears to have failed with status 400.
+   */
+  #handleClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
+    const latestResponse = this.admission.connections.of(socket).response;
+
+    // If an upload has been refused and the client has then stopped sending, no second response is needed.
+    const wasUploadRefused = latestResponse?.headersSent === true && !latestResponse.req.complete;
+    if (wasUploadRefused) {
+      socket.end(() => socket.destroy());
+      return;
+    }
+
+    const isEarlierResponsePending =
+      latestResponse !== null && latestResponse.req.complete && !latestResponse.writableFinished;
+    if (isEarlierResponsePending && socket.writable) {
+      latestResponse.once('finish', () => refuseUnreadableRequest(error, socket));
+    } else {
+      refuseUnreadableRequest(error, socket);
+    }
   }
 
-  #problemOf(request: IncomingMessage): HttpProblem | null {
+  /** Returns the reason to refuse a request, or null if the request may be passed to the app. */
+  #findRequestProblem(request: IncomingMessage): HttpProblem | null {
     return (
-      headersProblem(request) ??
-      hostProblem(request) ??
-      this.#tls?.problemOf(request, this.#claimsMember) ??
+      findHeaderCountProblem(request) ??
+      findHostHeaderProblem(request) ??
+      this.#tlsListener?.problemOf(request, this.#claimsToBeMember) ??
       null
     );
   }
 
   /**
-   * Enables TLS. Plain HTTP stays available for clients that need no TLS (tls-listener.ts). Call it once.
-   * A call without a certificate does nothing.
+   * Enables TLS, unless the certificate or the key is null. Plain HTTP stays available for the requests that need no
+   * TLS (see tls-listener.ts). Call this method only once.
    *
-   * @throws the system's error when certificate and key are not valid
+   * @throws The error of Node.js if the certificate or the key is invalid.
    */
-  async secure({ cert, key, clientCa }: Partially<TlsOptions>): Promise<void> {
+  async secure({ cert, key, clientCa }: WithNullableFields<TlsOptions>): Promise<void> {
     if (cert === null || key === null) return;
+
     const options = { cert, key, clientCa };
-    // Loaded only here: most nodes have no certificate.
+    // The module is loaded on demand, because most nodes have no certificate.
     const { TlsListener } = await import('./tls-listener.ts');
-    this.#tls = new TlsListener(this.#server, options, (raw, socket) =>
-      this.admission.connections.secured(raw, socket),
+    this.#tlsListener = new TlsListener(this.#server, options, (rawSocket, tlsSocket) =>
+      this.admission.connections.secured(rawSocket, tlsSocket),
     );
   }
 
-  /** Replaces the certificates, if TLS is on. @throws as `secure` does; the old ones then stay */
-  renew({ cert, key, clientCa }: Partially<TlsOptions>): void {
-    if (cert !== null && key !== null) this.#tls?.renew({ cert, key, clientCa });
+  /**
+   * Replaces the certificates, if TLS is enabled.
+   *
+   * @throws The error of Node.js if the certificate or the key is invalid. The old certificates then stay in use.
+   */
+  renew({ cert, key, clientCa }: WithNullableFields<TlsOptions>): void {
+    if (cert === null || key === null) return;
+    this.#tlsListener?.renew({ cert, key, clientCa });
   }
 
-  /** Closes the open requests that their token or certificate no longer allows. Call it after a reload. */
+  /**
+   * Makes the app end the open requests whose token or certificate no longer grants access. Call this method after the
+   * settings have been reloaded.
+   */
   recheck(): void {
     this.#app?.emit(RELOADED);
   }
 
-  /** Hands over to the app from the next request on. Call it once. */
+  /** Passes all further requests to the app. Call this method only once. */
   serve(app: ServedApp): void {
-    // Express replaces the prototype of each message unless it is `app.request` or `app.response` already. That makes
-    // all of Node's HTTP code slow. See "Overriding the Express API" in its guide.
-    app.request = Object.setPrototypeOf(this.#Request.prototype, app.request) as Express['request'];
-    app.response = Object.setPrototypeOf(this.#Response.prototype, app.response) as Express['response'];
+    // Express sets the prototype of each request and response to `app.request` and `app.response`, and such changes
+    // slow down all HTTP code in Node.js. They become unnecessary if the objects are created with the right prototypes.
+    // See "Overriding the Express API" in the Express guide.
+    const requestPrototype = this.#RequestClass.prototype;
+    const responsePrototype = this.#ResponseClass.prototype;
+    app.request = Object.setPrototypeOf(requestPrototype, app.request) as Express['request'];
+    app.response = Object.setPrototypeOf(responsePrototype, app.response) as Express['response'];
     this.#app = app;
   }
 
-  /** Resolves with the port in use; rejects with the system's error (EADDRINUSE, EACCES, …). */
+  /**
+   * Starts to listen.
+   *
+   * @returns The port on which the server listens.
+   * @throws The operating system's error, such as EADDRINUSE or EACCES.
+   */
   async listen(): Promise<number> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const { promise: listening, resolve, reject } = Promise.withResolvers<void>();
+    const { host, port } = this.#options;
     this.#server.once('error', reject);
-    this.#server.listen({ host: this.#options.host, port: this.#options.port, backlog: BACKLOG }, resolve);
-    await promise;
+    this.#server.listen({ host, port, backlog: LISTEN_BACKLOG }, resolve);
+    await listening;
     this.#server.off('error', reject);
-    // A failed accept (EMFILE) costs only that connection. Without this listener it would end the process.
-    this.#server.on('error', (error) => this.#refuseConnection(error.message));
-    this.#server.on('drop', () => this.#refuseConnection('too many are open'));
+
+    // Without this listener, a failure to accept one connection (such as EMFILE) would end the process.
+    this.#server.on('error', (error) => this.#reportRefusedConnection(error.message));
+    this.#server.on('drop', () => this.#reportRefusedConnection('too many connections are open'));
+
     this.#port = (this.#server.address() as AddressInfo).port;
     return this.#port;
   }
 
-  #refuseConnection(why: string): void {
-    this.onProblem(new HttpProblem('unavailable', `Connections cannot be accepted: ${why}.`));
+  #reportRefusedConnection(reason: string): void {
+    this.onProblem(new HttpProblem('unavailable', `Connections cannot be accepted: ${reason}.`));
   }
 
-  /** The port in use; 0 before it listens. */
+  /** The port on which the server listens, or 0 before it listens. */
   get port(): number {
     return this.#port;
   }
 
   /**
-   * Resolves when clients have stopped writing, or after `limitMs`. `close` resets idle connections and those not yet
-   * accepted, and a client whose write is on its way cannot tell that from a crash. So a node first refuses writes,
-   * which sends its clients elsewhere, and waits here.
+   * Resolves when clients have stopped sending writes, or at the latest after `timeoutMs`.
+   *
+   * `close` resets idle connections and connections that have not been accepted yet. A client that has just sent a
+   * write cannot distinguish such a reset from a crash. A stopping node therefore first refuses writes, which makes its
+   * clients move to other nodes, and then calls this method before it calls `close`.
    */
-  async awaitDrained(limitMs: number): Promise<void> {
-    const endsAt = performance.now() + limitMs;
+  async awaitDrained(timeoutMs: number): Promise<void> {
+    const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
-      // After a long turn of the event loop, requests may be waiting unread. Only the second turn is a whole one.
-      await nextTurn();
-      await nextTurn();
-      const leftMs = Math.min(this.#drainTimer.drainedAt, endsAt) - performance.now();
-      if (leftMs <= 0) return;
-      await sleep(leftMs);
+      // Requests may be waiting unread after a long turn of the event loop. The first wait only finishes the current
+      // turn, so a second wait is needed for a complete turn, in which the sockets are read.
+      await waitForNextTurn();
+      await waitForNextTurn();
+
+      const remainingMs = Math.min(this.#drainTimer.drainedAt, deadlineMs) - performance.now();
+      if (remainingMs <= 0) return;
+      await sleep(remainingMs);
     }
   }
 
-  /** Idempotent. Resolves when no socket is left. */
+  /** Closes the server, and resolves when all sockets are closed. Repeated calls return the same promise. */
   close(): Promise<void> {
-    this.#closing ??= this.#drain();
-    return this.#closing;
+    this.#closePromise ??= this.#closeGracefully();
+    return this.#closePromise;
   }
 
-  async #drain(): Promise<void> {
-    const { promise: closed, resolve } = Promise.withResolvers<void>();
+  async #closeGracefully(): Promise<void> {
     if (!this.#server.listening) return;
+
+    const { promise: closed, resolve } = Promise.withResolvers<void>();
     this.#server.close(() => resolve());
-    this.#tls?.close();
+    this.#tlsListener?.close();
     this.#app?.emit(CLOSING);
-    const sweep = setInterval(() => this.#server.closeIdleConnections(), 20);
-    const cut = setTimeout(() => this.#server.closeAllConnections(), this.#options.drainMs ?? DRAIN_MS);
+
+    const drainMs = this.#options.drainMs ?? DEFAULT_DRAIN_MS;
+    const idleCheckTimer = setInterval(() => this.#server.closeIdleConnections(), IDLE_CHECK_INTERVAL_MS);
+    const forceCloseTimer = setTimeout(() => this.#server.closeAllConnections(), drainMs);
     await closed;
-    clearInterval(sweep);
-    clearTimeout(cut);
+    clearInterval(idleCheckTimer);
+    clearTimeout(forceCloseTimer);
   }
 }
 
@@ -245,46 +337,58 @@ function isWrite({ method }: IncomingMessage): boolean {
   return method === 'PUT' || method === 'POST' || method === 'DELETE';
 }
 
-function headersProblem({ rawHeaders }: IncomingMessage): HttpProblem | null {
-  return rawHeaders.length <= 2 * HEADERS_MAX ? null : headersTooLarge();
+function findHeaderCountProblem({ rawHeaders }: IncomingMessage): HttpProblem | null {
+  // `rawHeaders` has two elements for each header: its name and its value.
+  const headerCount = rawHeaders.length / 2;
+  return headerCount > MAX_HEADER_COUNT ? createHeadersTooLargeProblem() : null;
 }
 
-function headersTooLarge(): HttpProblem {
-  return new HttpProblem(
-    'headers-too-large',
-    `A request may have ${HEADERS_MAX} headers, of 16 KiB in all.`,
-    {
-      headers: { Connection: 'close' },
-    },
-  );
+function createHeadersTooLargeProblem(): HttpProblem {
+  const detail =
+    `A request may have at most ${MAX_HEADER_COUNT} headers, with 16 KiB in total. Remove some headers, such ` +
+    'as cookies.';
+  return new HttpProblem('headers-too-large', detail, { headers: { Connection: 'close' } });
 }
 
-/** RFC 9112, 3.2: exactly one Host header, or a proxy and the node may understand different hosts. */
-function hostProblem({ headers: { host }, httpVersion }: IncomingMessage): HttpProblem | null {
-  const isMissing = host === undefined && httpVersion === '1.1';
-  if (!isMissing && host?.includes(',') !== true) return null;
-  return new HttpProblem(
-    'bad-request',
-    isMissing ? 'The Host header is missing.' : 'There is more than one Host header.',
-    {
-      headers: { Connection: 'close' },
-    },
-  );
+/**
+ * Checks that the request has exactly one Host header, as RFC 9112, section 3.2 requires. Otherwise a proxy and the
+ * node might disagree about the host.
+ */
+function findHostHeaderProblem(request: IncomingMessage): HttpProblem | null {
+  const { host } = request.headers;
+  const isMissing = host === undefined && request.httpVersion === '1.1';
+  // Node.js joins duplicate headers with commas.
+  const isDuplicated = host !== undefined && host.includes(',');
+  if (!isMissing && !isDuplicated) return null;
+
+  const detail = isMissing ? 'The Host header is missing.' : 'There is more than one Host header.';
+  return new HttpProblem('bad-request', detail, { headers: { Connection: 'close' } });
 }
 
-/** Answers broken framing, oversized headers and slow senders with a problem, if the socket is still writable. */
-function refuseBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+/**
+ * Closes the connection of a request that is malformed, has oversized headers or arrives too slowly. The client gets an
+ * error response first if the socket is still writable.
+ */
+function refuseUnreadableRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;
   }
-  // The rest of the request may arrive before the socket is closed. It must not be applied after its refusal.
-  socket.pause().end(rawProblem(problemOfFraming(error.code)), () => socket.destroy());
+
+  // The rest of the request may arrive before the socket is closed, and a refused request must not be applied.
+  socket.pause();
+  const problem = createUnreadableRequestProblem(error.code);
+  socket.end(rawProblem(problem), () => socket.destroy());
 }
 
-function problemOfFraming(code: string | undefined): HttpProblem {
-  if (code === 'HPE_HEADER_OVERFLOW') return headersTooLarge();
-  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
-    return new HttpProblem('request-timeout', 'The request did not arrive in time.');
+function createUnreadableRequestProblem(errorCode: string | undefined): HttpProblem {
+  if (errorCode === 'HPE_HEADER_OVERFLOW') return createHeadersTooLargeProblem();
+  if (errorCode === 'ERR_HTTP_REQUEST_TIMEOUT') {
+    return new HttpProblem(
+      'request-timeout',
+      'The request did not arrive completely before the node’s timeout. Retry over a faster connection, or ' +
+        'send a smaller request.',
+    );
+  }
   return new HttpProblem('bad-request', 'The request is not valid HTTP/1.1.');
 }

@@ -1,35 +1,40 @@
 /**
- * What a node answers before it has loaded its code and its store: alive, not ready yet. It needs nothing but node:http
- * and sends the same headers as the app does later.
+ * Responds to HTTP requests while the node is still loading its code and its store. The health probes report that the
+ * node is alive but not ready, and all other requests get an error. server.ts uses these responses until the Express
+ * app takes over. They have the same headers as the app's responses, but need only node:http.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HttpProblem } from '../../errors.ts';
 import { sendProblem } from '../middleware/problems.ts';
 import { setSecurityHeaders } from '../middleware/security-headers.ts';
 
-/** The answer to `/health`, during the start and later. */
+/** The body of the response to `/health`, both during startup and afterwards. */
 export const HEALTHY = { status: 'healthy' };
-const NOT_READY = { status: 'not ready', reasons: ['starting'], warnings: [] };
+const NOT_READY_BODY = { status: 'not ready', reasons: ['starting'], warnings: [] };
 
-/** Answers the two probes, and every other request with the problem `starting`. */
+/** Responds to the probes `/health` and `/ready`, and refuses all other requests because the node is starting. */
 export function answerStarting(request: IncomingMessage, response: ServerResponse): void {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
-  if (isRead && request.url === '/health') sendProbe(response, 200, HEALTHY);
-  else if (isRead && request.url === '/ready') sendProbe(response, 503, NOT_READY);
-  else sendProblem(response, starting());
+  if (isRead && request.url === '/health') {
+    sendProbeResponse(response, 200, HEALTHY);
+  } else if (isRead && request.url === '/ready') {
+    sendProbeResponse(response, 503, NOT_READY_BODY);
+  } else {
+    sendProblem(response, createStartingProblem());
+  }
 }
 
-function sendProbe(response: ServerResponse, status: number, body: object): void {
-  const text = JSON.stringify(body);
+function sendProbeResponse(response: ServerResponse, status: number, body: object): void {
+  const json = JSON.stringify(body);
   setSecurityHeaders(response);
   response.writeHead(status, {
     'Content-Type': 'application/json; charset=utf-8',
-    'Content-Length': Buffer.byteLength(text),
+    'Content-Length': Buffer.byteLength(json),
   });
-  response.end(text);
+  response.end(json);
 }
 
-function starting(): HttpProblem {
+function createStartingProblem(): HttpProblem {
   return new HttpProblem('starting', 'The node is still starting. Retry, or use another node.', {
     headers: { 'Retry-After': '1' },
   });

@@ -1,9 +1,12 @@
 /**
- * TLS and plain HTTP on one port. The first byte of a connection tells them apart, so members and probes need no other
- * port.
+ * Lets the node's HTTP server accept both TLS and plain HTTP on one port. The first byte of a connection shows which
+ * protocol the client uses. server.ts loads this file if the node has a certificate.
  *
- * Plain HTTP stays open for what needs no TLS: clients on this machine, members, whose requests are encrypted (ADR 40),
- * and the two probes.
+ * Plain HTTP remains allowed for the requests that need no TLS, so that they need no second port:
+ *
+ * - requests of clients on this machine
+ * - requests of members (the other nodes of the cluster), which have their own encryption (see ADR 40)
+ * - the health probes `/health` and `/ready`
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -12,123 +15,171 @@ import { isDeepStrictEqual } from 'node:util';
 import { HttpProblem } from '../../errors.ts';
 import { isLoopbackAddress } from '../auth/host-names.ts';
 
-/** PEM */
+/** The certificates and the private key, all in PEM format. */
 export interface TlsOptions {
   readonly cert: Uint8Array;
   readonly key: Uint8Array;
-  /** the CA that signs client certificates; null: clients are not asked for one */
+  /** The certificate authority that signs client certificates, or null if clients need no certificate. */
   readonly clientCa: Uint8Array | null;
 }
 
-/** The first byte of a TLS handshake (RFC 8446, 5.1). No method of HTTP begins with it. */
-const HANDSHAKE = 0x16;
-/** Timeout for the first byte, and again for the handshake. A guess: slow clients take a second. */
-const TIMEOUT_MS = 10_000;
-const PROBES: ReadonlySet<string> = new Set(['/health', '/ready']);
+type ConnectionListener = (this: Server, socket: Socket) => void;
 
-/** Sits between the listening socket and the HTTP parser of one server. */
+/** The first byte of a TLS handshake (RFC 8446, section 5.1). No HTTP method begins with this byte. */
+const TLS_HANDSHAKE_BYTE = 0x16;
+
+/**
+ * A client has this long to send its first byte, and as long again to finish the TLS handshake. The value is an
+ * estimate. Slow clients take about a second.
+ */
+const CONNECTION_SETUP_TIMEOUT_MS = 10_000;
+
+const PROBE_PATHS: ReadonlySet<string> = new Set(['/health', '/ready']);
+
+/** Intercepts the new connections of an HTTP server, and performs the TLS handshake for clients that begin one. */
 export class TlsListener {
-  readonly #onSecure: (socket: TLSSocket) => void;
-  #tls: TlsServer;
+  /** Passes a connection to the HTTP server after its TLS handshake. */
+  readonly #handleSecureConnection: (tlsSocket: TLSSocket) => void;
+  /** This server only performs handshakes. It does not listen on a port. */
+  #tlsServer: TlsServer;
   #clientCa: TlsOptions['clientCa'];
-  /** open connections that have finished their handshake */
-  readonly #secured = new Set<TLSSocket>();
-  /** connections that have not begun to speak HTTP, by address and port */
-  readonly #arriving = new Map<string, Socket>();
+  /** The open connections that have finished their TLS handshake. */
+  readonly #tlsSockets = new Set<TLSSocket>();
+  /** The connections that have not been passed to the HTTP server yet, keyed by `getConnectionKey`. */
+  readonly #pendingSockets = new Map<string, Socket>();
 
   /**
-   * @param server from now on gets a connection only once it is known to be plain HTTP or has finished TLS
-   * @param secured called after a handshake, with the raw socket and the TLS socket that replaces it
+   * Starts to intercept the connections of a server.
+   *
+   * @param httpServer From now on, this server gets a connection only after the connection has turned out to be plain
+   *   HTTP or has finished its TLS handshake.
+   * @param onHandshakeFinished Called with the TCP socket of a connection and the TLS socket that wraps it.
    */
-  constructor(server: Server, options: TlsOptions, secured: (raw: Socket, socket: TLSSocket) => void) {
-    const [speak] = server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
-    if (speak === undefined) throw new Error('the HTTP server has no connection listener');
-    server.off('connection', speak);
-    server.on('connection', (raw: Socket) => this.#arrived(raw, () => speak.call(server, raw)));
-    this.#onSecure = (socket) => {
-      const name = nameOf(socket);
-      const raw = this.#arriving.get(name);
-      this.#arriving.delete(name);
-      if (raw === undefined) return void socket.destroy();
-      this.#secured.add(socket);
-      socket.once('close', () => this.#secured.delete(socket));
-      secured(raw, socket);
-      speak.call(server, socket);
+  constructor(
+    httpServer: Server,
+    options: TlsOptions,
+    onHandshakeFinished: (rawSocket: Socket, tlsSocket: TLSSocket) => void,
+  ) {
+    // The first listener is the one with which Node.js attaches its HTTP parser to a socket.
+    const [attachHttpParser] = httpServer.listeners('connection') as ConnectionListener[];
+    if (attachHttpParser === undefined) throw new Error('the HTTP server has no connection listener');
+
+    httpServer.off('connection', attachHttpParser);
+    httpServer.on('connection', (rawSocket: Socket) => {
+      this.#detectProtocol(rawSocket, () => attachHttpParser.call(httpServer, rawSocket));
+    });
+
+    this.#handleSecureConnection = (tlsSocket) => {
+      const connectionKey = getConnectionKey(tlsSocket);
+      const rawSocket = this.#pendingSockets.get(connectionKey);
+      this.#pendingSockets.delete(connectionKey);
+      if (rawSocket === undefined) {
+        tlsSocket.destroy();
+        return;
+      }
+
+      this.#tlsSockets.add(tlsSocket);
+      tlsSocket.once('close', () => this.#tlsSockets.delete(tlsSocket));
+      onHandshakeFinished(rawSocket, tlsSocket);
+      attachHttpParser.call(httpServer, tlsSocket);
     };
+
     this.#clientCa = options.clientCa;
-    this.#tls = this.#serverOf(options);
+    this.#tlsServer = this.#createTlsServer(options);
   }
 
   /**
-   * Applies to new connections. It creates a new TLS server, because `setSecureContext` would reset the minimum TLS
-   * version and cannot turn on client certificates.
+   * Replaces the certificates for new connections.
    *
-   * Only the handshake checks a client's certificate. So a change of the clients' CA closes all TLS connections,
-   * including those in the middle of a handshake.
+   * A client's certificate is checked only during the handshake. If the certificate authority for clients changes, all
+   * TLS connections are therefore closed, including connections that are in the middle of a handshake.
    */
   renew(options: TlsOptions): void {
-    this.#tls = this.#serverOf(options);
+    // `setSecureContext` is no alternative, because it resets the minimum TLS version and cannot start to request
+    // client certificates.
+    this.#tlsServer = this.#createTlsServer(options);
     if (isDeepStrictEqual(options.clientCa, this.#clientCa)) return;
+
     this.#clientCa = options.clientCa;
-    for (const socket of [...this.#arriving.values(), ...this.#secured]) socket.destroy();
-    this.#arriving.clear();
+    const socketsToClose = [...this.#pendingSockets.values(), ...this.#tlsSockets];
+    for (const socket of socketsToClose) socket.destroy();
+    this.#pendingSockets.clear();
   }
 
-  readonly problemOf = plainnessProblem;
+  /** Returns the error for a plain HTTP request that should have used TLS, or null if the request is allowed. */
+  problemOf(
+    request: IncomingMessage,
+    claimsToBeMember: (request: IncomingMessage) => boolean,
+  ): HttpProblem | null {
+    const { socket, url = '' } = request;
+    const usesTls = (socket as Partial<TLSSocket>).encrypted === true;
+    if (usesTls) return null;
 
-  /** Closes the connections that the HTTP server has not taken over yet. */
+    const isPlainHttpAllowed =
+      isLoopbackAddress(socket.remoteAddress) || PROBE_PATHS.has(url) || claimsToBeMember(request);
+    if (isPlainHttpAllowed) return null;
+
+    return new HttpProblem('bad-request', 'This node speaks TLS. Use https:// instead of http://.', {
+      headers: { Connection: 'close' },
+    });
+  }
+
+  /** Closes the connections that have not been passed to the HTTP server yet. */
   close(): void {
-    for (const socket of this.#arriving.values()) socket.destroy();
+    for (const socket of this.#pendingSockets.values()) socket.destroy();
   }
 
-  #serverOf(options: TlsOptions): TlsServer {
-    return createServer({ ...contextOf(options), handshakeTimeout: TIMEOUT_MS, minVersion: 'TLSv1.3' })
-      .on('secureConnection', this.#onSecure)
-      .on('tlsClientError', (_error, socket) => socket.destroy());
+  #createTlsServer(options: TlsOptions): TlsServer {
+    const tlsServer = createServer({
+      ...toCertificateOptions(options),
+      handshakeTimeout: CONNECTION_SETUP_TIMEOUT_MS,
+      minVersion: 'TLSv1.3',
+    });
+    tlsServer.on('secureConnection', this.#handleSecureConnection);
+    tlsServer.on('tlsClientError', (_error, socket) => socket.destroy());
+    return tlsServer;
   }
 
-  #arrived(raw: Socket, speakPlainly: () => void): void {
-    const name = nameOf(raw);
-    this.#arriving.set(name, raw);
-    raw.once('close', () => this.#arriving.delete(name));
-    raw.setTimeout(TIMEOUT_MS, () => raw.destroy());
-    // Ignores errors until the HTTP server adds its own listener.
-    const ignore = (): void => undefined;
-    raw.on('error', ignore);
-    raw.once('data', (bytes) => {
-      raw.setTimeout(0);
-      raw.removeAllListeners('timeout');
-      raw.pause();
-      raw.unshift(bytes);
-      if (bytes[0] === HANDSHAKE) return void this.#tls.emit('connection', raw);
-      this.#arriving.delete(name);
-      raw.off('error', ignore);
-      speakPlainly();
-      process.nextTick(() => raw.resume());
+  /** Waits for the first byte of a new connection, and then either starts the TLS handshake or calls `onPlainHttp`. */
+  #detectProtocol(rawSocket: Socket, onPlainHttp: () => void): void {
+    const connectionKey = getConnectionKey(rawSocket);
+    this.#pendingSockets.set(connectionKey, rawSocket);
+    rawSocket.once('close', () => this.#pendingSockets.delete(connectionKey));
+    rawSocket.setTimeout(CONNECTION_SETUP_TIMEOUT_MS, () => rawSocket.destroy());
+
+    // Errors are ignored until the HTTP server adds its own listener.
+    const ignoreError = (): void => undefined;
+    rawSocket.on('error', ignoreError);
+
+    rawSocket.once('data', (firstChunk) => {
+      rawSocket.setTimeout(0);
+      rawSocket.removeAllListeners('timeout');
+
+      // The chunk is put back, so that the TLS server or the HTTP parser reads the connection from its start.
+      rawSocket.pause();
+      rawSocket.unshift(firstChunk);
+
+      if (firstChunk[0] === TLS_HANDSHAKE_BYTE) {
+        this.#tlsServer.emit('connection', rawSocket);
+        return;
+      }
+
+      this.#pendingSockets.delete(connectionKey);
+      rawSocket.off('error', ignoreError);
+      onPlainHttp();
+      process.nextTick(() => rawSocket.resume());
     });
   }
 }
 
-/** @returns the problem for a plain request that needs TLS; null if it needs none or came over TLS */
-function plainnessProblem(
-  request: IncomingMessage,
-  claimsMember: (request: IncomingMessage) => boolean,
-): HttpProblem | null {
-  const { socket, url = '' } = request;
-  if ((socket as Partial<TLSSocket>).encrypted === true || isLoopbackAddress(socket.remoteAddress))
-    return null;
-  if (PROBES.has(url) || claimsMember(request)) return null;
-  return new HttpProblem('bad-request', 'This node speaks TLS. Use https:// instead of http://.', {
-    headers: { Connection: 'close' },
-  });
+/** Converts the certificates to options of `tls.createServer`. */
+function toCertificateOptions({ cert, key, clientCa }: TlsOptions): object {
+  const serverCredentials = { cert: Buffer.from(cert), key: Buffer.from(key) };
+  if (clientCa === null) return serverCredentials;
+  return { ...serverCredentials, ca: Buffer.from(clientCa), requestCert: true };
 }
 
-function contextOf({ cert, key, clientCa }: TlsOptions): object {
-  const context = { cert: Buffer.from(cert), key: Buffer.from(key) };
-  return clientCa === null ? context : { ...context, ca: Buffer.from(clientCa), requestCert: true };
-}
-
-/** Identifies an open connection. Its raw socket and its TLS socket have the same name. */
-function nameOf({ remoteAddress, remotePort }: Socket): string {
+/** Returns a key that identifies an open connection. A TCP socket and its TLS socket get the same key. */
+function getConnectionKey({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }

@@ -1,272 +1,408 @@
 /**
- * Detects other processes with this node's identity. They appear when a state directory is copied, or when a machine is
- * restored beside its original. Both nodes then write under the same sequence numbers. Each process draws a random
- * instance id when it starts and sends it with every request and answer. A member that hears two instances of one
- * identity tells each about the other.
+ * Detects a duplicate identity, which means that two running processes use the same node key. That happens when a state
+ * directory is copied, or when a machine is restored while its original still runs. Both processes would then write
+ * different records under the same sequence numbers. The client and the server of the HTTP transport pass the headers
+ * of all messages between members (the nodes of the cluster) through this detector.
  *
- * Hearing of an instance proves nothing, because it may have just been killed. Proof is a statement signed with the
- * identity's own key: "I am instance X since T, and I have heard of instance Y". Only a process that held the key after
- * Y had started can sign it. So when Y receives the statement, it knows that another process is alive. Neither a
- * restart nor a replayed packet can produce that. The process that started later stops writing. Both decide from the
- * signed start times, so they agree.
+ * Each process generates a random instance id at startup, and announces the id in every request and response. A member
+ * that sees two instances of one identity forwards each instance's announcement to the other instance.
  *
- *   aethel-holder   of the sender: instance, since [, over, signature]…
- *   aethel-twins    other instances of the receiver's identity that the sender heard of: the same, separated by commas
+ * An announcement alone proves nothing, because its process may have been killed since. The proof is a statement that
+ * is signed with the shared node key: "I am instance X, I started at time T, and I have observed instance Y". Only a
+ * process that had the key after Y started can sign this statement, so neither a restart nor a replayed packet can
+ * produce it. When Y receives the statement, Y therefore knows that another process is alive. The process that started
+ * later then stops writing. Both processes compare the same signed start times, so they reach the same decision.
+ *
+ * An announcement consists of these fields, separated by spaces:
+ *
+ *   <instance id> <start time> [<observed instance id> <signature of the statement>]...
  */
 import type { Clock } from '../../ports.ts';
 import { publicKeyOf, type NodeId } from '../../protocol/ids.ts';
 import { verifySignature } from '../../protocol/state/signature.ts';
 
+/** Holds the sender's own announcement. */
 export const HOLDER_HEADER = 'aethel-holder';
+/** Holds the announcements that the sender has seen from instances of the receiver's identity, separated by commas. */
 export const TWINS_HEADER = 'aethel-twins';
 
-/** Another live process with the identity of `peer`, which may be this node's own identity. */
+/** Describes a running process that shares its identity with another running process. */
 export interface DuplicateProcess {
+  /** The shared identity, which may be the identity of this node. */
   readonly peer: NodeId;
+  /** The instance id of the process. */
   readonly instance: string;
-  /** when it started, ms since the epoch by its own clock */
+  /** When the process started, in ms since the epoch on its own clock. */
   readonly sinceMs: number;
-  /** it has this node's own identity and started before this process */
+  /** Whether the process has this node's identity and started before this process. */
   readonly isOlder: boolean;
 }
 
 export interface DuplicateIdModules {
+  /** The id of this node. */
   readonly self: NodeId;
-  /** id of this process: 16 random bytes, hex */
+  /** The instance id of this process, which is 16 random bytes in hex. */
   readonly instance: string;
-  /** when it started, ms since the epoch */
+  /** When this process started, in ms since the epoch. */
   readonly sinceMs: number;
+  /** Signs bytes with this node's key. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-/** Headers to add to a request or an answer. */
+/** The headers that carry announcements in a request or a response. */
 export type HolderHeaders = Readonly<Record<string, string>>;
 
-/** A signed statement of one instance that it heard of the instance `over`. */
+/** An instance's signed statement that it has observed another instance of its identity. */
 interface Statement {
-  readonly over: string;
-  /** hex */
+  readonly observedInstanceId: string;
+  /** The signature in hex. */
   readonly signature: string;
 }
 
+/** What an instance publishes about itself. */
 interface Announcement {
-  readonly instance: string;
-  readonly sinceMs: number;
+  readonly instanceId: string;
+  /** When the instance started, in ms since the epoch. */
+  readonly startedAtMs: number;
   readonly statements: readonly Statement[];
 }
 
-interface Instance {
-  sinceMs: number;
-  heardAt: number;
-  /** signatures of this instance, by the instance that each one names */
-  readonly statements: Map<string, string>;
-  /** this instance is already reported as a twin of another one */
-  isReported: boolean;
+/** What this process remembers about one instance. */
+interface KnownInstance {
+  /** When the instance started, in ms since the epoch. */
+  readonly startedAtMs: number;
+  /** The monotonic time at which the instance's announcement last arrived. */
+  lastSeenAtMs: number;
+  /** The signatures of the instance's statements, keyed by the id of the observed instance. */
+  readonly signatures: Map<string, string>;
+  /** Whether the instance has already been identified as a duplicate. */
+  isKnownDuplicate: boolean;
 }
 
-type Instances = Map<string, Instance>;
+/** The known instances of one identity, keyed by instance id. The least recently seen instance comes first. */
+type InstanceMap = Map<string, KnownInstance>;
 
-/** An instance that was silent for this long is no longer passed on, ms: two and a half warm polls. A guess. */
-const FRESH_MS = 30_000;
-/** Instances remembered of one identity. An honest cluster never has more. */
-const INSTANCES_MAX = 4;
-/** Limits: identities remembered, and characters of a header, beyond which it is ignored. */
-const PEERS_MAX = 1_024;
-const HEADER_CHARACTERS_MAX = 4_096;
+/**
+ * An instance that has not been seen for this long is no longer mentioned to other nodes. The value is an estimate, and
+ * covers at least two and a half of the intervals at which members poll each other over HTTP while libp2p works.
+ */
+const RECENTLY_SEEN_MS = 30_000;
 
-/** One for each process; the client and the server side of the HTTP lung share it. */
+/** The number of instances that are remembered for one identity. A cluster of honest members never has more. */
+const MAX_INSTANCES_PER_IDENTITY = 4;
+
+/** The number of identities whose instances are remembered. */
+const MAX_TRACKED_PEERS = 1_024;
+
+/** A header with more characters than this is ignored. */
+const MAX_HEADER_LENGTH = 4_096;
+
+const INSTANCE_ID_PATTERN = /^[0-9a-f]{32}$/;
+const START_TIME_PATTERN = /^[0-9]{1,15}$/;
+const SIGNATURE_PATTERN = /^[0-9a-f]{128}$/;
+
+/** Creates and evaluates announcements. The client and the server of the HTTP transport must share one detector. */
 export class DuplicateIdDetector {
-  readonly #modules: DuplicateIdModules;
-  readonly #peers = new Map<NodeId, Instances>();
-  /** when a twin among these instances was last reported; ms, monotonic */
-  readonly #reportedAt = new WeakMap<Instances, number>();
-  readonly #own: Announcement;
-  /** other instances of our own identity, each with our statement about it */
-  readonly #others: Instances = new Map();
-  /** those of them that proved to hold our key */
-  readonly #proven = new Set<string>();
-  #onNews: (peer: NodeId) => void = () => undefined;
-  #onTwin: (twin: DuplicateProcess) => void = () => undefined;
-
-  constructor(modules: DuplicateIdModules) {
-    this.#modules = modules;
-    this.#own = { instance: modules.instance, sinceMs: modules.sinceMs, statements: [] };
-  }
-
+  readonly #dependencies: DuplicateIdModules;
+  /** The announcement of this process, without statements. */
+  readonly #ownAnnouncement: Announcement;
+  readonly #instancesByPeer = new Map<NodeId, InstanceMap>();
+  /** The monotonic time at which a duplicate among the instances of a peer was last reported. */
+  readonly #lastReportTimes = new WeakMap<InstanceMap, number>();
   /**
-   * @param onNews called when this member, or another process with our identity, should be probed at once to get news
+   * The other instances that are claimed to have this node's identity. Here, `signatures` caches the statement that
+   * this process has signed about the instance.
    */
-  listen(onNews: (peer: NodeId) => void, onTwin: (twin: DuplicateProcess) => void): void {
-    this.#onNews = onNews;
-    this.#onTwin = onTwin;
-  }
+  readonly #suspectedDuplicates: InstanceMap = new Map();
+  /** The ids of the suspected duplicates that have proved to have this node's key. */
+  readonly #provenDuplicateIds = new Set<string>();
+  #onUpdateForPeer: (peer: NodeId) => void = () => undefined;
+  #onDuplicate: (duplicate: DuplicateProcess) => void = () => undefined;
 
-  /** @param peer the receiver; null when it is not known */
-  headersFor(peer: NodeId | null): HolderHeaders {
-    const statements = [...this.#fresh(this.#others)].map(([over]) => ({
-      over,
-      signature: this.#sign(over),
-    }));
-    const own = { [HOLDER_HEADER]: textOf({ ...this.#own, statements }) };
-    const known = peer === null || peer === this.#modules.self ? undefined : this.#peers.get(peer);
-    if (known === undefined || known.size < 2) return own;
-    const twins = [...this.#fresh(known)].map(([instance, { sinceMs, statements: given }]) =>
-      textOf({
-        instance,
-        sinceMs,
-        statements: [...given].map(([over, signature]) => ({ over, signature })),
-      }),
-    );
-    return twins.length < 2 ? own : { ...own, [TWINS_HEADER]: twins.join(',') };
+  constructor(dependencies: DuplicateIdModules) {
+    this.#dependencies = dependencies;
+    this.#ownAnnouncement = {
+      instanceId: dependencies.instance,
+      startedAtMs: dependencies.sinceMs,
+      statements: [],
+    };
   }
 
   /**
-   * Reads the headers of a request or an answer.
+   * Sets the callbacks of the detector.
    *
-   * @param holder value of `aethel-holder`, and `twins` of `aethel-twins`; '' when absent
-   * @returns whether the sender is another process with our own identity
+   * @param onUpdateForPeer Called when the headers for a peer have new content, so that the caller can send the peer a
+   *   request at once. If the peer is this node's own id, the request should go to the other process with that id.
+   * @param onDuplicate Called when a duplicate identity has been proved.
    */
-  onHeaders(member: NodeId, holder: string, twins: string): boolean {
-    const { self, instance } = this.#modules;
-    const [sender] = announcementsIn(holder);
-    const isTwin = member === self && sender !== undefined && sender.instance !== instance;
-    let isNews = announcementsIn(twins)
-      .map((announced) => this.#onOtherHolder(announced))
-      .includes(true);
-    if (isTwin) isNews = this.#onOtherHolder(sender) || isNews;
-    else if (member !== self && sender !== undefined) isNews = this.#onPeer(member, sender) || isNews;
-    if (isNews) this.#onNews(member);
-    return isTwin;
+  listen(onUpdateForPeer: (peer: NodeId) => void, onDuplicate: (duplicate: DuplicateProcess) => void): void {
+    this.#onUpdateForPeer = onUpdateForPeer;
+    this.#onDuplicate = onDuplicate;
   }
 
-  #onPeer(peer: NodeId, announced: Announcement): boolean {
-    const known = this.#peers.get(peer) ?? this.#remember(peer);
-    const { entry, isNew } = this.#record(known, announced);
-    let isNews = isNew && [...this.#fresh(known)].length > 1;
-    for (const { over, signature } of announced.statements) {
-      const other = known.get(over);
-      if (other === undefined || entry.statements.get(over) === signature) continue;
-      if (!this.#isSigned(peer, announced, over, signature)) continue;
-      entry.statements.set(over, signature);
-      isNews = true;
-      // Two statements prove that each was alive after the other had started. A single one may come from a process that
-      // was told about its own previous run.
-      if (!other.statements.has(announced.instance) || (entry.isReported && other.isReported)) continue;
-      entry.isReported = true;
-      other.isReported = true;
-      // A member can invent any number of its own twins, and each report is a warning in the log.
-      if (entry.heardAt - (this.#reportedAt.get(known) ?? -Infinity) <= FRESH_MS) continue;
-      this.#reportedAt.set(known, entry.heardAt);
-      this.#onTwin({ peer, instance: announced.instance, sinceMs: announced.sinceMs, isOlder: false });
+  /**
+   * Creates the headers to add to an outgoing request or response.
+   *
+   * @param receiver The member that will get the message, or null if the member is unknown.
+   */
+  headersFor(receiver: NodeId | null): HolderHeaders {
+    const statements = this.#listRecentInstances(this.#suspectedDuplicates).map(([instanceId]) => ({
+      observedInstanceId: instanceId,
+      signature: this.#signStatement(instanceId),
+    }));
+    const headers = { [HOLDER_HEADER]: formatAnnouncement({ ...this.#ownAnnouncement, statements }) };
+    if (receiver === null || receiver === this.#dependencies.self) return headers;
+
+    const receiverInstances = this.#instancesByPeer.get(receiver);
+    if (receiverInstances === undefined || receiverInstances.size < 2) return headers;
+
+    const recentInstances = this.#listRecentInstances(receiverInstances);
+    if (recentInstances.length < 2) return headers;
+
+    const announcements = recentInstances.map(([instanceId, instance]) =>
+      toAnnouncement(instanceId, instance),
+    );
+    return { ...headers, [TWINS_HEADER]: announcements.map(formatAnnouncement).join(',') };
+  }
+
+  /**
+   * Evaluates the headers of an incoming request or response. Pass an empty string for a missing header.
+   *
+   * @param sender The authenticated member that sent the message.
+   * @param senderHeader The value of `SENDER_INSTANCE_HEADER`.
+   * @param duplicatesHeader The value of `DUPLICATE_INSTANCES_HEADER`.
+   * @returns Whether the sender is another process with this node's identity.
+   */
+  onHeaders(sender: NodeId, senderHeader: string, duplicatesHeader: string): boolean {
+    const { self, instance: ownInstanceId } = this.#dependencies;
+    const [senderAnnouncement] = parseAnnouncements(senderHeader);
+    const isSenderDuplicate =
+      sender === self && senderAnnouncement !== undefined && senderAnnouncement.instanceId !== ownInstanceId;
+
+    // These announcements claim to come from instances of this node's identity.
+    const suspectAnnouncements = parseAnnouncements(duplicatesHeader);
+    if (isSenderDuplicate) suspectAnnouncements.push(senderAnnouncement);
+
+    let hasNewInformation = false;
+    for (const announcement of suspectAnnouncements) {
+      const isNew = this.#handleSuspectedDuplicate(announcement);
+      if (isNew) hasNewInformation = true;
     }
-    return isNews;
+
+    if (sender !== self && senderAnnouncement !== undefined) {
+      const isNew = this.#handlePeerAnnouncement(sender, senderAnnouncement);
+      if (isNew) hasNewInformation = true;
+    }
+
+    if (hasNewInformation) this.#onUpdateForPeer(sender);
+    return isSenderDuplicate;
   }
 
-  /** A sender claims that this instance has our own identity. */
-  #onOtherHolder(announced: Announcement): boolean {
-    const { self, instance } = this.#modules;
-    if (announced.instance === instance) return false;
-    const { isNew } = this.#record(this.#others, announced);
-    const proof = announced.statements.find(({ over }) => over === instance);
-    if (proof === undefined || this.#proven.has(announced.instance)) return isNew;
-    if (!this.#isSigned(self, announced, instance, proof.signature)) return isNew;
-    this.#proven.add(announced.instance);
-    this.#onTwin({
+  /**
+   * Records the announcement of an instance of another member.
+   *
+   * @returns Whether there is new information to forward to the instances of that member.
+   */
+  #handlePeerAnnouncement(peer: NodeId, announcement: Announcement): boolean {
+    const instances = this.#instancesByPeer.get(peer) ?? this.#startTrackingPeer(peer);
+    const { instance, isNew } = this.#recordInstance(instances, announcement);
+    let hasNewInformation = isNew && this.#listRecentInstances(instances).length > 1;
+
+    for (const statement of announcement.statements) {
+      const { observedInstanceId, signature } = statement;
+      const observedInstance = instances.get(observedInstanceId);
+      const isAlreadyRecorded = instance.signatures.get(observedInstanceId) === signature;
+      if (observedInstance === undefined || isAlreadyRecorded) continue;
+      if (!isStatementAuthentic(peer, announcement, statement)) continue;
+
+      instance.signatures.set(observedInstanceId, signature);
+      hasNewInformation = true;
+
+      // Mutual statements prove that each instance was alive after the other had started. A single statement proves
+      // nothing here, because a restarted process may have been notified of its own previous run.
+      const areStatementsMutual = observedInstance.signatures.has(announcement.instanceId);
+      const isPairKnown = instance.isKnownDuplicate && observedInstance.isKnownDuplicate;
+      if (!areStatementsMutual || isPairKnown) continue;
+
+      instance.isKnownDuplicate = true;
+      observedInstance.isKnownDuplicate = true;
+      this.#reportPeerDuplicate(peer, instances, announcement, instance.lastSeenAtMs);
+    }
+    return hasNewInformation;
+  }
+
+  /**
+   * Reports a duplicate of another member, unless one was reported recently. The rate is limited because each report
+   * logs a warning, and a malicious member can invent any number of its own duplicates.
+   */
+  #reportPeerDuplicate(
+    peer: NodeId,
+    instances: InstanceMap,
+    announcement: Announcement,
+    nowMs: number,
+  ): void {
+    const lastReportAtMs = this.#lastReportTimes.get(instances) ?? -Infinity;
+    if (nowMs - lastReportAtMs <= RECENTLY_SEEN_MS) return;
+
+    this.#lastReportTimes.set(instances, nowMs);
+    this.#onDuplicate({
+      peer,
+      instance: announcement.instanceId,
+      sinceMs: announcement.startedAtMs,
+      isOlder: false,
+    });
+  }
+
+  /**
+   * Records an announcement that claims to come from an instance of this node's identity. If the announcement contains
+   * a valid statement about this process, the instance is reported as a duplicate.
+   *
+   * @returns Whether the instance is new, or has just been proved to be a duplicate.
+   */
+  #handleSuspectedDuplicate(announcement: Announcement): boolean {
+    const { self, instance: ownInstanceId } = this.#dependencies;
+    if (announcement.instanceId === ownInstanceId) return false;
+
+    const { isNew } = this.#recordInstance(this.#suspectedDuplicates, announcement);
+    const proof = announcement.statements.find((statement) => statement.observedInstanceId === ownInstanceId);
+    if (proof === undefined || this.#provenDuplicateIds.has(announcement.instanceId)) return isNew;
+    if (!isStatementAuthentic(self, announcement, proof)) return isNew;
+
+    this.#provenDuplicateIds.add(announcement.instanceId);
+    this.#onDuplicate({
       peer: self,
-      instance: announced.instance,
-      sinceMs: announced.sinceMs,
-      isOlder: isOlder(announced, this.#own),
+      instance: announcement.instanceId,
+      sinceMs: announcement.startedAtMs,
+      isOlder: hasStartedBefore(announcement, this.#ownAnnouncement),
     });
     return true;
   }
 
-  #record(
-    known: Instances,
-    { instance, sinceMs }: Announcement,
-  ): { readonly entry: Instance; readonly isNew: boolean } {
-    const heardAt = this.#modules.clock.monotonicMs();
-    const before = known.get(instance);
-    const isNew = before === undefined || heardAt - before.heardAt > FRESH_MS;
-    const entry = before ?? { sinceMs, heardAt, statements: new Map<string, string>(), isReported: false };
-    known.delete(instance);
-    entry.heardAt = heardAt;
-    const [longestUnheard] = known.keys();
-    if (known.size >= INSTANCES_MAX && longestUnheard !== undefined) {
-      known.delete(longestUnheard);
-      // Otherwise the statements would pile up, and receivers ignore an instance that has too many.
-      for (const { statements } of [entry, ...known.values()]) statements.delete(longestUnheard);
+  /**
+   * Records that an instance has been seen now. In the result, `isNew` is true if the instance was unknown or had not
+   * been seen recently.
+   */
+  #recordInstance(
+    instances: InstanceMap,
+    { instanceId, startedAtMs }: Announcement,
+  ): { readonly instance: KnownInstance; readonly isNew: boolean } {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    const existing = instances.get(instanceId);
+    const isNew = existing === undefined || nowMs - existing.lastSeenAtMs > RECENTLY_SEEN_MS;
+
+    const instance = existing ?? {
+      startedAtMs,
+      lastSeenAtMs: nowMs,
+      signatures: new Map<string, string>(),
+      isKnownDuplicate: false,
+    };
+    instance.lastSeenAtMs = nowMs;
+
+    // Deleting the instance and inserting it again moves it to the end of the map.
+    instances.delete(instanceId);
+    const [leastRecentId] = instances.keys();
+    if (instances.size >= MAX_INSTANCES_PER_IDENTITY && leastRecentId !== undefined) {
+      instances.delete(leastRecentId);
+      // The statements about the evicted instance go too, because receivers ignore announcements with too many.
+      instance.signatures.delete(leastRecentId);
+      for (const otherInstance of instances.values()) otherInstance.signatures.delete(leastRecentId);
     }
-    known.set(instance, entry);
-    return { entry, isNew };
+    instances.set(instanceId, instance);
+
+    return { instance, isNew };
   }
 
-  #remember(peer: NodeId): Instances {
-    const [oldest] = this.#peers.keys();
-    if (this.#peers.size >= PEERS_MAX && oldest !== undefined) this.#peers.delete(oldest);
-    const known: Instances = new Map();
-    this.#peers.set(peer, known);
-    return known;
+  /** Creates the empty map for a peer's instances. At the limit, the peer that was added first is forgotten. */
+  #startTrackingPeer(peer: NodeId): InstanceMap {
+    const [oldestPeer] = this.#instancesByPeer.keys();
+    if (this.#instancesByPeer.size >= MAX_TRACKED_PEERS && oldestPeer !== undefined) {
+      this.#instancesByPeer.delete(oldestPeer);
+    }
+
+    const instances: InstanceMap = new Map();
+    this.#instancesByPeer.set(peer, instances);
+    return instances;
   }
 
-  *#fresh(known: Instances): Iterable<[string, Instance]> {
-    const now = this.#modules.clock.monotonicMs();
-    for (const [instance, entry] of known) if (now - entry.heardAt <= FRESH_MS) yield [instance, entry];
+  #listRecentInstances(instances: InstanceMap): (readonly [instanceId: string, instance: KnownInstance])[] {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    return [...instances].filter(([, instance]) => nowMs - instance.lastSeenAtMs <= RECENTLY_SEEN_MS);
   }
 
-  /** Signs once per instance and keeps the signature. */
-  #sign(over: string): string {
-    const entry = this.#others.get(over);
-    const known = entry?.statements.get(over);
-    if (known !== undefined) return known;
-    const { self, sign } = this.#modules;
-    const signature = Buffer.from(sign(statementOf(self, this.#own, over))).toString('hex');
-    entry?.statements.set(over, signature);
+  /** Returns the signature of the statement that this process has observed the instance. The signature is cached. */
+  #signStatement(observedInstanceId: string): string {
+    const signatureCache = this.#suspectedDuplicates.get(observedInstanceId)?.signatures;
+    const cachedSignature = signatureCache?.get(observedInstanceId);
+    if (cachedSignature !== undefined) return cachedSignature;
+
+    const { self, sign } = this.#dependencies;
+    const statementBytes = encodeStatement(self, this.#ownAnnouncement, observedInstanceId);
+    const signature = Buffer.from(sign(statementBytes)).toString('hex');
+    signatureCache?.set(observedInstanceId, signature);
     return signature;
   }
-
-  #isSigned(peer: NodeId, announced: Announcement, over: string, signature: string): boolean {
-    return verifySignature(
-      Buffer.from(signature, 'hex'),
-      statementOf(peer, announced, over),
-      publicKeyOf(peer),
-    );
-  }
 }
 
-/** Which of two processes started first. When the times are equal, the smaller instance id decides, so both agree. */
-function isOlder(one: Announcement, other: Announcement): boolean {
-  return one.sinceMs === other.sinceMs ? one.instance < other.instance : one.sinceMs < other.sinceMs;
+/** Compares the start times of two instances. The smaller instance id breaks a tie, so that both instances agree. */
+function hasStartedBefore(first: Announcement, second: Announcement): boolean {
+  if (first.startedAtMs === second.startedAtMs) return first.instanceId < second.instanceId;
+  return first.startedAtMs < second.startedAtMs;
 }
 
-/** The signed text. */
-function statementOf(id: NodeId, { instance, sinceMs }: Announcement, over: string): Uint8Array {
-  return Buffer.from(`aethel/holder/v1\n${id}\n${instance}\n${sinceMs}\n${over}`);
+/** Returns whether a statement in the announcement was signed with the key of the given node. */
+function isStatementAuthentic(nodeId: NodeId, announcement: Announcement, statement: Statement): boolean {
+  const signature = Buffer.from(statement.signature, 'hex');
+  const statementBytes = encodeStatement(nodeId, announcement, statement.observedInstanceId);
+  return verifySignature(signature, statementBytes, publicKeyOf(nodeId));
 }
 
-function textOf({ instance, sinceMs, statements }: Announcement): string {
-  return [instance, sinceMs, ...statements.flatMap(({ over, signature }) => [over, signature])].join(' ');
+/** Returns the bytes that an instance signs to state that it has observed another instance. */
+function encodeStatement(nodeId: NodeId, signer: Announcement, observedInstanceId: string): Uint8Array {
+  const { instanceId, startedAtMs } = signer;
+  return Buffer.from(`aethel/holder/v1\n${nodeId}\n${instanceId}\n${startedAtMs}\n${observedInstanceId}`);
 }
 
-const INSTANCE = /^[0-9a-f]{32}$/;
-const SINCE = /^[0-9]{1,15}$/;
-const SIGNATURE = /^[0-9a-f]{128}$/;
-
-/** @returns the instances in a header; none when it is malformed */
-function announcementsIn(header: string): readonly Announcement[] {
-  if (header === '' || header.length > HEADER_CHARACTERS_MAX) return [];
-  const all = header.split(',').map(announcementOf);
-  return all.length > INSTANCES_MAX ? [] : all.filter((announced) => announced !== null);
+/** Rebuilds the announcement of a peer's instance, so that it can be forwarded. */
+function toAnnouncement(instanceId: string, instance: KnownInstance): Announcement {
+  const statements = [...instance.signatures].map(([observedInstanceId, signature]) => ({
+    observedInstanceId,
+    signature,
+  }));
+  return { instanceId, startedAtMs: instance.startedAtMs, statements };
 }
 
-function announcementOf(text: string): Announcement | null {
-  const [instance = '', since = '', ...rest] = text.trim().split(' ');
-  if (!INSTANCE.test(instance) || !SINCE.test(since) || rest.length > 2 * INSTANCES_MAX) return null;
+function formatAnnouncement({ instanceId, startedAtMs, statements }: Announcement): string {
+  const statementFields = statements.flatMap((statement) => [
+    statement.observedInstanceId,
+    statement.signature,
+  ]);
+  return [instanceId, startedAtMs, ...statementFields].join(' ');
+}
+
+/** Returns the valid announcements in a header. A header that is too long or has too many entries yields none. */
+function parseAnnouncements(header: string): Announcement[] {
+  if (header === '' || header.length > MAX_HEADER_LENGTH) return [];
+
+  const announcements = header.split(',').map(parseAnnouncement);
+  if (announcements.length > MAX_INSTANCES_PER_IDENTITY) return [];
+  return announcements.filter((announcement) => announcement !== null);
+}
+
+/** Parses one announcement, or returns null if the text is malformed. */
+function parseAnnouncement(text: string): Announcement | null {
+  const [instanceId = '', startTime = '', ...statementFields] = text.trim().split(' ');
+  if (!INSTANCE_ID_PATTERN.test(instanceId) || !START_TIME_PATTERN.test(startTime)) return null;
+
+  // Each statement consists of two fields.
+  if (statementFields.length > 2 * MAX_INSTANCES_PER_IDENTITY) return null;
+
   const statements: Statement[] = [];
-  for (let at = 0; at < rest.length; at += 2) {
-    const [over = '', signature = ''] = rest.slice(at, at + 2);
-    if (!INSTANCE.test(over) || !SIGNATURE.test(signature)) return null;
-    statements.push({ over, signature });
+  for (let index = 0; index < statementFields.length; index += 2) {
+    const observedInstanceId = statementFields[index] ?? '';
+    const signature = statementFields[index + 1] ?? '';
+    if (!INSTANCE_ID_PATTERN.test(observedInstanceId) || !SIGNATURE_PATTERN.test(signature)) return null;
+    statements.push({ observedInstanceId, signature });
   }
-  return { instance, sinceMs: Number(since), statements };
+  return { instanceId, startedAtMs: Number(startTime), statements };
 }

@@ -1,7 +1,14 @@
 /**
- * The second lung: polls members for their state and exchanges messages with them, over HTTP. `EndpointRegistry` knows
- * which member answers at which URL. `MemberClient` encrypts each request and decrypts its answer. The answering side
- * is `memberRoutes`.
+ * The HTTP lung. A lung is one of the node's two transports to the other members of its cluster, and the other lung
+ * uses libp2p (P2P). The node's runtime passes commands ("effects") to a lung, and the lung reports what happens as
+ * events. This lung sends three kinds of request:
+ *
+ * - A probe finds out which member responds at a URL, or fetches information from that member.
+ * - A poll fetches the summary of a member's state. A long poll waits at the member until the state changes.
+ * - An exchange carries one request and one response of anti-entropy, which repairs differences between two states.
+ *
+ * Read client/endpoint-registry.ts next, which tracks the member at each URL, and client/member-client.ts, which sends
+ * the requests. The folder server/ handles the requests of other members, and noise/ encrypts all messages.
  */
 import assert from 'node:assert/strict';
 import {
@@ -31,102 +38,119 @@ import {
   type HttpLungTuning,
   type HttpLungSettings,
 } from './options.ts';
-import { isLoopbackHost } from './client/proxies.ts';
+import { isLoopbackHost, type Proxies } from './client/proxies.ts';
 import { RunningCalls } from './client/running-calls.ts';
 import { isLoopbackUrl, type Endpoint } from './client/endpoint.ts';
 
 export interface HttpLungModules {
+  /** The id of this node. */
   readonly self: NodeId;
+  /** Returns the current keys of the cluster. */
   readonly keys: () => MemberKeys;
   readonly clock: Clock;
-  /** absent: always 1 */
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. The default is always 1. */
   readonly health?: Health;
   readonly logger: Logger;
   /**
-   * counts the bytes that this side asks and receives, headers included. The member check counts what this node answers
+   * Counts the bytes of this node's requests and of their responses, including headers. The middleware in server/
+   * counts the traffic that other members initiate.
    */
   readonly onBytes?: CountBytes;
-  /** where this node answers HTTP, as it tells the members that it asks; null or absent: nowhere */
+  /**
+   * Returns the address of this node's HTTP server, whose port is advertised in requests. If the function is omitted or
+   * returns null, no port is advertised.
+   */
   readonly listen?: () => { readonly host: string; readonly port: number } | null;
-  /** detects other processes with this node's identity; absent: no detection */
+  /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
   readonly duplicateIds?: DuplicateIdDetector;
-  /** Ed25519 of this node, which proves its identity */
+  /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
 export type HttpLungOptions = HttpLungSettings & Partial<HttpLungTuning>;
 
 type PollEffect = Extract<LungEffect, { type: 'poll' }>;
-type AskEffect = Extract<LungEffect, { type: 'send-request' }>;
+type SendRequestEffect = Extract<LungEffect, { type: 'send-request' }>;
 
-/** Performs `poll`, `ask` and `reset`. It asserts that it gets no other effect. */
+const NO_PROXIES: Proxies = { http: null, https: null, exempt: [] };
+
+/** Performs the effects `poll`, `send-request` and `reset`. Any other effect fails an assertion. */
 export class HttpLung implements Lung {
   readonly name = 'http';
-  /** The routes that answer members report their events here. The lung passes them on while it runs. */
+  /** The routes in server/ report their events to this function. The lung forwards the events while it is running. */
   readonly sink: LungSink = (event) => this.#emit(event);
-  readonly #modules: HttpLungModules;
-  readonly #answerMs: number;
-  readonly #client: MemberClient;
-  readonly #calls = new RunningCalls();
-  readonly #endpoints: EndpointRegistry;
-  /** sends low-priority requests under a concurrency limit: who answers at a URL, and where a member listens */
-  readonly #askLimited: (endpoint: Endpoint, call: Call) => Promise<Answer>;
-  readonly #polls = new Map<NodeId, AbortController>();
-  #isStopped = false;
-  #sink: LungSink | null = null;
 
-  constructor(modules: HttpLungModules, options: HttpLungOptions) {
-    const { urls, proxies = { http: null, https: null, exempt: [] }, ...given } = options;
-    const tuning = { ...HTTP_LUNG_DEFAULTS, ...given };
-    const { health = () => 1 } = modules;
-    const limit = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, health()));
-    this.#modules = modules;
-    this.#answerMs = tuning.answerMs;
+  readonly #dependencies: HttpLungModules;
+  readonly #responseTimeoutMs: number;
+  readonly #client: MemberClient;
+  readonly #runningRequests = new RunningCalls();
+  readonly #endpointRegistry: EndpointRegistry;
+  /** Sends a probe. Probes have a low priority, so only a limited number of them run at the same time. */
+  readonly #sendProbe: (endpoint: Endpoint, request: Call) => Promise<Answer>;
+  /** The abort controller of the running poll of each peer. */
+  readonly #runningPolls = new Map<NodeId, AbortController>();
+  #isStopped = false;
+  /** Receives the events of this lung. It is null before the lung has started and after it has stopped. */
+  #runtimeSink: LungSink | null = null;
+
+  constructor(dependencies: HttpLungModules, options: HttpLungOptions) {
+    const { self, clock, logger, duplicateIds, health = () => 1, onBytes = () => undefined } = dependencies;
+    const { urls, proxies = NO_PROXIES, ...tuningOverrides } = options;
+    const tuning = { ...HTTP_LUNG_DEFAULTS, ...tuningOverrides };
+    this.#dependencies = dependencies;
+    this.#responseTimeoutMs = tuning.answerMs;
+
     this.#client = new MemberClient({
-      onBytes: () => undefined,
-      ...modules,
-      portFor: (url) => this.#portFor(url),
+      ...dependencies,
+      onBytes,
       health,
+      portFor: (url) => this.#findAdvertisedPort(url),
     });
-    this.#askLimited = (endpoint, call) => limit.run(() => this.#client.call(endpoint, call));
-    const { self, clock, logger, duplicateIds } = modules;
-    this.#endpoints = new EndpointRegistry(
-      { self, clock, logger, calls: this.#calls, ask: this.#askLimited, emit: this.sink },
+
+    const probeLimiter = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, health()));
+    this.#sendProbe = (endpoint, request) => probeLimiter.run(() => this.#client.call(endpoint, request));
+
+    this.#endpointRegistry = new EndpointRegistry(
+      { self, clock, logger, calls: this.#runningRequests, ask: this.#sendProbe, emit: this.sink },
       tuning,
       proxies,
     );
     duplicateIds?.listen(
-      (peer) => this.#endpoints.notifySoon(peer),
-      (twin) => this.#emit({ type: 'twin', ...twin }),
+      (peer) => this.#endpointRegistry.notifySoon(peer),
+      (duplicate) => this.#emit({ type: 'twin', ...duplicate }),
     );
-    for (const url of urls) this.#endpoints.add(url, 'configured');
+    for (const url of urls) this.#endpointRegistry.add(url, 'configured');
   }
 
   async start(sink: LungSink): Promise<void> {
-    assert(this.#sink === null, 'a lung starts once');
+    assert(this.#runtimeSink === null, 'a lung starts once');
     if (this.#isStopped) return;
-    this.#sink = sink;
-    this.#endpoints.start();
+
+    this.#runtimeSink = sink;
+    this.#endpointRegistry.start();
+    // This lung has nothing to wait for. The method is asynchronous only because the `Lung` interface requires it.
     await Promise.resolve();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#calls.abort();
-    this.#endpoints.stop();
-    await this.#calls.ended();
-    this.#sink = null;
+    this.#runningRequests.abort();
+    this.#endpointRegistry.stop();
+    await this.#runningRequests.ended();
+    this.#runtimeSink = null;
   }
 
   perform(effect: LungEffect): void {
-    if (this.#sink === null || this.#isStopped) return;
+    if (this.#runtimeSink === null || this.#isStopped) return;
+
     switch (effect.type) {
       case 'poll':
-        return this.#poll(effect);
+        return this.#startPoll(effect);
       case 'send-request':
-        return this.#ask(effect);
+        return this.#startExchange(effect);
       case 'reset':
-        this.#endpoints.endpointOf(effect.peer)?.agent.destroy();
+        // Destroying the agent closes all sockets to the peer.
+        this.#endpointRegistry.endpointOf(effect.peer)?.agent.destroy();
         return;
       case 'publish':
       case 'acknowledge':
@@ -136,132 +160,176 @@ export class HttpLung implements Lung {
     }
   }
 
-  // ── where members are ──
-
-  /** @param address a base URL, http or https; anything else is ignored with a warning */
-  addAddress(address: string, isTold = false): void {
-    this.#endpoints.add(address, isTold ? 'told' : 'found');
+  /**
+   * Adds an address at which a member may be found.
+   *
+   * @param address A base URL with the scheme http or https. Any other text is ignored.
+   * @param isReportedByPeer Whether the address comes from another member. Such an address is tried only a few times,
+   *   and causes no warning if it is invalid.
+   */
+  addAddress(address: string, isReportedByPeer = false): void {
+    this.#endpointRegistry.add(address, isReportedByPeer ? 'told' : 'found');
   }
 
+  /** Adds the address that a member has advertised in a request, unless the member is already reachable. */
   askedBy(member: NodeId, host: string, port: number): void {
-    this.#endpoints.askedBy(member, host, port);
+    this.#endpointRegistry.askedBy(member, host, port);
   }
 
+  /** Returns the base URL that is used for a member, or null if none is known. */
   urlOf(peer: NodeId): string | null {
-    return this.#endpoints.endpointOf(peer)?.url ?? null;
+    return this.#endpointRegistry.endpointOf(peer)?.url ?? null;
   }
 
+  /** Returns whether the member responded to the latest request. */
   isAnswering(peer: NodeId): boolean {
-    return this.#endpoints.isAnswering(peer);
+    return this.#endpointRegistry.isAnswering(peer);
   }
 
-  /** Members that answered the last question. */
+  /** The members that responded to their latest request. */
   get answering(): readonly NodeId[] {
-    return this.#endpoints.answering;
+    return this.#endpointRegistry.answering;
   }
 
+  /** Returns the URLs of the proxies through which members are reached, without credentials. */
   proxiesInUse(): readonly string[] {
-    return this.#endpoints.proxiesInUse();
+    return this.#endpointRegistry.proxiesInUse();
   }
 
+  /** Returns one URL for each member, and all URLs at which the member is not known yet. */
   urls(): readonly string[] {
-    return this.#endpoints.urls();
+    return this.#endpointRegistry.urls();
   }
 
-  /** See `EndpointRegistry.others`. */
+  /** The number of URLs in `listUrls` that have never turned out to lead to this node itself. */
   get others(): number {
-    return this.#endpoints.others;
+    return this.#endpointRegistry.others;
   }
 
   /**
-   * Asks a member where it listens for P2P.
+   * Fetches the addresses on which a member listens for P2P connections.
    *
-   * @returns at most 16 multiaddrs, perhaps none yet; null when it did not answer
+   * @returns Up to 16 libp2p multiaddrs, or null if the member did not respond. The list may still be empty.
    */
   async p2pAddressesOf(peer: NodeId): Promise<readonly string[] | null> {
-    const endpoint = this.#endpoints.endpointOf(peer);
-    return endpoint === undefined ? null : addressesIn(await this.#askFor(peer, IDENTITY_PATH), endpoint.url);
+    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    if (endpoint === undefined) return null;
+
+    const identity = await this.#fetchJson(peer, IDENTITY_PATH);
+    return addressesIn(identity, endpoint.url);
   }
 
   /**
-   * Asks a member which members it knows. @returns addresses that can be reached from here; null when it did not answer
+   * Fetches the list of the members that a peer knows.
+   *
+   * @returns The members with the addresses that are usable from this node, or null if the peer did not respond.
    */
   async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const endpoint = this.#endpoints.endpointOf(peer);
-    const status = endpoint === undefined ? null : await this.#askFor(peer, STATUS_PATH);
-    if (endpoint === undefined || status === null) return null;
-    return membersIn(status).map(({ peer: member, url }) => ({
-      peer: member,
-      addresses: isLoopbackUrl(url) === isLoopbackUrl(endpoint.url) ? [url] : [],
-    }));
+    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    if (endpoint === undefined) return null;
+
+    const status = await this.#fetchJson(peer, STATUS_PATH);
+    if (status === null) return null;
+
+    // Loopback URLs are taken only from a peer that is itself reached over loopback, and other URLs only from others.
+    const isPeerOnLoopback = isLoopbackUrl(endpoint.url);
+    return membersIn(status).map((member) => {
+      const isUsable = isLoopbackUrl(member.url) === isPeerOnLoopback;
+      return { peer: member.peer, addresses: isUsable ? [member.url] : [] };
+    });
   }
 
-  /** The JSON that a member answers at this path; null when it did not answer. */
-  async #askFor(peer: NodeId, path: string): Promise<unknown> {
-    const endpoint = this.#endpoints.endpointOf(peer);
+  /** Sends a GET request to a member, and returns the parsed JSON body. Returns null if the request fails. */
+  async #fetchJson(peer: NodeId, path: string): Promise<unknown> {
+    const endpoint = this.#endpointRegistry.endpointOf(peer);
     if (endpoint === undefined || this.#isStopped) return null;
-    const call = getOf('probe', peer, path, '', this.#answerMs);
-    const { promise, resolve } = Promise.withResolvers<Answer>();
-    this.#calls.run(call, async () => resolve(await this.#askLimited(endpoint, call)));
-    const answer = await promise;
-    return answer.kind === 'authenticated' && answer.status === 200 ? parseJson(answer.body) : null;
+
+    const request = getOf({ kind: 'probe', to: peer, target: path, timeoutMs: this.#responseTimeoutMs });
+    const { promise: outcomePromise, resolve } = Promise.withResolvers<Answer>();
+    this.#runningRequests.run(request, async () => {
+      resolve(await this.#sendProbe(endpoint, request));
+    });
+
+    const outcome = await outcomePromise;
+    const isSuccess = outcome.kind === 'authenticated' && outcome.status === 200;
+    return isSuccess ? parseJson(outcome.body) : null;
   }
 
-  /** A node that listens on loopback tells its port only to members on this machine. */
-  #portFor(url: string): number | null {
-    const listen = this.#modules.listen?.() ?? null;
-    if (listen === null || (isLoopbackHost(listen.host) && !isLoopbackUrl(url))) return null;
-    return listen.port;
+  /** Returns the port of this node's HTTP server, or null if the member at the URL could not connect to that server. */
+  #findAdvertisedPort(memberUrl: string): number | null {
+    const listenAddress = this.#dependencies.listen?.() ?? null;
+    if (listenAddress === null) return null;
+
+    const isUnreachableForMember = isLoopbackHost(listenAddress.host) && !isLoopbackUrl(memberUrl);
+    return isUnreachableForMember ? null : listenAddress.port;
   }
 
-  // ── polls and exchanges ──
+  /** Polls a peer, and emits either `peer-seen` or `silent`. An earlier poll of the same peer is aborted. */
+  #startPoll({ peer, root, waitMs }: PollEffect): void {
+    this.#runningPolls.get(peer)?.abort();
 
-  #poll({ peer, root, waitMs }: PollEffect): void {
-    this.#polls.get(peer)?.abort();
-    const endpoint = this.#endpoints.endpointOf(peer);
+    const endpoint = this.#endpointRegistry.endpointOf(peer);
     if (endpoint === undefined) {
       this.#emitLater({ type: 'silent', peer, reason: 'no address known' });
       return;
     }
-    const heldMs = Math.min(Math.max(0, Math.round(waitMs)), WAIT_MS_MAX);
-    const call = getOf('poll', peer, STATE_PATH, `"${root}"`, this.#answerMs);
-    const { clock, logger } = this.#modules;
-    const modules = {
+
+    const longPollMs = Math.min(Math.max(0, Math.round(waitMs)), WAIT_MS_MAX);
+    // The Merkle root of a member's state serves as the ETag of the state.
+    const request = getOf(
+      { kind: 'poll', to: peer, target: STATE_PATH, timeoutMs: this.#responseTimeoutMs },
+      `"${root}"`,
+    );
+    const pollDependencies = {
       client: this.#client,
-      clock,
-      onShortPolls: (isShort: boolean) => {
-        const what = isShort
-          ? 'long polls are being cut off; falling back to short polls'
-          : 'long polls work again';
-        logger.info(what, { tag: TAG, url: endpoint.url });
-      },
+      clock: this.#dependencies.clock,
+      onShortPolls: (usesShortPolls: boolean) => this.#logPollModeChange(endpoint, usesShortPolls),
     };
-    this.#polls.set(peer, call.controller);
-    this.#calls.run(call, async () => {
-      const { answer, isHeld } = await pollState(modules, endpoint, { short: call, heldMs });
-      if (this.#polls.get(peer) === call.controller) this.#polls.delete(peer);
-      const reason = this.#account(endpoint, answer);
-      if (answer.kind === 'aborted') return;
-      const beacon = answer.kind === 'authenticated' ? beaconIn(answer, endpoint, root) : null;
-      if (reason !== null || answer.kind !== 'authenticated' || beacon === null)
-        this.#emit({ type: 'silent', peer, reason: reason ?? 'an answer that is not a state' });
-      else {
-        this.#emit({ type: 'peer-seen', peer, rttMs: isHeld ? null : answer.rttMs, beacon });
+
+    this.#runningPolls.set(peer, request.controller);
+    this.#runningRequests.run(request, async () => {
+      const poll = { short: request, heldMs: longPollMs };
+      const { answer: outcome, isHeld } = await pollState(pollDependencies, endpoint, poll);
+      if (this.#runningPolls.get(peer) === request.controller) this.#runningPolls.delete(peer);
+
+      const failureReason = this.#recordOutcome(endpoint, outcome);
+      if (outcome.kind === 'aborted') return;
+
+      // The beacon is the summary of the peer's state.
+      const beacon = outcome.kind === 'authenticated' ? beaconIn(outcome, endpoint, root) : null;
+      if (outcome.kind !== 'authenticated' || beacon === null) {
+        this.#emit({
+          type: 'silent',
+          peer,
+          reason: failureReason ?? 'the response is not a valid state summary',
+        });
+        return;
       }
+      this.#emit({ type: 'peer-seen', peer, rttMs: isHeld ? null : outcome.rttMs, beacon });
     });
   }
 
-  #ask({ peer, exchange, bytes, timeoutMs }: AskEffect): void {
-    const endpoint = this.#endpoints.endpointOf(peer);
-    const unanswered = (reason: string, doubt: SizeFailure = null): void =>
-      this.#emit({ type: 'request-failed', peer, exchange, reason, doubt });
-    if (endpoint === undefined || bytes.length > EXCHANGE_BYTES_MAX) {
-      const reason =
-        endpoint === undefined ? 'no address known' : `a message of ${bytes.length} bytes is too large`;
+  #logPollModeChange(endpoint: Endpoint, usesShortPolls: boolean): void {
+    const message = usesShortPolls
+      ? 'long polls are being cut off; falling back to short polls. Check the timeouts of any proxy between the members'
+      : 'long polls work again';
+    this.#dependencies.logger.info(message, { tag: TAG, url: endpoint.url });
+  }
+
+  /** Sends an anti-entropy request, and emits either `response-received` or `request-failed`. */
+  #startExchange({ peer, exchange, bytes, timeoutMs }: SendRequestEffect): void {
+    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    if (endpoint === undefined) {
+      this.#emitLater({ type: 'request-failed', peer, exchange, reason: 'no address known' });
+      return;
+    }
+    if (bytes.length > EXCHANGE_BYTES_MAX) {
+      const reason = `a message of ${bytes.length} bytes is too large`;
       this.#emitLater({ type: 'request-failed', peer, exchange, reason });
       return;
     }
-    const call: Call = {
+
+    const request: Call = {
       kind: 'exchange',
       method: 'POST',
       to: peer,
@@ -273,52 +341,68 @@ export class HttpLung implements Lung {
       timeoutMs,
       controller: new AbortController(),
     };
-    this.#calls.run(call, async () => {
-      const answer = await this.#client.call(endpoint, call);
-      const reason = this.#account(endpoint, answer);
-      if (answer.kind === 'aborted') return;
-      if (reason !== null || answer.kind !== 'authenticated')
-        return unanswered(reason ?? 'no answer', doubtOf(answer));
+    const emitFailure = (reason: string, sizeFailure: SizeFailure = null): void =>
+      this.#emit({ type: 'request-failed', peer, exchange, reason, doubt: sizeFailure });
+
+    this.#runningRequests.run(request, async () => {
+      const outcome = await this.#client.call(endpoint, request);
+      const failureReason = this.#recordOutcome(endpoint, outcome);
+      if (outcome.kind === 'aborted') return;
+      if (outcome.kind !== 'authenticated') {
+        emitFailure(failureReason ?? 'no answer', doubtOf(outcome));
+        return;
+      }
+
+      // Even an error response shows that the peer is alive.
       this.#emit({ type: 'peer-seen', peer, rttMs: null, beacon: null });
-      if (answer.status !== 200) return unanswered(`answered ${answer.status}`);
-      this.#emit({ type: 'response-received', peer, exchange, bytes: answer.body, rttMs: answer.rttMs });
+      if (outcome.status !== 200) {
+        emitFailure(`answered ${outcome.status}`);
+        return;
+      }
+      this.#emit({ type: 'response-received', peer, exchange, bytes: outcome.body, rttMs: outcome.rttMs });
     });
   }
 
   /**
-   * Tells the registry how a call ended.
+   * Records the outcome of a request in the endpoint registry, unless the endpoint has been removed in the meantime.
    *
-   * @returns why it failed; null when the asked member gave a verified answer
+   * @returns The reason why the request failed, or null if the expected member responded or the request was aborted.
    */
-  #account(endpoint: Endpoint, answer: Answer): string | null {
-    const isKnown = this.#endpoints.has(endpoint);
-    switch (answer.kind) {
+  #recordOutcome(endpoint: Endpoint, outcome: Answer): string | null {
+    const isRegistered = this.#endpointRegistry.has(endpoint);
+    switch (outcome.kind) {
       case 'authenticated':
-        if (isKnown) this.#endpoints.answered(endpoint, answer);
+        if (isRegistered) this.#endpointRegistry.answered(endpoint, outcome);
         return null;
       case 'misdirected':
-        if (isKnown) {
-          this.#endpoints.failed(endpoint, answer);
-          this.#endpoints.probe(endpoint);
+        if (isRegistered) {
+          this.#endpointRegistry.failed(endpoint, outcome);
+          this.#endpointRegistry.probe(endpoint);
         }
-        return answer.reason;
+        return outcome.reason;
       case 'failed':
       case 'unauthenticated':
-        // A 413 says nothing about the member. The next request is smaller and will show whether it answers.
-        if (isKnown && !isTooLarge(answer)) this.#endpoints.failed(endpoint, answer);
-        return answer.reason;
+        // A proxy's status 413 reveals nothing about the member. The next request will be smaller, and will show
+        // whether the member responds.
+        if (isRegistered && !isTooLarge(outcome)) this.#endpointRegistry.failed(endpoint, outcome);
+        return outcome.reason;
       case 'aborted':
         return null;
     }
   }
 
-  /** Failures that are known at once are reported in the next turn, after `perform` has returned. */
+  /** Emits an event in the next turn of the event loop, because a lung must not emit before `perform` has returned. */
   #emitLater(event: LungEvent): void {
     setImmediate(() => this.#emit(event));
   }
 
   #emit(event: LungEvent): void {
-    if (this.#sink !== null && !this.#isStopped) this.#sink(event);
-    else if (event.type === 'request-received') event.answer(null);
+    if (this.#runtimeSink !== null && !this.#isStopped) {
+      this.#runtimeSink(event);
+      return;
+    }
+
+    // While the lung is not running, it drops events. A member's request is refused, so that the member need not wait.
+    if (event.type === 'request-received') event.answer(null);
   }
 }

@@ -1,62 +1,77 @@
 /**
- * The options of the HTTP lung, for both its client and its server side. Settings that depend on the deployment have no
- * default.
+ * Defines the options and defaults of the HTTP lung, which is the transport that reaches the other members of the
+ * cluster over HTTP. The file covers both the client side and the server side.
+ *
+ * A probe is a request that finds out which member responds at a URL. A poll fetches the summary of a member's state.
+ * In a long poll the member delays its response until its state changes, and in a short poll it responds at once. An
+ * exchange is one request and response of anti-entropy, which repairs differences between the states of two nodes.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
 import type { Proxies } from './client/proxies.ts';
 
+/** The options that depend on the deployment. */
 export interface HttpLungSettings {
   /**
-   * base URLs of members; probed for ever. A URL that turns out to be this node's own is probed only every
-   * `addressForgetMs`
+   * The base URLs of members. The lung never gives up probing them. A URL that turns out to lead to this node itself is
+   * probed only once per `addressForgetMs`.
    */
   readonly urls: readonly string[];
-  /** proxies on the way to members; default none */
+  /** The proxies through which members are reached. By default there are none. */
   readonly proxies?: Proxies;
 }
 
+/** The timeouts and limits of the client side. */
 export interface HttpLungTuning {
   /**
-   * ms for dialling and answering, beyond the time a poll is held. Default 1000: it bounds how late a black hole is
-   * noticed. Raising it delays the change to another URL
+   * The time allowed for connecting and receiving a response, in addition to the wait of a long poll. It bounds how
+   * long it takes to notice that packets are being dropped. The default is 1,000 ms. A higher value delays the switch
+   * to another URL of the member.
    */
   readonly answerMs: number;
   /**
-   * ms between the first two probes of a URL; the pause doubles with each probe. Default 250: a member that starts is
-   * found at once
+   * The delay between the first two probes of a URL. The delay doubles with each probe. The default is 250 ms, so that
+   * a member that is just starting is found quickly.
    */
   readonly probeFirstMs: number;
   /**
-   * ms between two probes at most. Default 10,000: the contract's poll interval. Raising it delays the return of a lost
-   * member
+   * The longest delay between two probes. The default is 10,000 ms, which is the poll interval in the node's
+   * specification. A higher value delays noticing that an unreachable member has returned.
    */
   readonly probeMaxMs: number;
   /**
-   * failures in a row after which a URL is probed again and counts as silent. Default 3: a guess that tolerates a lost
-   * packet
+   * After this many consecutive failures, a URL counts as unresponsive and is probed again. The default of 3 is an
+   * estimate that tolerates a lost packet.
    */
   readonly failuresMax: number;
   /**
-   * ms after which a discovered URL that does not answer is forgotten, and this node's own URL is tried again. Default
-   * 600,000: as the P2P lung's addresses
+   * A discovered URL is forgotten if it has not responded for this long. A URL that led to this node itself is tried
+   * again after this time. The default is 600,000 ms, as for the addresses of the libp2p transport.
    */
   readonly addressForgetMs: number;
   /**
-   * URLs known at most. Default 1024: a guess, several times a large cluster. Each one costs a probe every `probeMaxMs`
+   * The maximum number of known URLs. Each unresponsive URL costs one probe per `maxProbeDelayMs`. The default of 1,024
+   * is an estimate, and is several times the size of a large cluster.
    */
   readonly endpointsMax: number;
-  /** when polls become short because a proxy cuts off long ones */
+  /** Controls the fallback to short polls when a proxy cuts off long polls. */
   readonly longPolls: LongPollOptions;
 }
 
 export interface LongPollOptions {
   /**
-   * held polls cut off in a row before polls become short. Default 3: a guess; connections break for other reasons too
+   * The lung switches to short polls after this many consecutive long polls have been cut off. The default of 3 is an
+   * estimate, which allows for connections that break for other reasons.
    */
   readonly cutsMax: number;
-  /** ms of short polls before a held one is tried again, ±25 %. Default 60,000: a try costs one poll that is cut off */
+  /**
+   * How long the lung uses short polls before it tries a long poll again, with a random variation of ±25%. The default
+   * is 60,000 ms. Each failed attempt costs one poll.
+   */
   readonly againMs: number;
-  /** ms between the first two short polls, doubling, ±25 %. Default 100: a guess, a few round trips */
+  /**
+   * The delay between the first two short polls, with a random variation of ±25%. The delay doubles with each poll. The
+   * default of 100 ms is an estimate, and equals a few round trips.
+   */
   readonly pauseMs: number;
 }
 
@@ -73,25 +88,35 @@ export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
 };
 
 /**
- * Limit on concurrent probes and other low-priority requests when the node is not overloaded. A guess: 64 silent hosts
- * delay the others by a second.
+ * The limit on concurrent probes and other low-priority requests while the node is not overloaded. The value is an
+ * estimate. It takes 64 unresponsive hosts to delay the other probes by a second.
  */
 export const PROBES_AT_ONCE = 64;
 
-/** Largest answer to a GET, in bytes. A state takes a few hundred, which leaves room for future fields. */
+/**
+ * The maximum size of the response to a GET request. A state summary needs only a few hundred bytes, so the limit
+ * leaves room for future fields.
+ */
 export const STATE_BYTES_MAX = 65_536;
 
-/** Longest time that a member may hold a poll, in ms: the contract's longest `wait`. */
+/** The longest wait of a long poll. It is the largest value that the HTTP API allows for the parameter `wait`. */
 export const WAIT_MS_MAX = 30_000;
 
+/** The limits of the server side. */
 export interface SyncRouteOptions {
-  /** exchanges answered at once. Default 16: a guess. Each may hold 2 × 4 MiB */
+  /**
+   * The maximum number of exchanges that the server handles at the same time. Each exchange may occupy 4 MiB for its
+   * request and 4 MiB for its response. The default of 16 is an estimate.
+   */
   readonly exchangesMax: number;
-  /** the same for one member. Default 4: a guess; below `exchangesMax`, so that one member cannot take every place */
+  /**
+   * The maximum number of concurrent exchanges with one member. The default of 4 is an estimate. It is below
+   * `maxExchanges`, so that one member cannot block all others.
+   */
   readonly exchangesPerMemberMax: number;
   /**
-   * ms for the body to arrive, and again for the answer to be found. Default 10,000: above the driver's exchange
-   * time-out
+   * The time allowed for the request body to arrive. The same time is allowed again for computing the response. The
+   * default is 10,000 ms, which is longer than the requesting node waits for an exchange.
    */
   readonly timeLimitMs: number;
 }

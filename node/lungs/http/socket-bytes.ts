@@ -1,34 +1,43 @@
 /**
- * Counts the bytes of each HTTP exchange on its socket, headers included, because a poll consists mostly of headers. A
- * kept-alive socket carries one exchange at a time, so the bytes since the last count belong to the exchange that just
- * ended.
+ * Measures the traffic of the HTTP transport for the node's metrics. The bytes are counted on the socket, so that they
+ * include the HTTP headers, which make up most of a small request.
+ *
+ * A keep-alive socket carries only one request and its response at a time. All bytes since the previous count therefore
+ * belong to the request that has just ended.
  */
 import type { CountBytes, TrafficKind } from '../../ports.ts';
 
-/** The counters of a socket. */
-interface Counted {
+/** The total numbers of bytes that a socket has transferred. */
+interface ByteCounters {
   readonly bytesRead: number;
   readonly bytesWritten: number;
 }
 
-/** Shared, so that two counters of one socket count each byte once. */
-const seen = new WeakMap<Counted, { readonly read: number; readonly written: number }>();
+/**
+ * The counters of each socket as of its previous count. All instances of `SocketByteCounter` share this map, so that no
+ * byte is counted twice.
+ */
+const previousCountersBySocket = new WeakMap<ByteCounters, ByteCounters>();
 
-/** Reports the bytes of sockets by kind of traffic. */
+/** Reports the bytes that sockets have transferred, by direction and by kind of traffic. */
 export class SocketBytes {
-  readonly #count: CountBytes;
+  readonly #reportBytes: CountBytes;
 
-  constructor(count: CountBytes) {
-    this.#count = count;
+  constructor(reportBytes: CountBytes) {
+    this.#reportBytes = reportBytes;
   }
 
-  /** Counts the bytes since the last call with this socket. */
-  count(socket: Counted | null | undefined, kind: TrafficKind): void {
+  /** Reports the bytes that the socket has transferred since its previous count. Does nothing if there is no socket. */
+  count(socket: ByteCounters | null | undefined, trafficKind: TrafficKind): void {
     if (socket === null || socket === undefined) return;
-    const before = seen.get(socket) ?? { read: 0, written: 0 };
-    const now = { read: socket.bytesRead, written: socket.bytesWritten };
-    seen.set(socket, now);
-    if (now.read > before.read) this.#count('in', kind, now.read - before.read);
-    if (now.written > before.written) this.#count('out', kind, now.written - before.written);
+
+    const previous = previousCountersBySocket.get(socket) ?? { bytesRead: 0, bytesWritten: 0 };
+    const current = { bytesRead: socket.bytesRead, bytesWritten: socket.bytesWritten };
+    previousCountersBySocket.set(socket, current);
+
+    const receivedBytes = current.bytesRead - previous.bytesRead;
+    const sentBytes = current.bytesWritten - previous.bytesWritten;
+    if (receivedBytes > 0) this.#reportBytes('in', trafficKind, receivedBytes);
+    if (sentBytes > 0) this.#reportBytes('out', trafficKind, sentBytes);
   }
 }

@@ -1,106 +1,125 @@
 /**
- * The options of the P2P lung. `P2P_DEFAULTS` is the tuned set; settings that depend on the deployment have none.
+ * Defines the options and defaults of the P2P lung, which is the transport that reaches the other members of the
+ * cluster over libp2p.
+ *
+ * The transport broadcasts new records with gossipsub ("gossip"). A link is a connection on which gossip works in both
+ * directions. An exchange is one request and response of anti-entropy, which repairs differences between the states of
+ * two nodes. A multiaddr is libp2p's format for addresses.
  */
 import { ADDRESS_FORGET_MS } from '../../ports.ts';
 import type { PrivateNetwork } from './private-network/private-network.ts';
 
+/** The options that depend on the deployment. */
 export interface P2pSettings {
-  /** multiaddrs to listen on, `/ip4/…/tcp/…` or `/ip6/…/tcp/…`; empty: dial only */
+  /** The multiaddrs to listen on, such as `/ip4/…/tcp/…` or `/ip6/…/tcp/…`. With an empty list, the node only dials. */
   readonly listen: readonly string[];
-  /** gossipsub topic; only peers that subscribe to it become links */
+  /** The gossipsub topic. Only connections to peers that subscribe to this topic become links. */
   readonly topic: string;
-  /** the cluster's secret, at least 32 bytes; peers with another one cannot finish a handshake */
+  /** The cluster's secret key, of at least 32 bytes. A peer with a different key cannot complete a handshake. */
   readonly clusterKey: Uint8Array;
-  /** second secret that peers may use to dial in, while the secret is being changed */
+  /** A second key that peers may use for inbound connections while the cluster key is being rotated. */
   readonly acceptedKey?: Uint8Array | null;
-  /** pass one if the keys may change at run time; default: a network with these two fixed keys */
+  /**
+   * The private network, which encrypts connections with the cluster key. Pass an instance if the keys may change while
+   * the node runs. By default, a network with the two fixed keys above is created.
+   */
   readonly network?: PrivateNetwork;
-  /** multiaddrs with or without `/p2p/…`; dialled for ever */
+  /** The multiaddrs of members, with or without a `/p2p/…` suffix. The transport never gives up dialling them. */
   readonly bootstrap: readonly string[];
 }
 
+/** The timeouts and limits of the transport. `P2P_DEFAULTS` holds their default values. */
 export interface P2pTuning {
   /**
-   * ms for `start`, including the import of libp2p. Default 10,000: an unbundled start takes 0.7–1.3 s on an idle
-   * machine, and longer on a starved one
+   * The time allowed for starting the transport, including the import of libp2p. The default is 10,000 ms. Without
+   * bundling, a start takes 0.7 to 1.3 s on an idle machine, and longer on an overloaded machine.
    */
   readonly startTimeoutMs: number;
   /**
-   * ms between the first two dials of an address; each failure multiplies the pause by 1.5. Default 250: measured, a
-   * heal is noticed in 0.05–0.3 s
+   * The delay between the first two dials of an address. Each failure multiplies the delay by 1.5. With the default of
+   * 250 ms, the end of a network outage was measured to be noticed within 0.05 to 0.3 s.
    */
   readonly redialMinMs: number;
   /**
-   * longest pause between two dials of an address, ms. Default 1000, about the interval between two SYNs. It bounds how
-   * long a heal after a long cut goes unnoticed. Only checks of a connected member's claim are rarer (address-book.ts)
+   * The longest delay between two dials of an address. It bounds how long the end of a long network outage goes
+   * unnoticed. The default is 1,000 ms, which is about the interval at which TCP repeats a SYN packet. Only the dials
+   * that verify a connected member's claim to an address are less frequent (see peers/address-book.ts).
    */
   readonly redialMaxMs: number;
   /**
-   * ms within which the other process must answer a dial (two round trips). A place that was never reached gets each
-   * value in turn; any other gets the smallest that was enough. Default 500, 1000, 500, 2000. A distant or slow peer
-   * needs the longer ones. The short ones speed up a heal, because a dial that begins during a cut is lost
+   * The times within which the remote process must respond to a dial, which takes two round trips. An address that has
+   * never responded is tried with each value in turn. Any other address gets the smallest value that was sufficient
+   * before.
+   *
+   * The default is 500, 1,000, 500 and 2,000 ms. Distant or slow peers need the long timeouts. The short timeouts speed
+   * up the recovery from a network outage, because a dial that begins during the outage is lost.
    */
   readonly dialTimeoutsMs: readonly [number, ...number[]];
   /**
-   * ms for the cryptographic handshake after the other process has answered, and for inbound handshakes. Default 3000:
-   * a starved machine is slow, not dead
+   * The time allowed for the cryptographic handshake of an inbound connection, or of a dial after the remote process
+   * has responded. The default is 3,000 ms, so that an overloaded machine is not mistaken for a dead machine.
    */
   readonly handshakeTimeoutMs: number;
   /**
-   * dials at a time. Default 16: a guess, well above five nodes with two addresses each, so that silent members do not
-   * delay others
+   * The maximum number of concurrent dials. The default of 16 is an estimate. It is well above what five nodes with two
+   * addresses each need, so that unresponsive members do not delay the dials to other members.
    */
   readonly dialsMax: number;
   /**
-   * ms after which a discovered address that never led to a member is forgotten, unless it is added again. Default
-   * 600,000: a guess; containers get new addresses
+   * A discovered address at which no member has responded is forgotten after this time, unless it is added again.
+   * Addresses become obsolete because containers get new addresses. The default of 600,000 ms is an estimate.
    */
   readonly addressForgetMs: number;
-  /** addresses known at most, bootstrap included. Default 512 */
+  /** The maximum number of known addresses, including the bootstrap addresses. The default is 512. */
   readonly addressesMax: number;
   /**
-   * addresses kept on the word of one member; a further one replaces its oldest. Default 32: two full answers. In a
-   * full address book, the member with the most addresses loses one
+   * The maximum number of addresses that are kept from the reports of one member. A further address replaces the oldest
+   * address from that member. If the total limit is reached, the member that has reported the most addresses loses one.
+   * The default of 32 is enough for two full responses to an address lookup.
    */
   readonly addressesPerSourceMax: number;
-  /** addresses accepted from what one peer announces about itself. Default 4 */
+  /** The maximum number of addresses that are accepted when a peer announces where it listens. The default is 4. */
   readonly addressesPerPeerMax: number;
   /**
-   * ms between gossipsub's heartbeats. Default 1000: with 200 an idle node cost a seventh more. A graft that
-   * missed the subscription waits this long, and so does a link that lost its gossip stream. Meanwhile, new records are
-   * still flooded to every linked member
+   * The interval of gossipsub's heartbeat, in which it maintains its mesh of forwarding peers. The default is 1,000 ms.
+   * With 200 ms, an idle node cost one seventh more.
+   *
+   * Two repairs wait for the next heartbeat: adding a peer to the mesh if its subscription arrived late, and reopening
+   * a gossip stream that a link has lost. In the meantime, new records are still sent directly to every linked member.
    */
   readonly gossipHeartbeatMs: number;
   /**
-   * ms in which gossip must work in both directions on a new connection before the connection is given up. Each failure
-   * doubles it. Default 750: identify and a stream took 100–450 ms on a starved machine. With 3000 from the start, a
-   * link came 3 s late in one of three restarts
+   * A new connection is closed unless gossip works in both directions within this time. Each such failure doubles the
+   * time. The default is 750 ms, because libp2p's identify protocol and opening a stream took 100 to 450 ms on an
+   * overloaded machine. With an initial value of 3,000 ms, a link came up 3 s late in one of three restarts.
    */
   readonly gossipTimeoutMinMs: number;
-  /** upper limit of that time, ms. Default 3000: several handshakes */
+  /** The upper limit for doubling `minGossipTimeoutMs`. The default of 3,000 ms is enough for several handshakes. */
   readonly gossipTimeoutMaxMs: number;
   /**
-   * ms to open a stream. Default 3000: a overloaded machine took more than 1000. gossipsub opens its streams one after
-   * another, so a silent peer delays the next one for this long
+   * The time allowed for opening a stream. The default is 3,000 ms, because an overloaded machine needed more than
+   * 1,000 ms. Gossipsub opens its streams one after another, so an unresponsive peer delays the next peer by this time.
    */
   readonly streamTimeoutMs: number;
   /**
-   * ms: when a connected peer dials again, its old connection counts as alive if something was heard on it this
-   * recently, or during the new handshake. Default 1000: a few heartbeats
+   * If a connected peer dials again, its old connection counts as alive if data has arrived on that connection within
+   * this time, or during the new handshake. The default of 1,000 ms covers a few heartbeats.
    */
   readonly aliveMs: number;
   /**
-   * bytes that may wait for a slow gossip stream before further messages are dropped. Default 4 MiB. Raising it sends
-   * more records twice, because sessions overtake the stream
+   * The number of bytes that may be queued for a slow gossip stream before further messages are dropped. The default is
+   * 4 MiB. With a higher value more records are sent twice, because anti-entropy delivers them before the queue does.
    */
   readonly gossipBufferBytesMax: number;
-  /** exchanges of one peer answered at a time; more are reset. Default 8 */
+  /** The maximum number of concurrent inbound exchanges per peer. Further streams are reset. The default is 8. */
   readonly exchangesPerPeerMax: number;
-  /** ms in which one incoming exchange must be read, answered and written. Default 10,000 */
+  /**
+   * The time allowed for reading an inbound request, computing its response and sending it. The default is 10,000 ms.
+   */
   readonly exchangeLimitMs: number;
-  /** connections at most. Default 256 */
+  /** The maximum number of open connections. The default is 256. */
   readonly connectionsMax: number;
-  /** ms that `stop` allows connections to close gracefully before it aborts them. Default 300 */
+  /** How long `stop` waits for connections to close gracefully before it aborts them. The default is 300 ms. */
   readonly closeTimeoutMs: number;
 }
 
@@ -130,16 +149,16 @@ export const P2P_DEFAULTS: P2pTuning = {
 };
 
 /**
- * Gossip and exchanges are evidence too, and one event per peer in this many ms is enough. Heartbeats are always
- * reported.
+ * Gossip and exchanges show that a peer is alive, but such traffic is reported at most once per peer within this
+ * interval. Heartbeats are always reported.
  */
 export const HEARD_EVERY_MS = 50;
 
-/** Strangers from one host are reported once in this many ms. */
+/** Failed handshakes from one host are reported at most once within this interval. */
 export const HANDSHAKE_FAILURE_EVERY_MS = 10_000;
 
 /**
- * ms after which the next inbound handshake may begin although the previous one is not finished: two round trips and
- * the cryptography.
+ * Only a limited number of inbound handshakes run at the same time. After this time, an unfinished handshake gives up
+ * its slot so that the next handshake can begin. The value covers two round trips and the cryptography.
  */
 export const HANDSHAKE_TURN_MS = 500;

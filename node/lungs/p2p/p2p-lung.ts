@@ -1,14 +1,19 @@
 /**
- * The first lung: gossip over gossipsub, heartbeats and exchanges over direct streams, all on one authenticated TCP
- * connection per peer inside the cluster's private network.
+ * The P2P lung. A lung is one of the node's two transports to the other members of its cluster. This lung uses libp2p,
+ * and the other lung uses HTTP. The node's runtime passes commands ("effects") to a lung, and the lung reports what
+ * happens as events.
  *
- *   libp2p/, internals/   assemble libp2p, and guard it
- *   private-network/      encrypts each connection under the cluster's key
- *   peers/                know where members may be, and dial them, also after a cut
- *   links/                admit one connection per peer, and tell when gossip and large messages pass on it
- *   streams/              carry fresh records, acknowledgements, heartbeats and anti-entropy
+ * The lung keeps one authenticated TCP connection to each peer. The connection carries gossip (the broadcast of new
+ * records over gossipsub), heartbeats, and exchanges (the requests and responses with which two nodes repair
+ * differences between their states). A connection on which gossip works in both directions is called a link.
  *
- * This file starts and stops them together and turns their reports into events.
+ * This file starts and stops the components in the subfolders, and converts their callbacks to events:
+ *
+ * - libp2p/ assembles the libp2p stack, and internals/ adds safeguards that need undocumented parts of libp2p.
+ * - private-network/ encrypts each connection with the cluster key.
+ * - peers/ tracks the addresses of members and dials them, also after a network outage.
+ * - links/ admits one connection per peer, and checks that gossip and large messages pass over that connection.
+ * - streams/ carries new records, acknowledgements, heartbeats and exchanges.
  */
 import type {
   Clock,
@@ -45,485 +50,632 @@ import { goesSecond } from './peers/dial-order.ts';
 import { assembleStack, startStack } from './libp2p/stack.ts';
 import { HandshakeFailures } from './links/handshake-failures.ts';
 import { PeerExchange, type HttpListen } from './peers/peer-exchange.ts';
-import type { Stack } from './libp2p/types.ts';
+import type { Connection, Stack } from './libp2p/types.ts';
 import { ActiveView } from './peers/active-view.ts';
 
 export interface P2pModules {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly clock: Clock;
-  /** absent: always 1 */
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. The default is always 1. */
   readonly health?: Health;
-  /** in [0, 1) */
+  /** Returns a random number in [0, 1). */
   readonly rng: () => number;
   /**
-   * Counts payload, without framing and encryption. A gossip message counts once per receiver when it is published, and
-   * once when it first arrives. Messages that gossipsub relays, duplicates and control messages are not counted.
+   * Counts payload bytes, without framing and encryption. A gossip message counts once per receiver when it is
+   * published, and once when it first arrives. Relayed messages, duplicates and control messages are not counted.
    */
   readonly onBytes?: CountBytes;
-  /** where this node answers HTTP, for members that ask; null or absent: nowhere */
+  /**
+   * Returns the address of this node's HTTP server, which other members may request. If the function is omitted or
+   * returns null, they get no address.
+   */
   readonly httpListen?: () => HttpListen | null;
-  /** the members that this node knows, for members that ask; absent: none */
+  /** Returns the members that this node knows, which other members may request. By default the list is empty. */
   readonly listMembers?: () => readonly ToldMember[];
-  /** see `GateModules` */
+  /** Returns whether the cluster's operator has revoked a peer or has never admitted it. The default is false. */
   readonly isOutsider?: (peer: NodeId) => boolean;
-  /** false while this node does not know who the outsiders are. Default: always true */
+  /**
+   * Returns whether this node has the list of members. Without the list it cannot recognize non-members, and so
+   * forwards no gossip. The default is true.
+   */
   readonly hasMemberList?: () => boolean;
-  /** see `ActiveViewModules` */
+  /**
+   * Called when a member enters the active view, which is the set of members that this node dials. The callee can then
+   * look up the member's address.
+   */
   readonly onWanted?: (peer: NodeId) => void;
 }
 
-const TAG = 'LATTICE_P2P';
-/** libp2p asks the kernel for all interfaces on each call, and every status and every due address needs the list. */
-const OWN_ADDRESSES_CACHED_MS = 1_000;
+const LOG_TAG = 'LATTICE_P2P';
 
-interface Running {
+/**
+ * How long this node's own listen addresses are cached. libp2p queries the kernel for all network interfaces on each
+ * call, and the addresses are needed for every status request and whenever a dial is due.
+ */
+const LISTEN_ADDRESS_CACHE_MS = 1_000;
+
+const MAX_LOGGED_ADDRESS_LENGTH = 200;
+
+type SendRequestEffect = Extract<LungEffect, { type: 'send-request' }>;
+
+/** The components that exist only while the lung is running. */
+interface Components {
   readonly stack: Stack;
   readonly gossip: Gossip;
   readonly links: Links;
-  readonly beats: Heartbeats;
+  readonly heartbeats: Heartbeats;
   readonly exchanges: Exchanges;
   readonly peerExchange: PeerExchange;
   readonly dialer: Dialer;
 }
 
-/** Performs every effect but `poll`. It starts once; after a failed start, make a new one. */
+/** Performs all effects except `poll`. An instance can be started only once, even if its start has failed. */
 export class P2pLung implements Lung {
   readonly name = 'p2p';
-  readonly #modules: P2pModules;
-  readonly #health: Health;
-  readonly #options: P2pOptions;
-  readonly #book: AddressBook;
-  readonly #view: ActiveView;
-  readonly #gate: Gate;
-  readonly #stop = new AbortController();
-  readonly #lastSeen: LastSeen;
-  readonly #handshakeFailures: HandshakeFailures;
-  readonly #handshakes: HandshakeLimiter;
-  #sink: LungSink | null = null;
-  /** set before the rest runs, because peers may connect while libp2p starts */
-  #links: Links | null = null;
-  #running: Running | null = null;
-  #own: { readonly addresses: readonly string[]; readonly readAt: number } | null = null;
-  #starting: Promise<void> | null = null;
-  #stopping: Promise<void> | null = null;
 
-  constructor(modules: P2pModules, options: P2pSettings & Partial<P2pTuning>) {
-    this.#modules = modules;
-    this.#health = modules.health ?? (() => 1);
+  readonly #dependencies: P2pModules;
+  readonly #getHealthMultiplier: Health;
+  readonly #options: P2pOptions;
+  readonly #addressBook: AddressBook;
+  readonly #activeView: ActiveView;
+  readonly #connectionGate: Gate;
+  readonly #lastSeenTracker: LastSeen;
+  readonly #handshakeFailureReporter: HandshakeFailures;
+  readonly #handshakeLimiter: HandshakeLimiter;
+  /** Aborts when the lung stops or fails to start. */
+  readonly #stopController = new AbortController();
+
+  /** Receives the events of this lung. It is null before `start`, after a failed start, and after `stop`. */
+  #sink: LungSink | null = null;
+  /** This field is set earlier than `#components`, because peers may connect while libp2p is still starting. */
+  #links: Links | null = null;
+  #components: Components | null = null;
+  #listenAddressCache: { readonly addresses: readonly string[]; readonly readAtMs: number } | null = null;
+  /** Resolves when the start has either succeeded or failed. It is null before `start`. */
+  #startSettled: Promise<void> | null = null;
+  #stopPromise: Promise<void> | null = null;
+
+  constructor(dependencies: P2pModules, options: P2pSettings & Partial<P2pTuning>) {
+    const { identity, clock, rng, onWanted = () => undefined } = dependencies;
+    this.#dependencies = dependencies;
+    this.#getHealthMultiplier = dependencies.health ?? (() => 1);
     this.#options = { ...P2P_DEFAULTS, ...options };
+
     const emit = (event: LungEvent): void => this.#emit(event);
-    this.#handshakeFailures = new HandshakeFailures(modules.clock, emit);
-    this.#lastSeen = new LastSeen({
-      clock: modules.clock,
+    this.#handshakeFailureReporter = new HandshakeFailures(clock, emit);
+    this.#lastSeenTracker = new LastSeen({
+      clock,
       emit,
       isLink: (peer) => this.#links?.isUp(peer) ?? false,
       isConnected: (peer) => this.#links?.isConnected(peer) ?? false,
     });
-    const { identity, clock, rng, onWanted = () => undefined } = modules;
-    this.#view = new ActiveView({ clock, health: this.#health, onWanted });
-    const ownEndpoints = (): readonly string[] =>
-      this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.endpoint ?? []);
-    this.#book = new AddressBook(
+
+    this.#activeView = new ActiveView({ clock, health: this.#getHealthMultiplier, onWanted });
+    this.#addressBook = new AddressBook(
       identity.id,
       rng,
       this.#options,
-      (endpoint) => goesSecond(ownEndpoints(), endpoint),
-      (peer) => this.#view.has(peer),
+      (endpoint) => goesSecond(this.#listOwnEndpoints(), endpoint),
+      (peer) => this.#activeView.has(peer),
     );
-    for (const address of this.#options.bootstrap) this.#add(address, 'configured');
-    this.#handshakes = new HandshakeLimiter({
-      clock: modules.clock,
-      atOnce: () => atOnce(this.#options.dialsMax, this.#health()),
-      turnMs: () => scaledMs(HANDSHAKE_TURN_MS, this.#health()),
+    for (const address of this.#options.bootstrap) this.#addToAddressBook(address, 'configured');
+
+    this.#handshakeLimiter = new HandshakeLimiter({
+      clock,
+      atOnce: () => atOnce(this.#options.dialsMax, this.#getHealthMultiplier()),
+      turnMs: () => scaledMs(HANDSHAKE_TURN_MS, this.#getHealthMultiplier()),
       silentMax: this.#options.connectionsMax,
     });
-    this.#gate = new Gate(
-      {
-        own: modules.identity.id,
-        clock: modules.clock,
-        lastHeardMs: (peer) => this.#lastSeen.lastHeardMs(peer),
-        onOccupied: (address, peer) => this.#running?.dialer.occupied(address, peer),
-        onAccepted: (raw) => this.#handshakes.accept(raw, hostOf(raw.remoteAddr.toString())),
-        onHandshakeEnded: (raw) => this.#handshakes.leave(raw),
-        onHandshakeFailure: (address, reason) => this.#handshakeFailures.seen(address, reason),
-        isOutsider: (peer) => modules.isOutsider?.(peer) ?? false,
-      },
-      {
-        raceMs: this.#options.dialTimeoutsMs[0] * 2,
-        aliveMs: this.#options.aliveMs,
-        stretched: (ms) => scaledMs(ms, this.#health()),
-      },
-    );
+    this.#connectionGate = this.#createConnectionGate();
   }
 
-  /** Rejects with P2pStartError, and then leaves nothing running. */
+  /**
+   * Starts libp2p and begins to dial members.
+   *
+   * @throws P2pStartError if the start fails or times out. Nothing is left running in that case.
+   */
   async start(sink: LungSink): Promise<void> {
-    if (this.#starting !== null) throw new P2pStartError('p2p_start_failed', 'started twice');
+    if (this.#startSettled !== null) throw new P2pStartError('p2p_start_failed', 'started twice');
     this.#sink = sink;
-    const opening = this.#open();
-    this.#starting = opening.then(
-      () => undefined,
-      () => undefined,
-    );
-    let cancel = (): void => undefined;
-    const timeout = new Promise<never>((_resolve, reject) => {
-      const { startTimeoutMs } = this.#options;
-      cancel = this.#modules.clock.after(startTimeoutMs, () => {
-        reject(new P2pStartError('p2p_start_timeout', `not started within ${startTimeoutMs} ms`));
-      });
+
+    const ignoreOutcome = (): void => undefined;
+    const startup = this.#startComponents();
+    this.#startSettled = startup.then(ignoreOutcome, ignoreOutcome);
+
+    const { startTimeoutMs } = this.#options;
+    const { promise: timeout, reject: rejectTimeout } = Promise.withResolvers<never>();
+    const cancelTimer = this.#dependencies.clock.after(startTimeoutMs, () => {
+      rejectTimeout(new P2pStartError('p2p_start_timeout', `not started within ${startTimeoutMs} ms`));
     });
+
     try {
-      await Promise.race([opening, timeout]);
+      await Promise.race([startup, timeout]);
     } catch (error) {
-      this.#quiet();
-      opening.catch(() => undefined);
-      throw error instanceof P2pStartError
-        ? error
-        : new P2pStartError('p2p_start_failed', reasonOf(error), error);
+      // After a timeout the startup is still running. The stop signal makes it clean up and reject later.
+      this.#signalStop();
+      startup.catch(ignoreOutcome);
+
+      if (error instanceof P2pStartError) throw error;
+      throw new P2pStartError('p2p_start_failed', reasonOf(error), error);
     } finally {
-      cancel();
+      cancelTimer();
     }
   }
 
   stop(): Promise<void> {
-    this.#stopping ??= this.#close();
-    return this.#stopping;
+    this.#stopPromise ??= this.#stopComponents();
+    return this.#stopPromise;
   }
 
   perform(effect: LungEffect): void {
-    const running = this.#running;
     switch (effect.type) {
       case 'publish':
-        return this.#publish(running, effect.bytes);
+        this.#publish(effect.bytes);
+        return;
       case 'acknowledge':
-        return running?.gossip.acknowledge(effect.peer, effect.bytes);
+        this.#components?.gossip.acknowledge(effect.peer, effect.bytes);
+        return;
       case 'beat':
-        running?.beats.beat(effect.peer, effect.beacon);
+        this.#components?.heartbeats.beat(effect.peer, effect.beacon);
         return;
       case 'send-request':
-        if (running === null) {
-          const { peer, exchange } = effect;
-          this.#later(() => this.#emit({ type: 'request-failed', peer, exchange, reason: 'not started' }));
-        } else {
-          this.#count('out', 'exchange', effect.bytes.length);
-          void running.exchanges.ask({
-            ...effect,
-            timeoutMs: scaledMs(effect.timeoutMs, this.#health()),
-          });
-        }
+        this.#sendRequest(effect);
         return;
       case 'poll':
-        this.#later(() =>
-          this.#emit({ type: 'silent', peer: effect.peer, reason: 'the p2p lung does not poll' }),
-        );
+        this.#emitLater({ type: 'silent', peer: effect.peer, reason: 'the p2p lung does not poll' });
         return;
       case 'view':
-        return this.#view.set(effect.peers);
+        this.#activeView.set(effect.peers);
+        return;
       case 'reset':
-        // aborting a connection reports its end synchronously
-        this.#later(() => this.#reset(effect.peer));
+        // The reset is deferred, because aborting a connection emits an event synchronously.
+        this.#runLater(() => this.#resetConnection(effect.peer));
         return;
     }
   }
 
-  addAddress(address: string, isTold = false, source?: NodeId): void {
-    this.#add(address, isTold ? 'told' : 'found', source);
-    this.#running?.dialer.wake();
-  }
-
-  /** Includes this node's id, so that others can dial the addresses; empty until started. */
-  listenMultiaddrs(): readonly string[] {
-    if (this.#running === null) return [];
-    const now = this.#modules.clock.monotonicMs();
-    if (this.#own === null || now - this.#own.readAt >= OWN_ADDRESSES_CACHED_MS)
-      this.#own = { addresses: this.#running.stack.getMultiaddrs().map(String), readAt: now };
-    return this.#own.addresses;
+  /**
+   * Adds an address at which a member may be found.
+   *
+   * @param address A libp2p address (multiaddr).
+   * @param isReportedByPeer Whether the address comes from a third member. Such an address is tried only a few times.
+   * @param source The member that supplied the address. Omit it for an address from the settings or from DNS.
+   */
+  addAddress(address: string, isReportedByPeer = false, source?: NodeId): void {
+    this.#addToAddressBook(address, isReportedByPeer ? 'told' : 'found', source);
+    this.#components?.dialer.wake();
   }
 
   /**
-   * Asks a linked member where it answers HTTP.
-   * @returns a base URL; an empty list when it has none for us; null when it did not answer
+   * Returns the addresses on which this node listens. Each address ends with this node's id, so that other nodes can
+   * dial it. The list is empty while the lung is not running.
+   */
+  listenMultiaddrs(): readonly string[] {
+    if (this.#components === null) return [];
+
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    const cache = this.#listenAddressCache;
+    if (cache !== null && nowMs - cache.readAtMs < LISTEN_ADDRESS_CACHE_MS) return cache.addresses;
+
+    const addresses = this.#components.stack.getMultiaddrs().map(String);
+    this.#listenAddressCache = { addresses, readAtMs: nowMs };
+    return addresses;
+  }
+
+  /**
+   * Fetches the base URL of a linked member's HTTP server.
+   *
+   * @returns A list with the URL, an empty list if the member has no URL that this node can use, or null if the member
+   *   did not respond.
    */
   async httpUrlsOf(peer: NodeId): Promise<readonly string[] | null> {
-    return (await this.#running?.peerExchange.httpUrlsOf(peer)) ?? null;
+    const urls = await this.#components?.peerExchange.httpUrlsOf(peer);
+    return urls ?? null;
   }
 
   /**
-   * Asks a linked member which members it knows. @returns those that can be reached from here; null when it did not
-   * answer
+   * Fetches the list of the members that a linked peer knows.
+   *
+   * @returns The members that can be reached from this node, or null if the peer did not respond.
    */
   async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    return (await this.#running?.peerExchange.membersOf(peer)) ?? null;
+    const members = await this.#components?.peerExchange.membersOf(peer);
+    return members ?? null;
   }
 
-  /** A path to this member (null: to any) works again, so others may too: dials without the long delays. */
+  /**
+   * Dials again soon, without the delays that earlier failures have built up. Call this method when some network path
+   * works again, because other paths may then work too.
+   *
+   * @param peer The member that has become reachable, or null to redial all members.
+   */
   healed(peer: NodeId | null): void {
-    this.#hurry(peer);
-    if (peer !== null) this.#book.yieldTo(peer, this.#modules.clock.monotonicMs());
-    this.#running?.dialer.healed();
+    this.#expediteDials(peer);
+    // The peer has probably noticed the recovery too, and only one of the two nodes should dial.
+    if (peer !== null) this.#addressBook.yieldTo(peer, this.#dependencies.clock.monotonicMs());
+    this.#components?.dialer.healed();
   }
 
-  /** Addresses that this member named, or at which it answered. */
+  /** Returns the addresses that are known for a member. */
   addressesOf(peer: NodeId): readonly string[] {
-    return this.#book.addressesOf(peer);
+    return this.#addressBook.addressesOf(peer);
   }
 
-  /** See `AddressBook.ownEndpointsOf`. */
+  /** Returns the addresses at which a member has responded or which it has announced itself, without the peer id. */
   ownEndpointsOf(peer: NodeId): readonly string[] {
-    return this.#book.ownEndpointsOf(peer);
+    return this.#addressBook.ownEndpointsOf(peer);
   }
 
-  /** Peers that gossip reaches, inside or outside the mesh. */
+  /** Returns the peers that this node's gossip reaches directly, whether or not they are in gossipsub's mesh. */
   meshPeers(): readonly NodeId[] {
-    return this.#running?.gossip.peers() ?? [];
+    return this.#components?.gossip.peers() ?? [];
   }
 
-  /** Whether this member is dialled. */
+  /** Returns whether the member is in the active view, which is the set of members that this node dials. */
   wants(peer: NodeId): boolean {
-    return this.#view.has(peer);
+    return this.#activeView.has(peer);
   }
 
   knownAddresses(): readonly Address[] {
-    return this.#book.list();
+    return this.#addressBook.list();
   }
 
-  async #open(): Promise<void> {
-    const { identity, clock } = this.#modules;
-    const onRefusedMessage = (peer: string, reason: string): void => this.#refused(peer, reason);
+  /** Creates and starts libp2p and all components. Rejects, and leaves nothing running, if the lung stops meanwhile. */
+  async #startComponents(): Promise<void> {
+    const { identity, clock, logger } = this.#dependencies;
     const stack = await assembleStack(
-      { identity, clock, gater: this.#gate.hooks(), handshakes: this.#handshakes, onRefusedMessage },
-      this.#options,
-    );
-    this.#stop.signal.throwIfAborted();
-    const links = new Links(
       {
-        stack,
+        identity,
         clock,
-        onUp: (peer, address) => this.#up(peer, address),
-        onDown: (peer, reason) => this.#emit({ type: 'link', peer, state: 'down', reason }),
-        onGone: (peer) => this.#gone(peer),
-        probeMtu,
-        onMtuFailures: (peer, times) => logMtuFailures(this.#modules.logger, peer, times),
-        health: this.#health,
-        isOutsider: (peer) => this.#modules.isOutsider?.(peer) ?? false,
+        gater: this.#connectionGate.hooks(),
+        handshakes: this.#handshakeLimiter,
+        onRefusedMessage: (peer, reason) => this.#reportRefusedMessage(peer, reason),
       },
       this.#options,
     );
+    this.#stopController.signal.throwIfAborted();
+
+    const links = this.#createLinks(stack);
     this.#links = links;
-    const connectionTo = links.connectionTo.bind(links);
-    const beats = new Heartbeats(
-      {
-        stack,
-        clock,
-        connectionTo,
-        onBytes: (direction, bytes) => this.#count(direction, 'beat', bytes),
-        onHeard: (peer, rttMs, beacon) => {
-          gossip.setLazy(peer, beacon.isLazy ?? false);
-          this.#lastSeen.heartbeat(peer, rttMs, beacon);
-        },
-        onRefused: onRefusedMessage,
-      },
-      this.#options,
-    );
-    const exchanges = new Exchanges(
-      {
-        stack,
-        clock,
-        connectionTo,
-        onAsked: (peer, bytes, answer, isAwaited) => {
-          this.#received(peer, 'exchange', bytes);
-          this.#asked(peer, bytes, answer, isAwaited);
-        },
-        onAnswered: (peer, exchange, bytes, rttMs) => {
-          this.#received(peer, 'exchange', bytes);
-          this.#emit({ type: 'response-received', peer, exchange, bytes, rttMs });
-        },
-        onUnanswered: (peer, exchange, reason) =>
-          this.#emit({ type: 'request-failed', peer, exchange, reason }),
-        onRefused: onRefusedMessage,
-        onProgress: (peer) => this.#lastSeen.traffic(peer),
-      },
-      this.#options,
-    );
-    const { httpListen = () => null, listMembers = () => [] } = this.#modules;
-    const peerExchange = new PeerExchange(
-      { stack, connectionTo, members: listMembers, httpListen },
-      this.#options,
-    );
-    const dialling: DialModules = {
-      stack,
-      clock,
-      stop: this.#stop.signal,
-      onHandshake: ({ peer }) => beats.repeat(peer),
-      handshakeFailures: this.#handshakeFailures,
-      health: this.#health,
-    };
-    const dialer = new Dialer(
-      {
-        clock,
-        logger: this.#modules.logger,
-        book: this.#book,
-        dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
-        connected: (peer) => links.isConnected(peer),
-        becoming: () => links.becoming + this.#handshakes.underWay,
-        links: () => links.upCount,
-        health: this.#health,
-      },
-      this.#options,
-    );
-    const gossip = new Gossip(
-      {
-        stack,
-        logger: this.#modules.logger,
-        connectionTo,
-        onRefused: onRefusedMessage,
-        onAcknowledged: (peer, bytes) => this.#emit({ type: 'acknowledged', peer, bytes }),
-        onMessage: (peer, bytes) => {
-          this.#received(peer, 'gossip', bytes);
-          this.#emit({ type: 'gossip', peer, bytes });
-        },
-        mayForward: () => this.#modules.hasMemberList?.() ?? true,
-        isBounded: () => !this.#view.has(null),
-        onSent: (bytes) => this.#count('out', 'gossip', bytes),
-      },
-      this.#options,
-    );
-    this.#learnAddresses(stack);
+    const heartbeats = this.#createHeartbeats(stack, links, (peer, isLazy) => gossip.setLazy(peer, isLazy));
+    const exchanges = this.#createExchanges(stack, links);
+    const peerExchange = this.#createPeerExchange(stack, links);
+    const dialer = this.#createDialer(stack, links, heartbeats);
+    const gossip = this.#createGossip(stack, links);
+
+    // All handlers are registered before libp2p starts to accept connections.
+    this.#listenForAddressAnnouncements(stack);
     await gossip.start();
-    await beats.start();
+    await heartbeats.start();
     await exchanges.start();
     await peerExchange.start();
     await answerMtuProbes(stack);
     links.start();
+
     try {
       await startStack(stack);
-      this.#stop.signal.throwIfAborted();
+      this.#stopController.signal.throwIfAborted();
     } catch (error) {
       links.stop();
       await stack.stop();
       throw error;
     }
+
     gossip.subscribe();
-    this.#running = { stack, gossip, links, beats, exchanges, peerExchange, dialer };
+    this.#components = { stack, gossip, links, heartbeats, exchanges, peerExchange, dialer };
     dialer.start();
-    this.#view.start({ stack, links, book: this.#book, dialer });
-    this.#modules.logger.info('p2p lung listens', { tag: TAG, addresses: this.listenMultiaddrs() });
+    this.#activeView.start({ stack, links, book: this.#addressBook, dialer });
+    logger.info('listening for P2P connections', { tag: LOG_TAG, addresses: this.listenMultiaddrs() });
   }
 
-  #add(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
-    const { clock, logger } = this.#modules;
-    const outcome = this.#book.add(address, origin, clock.monotonicMs(), source);
-    if (origin === 'told' || (outcome !== 'malformed' && outcome !== 'full')) return;
-    logger.warn('address not used', { tag: TAG, address: address.slice(0, 200), why: outcome });
+  #createConnectionGate(): Gate {
+    const { identity, clock } = this.#dependencies;
+    return new Gate(
+      {
+        own: identity.id,
+        clock,
+        lastHeardMs: (peer) => this.#lastSeenTracker.lastHeardMs(peer),
+        onOccupied: (address, peer) => this.#components?.dialer.occupied(address, peer),
+        onAccepted: (connection) => {
+          const remoteHost = hostOf(connection.remoteAddr.toString());
+          this.#handshakeLimiter.accept(connection, remoteHost);
+        },
+        onHandshakeEnded: (connection) => this.#handshakeLimiter.leave(connection),
+        onHandshakeFailure: (address, reason) => this.#handshakeFailureReporter.seen(address, reason),
+        isOutsider: (peer) => this.#dependencies.isOutsider?.(peer) ?? false,
+      },
+      {
+        raceMs: this.#options.dialTimeoutsMs[0] * 2,
+        aliveMs: this.#options.aliveMs,
+        stretched: (durationMs) => scaledMs(durationMs, this.#getHealthMultiplier()),
+      },
+    );
   }
 
-  /** Members say where they listen when they connect. */
-  #learnAddresses(stack: Stack): void {
-    stack.addEventListener('peer:identify', ({ detail: { peerId, listenAddrs, connection } }) => {
+  #createLinks(stack: Stack): Links {
+    const { clock, logger } = this.#dependencies;
+    return new Links(
+      {
+        stack,
+        clock,
+        onUp: (peer, address) => this.#handleLinkUp(peer, address),
+        onDown: (peer, reason) => this.#emit({ type: 'link', peer, state: 'down', reason }),
+        onGone: (peer) => this.#handleDisconnect(peer),
+        probeMtu,
+        onMtuFailures: (peer, failureCount) => logMtuFailures(logger, peer, failureCount),
+        health: this.#getHealthMultiplier,
+        isOutsider: (peer) => this.#dependencies.isOutsider?.(peer) ?? false,
+      },
+      this.#options,
+    );
+  }
+
+  /**
+   * Creates the component that sends and receives heartbeats.
+   *
+   * @param setPeerLazy Called for each received heartbeat with whether its sender is "lazy". A lazy peer gets its
+   *   gossip from other members, so this node need not forward any gossip to it.
+   */
+  #createHeartbeats(
+    stack: Stack,
+    links: Links,
+    setPeerLazy: (peer: NodeId, isLazy: boolean) => void,
+  ): Heartbeats {
+    return new Heartbeats(
+      {
+        stack,
+        clock: this.#dependencies.clock,
+        connectionTo: (peer) => links.connectionTo(peer),
+        onBytes: (direction, byteCount) => this.#countBytes(direction, 'beat', byteCount),
+        onHeard: (peer, rttMs, beacon) => {
+          setPeerLazy(peer, beacon.isLazy ?? false);
+          this.#lastSeenTracker.heartbeat(peer, rttMs, beacon);
+        },
+        onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
+      },
+      this.#options,
+    );
+  }
+
+  #createExchanges(stack: Stack, links: Links): Exchanges {
+    return new Exchanges(
+      {
+        stack,
+        clock: this.#dependencies.clock,
+        connectionTo: (peer) => links.connectionTo(peer),
+        onAsked: (peer, bytes, respond, isAwaited) => {
+          this.#recordInboundMessage(peer, 'exchange', bytes);
+          this.#emitRequest(peer, bytes, respond, isAwaited);
+        },
+        onAnswered: (peer, exchangeId, bytes, rttMs) => {
+          this.#recordInboundMessage(peer, 'exchange', bytes);
+          this.#emit({ type: 'response-received', peer, exchange: exchangeId, bytes, rttMs });
+        },
+        onUnanswered: (peer, exchangeId, reason) =>
+          this.#emit({ type: 'request-failed', peer, exchange: exchangeId, reason }),
+        onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
+        onProgress: (peer) => this.#lastSeenTracker.traffic(peer),
+      },
+      this.#options,
+    );
+  }
+
+  #createPeerExchange(stack: Stack, links: Links): PeerExchange {
+    const { httpListen = () => null, listMembers = () => [] } = this.#dependencies;
+    return new PeerExchange(
+      { stack, connectionTo: (peer) => links.connectionTo(peer), members: listMembers, httpListen },
+      this.#options,
+    );
+  }
+
+  #createDialer(stack: Stack, links: Links, heartbeats: Heartbeats): Dialer {
+    const { clock, logger } = this.#dependencies;
+    const dialDependencies: DialModules = {
+      stack,
+      clock,
+      stop: this.#stopController.signal,
+      onHandshake: ({ peer }) => heartbeats.repeat(peer),
+      handshakeFailures: this.#handshakeFailureReporter,
+      health: this.#getHealthMultiplier,
+    };
+    return new Dialer(
+      {
+        clock,
+        logger,
+        book: this.#addressBook,
+        dial: (...dialArguments) => dialOnce(dialDependencies, this.#options, ...dialArguments),
+        connected: (peer) => links.isConnected(peer),
+        becoming: () => links.becoming + this.#handshakeLimiter.underWay,
+        links: () => links.upCount,
+        health: this.#getHealthMultiplier,
+      },
+      this.#options,
+    );
+  }
+
+  #createGossip(stack: Stack, links: Links): Gossip {
+    return new Gossip(
+      {
+        stack,
+        logger: this.#dependencies.logger,
+        connectionTo: (peer) => links.connectionTo(peer),
+        onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
+        onAcknowledged: (peer, bytes) => this.#emit({ type: 'acknowledged', peer, bytes }),
+        onMessage: (peer, bytes) => {
+          this.#recordInboundMessage(peer, 'gossip', bytes);
+          this.#emit({ type: 'gossip', peer, bytes });
+        },
+        mayForward: () => this.#dependencies.hasMemberList?.() ?? true,
+        // Null stands for an unknown node, which is in the view only if the view is unbounded.
+        isBounded: () => !this.#activeView.has(null),
+        onSent: (byteCount) => this.#countBytes('out', 'gossip', byteCount),
+      },
+      this.#options,
+    );
+  }
+
+  /** Returns the addresses on which this node listens, without the peer id at their end. */
+  #listOwnEndpoints(): readonly string[] {
+    const endpoints = this.listenMultiaddrs().map((address) => parseAddress(address)?.endpoint);
+    return endpoints.filter((endpoint) => endpoint !== undefined);
+  }
+
+  /** Adds an address, and logs a warning if it is unusable, unless the address was reported by a third member. */
+  #addToAddressBook(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
+    const { clock, logger } = this.#dependencies;
+    const outcome = this.#addressBook.add(address, origin, clock.monotonicMs(), source);
+
+    const isRejected = outcome === 'malformed' || outcome === 'full';
+    const isReportedByPeer = origin === 'told';
+    if (!isRejected || isReportedByPeer) return;
+
+    const shortenedAddress = address.slice(0, MAX_LOGGED_ADDRESS_LENGTH);
+    logger.warn('P2P peer address ignored: it is malformed, or the address list is full', {
+      tag: LOG_TAG,
+      address: shortenedAddress,
+      why: outcome,
+    });
+  }
+
+  /** Records the listen addresses that each peer announces through libp2p's identify protocol when it connects. */
+  #listenForAddressAnnouncements(stack: Stack): void {
+    stack.addEventListener('peer:identify', (event) => {
+      const { peerId, listenAddrs, connection } = event.detail;
       const peer = peerId.toString();
       if (!isNodeId(peer)) return;
-      const seenAt = connection.remoteAddr.toString();
-      const endpoints = dialableEndpoints(listenAddrs, seenAt, this.#options.addressesPerPeerMax);
-      this.#book.announced(peer, endpoints, this.#modules.clock.monotonicMs());
+
+      const remoteAddress = connection.remoteAddr.toString();
+      const endpoints = dialableEndpoints(listenAddrs, remoteAddress, this.#options.addressesPerPeerMax);
+      this.#addressBook.announced(peer, endpoints, this.#dependencies.clock.monotonicMs());
     });
   }
 
-  /** The network may have healed. Dials this peer soon, or all peers with null. */
-  #hurry(peer: NodeId | null): void {
-    this.#book.hurry(peer, this.#modules.clock.monotonicMs(), this.#health());
+  /** Brings forward the next dials to a peer, or to all peers if `peer` is null. */
+  #expediteDials(peer: NodeId | null): void {
+    this.#addressBook.hurry(peer, this.#dependencies.clock.monotonicMs(), this.#getHealthMultiplier());
   }
 
-  #publish(running: Running | null, bytes: Uint8Array): void {
-    if (bytes.length <= MESSAGE_BYTES_MAX) return running?.gossip.publish(bytes);
-    const reason = `publish of ${bytes.length} bytes is too large`;
-    this.#later(() => this.#emit({ type: 'refused', peer: null, what: 'message', reason }));
+  #publish(bytes: Uint8Array): void {
+    if (bytes.length > MESSAGE_BYTES_MAX) {
+      const reason = `publish of ${bytes.length} bytes is too large`;
+      this.#emitLater({ type: 'refused', peer: null, what: 'message', reason });
+      return;
+    }
+    this.#components?.gossip.publish(bytes);
   }
 
-  #reset(peer: NodeId): void {
-    this.#running?.links.abort(peer, 'reset');
-    this.#hurry(peer);
-    this.#running?.dialer.wake();
+  #sendRequest(effect: SendRequestEffect): void {
+    const components = this.#components;
+    if (components === null) {
+      const { peer, exchange } = effect;
+      this.#emitLater({ type: 'request-failed', peer, exchange, reason: 'not started' });
+      return;
+    }
+
+    this.#countBytes('out', 'exchange', effect.bytes.length);
+    const timeoutMs = scaledMs(effect.timeoutMs, this.#getHealthMultiplier());
+    // The outcome arrives through the callbacks in `#createExchanges`.
+    void components.exchanges.ask({ ...effect, timeoutMs });
   }
 
-  #asked(peer: NodeId, bytes: Uint8Array, answer: Answer, isAwaited: () => boolean): void {
-    let answered = false;
-    const asked = { type: 'request-received', peer, bytes, isAwaited } as const;
-    this.#emit({
-      ...asked,
-      answer: (reply, taken) => {
-        if (answered) return;
-        answered = true;
-        this.#count('out', 'exchange', reply?.length ?? 0);
-        answer(reply, taken);
-      },
-    });
+  /** Aborts the connection to a peer, and dials the peer again soon. */
+  #resetConnection(peer: NodeId): void {
+    this.#components?.links.abort(peer, 'reset');
+    this.#expediteDials(peer);
+    this.#components?.dialer.wake();
   }
 
-  #up(peer: NodeId, address: string): void {
+  /** Emits the event for a peer's request. If the event's handler responds twice, only the first response is sent. */
+  #emitRequest(peer: NodeId, bytes: Uint8Array, respond: Answer, isAwaited: () => boolean): void {
+    let hasResponded = false;
+    const respondOnce: Answer = (responseBytes, onSent) => {
+      if (hasResponded) return;
+      hasResponded = true;
+
+      this.#countBytes('out', 'exchange', responseBytes?.length ?? 0);
+      respond(responseBytes, onSent);
+    };
+    this.#emit({ type: 'request-received', peer, bytes, isAwaited, answer: respondOnce });
+  }
+
+  #handleLinkUp(peer: NodeId, address: string): void {
     this.#emit({ type: 'link', peer, state: 'up', address });
-    this.#lastSeen.linked(peer);
+    this.#lastSeenTracker.linked(peer);
+    // A new link suggests that a network outage has ended, so all other members are dialled again soon.
     this.healed(null);
   }
 
-  #gone(peer: NodeId): void {
-    this.#lastSeen.forget(peer);
-    this.#running?.beats.forget(peer);
-    this.#running?.gossip.setLazy(peer, false);
-    this.#hurry(peer);
-    this.#running?.dialer.wake();
+  /** Discards the state of a peer whose connection has closed, and dials the peer again soon. */
+  #handleDisconnect(peer: NodeId): void {
+    this.#lastSeenTracker.forget(peer);
+    this.#components?.heartbeats.forget(peer);
+    this.#components?.gossip.setLazy(peer, false);
+
+    this.#expediteDials(peer);
+    this.#components?.dialer.wake();
   }
 
-  #received(peer: NodeId, kind: TrafficKind, bytes: Uint8Array): void {
-    this.#count('in', kind, bytes.length);
-    this.#lastSeen.traffic(peer);
+  /** Counts the bytes of a received message, and records the message as a sign of life of its sender. */
+  #recordInboundMessage(peer: NodeId, trafficKind: TrafficKind, bytes: Uint8Array): void {
+    this.#countBytes('in', trafficKind, bytes.length);
+    this.#lastSeenTracker.traffic(peer);
   }
 
-  #refused(peer: string, reason: string): void {
+  #reportRefusedMessage(peer: string, reason: string): void {
     this.#emit({ type: 'refused', peer: isNodeId(peer) ? peer : null, what: 'message', reason });
   }
 
-  #count(direction: 'in' | 'out', kind: TrafficKind, bytes: number): void {
-    if (bytes > 0) this.#modules.onBytes?.(direction, kind, bytes);
+  #countBytes(direction: 'in' | 'out', trafficKind: TrafficKind, byteCount: number): void {
+    if (byteCount > 0) this.#dependencies.onBytes?.(direction, trafficKind, byteCount);
   }
 
-  /** Runs in a later turn, unless the lung stops first. */
-  #later(run: () => void): void {
+  /** Runs a task in a later turn of the event loop, unless the lung has stopped by then. */
+  #runLater(task: () => void): void {
     setImmediate(() => {
-      if (this.#sink !== null) run();
+      if (this.#sink !== null) task();
     });
+  }
+
+  /** Emits an event in a later turn of the event loop, because a lung must not emit before `perform` has returned. */
+  #emitLater(event: LungEvent): void {
+    this.#runLater(() => this.#emit(event));
   }
 
   #emit(event: LungEvent): void {
     this.#sink?.(event);
   }
 
-  /** After this the lung reports no events and starts nothing new. */
-  #quiet(): void {
+  /** Stops all further events, and aborts a start or any dials that are in progress. */
+  #signalStop(): void {
     this.#sink = null;
-    this.#stop.abort(new P2pStartError('p2p_stopped', 'stopped before it had started'));
+    this.#stopController.abort(new P2pStartError('p2p_stopped', 'stopped before it had started'));
   }
 
-  async #close(): Promise<void> {
-    this.#quiet();
-    await this.#starting;
-    const running = this.#running;
-    this.#running = null;
-    if (running === null) return;
-    this.#view.stop();
-    running.dialer.stop();
-    running.exchanges.stop();
-    running.links.stop();
-    const { stack } = running;
-    await Promise.all(
-      stack.getConnections().map(async (connection) => {
-        try {
-          await connection.close({ signal: AbortSignal.timeout(this.#options.closeTimeoutMs) });
-        } catch (error) {
-          connection.abort(error instanceof Error ? error : new Error('stopping'));
-        }
-      }),
-    );
+  async #stopComponents(): Promise<void> {
+    this.#signalStop();
+    await this.#startSettled;
+
+    const components = this.#components;
+    this.#components = null;
+    if (components === null) return;
+
+    this.#activeView.stop();
+    components.dialer.stop();
+    components.exchanges.stop();
+    components.links.stop();
+
+    const { stack } = components;
+    await Promise.all(stack.getConnections().map((connection) => this.#closeConnection(connection)));
     await stack.stop();
+  }
+
+  /** Closes a connection gracefully, and aborts it if that fails or takes too long. */
+  async #closeConnection(connection: Connection): Promise<void> {
+    try {
+      await connection.close({ signal: AbortSignal.timeout(this.#options.closeTimeoutMs) });
+    } catch (error) {
+      connection.abort(error instanceof Error ? error : new Error('stopping'));
+    }
   }
 }

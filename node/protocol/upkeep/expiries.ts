@@ -62,13 +62,16 @@ export class Expiries {
   get suspension(): string | null {
     const { step, agreedMs, mayWrite, heard } = this.#dependencies;
     if (!this.#hasValuesWithTtl()) return null;
-    if (!mayWrite()) return 'this node cannot write';
+    if (!mayWrite()) return 'this node cannot accept writes at the moment';
 
     const clusterTimeMs = agreedMs();
-    if (clusterTimeMs === null) return 'no member has confirmed the clock since the start';
+    if (clusterTimeMs === null)
+      return 'no other member has confirmed this node’s time since the node started';
 
     const isAheadAndAlone = step.wallMs - clusterTimeMs > CLOCK_JUMP_MS && heard().length === 0;
-    return isAheadAndAlone ? 'the clock is ahead of what the members last confirmed' : null;
+    return isAheadAndAlone
+      ? 'this node’s clock is ahead of the time that the other members last confirmed'
+      : null;
   }
 
   /**

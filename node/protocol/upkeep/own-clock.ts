@@ -259,7 +259,7 @@ export function describeClock({ offsetMs, against }: ClockReport): string {
   const direction = offsetMs < 0 ? 'behind' : 'ahead of';
   return against === 'peers'
     ? `this node's clock is ${seconds} s ${direction} its peers'`
-    : `this node's clock is ${seconds} s behind the stamps of its records, and the members have not confirmed it`;
+    : `this node's clock is ${seconds} s behind the timestamps of its records, and the other members have not confirmed its time`;
 }
 
 /** The result of comparing the local clock with the median of all clocks. */

@@ -94,28 +94,28 @@ export class TombstoneCollector {
    */
   howToFreeSpace(offlineMembers: readonly { readonly id: NodeId }[]): string {
     const { replica, members, stableSerialOf, view } = this.#dependencies;
-    const advice = `Delete keys to make room. Their tombstones (now ${replica.tombstoneCount}) take room`;
+    const advice = `Delete keys to free space. Deleted keys leave markers called tombstones (now ${replica.tombstoneCount}), which keep using space`;
 
     const blockingMembers = this.awaited(offlineMembers);
     if (blockingMembers.length > 0) {
       const memberList = formatMemberList(blockingMembers);
       return (
-        `${advice} while a member is away. Start ${memberList}, ` +
-        `or run \`aethel member forget ${memberList}\` if it is gone for good.`
+        `${advice} while a member is offline. Start ${memberList}, ` +
+        `or run \`aethel member forget ${memberList}\` if the member is permanently gone.`
       );
     }
 
-    if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
+    if (replica.tombstoneCount === 0) return 'Delete keys to free space.';
 
     const isLargeCluster = view.active !== null;
     if (isLargeCluster) return `${advice} for ${this.#options.collectUnseenAfterMs / MS_PER_MINUTE} minutes.`;
 
     const laggingMembers = [...members.graced()].filter((id) => stableSerialOf(id) < replica.lastSerial);
-    if (laggingMembers.length === 0) return `${advice} for some seconds.`;
+    if (laggingMembers.length === 0) return `${advice} for a few seconds.`;
 
     laggingMembers.sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
     const memberList = formatMemberList(laggingMembers);
-    return `${advice} until this node is in sync with ${memberList}. If that lasts, run \`aethel doctor\` there.`;
+    return `${advice} until this node is in sync with ${memberList}. If that takes long, run \`aethel doctor\` on those members.`;
   }
 
   /** Returns the serial number up to which every member has all records. A large cluster waits for no member. */

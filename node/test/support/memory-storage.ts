@@ -110,5 +110,5 @@ function raise({ serial, detail }: StoreFault): never {
 }
 
 function closed(): StorageFailedError {
-  return new StorageFailedError({ code: 'CLOSED', detail: 'it has been closed' });
+  return new StorageFailedError({ code: 'CLOSED', detail: 'the store has been closed' });
 }

@@ -123,7 +123,7 @@ function checkPartitionedPair(
 
   return {
     nodeNames: [nameA, nameB],
-    claim: `${nameA} and ${nameB}: ${blockedAtA} + ${blockedAtB} packets stopped`,
+    claim: `${nameA} and ${nameB}: ${blockedAtA} + ${blockedAtB} packets blocked`,
     holds: blockedAtA + blockedAtB > 0,
   };
 }

@@ -13,7 +13,7 @@ export function createDnsPlan(spec: NodesSpec): RulePlan {
 
   return {
     kind: 'dns',
-    mechanism: `drop every answer of the resolver at ${nodeNames.join(', ')}`,
+    mechanism: `drop every DNS response at ${nodeNames.join(', ')}`,
     findBlock: (node) => (nodeNames.includes(node.name) ? { kind: 'dns' } : null),
     // The lab's probes connect to IP addresses, so this fault does not affect them.
     findExpectedReach: () => null,

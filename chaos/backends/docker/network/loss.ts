@@ -64,7 +64,9 @@ function checkLossRate(percent: number, nodeState: NodeRuleState): CounterCheck 
 
   return {
     nodeNames: [nodeName],
-    claim: `${nodeName}: ${lost} of ${received} packets lost (${percent} % wanted, ${MIN_PACKETS} needed to judge)`,
+    claim:
+      `${nodeName}: ${lost} of ${received} packets lost (${percent} % expected; the check needs at least ` +
+      `${MIN_PACKETS} packets)`,
     holds: received >= MIN_PACKETS && lost > 0 && isWithinTolerance,
   };
 }

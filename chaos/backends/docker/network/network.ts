@@ -68,7 +68,9 @@ function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | nul
 
   const nodeAddresses = rules.runningNodes.flatMap((node) => listReachableAddresses(node, node));
   const usesIPv6 = nodeAddresses.some((address) => isIPv6(address));
-  return usesIPv6 ? 'the proxy needs networks without IPv6' : null;
+  return usesIPv6
+    ? "the proxy that injects this fault needs networks without IPv6; disable IPv6 on the containers' networks"
+    : null;
 }
 
 /**

@@ -134,7 +134,11 @@ export function createDelayPlan(
     checkCounters: () => {
       const delayedChunkCount = plan.proxyPart.getHitCount();
       return [
-        { nodeNames: nodes, claim: `${delayedChunkCount} chunks delayed`, holds: delayedChunkCount > 0 },
+        {
+          nodeNames: nodes,
+          claim: `${delayedChunkCount} chunks of data delayed`,
+          holds: delayedChunkCount > 0,
+        },
       ];
     },
     measureEffect: measureDelay,

@@ -49,7 +49,7 @@ export class RuleFault implements Fault {
     this.name = plan.kind;
     this.mechanism = this.#isProxyOnly
       ? plan.mechanism
-      : `nftables: ${plan.mechanism}, on a lease that the kernel ends`;
+      : `nftables: ${plan.mechanism}; the rules expire unless the lab renews them`;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
@@ -130,7 +130,7 @@ export class RuleFault implements Fault {
     const probeChecks = await this.#checkProbes('after', options);
 
     // This check always holds here, because `lift` throws if a table is still present.
-    const removalCheck = { claim: 'no namespace has the rules any more', holds: true };
+    const removalCheck = { claim: 'the firewall rules have been removed from every node', holds: true };
     return createEvidence([removalCheck, ...planChecks, ...probeChecks], this.#lastDroppedTotals);
   }
 
@@ -139,7 +139,8 @@ export class RuleFault implements Fault {
     const checks = [...nodeStates.map(checkRulesOnNode), ...this.#rules.getPastChecks(this.#plan)];
 
     const hasNoEffect = nodeStates.length === 0 && this.#liftFromEndpoints === null;
-    if (hasNoEffect) checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
+    if (hasNoEffect)
+      checks.push({ claim: 'the firewall rules are loaded on at least one node', holds: false });
     return checks;
   }
 
@@ -267,7 +268,7 @@ function getCheckKey(check: CounterCheck): string {
 
 function checkRulesOnNode(nodeState: NodeRuleState): EvidenceCheck {
   return {
-    claim: `${nodeState.node.name}: the rules are loaded as rendered`,
+    claim: `${nodeState.node.name}: the firewall rules are loaded and unchanged`,
     holds: areRulesIntact(nodeState),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * The questions that the lung asks with a GET, and the parsing of their answers. The parser does not trust the sender's
- * types.
+ * Creates the GET requests that the HTTP transport sends to other members of the cluster, and interprets the outcomes
+ * of requests. The parsers check every field, because a member may be faulty or malicious.
  */
 import { TOLD_MEMBERS_MAX } from '../../../ports.ts';
 import { CodecError } from '../../../protocol/codec.ts';
@@ -13,102 +13,149 @@ import { STATE_BYTES_MAX } from '../options.ts';
 import { isLoopbackHost } from './proxies.ts';
 import { isLoopbackUrl, type Endpoint } from './endpoint.ts';
 
-/** An answer that a member encrypted for this request. */
+/** A response that a member has provably sent to this very request. */
 export type Authenticated = Extract<Answer, { kind: 'authenticated' }>;
 
-const P2P_ADDRESSES_MAX = 16;
-const NO_BODY = new Uint8Array(0);
+/** A member and its base URL, as another member has reported them. */
+interface MemberUrl {
+  readonly peer: NodeId;
+  readonly url: string;
+}
 
-/** @param to the member that must answer; '' accepts any */
-export function getOf(
-  kind: Call['kind'],
-  to: NodeId | '',
-  target: string,
-  ifNoneMatch: string,
-  timeoutMs: number,
-): Call {
+const MAX_P2P_ADDRESSES = 16;
+const EMPTY_BODY = new Uint8Array(0);
+const HTTP_NOT_MODIFIED = 304;
+const MERKLE_ROOT_PATTERN = /^[0-9a-f]{64}$/;
+
+/**
+ * Creates a GET request to which the member responds at once.
+ *
+ * @param ifNoneMatch The value of the If-None-Match header. By default the header is omitted.
+ */
+export function getOf(options: Pick<Call, 'kind' | 'to' | 'target' | 'timeoutMs'>, ifNoneMatch = ''): Call {
   return {
-    kind,
+    kind: options.kind,
     method: 'GET',
-    to,
-    target,
+    to: options.to,
+    target: options.target,
     ifNoneMatch,
-    body: NO_BODY,
+    body: EMPTY_BODY,
     answerBytesMax: STATE_BYTES_MAX,
     heldMs: 0,
-    timeoutMs,
+    timeoutMs: options.timeoutMs,
     controller: new AbortController(),
   };
 }
 
 /**
- * Reads an answer of the state route: 200 with a root, or 304 for the root that was asked about.
+ * Converts a response of the state route to a beacon, which is the summary of a member's state. The member's record
+ * count is also stored in the endpoint, because a later response with status 304 may omit the count.
  *
- * @returns null when the answer is neither
+ * @param expectedRoot The Merkle root that the request sent in If-None-Match, if any.
+ * @returns Null unless the response has status 200 and contains a root, or confirms `expectedRoot` with status 304.
  */
-export function beaconIn(answer: Authenticated, endpoint: Endpoint, asked?: Digest): Beacon | null {
-  if (answer.status === 304 && asked !== undefined) {
-    endpoint.records = answer.records ?? endpoint.records;
-    return beaconOf(asked, endpoint.records ?? 0, answer);
+export function beaconIn(response: Authenticated, endpoint: Endpoint, expectedRoot?: Digest): Beacon | null {
+  if (response.status === HTTP_NOT_MODIFIED && expectedRoot !== undefined) {
+    endpoint.records = response.records ?? endpoint.records;
+    return createBeacon(expectedRoot, endpoint.records ?? 0, response);
   }
-  if (answer.status !== 200) return null;
-  const state = parseJson(answer.body);
-  if (typeof state !== 'object' || state === null || !('merkle_root' in state)) return null;
+  if (response.status !== 200) return null;
+
+  const state = parseJson(response.body);
+  if (!isObject(state) || !('merkle_root' in state)) return null;
   const root = state.merkle_root;
-  if (typeof root !== 'string' || !/^[0-9a-f]{64}$/.test(root)) return null;
-  const size = 'state_size' in state && Number.isSafeInteger(state.state_size) ? Number(state.state_size) : 0;
-  endpoint.records = answer.records ?? Math.max(0, size);
-  const beacon = beaconOf(root as Digest, endpoint.records, answer);
-  return 'vector' in state ? { ...beacon, vector: vectorIn(state.vector) } : beacon;
+  if (typeof root !== 'string' || !MERKLE_ROOT_PATTERN.test(root)) return null;
+
+  // If the member sent no record count, its number of keys serves as an approximation.
+  const hasKeyCount = 'state_size' in state && Number.isSafeInteger(state.state_size);
+  const keyCount = hasKeyCount ? Number(state.state_size) : 0;
+  endpoint.records = response.records ?? Math.max(0, keyCount);
+
+  const beacon = createBeacon(root as Digest, endpoint.records, response);
+  if (!('vector' in state)) return beacon;
+  return { ...beacon, vector: parseVersionVector(state.vector) };
 }
 
-/** @returns null unless it is a version vector in base64 */
-function vectorIn(field: unknown): VersionVector | null {
+/** Decodes a version vector from base64. Returns null if the field holds anything else. */
+function parseVersionVector(field: unknown): VersionVector | null {
+  if (typeof field !== 'string') return null;
+
   try {
-    return typeof field === 'string' ? VersionVector.decode(Buffer.from(field, 'base64')) : null;
+    return VersionVector.decode(Buffer.from(field, 'base64'));
   } catch (error) {
     if (error instanceof CodecError) return null;
     throw error;
   }
 }
 
-/** HTTP answers do not contain the neighbours of the member, or whether it rests. */
-function beaconOf(root: Digest, records: number, { wallMs, flags }: Authenticated): Beacon {
-  return { root, records, wallMs, isWatching: false, isResting: false, ...flags, vector: null };
+function createBeacon(root: Digest, recordCount: number, response: Authenticated): Beacon {
+  return {
+    root,
+    records: recordCount,
+    wallMs: response.wallMs,
+    // An HTTP response does not reveal whether the member monitors this node, or whether the member is idle.
+    isWatching: false,
+    isResting: false,
+    ...response.flags,
+    vector: null,
+  };
 }
 
-/** The P2P addresses in an answer of the identity route, which the member at this URL gave. */
-export function addressesIn(identity: unknown, url: string): readonly string[] | null {
-  if (typeof identity !== 'object' || identity === null || !('listen_addrs' in identity)) return null;
-  const { listen_addrs: addresses } = identity;
-  if (!Array.isArray(addresses)) return null;
-  // Dialled from here, the loopback address of another machine leads to this node itself.
-  const isNear = isLoopbackUrl(url);
-  return addresses
-    .filter((address) => typeof address === 'string')
-    .filter((address) => isNear || !isLoopbackHost(address.split('/')[2] ?? ''))
-    .slice(0, P2P_ADDRESSES_MAX);
+/**
+ * Extracts a member's libp2p addresses from a response of the identity route.
+ *
+ * @param identity The parsed JSON body of the response.
+ * @param memberUrl The base URL at which the member responded.
+ * @returns The addresses that are usable from this node, or null if the body is malformed.
+ */
+export function addressesIn(identity: unknown, memberUrl: string): readonly string[] | null {
+  if (!isObject(identity) || !('listen_addrs' in identity)) return null;
+  const listenAddresses = identity.listen_addrs;
+  if (!Array.isArray(listenAddresses)) return null;
+
+  // The loopback address of a member on another machine would lead to this node's machine instead.
+  const isOnSameMachine = isLoopbackUrl(memberUrl);
+  const addresses = listenAddresses.filter((address) => typeof address === 'string');
+  const usableAddresses = addresses.filter((address) => isOnSameMachine || !isLoopbackMultiaddr(address));
+  return usableAddresses.slice(0, MAX_P2P_ADDRESSES);
 }
 
-/** The members in an answer of the status route that have a URL. */
-export function membersIn(status: unknown): readonly { readonly peer: NodeId; readonly url: string }[] {
-  if (typeof status !== 'object' || status === null || !('peers' in status)) return [];
+function isLoopbackMultiaddr(multiaddr: string): boolean {
+  // A multiaddr has the form /ip4/127.0.0.1/tcp/4001.
+  const host = multiaddr.split('/')[2] ?? '';
+  return isLoopbackHost(host);
+}
+
+/** Extracts the members that have a URL from the parsed JSON body of a response of the status route. */
+export function membersIn(status: unknown): readonly MemberUrl[] {
+  if (!isObject(status) || !('peers' in status)) return [];
   const { peers } = status;
   if (!Array.isArray(peers)) return [];
-  return peers.slice(0, TOLD_MEMBERS_MAX).flatMap((one: unknown) => {
-    if (typeof one !== 'object' || one === null || !('peer_id' in one) || !('url' in one)) return [];
-    const { peer_id: peer, url } = one;
-    return typeof peer === 'string' && isNodeId(peer) && typeof url === 'string' ? [{ peer, url }] : [];
-  });
+
+  const members = peers.slice(0, TOLD_MEMBERS_MAX).map(parseMemberUrl);
+  return members.filter((member) => member !== null);
 }
 
-/** Whether a proxy refused the size of the request. */
-export function isTooLarge(answer: Answer): boolean {
-  return answer.kind === 'failed' && answer.isTooLarge === true;
+function parseMemberUrl(peerStatus: unknown): MemberUrl | null {
+  if (!isObject(peerStatus) || !('peer_id' in peerStatus) || !('url' in peerStatus)) return null;
+
+  const { peer_id: peer, url } = peerStatus;
+  if (typeof peer !== 'string' || !isNodeId(peer) || typeof url !== 'string') return null;
+  return { peer, url };
 }
 
-/** Whether the size of a question, or of its answer, may be the reason why it failed. */
-export function doubtOf(answer: Answer): SizeFailure {
-  if (isTooLarge(answer)) return 'refused';
-  return answer.kind === 'failed' && answer.isCut ? 'cut' : null;
+/** Returns whether a proxy refused the request because of its size. */
+export function isTooLarge(outcome: Answer): boolean {
+  return outcome.kind === 'failed' && outcome.isTooLarge === true;
+}
+
+/** Returns how a failure points to an oversized request or response, or null if nothing suggests that cause. */
+export function doubtOf(outcome: Answer): SizeFailure {
+  if (isTooLarge(outcome)) return 'refused';
+  if (outcome.kind === 'failed' && outcome.isCut) return 'cut';
+  return null;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
 }

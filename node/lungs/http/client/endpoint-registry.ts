@@ -1,19 +1,26 @@
 /**
- * Knows which member answers at which URL. Only signed answers count, and a URL can change hands: addresses are
- * reassigned, and nodes return with another identity.
+ * Tracks which member of the cluster responds at which URL, for the node's HTTP transport. An endpoint is a base URL
+ * together with what is known about it. Only authenticated responses count. The member at a URL can change, because
+ * addresses are reassigned and nodes may return with a new identity.
  *
- *   unknown URL ── a probe is answered ──▶ link up       probes: after 250 ms, doubling with jitter to 10 s
- *   3 failures in a row, or an answer of another member ──▶ the URL is probed again; the member keeps it until then
+ * The registry identifies the member at a URL by sending a request, called a probe:
  *
- * Silence does not take a link down; it is only reported to the failure detector. A link goes down when another member
- * answers at its last URL, or when that URL is forgotten.
+ * - A new URL is probed until a member responds. The delay between probes starts at 250 ms and doubles up to 10 s, with
+ *   jitter. The first response brings the link to that member up.
+ * - A URL is probed again after three consecutive failures, or when an unexpected member responds. The URL stays
+ *   assigned to its member until the probe shows otherwise.
+ *
+ * Missing responses do not take a link down, because the node's failure detector evaluates them. A link goes down only
+ * when the member's last URL is forgotten or taken over by another member.
+ *
+ * In this folder, member-client.ts sends the requests, poll.ts implements polling, and proxies.ts creates the sockets.
  */
 import type { Clock, Logger, LungEvent } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { UnreachableLog } from '../../unreachable-log.ts';
 import { beaconIn, getOf, type Authenticated } from './answers.ts';
 import { LongPollPolicy } from './long-poll-policy.ts';
-import type { Answer, Call } from './member-client.ts';
+import { ANY_MEMBER, type Answer, type Call } from './member-client.ts';
 import { STATE_PATH } from '../member.ts';
 import type { HttpLungTuning } from '../options.ts';
 import { poolFor, type Proxies } from './proxies.ts';
@@ -21,315 +28,440 @@ import type { RunningCalls } from './running-calls.ts';
 import { closeIdleSockets, newEndpoint, normalUrl, type Endpoint } from './endpoint.ts';
 
 export interface EndpointRegistryModules {
+  /** The id of this node. */
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly calls: RunningCalls;
-  /** sends the request once the concurrency limit allows; never rejects */
-  readonly ask: (endpoint: Endpoint, call: Call) => Promise<Answer>;
+  /** Sends a request as soon as the limit on concurrent probes allows. The promise never rejects. */
+  readonly ask: (endpoint: Endpoint, request: Call) => Promise<Answer>;
   readonly emit: (event: LungEvent) => void;
 }
 
-/** How an address became known. A third member named the `told` ones, which are tried only a few times. */
-type Origin = 'configured' | 'found' | 'told';
-
-/** ms until the next probe when there is news, because a running probe does not carry it yet. */
-const TELL_AGAIN_MS = 250;
 /**
- * ms between two tries at the address of an asking member. Behind address translation or a proxy nobody answers there,
- * so the same address is tried only every 30 s. A new address is tried sooner.
+ * How the registry learned of an address:
+ *
+ * - `configured`: The address is in the node's settings, and is probed forever.
+ * - `found`: This node discovered the address itself, for example in DNS.
+ * - `told`: Another member reported the address. It is tried only a few times unless a member responds there.
  */
-const ASKER_AGAIN_MS = 30_000;
-const ASKER_MOVED_MS = 2_000;
+type AddressOrigin = 'configured' | 'found' | 'told';
+
+type FailedOutcome = Exclude<Answer, { kind: 'authenticated' | 'aborted' }>;
+
+/** The latest attempt to reach a member at the address that the member advertised in a request. */
+interface RequesterAttempt {
+  readonly url: string;
+  /** The monotonic time of the attempt. */
+  readonly attemptedAtMs: number;
+}
+
+/** The tag that is printed in front of the log messages of the HTTP transport. */
 export const TAG = 'HTTP_SYNC';
 
-/** The HTTP lung's table of URLs, at most `endpointsMax` besides the configured ones. Emits its `link` events. */
+/** If `probePeerSoon` finds that a probe is already running, another probe follows after this delay. */
+const FOLLOW_UP_PROBE_DELAY_MS = 250;
+
+/**
+ * The minimum time between two attempts at the same advertised address of a member. It is long, because such an address
+ * never works if the member is behind a proxy or address translation.
+ */
+const SAME_ADDRESS_RETRY_MS = 30_000;
+/** The minimum time between two attempts if the member's advertised address has changed. */
+const CHANGED_ADDRESS_RETRY_MS = 2_000;
+
+const MAX_LOGGED_ADDRESS_LENGTH = 200;
+
+/** Holds the configured URLs and up to `maxEndpoints` other URLs, and emits a `link` event when a link changes. */
 export class EndpointRegistry {
-  readonly #modules: EndpointRegistryModules;
+  readonly #dependencies: EndpointRegistryModules;
   readonly #options: HttpLungTuning;
   readonly #proxies: Proxies;
-  readonly #endpoints = new Map<string, Endpoint>();
-  readonly #endpointOf = new Map<NodeId, Endpoint>();
-  /** URLs that turned out to be this node's own, with the monotonic ms of that discovery */
-  readonly #own = new Map<string, number>();
-  /** cancel the retries of configured URLs in `#own`, which are retried because an address can be reassigned */
-  readonly #ownRetries = new Set<() => void>();
-  readonly #unreachable: UnreachableLog;
-  /** the URL at which each asking member was last tried, with the monotonic ms of the try */
-  readonly #askersTried = new Map<NodeId, { readonly url: string; readonly at: number }>();
+  readonly #endpointsByUrl = new Map<string, Endpoint>();
+  /** The endpoint that is used for the requests to each member. A member may respond at further endpoints. */
+  readonly #activeEndpoints = new Map<NodeId, Endpoint>();
+  /** Maps each URL that has led to this node itself to the monotonic time, in ms, at which that was discovered. */
+  readonly #ownUrls = new Map<string, number>();
+  /** The functions that cancel the timers of `#scheduleOwnUrlRetry`. */
+  readonly #ownUrlRetryCancellers = new Set<() => void>();
+  readonly #unreachableLog: UnreachableLog;
+  readonly #requesterAttempts = new Map<NodeId, RequesterAttempt>();
   #state: 'new' | 'started' | 'stopped' = 'new';
 
-  constructor(modules: EndpointRegistryModules, options: HttpLungTuning, proxies: Proxies) {
-    this.#modules = modules;
+  constructor(dependencies: EndpointRegistryModules, options: HttpLungTuning, proxies: Proxies) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#proxies = proxies;
-    this.#unreachable = new UnreachableLog(modules, TAG);
+    this.#unreachableLog = new UnreachableLog(dependencies, TAG);
   }
 
   start(): void {
     this.#state = 'started';
-    for (const endpoint of this.#endpoints.values()) this.probe(endpoint);
+    for (const endpoint of this.#endpointsByUrl.values()) this.probe(endpoint);
   }
 
   stop(): void {
     this.#state = 'stopped';
-    for (const cancel of this.#ownRetries) cancel();
-    for (const endpoint of this.#endpoints.values()) {
+    for (const cancelRetry of this.#ownUrlRetryCancellers) cancelRetry();
+
+    for (const endpoint of this.#endpointsByUrl.values()) {
       endpoint.cancelProbe?.();
       endpoint.agent.destroy();
     }
   }
 
-  // ── what is known ──
-
+  /** Returns the endpoint that is used for requests to a member, or undefined if none is known. */
   endpointOf(peer: NodeId): Endpoint | undefined {
-    return this.#endpointOf.get(peer);
+    return this.#activeEndpoints.get(peer);
   }
 
-  /** Whether this endpoint is still in the registry. */
+  /** Returns whether the endpoint is still in the registry. */
   has(endpoint: Endpoint): boolean {
-    return this.#endpoints.get(endpoint.url) === endpoint;
+    return this.#endpointsByUrl.get(endpoint.url) === endpoint;
   }
 
   /**
-   * Whether the member answered the last question. A member that returned on another port does not answer at its old
-   * URL.
+   * Returns whether the member responded to the latest request at its known URL. The result can be false for a running
+   * member, for example if the member has restarted on another port.
    */
   isAnswering(peer: NodeId): boolean {
-    return this.#endpointOf.get(peer)?.failures === 0;
+    return this.#activeEndpoints.get(peer)?.failures === 0;
   }
 
-  /** Members that answered the last question. */
+  /** The members that responded to their latest request. */
   get answering(): readonly NodeId[] {
-    return [...this.#endpointOf.keys()].filter((peer) => this.isAnswering(peer));
+    return [...this.#activeEndpoints.keys()].filter((peer) => this.isAnswering(peer));
   }
 
-  /** One URL for each member, and all URLs whose member is not known yet. */
+  /** Returns one URL for each member, and all URLs at which the member is not known yet. */
   urls(): readonly string[] {
-    return [...this.#endpoints.values()]
-      .filter((endpoint) => endpoint.peer === null || this.#endpointOf.get(endpoint.peer) === endpoint)
-      .map(({ url }) => url);
+    const isListed = (endpoint: Endpoint): boolean =>
+      endpoint.peer === null || this.#activeEndpoints.get(endpoint.peer) === endpoint;
+    const listedEndpoints = [...this.#endpointsByUrl.values()].filter(isListed);
+    return listedEndpoints.map((endpoint) => endpoint.url);
   }
 
-  /** How many of `urls` were never found to be this node's own. */
+  /** The number of URLs in `listUrls` that have never turned out to lead to this node itself. */
   get others(): number {
-    return this.urls().filter((url) => !this.#own.has(url)).length;
+    return this.urls().filter((url) => !this.#ownUrls.has(url)).length;
   }
 
-  /** Proxies through which members are asked, without credentials. */
+  /** Returns the URLs of the proxies through which members are reached, without credentials. */
   proxiesInUse(): readonly string[] {
-    const { http, https } = this.#proxies;
-    const proxies = [...this.#endpoints.values()].flatMap(({ url, isProxied }) => {
-      const proxy = url.startsWith('https:') ? https : http;
-      return isProxied && proxy !== null ? [new URL(proxy).origin] : [];
-    });
-    return [...new Set(proxies)];
+    const proxyOrigins = new Set<string>();
+    for (const { url, isProxied } of this.#endpointsByUrl.values()) {
+      const proxyUrl = url.startsWith('https:') ? this.#proxies.https : this.#proxies.http;
+      if (isProxied && proxyUrl !== null) proxyOrigins.add(new URL(proxyUrl).origin);
+    }
+    return [...proxyOrigins];
   }
 
-  // ── new addresses ──
+  /**
+   * Adds an address and starts to probe it. The address is ignored if it is invalid, is already known, has recently led
+   * to this node itself, or does not fit into the registry.
+   */
+  add(address: string, origin: AddressOrigin): void {
+    const { clock, logger } = this.#dependencies;
+    const isConfigured = origin === 'configured';
+    const isReportedByPeer = origin === 'told';
 
-  add(address: string, origin: Origin): void {
-    const { clock, logger } = this.#modules;
     const url = normalUrl(address);
     if (url === null) {
-      if (origin === 'told') return;
-      logger.warn('address ignored: not a base URL', { tag: TAG, address: address.slice(0, 200) });
+      if (isReportedByPeer) return;
+      const shortenedAddress = address.slice(0, MAX_LOGGED_ADDRESS_LENGTH);
+      logger.warn('peer address ignored: it must be a URL without a path, such as http://192.0.2.1:8000', {
+        tag: TAG,
+        address: shortenedAddress,
+      });
       return;
     }
-    const now = clock.monotonicMs();
-    const ownSince = this.#own.get(url);
-    if (ownSince !== undefined && now - ownSince < this.#options.addressForgetMs) return;
-    if (this.#endpoints.has(url)) return;
-    // Members can fill the registry, and that must not keep a configured URL out.
-    if (origin !== 'configured' && this.#endpoints.size >= this.#options.endpointsMax) {
-      if (origin === 'told') return;
-      logger.warn('address ignored: too many addresses', { tag: TAG, url });
+
+    const nowMs = clock.monotonicMs();
+    const recognizedAsOwnAtMs = this.#ownUrls.get(url);
+    const isRecentOwnUrl =
+      recognizedAsOwnAtMs !== undefined && nowMs - recognizedAsOwnAtMs < this.#options.addressForgetMs;
+    if (isRecentOwnUrl || this.#endpointsByUrl.has(url)) return;
+
+    // Configured URLs are exempt from the limit, because other members can fill the registry with their reports.
+    const isFull = this.#endpointsByUrl.size >= this.#options.endpointsMax;
+    if (isFull && !isConfigured) {
+      if (!isReportedByPeer)
+        logger.warn('peer address ignored: this node already tracks the maximum number of addresses', {
+          tag: TAG,
+          url,
+        });
       return;
     }
+
     const endpoint = newEndpoint({
       ...poolFor(url, this.#proxies),
       url,
-      isConfigured: origin === 'configured',
-      isTold: origin === 'told',
-      since: now,
+      isConfigured,
+      isTold: isReportedByPeer,
+      since: nowMs,
       probeMs: this.#options.probeFirstMs,
       longPolls: new LongPollPolicy(this.#options.longPolls, Math.random),
     });
     if (endpoint.isProxied) logger.debug('using a proxy', { tag: TAG, url });
-    this.#endpoints.set(url, endpoint);
+
+    this.#endpointsByUrl.set(url, endpoint);
     if (this.#state === 'started') this.probe(endpoint);
   }
 
   /**
-   * A member sent a request and named the port at which it answers.
+   * Adds the address that a member has advertised in a request, unless the member is already reachable or an advertised
+   * address of the member was tried recently.
    *
-   * @param host the address from which it connects
+   * @param host The IP address from which the member connected.
+   * @param port The port of the member's HTTP server, according to the request.
    */
   askedBy(member: NodeId, host: string, port: number): void {
     if (this.#state === 'stopped' || this.isAnswering(member)) return;
-    const address = host.replace(/^::ffff:/, '');
-    const url = `http://${address.includes(':') ? `[${address}]` : address}:${port}`;
-    const now = this.#modules.clock.monotonicMs();
-    const last = this.#askersTried.get(member);
-    const gapMs = last?.url === url ? ASKER_AGAIN_MS : ASKER_MOVED_MS;
-    if (last !== undefined && now - last.at < gapMs) return;
-    if (this.#askersTried.size >= this.#options.endpointsMax) this.#askersTried.clear();
-    this.#askersTried.set(member, { url, at: now });
+
+    const url = formatHttpUrl(host, port);
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    const lastAttempt = this.#requesterAttempts.get(member);
+    if (lastAttempt !== undefined) {
+      const retryDelayMs = lastAttempt.url === url ? SAME_ADDRESS_RETRY_MS : CHANGED_ADDRESS_RETRY_MS;
+      if (nowMs - lastAttempt.attemptedAtMs < retryDelayMs) return;
+    }
+
+    if (this.#requesterAttempts.size >= this.#options.endpointsMax) this.#requesterAttempts.clear();
+    this.#requesterAttempts.set(member, { url, attemptedAtMs: nowMs });
     this.add(url, 'told');
   }
 
-  // ── probes: who answers there? ──
-
+  /** Finds out now which member responds at the endpoint, unless a probe of the endpoint is already running. */
   probe(endpoint: Endpoint): void {
-    endpoint.cancelProbe?.();
-    endpoint.cancelProbe = null;
+    clearProbeTimer(endpoint);
     if (this.#state === 'stopped' || endpoint.isProbed || !this.has(endpoint)) return;
+
     endpoint.isProbed = true;
-    const call = getOf('probe', '', STATE_PATH, '', this.#options.answerMs);
-    this.#modules.calls.run(call, async () => {
-      const answer = await this.#modules.ask(endpoint, call);
+    const request = getOf({
+      kind: 'probe',
+      to: ANY_MEMBER,
+      target: STATE_PATH,
+      timeoutMs: this.#options.answerMs,
+    });
+    this.#dependencies.calls.run(request, async () => {
+      const outcome = await this.#dependencies.ask(endpoint, request);
       endpoint.isProbed = false;
-      if (answer.kind === 'aborted' || !this.has(endpoint)) return;
-      if (answer.kind !== 'authenticated') {
-        this.failed(endpoint, answer);
-        this.#forgetOrProbeAgain(endpoint);
-      } else if (this.answered(endpoint, answer)) {
-        const beacon = beaconIn(answer, endpoint);
-        const { member: peer, rttMs } = answer;
-        this.#modules.emit({ type: 'peer-seen', peer, rttMs, beacon });
-      }
+      this.#handleProbeOutcome(endpoint, outcome);
     });
   }
 
-  /** Probes this member, or another process with our own identity, so that it gets news before the next poll. */
+  #handleProbeOutcome(endpoint: Endpoint, outcome: Answer): void {
+    if (outcome.kind === 'aborted' || !this.has(endpoint)) return;
+
+    if (outcome.kind !== 'authenticated') {
+      this.failed(endpoint, outcome);
+      this.#forgetOrProbeAgain(endpoint);
+      return;
+    }
+
+    const isOtherMember = this.answered(endpoint, outcome);
+    if (!isOtherMember) return;
+
+    const beacon = beaconIn(outcome, endpoint);
+    this.#dependencies.emit({ type: 'peer-seen', peer: outcome.member, rttMs: outcome.rttMs, beacon });
+  }
+
+  /**
+   * Probes all endpoints of a peer, so that the peer gets the latest headers about duplicate identities without waiting
+   * for the next poll.
+   *
+   * @param peer A member, or this node's own id to reach the other processes that use this node's identity.
+   */
   notifySoon(peer: NodeId): void {
     setImmediate(() => {
-      for (const endpoint of this.#endpoints.values()) {
-        if (peer === this.#modules.self ? !endpoint.isTwin : endpoint.peer !== peer) continue;
-        if (endpoint.isProbed)
-          endpoint.cancelProbe ??= this.#modules.clock.after(TELL_AGAIN_MS, () => this.probe(endpoint));
-        else this.probe(endpoint);
+      const { self, clock } = this.#dependencies;
+      for (const endpoint of this.#endpointsByUrl.values()) {
+        const belongsToPeer = peer === self ? endpoint.isTwin : endpoint.peer === peer;
+        if (!belongsToPeer) continue;
+
+        if (endpoint.isProbed) {
+          // The running probe was sent with the old headers, so another probe must follow.
+          endpoint.cancelProbe ??= clock.after(FOLLOW_UP_PROBE_DELAY_MS, () => this.probe(endpoint));
+        } else {
+          this.probe(endpoint);
+        }
       }
     });
   }
 
+  /** Decides after a failed probe whether to give up on the endpoint. */
   #forgetOrProbeAgain(endpoint: Endpoint): void {
-    const silentMs = this.#modules.clock.monotonicMs() - (endpoint.answeredAt ?? endpoint.since);
-    const isHearsay = endpoint.isTold && endpoint.failures >= this.#options.failuresMax;
-    if (isHearsay || (!endpoint.isConfigured && silentMs >= this.#options.addressForgetMs))
-      this.#drop(endpoint, 'address forgotten');
+    const { failuresMax, addressForgetMs } = this.#options;
+    const unresponsiveSinceMs = endpoint.answeredAt ?? endpoint.since;
+    const unresponsiveMs = this.#dependencies.clock.monotonicMs() - unresponsiveSinceMs;
+
+    const isFailedReport = endpoint.isTold && endpoint.failures >= failuresMax;
+    const isExpired = !endpoint.isConfigured && unresponsiveMs >= addressForgetMs;
+    if (isFailedReport || isExpired) this.#removeEndpoint(endpoint, 'address forgotten');
     else this.#scheduleProbe(endpoint);
   }
 
+  /** Schedules a probe with exponential backoff, unless a probe is already scheduled or running. */
   #scheduleProbe(endpoint: Endpoint): void {
     if (endpoint.cancelProbe !== null || endpoint.isProbed) return;
-    const jitter = 0.75 + Math.random() / 2;
-    endpoint.cancelProbe = this.#modules.clock.after(endpoint.probeMs * jitter, () => this.probe(endpoint));
+
+    // The jitter varies the delay by ±25%.
+    const jitterFactor = 0.75 + Math.random() / 2;
+    const delayMs = endpoint.probeMs * jitterFactor;
+    endpoint.cancelProbe = this.#dependencies.clock.after(delayMs, () => this.probe(endpoint));
     endpoint.probeMs = Math.min(endpoint.probeMs * 2, this.#options.probeMaxMs);
   }
 
-  // ── outcomes ──
-
   /**
-   * A member answered at this endpoint.
+   * Records that an authenticated response has arrived from an endpoint.
    *
-   * @returns false when it is this node itself
+   * @returns True if the response came from another member, and false if it came from a process with this node's id.
    */
-  answered(endpoint: Endpoint, { member, isTwin }: Pick<Authenticated, 'member' | 'isTwin'>): boolean {
-    const { self, clock, logger } = this.#modules;
-    endpoint.isTwin = isTwin;
-    if (isTwin) {
-      this.#unmap(endpoint, 'another process with our own identity answers at its address');
-      endpoint.peer = null;
-      endpoint.answeredAt = clock.monotonicMs();
-      this.#scheduleProbe(endpoint);
+  answered(endpoint: Endpoint, response: Pick<Authenticated, 'member' | 'isTwin'>): boolean {
+    endpoint.isTwin = response.isTwin;
+    if (response.isTwin) {
+      this.#handleDuplicateIdentity(endpoint);
       return false;
     }
-    if (member === self) {
-      // A member can name any number of URLs that lead here.
-      if (endpoint.isConfigured || this.#own.has(endpoint.url) || this.#own.size < this.#options.endpointsMax)
-        this.#own.set(endpoint.url, clock.monotonicMs());
-      this.#drop(endpoint, 'it is our own address');
-      if (endpoint.isConfigured) this.#tryAgainLater(endpoint.url);
-      logger.debug('own address ignored', { tag: TAG, url: endpoint.url });
+    if (response.member === this.#dependencies.self) {
+      this.#handleOwnAddress(endpoint);
       return false;
     }
-    this.#own.delete(endpoint.url);
-    this.#markAnswered(endpoint);
-    if (endpoint.peer !== member) {
-      this.#unmap(endpoint, 'another member answers at its address');
-      endpoint.peer = member;
-      endpoint.records = null;
-    }
-    const mapped = this.#endpointOf.get(member);
-    if (mapped === undefined || (mapped !== endpoint && mapped.failures > 0)) {
-      this.#endpointOf.set(member, endpoint);
-      this.#modules.emit({ type: 'link', peer: member, state: 'up', address: endpoint.url });
-    }
+
+    this.#ownUrls.delete(endpoint.url);
+    this.#markAsResponsive(endpoint);
+    this.#assignEndpoint(endpoint, response.member);
     return true;
   }
 
-  #tryAgainLater(ownUrl: string): void {
-    const cancel = this.#modules.clock.after(this.#options.addressForgetMs, () => {
-      this.#ownRetries.delete(cancel);
-      this.#own.set(ownUrl, -Infinity);
-      this.add(ownUrl, 'configured');
-    });
-    this.#ownRetries.add(cancel);
+  /** Handles an endpoint at which another process with this node's identity responds. The endpoint remains probed. */
+  #handleDuplicateIdentity(endpoint: Endpoint): void {
+    this.#deactivateEndpoint(endpoint, 'another process with our own identity responds at its address');
+    endpoint.peer = null;
+    endpoint.answeredAt = this.#dependencies.clock.monotonicMs();
+    this.#scheduleProbe(endpoint);
   }
 
-  #markAnswered(endpoint: Endpoint): void {
-    const { clock } = this.#modules;
-    endpoint.cancelProbe?.();
-    endpoint.cancelProbe = null;
+  /** Removes an endpoint that leads to this very process, and remembers its URL so that it is not added again soon. */
+  #handleOwnAddress(endpoint: Endpoint): void {
+    const { clock, logger } = this.#dependencies;
+    const { url, isConfigured } = endpoint;
+
+    // The number of remembered URLs is limited, because a member can report any number of URLs that lead to this node.
+    const hasRoom = this.#ownUrls.has(url) || this.#ownUrls.size < this.#options.endpointsMax;
+    if (isConfigured || hasRoom) this.#ownUrls.set(url, clock.monotonicMs());
+
+    this.#removeEndpoint(endpoint, 'it is our own address');
+    if (isConfigured) this.#scheduleOwnUrlRetry(url);
+    logger.debug('own address ignored', { tag: TAG, url });
+  }
+
+  /** Schedules another try at a configured URL that led to this node, because the address may be reassigned. */
+  #scheduleOwnUrlRetry(ownUrl: string): void {
+    const cancelRetry = this.#dependencies.clock.after(this.#options.addressForgetMs, () => {
+      this.#ownUrlRetryCancellers.delete(cancelRetry);
+      // Backdating the entry lets `add` accept the URL, while `peerUrlCount` still excludes it.
+      this.#ownUrls.set(ownUrl, -Infinity);
+      this.add(ownUrl, 'configured');
+    });
+    this.#ownUrlRetryCancellers.add(cancelRetry);
+  }
+
+  #markAsResponsive(endpoint: Endpoint): void {
+    clearProbeTimer(endpoint);
     endpoint.failures = 0;
     endpoint.isTold = false;
     endpoint.isRefusalLogged = false;
     endpoint.probeMs = this.#options.probeFirstMs;
-    endpoint.answeredAt = clock.monotonicMs();
-    this.#unreachable.answered(endpoint.url);
+    endpoint.answeredAt = this.#dependencies.clock.monotonicMs();
+    this.#unreachableLog.answered(endpoint.url);
   }
 
-  failed(endpoint: Endpoint, answer: Exclude<Answer, { kind: 'authenticated' | 'aborted' }>): void {
-    const { logger, emit } = this.#modules;
-    const { failuresMax } = this.#options;
+  /** Assigns an endpoint to the member that responded there, and activates it unless the active endpoint works. */
+  #assignEndpoint(endpoint: Endpoint, member: NodeId): void {
+    if (endpoint.peer !== member) {
+      this.#deactivateEndpoint(endpoint, 'another member responds at its address');
+      endpoint.peer = member;
+      endpoint.records = null;
+    }
+
+    const activeEndpoint = this.#activeEndpoints.get(member);
+    if (activeEndpoint === endpoint) return;
+
+    const needsNewEndpoint = activeEndpoint === undefined || activeEndpoint.failures > 0;
+    if (needsNewEndpoint) this.#activateEndpoint(endpoint, member);
+  }
+
+  /** Records that a request to an endpoint has failed. */
+  failed(endpoint: Endpoint, outcome: FailedOutcome): void {
+    const { logger, emit } = this.#dependencies;
     endpoint.failures += 1;
-    // The pooled sockets are probably dead too. Closing them makes the next attempt dial instead of waiting for TCP to
-    // notice.
+
+    // The idle sockets are probably dead too. Closing them makes the next request open a new connection, instead of
+    // waiting for TCP to notice the failure.
     closeIdleSockets(endpoint);
-    logger.debug('no answer', { tag: TAG, url: endpoint.url, reason: answer.reason });
-    if (endpoint.isConfigured) this.#unreachable.failed(endpoint.url, answer.reason);
-    if (answer.kind === 'unauthenticated' && !endpoint.isRefusalLogged) {
+
+    logger.debug('no answer', { tag: TAG, url: endpoint.url, reason: outcome.reason });
+    if (endpoint.isConfigured) this.#unreachableLog.failed(endpoint.url, outcome.reason);
+    if (outcome.kind === 'unauthenticated' && !endpoint.isRefusalLogged) {
       endpoint.isRefusalLogged = true;
-      emit({ type: 'refused', peer: null, what: 'peer', reason: `${endpoint.url}: ${answer.reason}` });
+      emit({ type: 'refused', peer: null, what: 'peer', reason: `${endpoint.url}: ${outcome.reason}` });
     }
-    if (endpoint.failures === failuresMax) {
-      for (const one of this.#endpoints.values()) {
-        if (one === endpoint || (endpoint.peer !== null && one.peer === endpoint.peer))
-          this.#scheduleProbe(one);
-      }
+
+    if (endpoint.failures === this.#options.failuresMax) this.#scheduleProbesAfterFailures(endpoint);
+  }
+
+  /** Schedules probes of an endpoint that keeps failing, and of all other endpoints of the same member. */
+  #scheduleProbesAfterFailures(failingEndpoint: Endpoint): void {
+    for (const endpoint of this.#endpointsByUrl.values()) {
+      const hasSameMember = failingEndpoint.peer !== null && endpoint.peer === failingEndpoint.peer;
+      if (endpoint === failingEndpoint || hasSameMember) this.#scheduleProbe(endpoint);
     }
   }
 
-  #drop(endpoint: Endpoint, reason: string): void {
-    endpoint.cancelProbe?.();
-    endpoint.cancelProbe = null;
+  #removeEndpoint(endpoint: Endpoint, reason: string): void {
+    clearProbeTimer(endpoint);
     endpoint.agent.destroy();
-    this.#endpoints.delete(endpoint.url);
-    this.#unmap(endpoint, reason);
+    this.#endpointsByUrl.delete(endpoint.url);
+    this.#deactivateEndpoint(endpoint, reason);
   }
 
-  /** Another URL of the same member takes over. Without one the link goes down. */
-  #unmap(endpoint: Endpoint, reason: string): void {
+  /** Uses the endpoint for all further requests to the peer. */
+  #activateEndpoint(endpoint: Endpoint, peer: NodeId): void {
+    this.#activeEndpoints.set(peer, endpoint);
+    this.#dependencies.emit({ type: 'link', peer, state: 'up', address: endpoint.url });
+  }
+
+  /**
+   * Stops using an endpoint for the requests to its member. Another endpoint of the member takes over. If there is no
+   * other endpoint, the link to the member goes down.
+   */
+  #deactivateEndpoint(endpoint: Endpoint, reason: string): void {
     const { peer } = endpoint;
-    if (peer === null || this.#endpointOf.get(peer) !== endpoint) return;
-    const other = [...this.#endpoints.values()].find((one) => one !== endpoint && one.peer === peer);
-    if (other !== undefined) {
-      this.#endpointOf.set(peer, other);
-      this.#modules.emit({ type: 'link', peer, state: 'up', address: other.url });
+    if (peer === null || this.#activeEndpoints.get(peer) !== endpoint) return;
+
+    const allEndpoints = [...this.#endpointsByUrl.values()];
+    const replacement = allEndpoints.find((candidate) => candidate !== endpoint && candidate.peer === peer);
+    if (replacement !== undefined) {
+      this.#activateEndpoint(replacement, peer);
       return;
     }
-    this.#endpointOf.delete(peer);
-    this.#modules.emit({ type: 'link', peer, state: 'down', reason });
+
+    this.#activeEndpoints.delete(peer);
+    this.#dependencies.emit({ type: 'link', peer, state: 'down', reason });
   }
+}
+
+function clearProbeTimer(endpoint: Endpoint): void {
+  endpoint.cancelProbe?.();
+  endpoint.cancelProbe = null;
+}
+
+/** Builds a base URL from a socket's remote address and a port. */
+function formatHttpUrl(remoteAddress: string, port: number): string {
+  // A socket that accepts both IP versions reports an IPv4 address with this prefix.
+  const address = remoteAddress.replace(/^::ffff:/, '');
+  const isIpv6 = address.includes(':');
+  const host = isIpv6 ? `[${address}]` : address;
+  return `http://${host}:${port}`;
 }

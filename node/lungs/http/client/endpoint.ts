@@ -1,6 +1,9 @@
 /**
- * An endpoint is a base URL, its own pool of sockets, and the facts about the member that answers there. With one pool
- * per endpoint, giving up on a member closes only that member's sockets.
+ * Defines the endpoint, which holds everything that the HTTP transport knows about one base URL and about the member of
+ * the cluster that responds there. Each endpoint has its own pool of sockets, so that giving up on one member closes
+ * only the sockets to that member.
+ *
+ * A probe is a request that finds out which member responds at the URL. All times are on the monotonic clock.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import type { ClientSession } from '../noise/client-session.ts';
@@ -8,48 +11,52 @@ import type { LongPollPolicy } from './long-poll-policy.ts';
 import { isLoopbackHost, type Pool } from './proxies.ts';
 
 /**
- * `EndpointRegistry` owns its fields, except `session`, `backoffMs` and `isStalled` (`MemberClient`),
- * and `records` (`beaconIn`).
+ * The state of one base URL. `MemberClient` updates `session`, `backoffMs` and `isStalled`, and `readBeacon` updates
+ * `recordCount`. `EndpointRegistry` maintains the other fields.
  */
 export interface Endpoint extends Pool {
-  /** without a trailing slash */
+  /** The base URL, without a trailing slash. */
   readonly url: string;
-  /** the session with the member that last answered here; null: none yet */
+  /** The encrypted session with the member that last responded at the URL, or null if there is none. */
   session: ClientSession | null;
+  /** Whether the URL comes from the node's settings. */
   readonly isConfigured: boolean;
-  /** only a third member named this URL, and nobody has answered here yet */
+  /** Whether the URL is known only from another member's report, and no member has responded there yet. */
   isTold: boolean;
   readonly longPolls: LongPollPolicy;
-  /** monotonic ms when it became known */
+  /** When the URL became known. */
   readonly since: number;
-  /** the member that answered here last */
+  /** The member that last responded at the URL, or null if no other member is known to be there. */
   peer: NodeId | null;
-  /** monotonic ms of the last signed answer */
+  /** When the last authenticated response arrived, or null if none has arrived. */
   answeredAt: number | null;
-  /** record count in the last beacon */
+  /** The number of records that the member last reported to have, or null if it has not reported any number. */
   records: number | null;
-  /** failures in a row */
   failures: number;
-  /** the least time limit of a call, ms: the process there is slow */
+  /** The minimum timeout of the next request. It grows while the member's process responds slowly. */
   backoffMs: number;
-  /** the last call timed out although the other machine had accepted the connection */
+  /** Whether the last request timed out although the remote machine had accepted the connection. */
   isStalled: boolean;
-  /** ms until the next probe, before jitter */
+  /** The delay before the next probe, without jitter. */
   probeMs: number;
   isProbed: boolean;
+  /** Cancels the next probe. It is null if no probe is scheduled. */
   cancelProbe: (() => void) | null;
-  /** the log already says that somebody without the key answers here */
+  /** Whether it has already been logged that a server without the cluster's key responds at the URL. */
   isRefusalLogged: boolean;
-  /** the last answer came from another process with our own identity */
+  /** Whether the last response came from another process that uses this node's identity. */
   isTwin: boolean;
 }
 
-type Given = Pool & Pick<Endpoint, 'url' | 'isConfigured' | 'isTold' | 'since' | 'probeMs' | 'longPolls'>;
+type InitialEndpointFields = Pool &
+  Pick<Endpoint, 'url' | 'isConfigured' | 'isTold' | 'since' | 'probeMs' | 'longPolls'>;
 
-/** An endpoint at which nobody has answered yet. */
-export function newEndpoint(given: Given): Endpoint {
+const MAX_URL_LENGTH = 2048;
+
+/** Creates an endpoint at which no member has responded yet. */
+export function newEndpoint(initialFields: InitialEndpointFields): Endpoint {
   return {
-    ...given,
+    ...initialFields,
     session: null,
     peer: null,
     answeredAt: null,
@@ -64,14 +71,17 @@ export function newEndpoint(given: Given): Endpoint {
   };
 }
 
-/** Whether the other machine has accepted a connection on which its process has not answered yet. */
+/** Returns whether the remote machine has accepted a connection on which its process has not sent anything yet. */
 export function hasWaitingSocket({ agent }: Endpoint): boolean {
-  return Object.values(agent.sockets).some((sockets) =>
-    sockets?.some(({ readyState, bytesRead }) => readyState === 'open' && bytesRead === 0),
-  );
+  for (const sockets of Object.values(agent.sockets)) {
+    for (const socket of sockets ?? []) {
+      if (socket.readyState === 'open' && socket.bytesRead === 0) return true;
+    }
+  }
+  return false;
 }
 
-/** Closes the sockets that are idle now. */
+/** Closes the sockets that carry no request at the moment. */
 export function closeIdleSockets({ agent }: Endpoint): void {
   for (const sockets of Object.values(agent.freeSockets)) {
     for (const socket of sockets ?? []) socket.destroy();
@@ -79,17 +89,28 @@ export function closeIdleSockets({ agent }: Endpoint): void {
 }
 
 /**
- * @returns scheme, host, port and path prefix without a trailing slash, or null when it cannot be a member's base URL
+ * Normalizes an address to its scheme, host, port and path, without a trailing slash.
+ *
+ * @returns Null if the address is not a valid base URL of a member.
  */
 export function normalUrl(address: string): string | null {
-  if (address.length > 2048 || !URL.canParse(address)) return null;
-  const { protocol, origin, pathname, username, password, search, hash } = new URL(address);
-  if (protocol !== 'http:' && protocol !== 'https:') return null;
-  if (`${username}${password}${search}${hash}` !== '') return null;
-  return origin + pathname.replace(/\/+$/, '');
+  if (address.length > MAX_URL_LENGTH || !URL.canParse(address)) return null;
+
+  const url = new URL(address);
+  if (url.protocol !== 'http:' && url.protocol !== 'https:') return null;
+
+  const hasCredentials = url.username !== '' || url.password !== '';
+  const hasQueryOrFragment = url.search !== '' || url.hash !== '';
+  if (hasCredentials || hasQueryOrFragment) return null;
+
+  const pathWithoutTrailingSlash = url.pathname.replace(/\/+$/, '');
+  return url.origin + pathWithoutTrailingSlash;
 }
 
-/** Whether only this machine can reach the URL. */
+/** Returns whether the URL's host is a loopback address, which only the same machine can reach. */
 export function isLoopbackUrl(url: string): boolean {
-  return URL.canParse(url) && isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));
+  if (!URL.canParse(url)) return false;
+
+  const hostWithoutBrackets = new URL(url).hostname.replace(/^\[|\]$/g, '');
+  return isLoopbackHost(hostWithoutBrackets);
 }

@@ -1,75 +1,99 @@
 /**
- * Whether a member may hold its answer to a poll. A proxy on the way may end requests that wait too long. The member
- * then seems to fail, although it answers every question that can be answered at once.
+ * Decides whether the HTTP transport uses long polls or short polls to fetch the state of another member of the
+ * cluster. In a long poll, the member delays its response until its state changes. In a short poll, it responds at
+ * once.
  *
- *   a long poll is cut off ── a short poll follows at once ──▶ answered: the wait was the reason
- *                                                          ──▶ silent: the member has a problem of its own
- *   3 in a row ──▶ short polls for a minute, then one long poll ──▶ answered: long polls again
- *                                                               ──▶ cut off: another minute
+ * A proxy may cut off requests that wait too long, which would make a healthy member appear to fail. poll.ts and this
+ * policy therefore follow these rules:
  *
- * Short polls come less often while nothing changes, but at least as often as long polls would end.
+ * 1. When a long poll is cut off, a short poll follows at once. If the short poll succeeds, the wait caused the cutoff.
+ *    Otherwise the member really has a problem.
+ * 2. After three consecutive cutoffs, only short polls are used for a minute.
+ * 3. One long poll is then tried. If it succeeds, long polls resume. If it is cut off, short polls continue for another
+ *    minute.
+ *
+ * The delay between short polls grows while nothing changes, but never exceeds the duration of a long poll.
  */
 import type { LongPollOptions } from '../options.ts';
 
-/** Chooses between long and short polls for one endpoint. All times are monotonic ms. */
+/** Chooses between long and short polls for one URL. Each parameter `nowMs` is a time on the monotonic clock. */
 export class LongPollPolicy {
   readonly #options: LongPollOptions;
-  readonly #rng: () => number;
-  #cuts = 0;
-  #shortUntil = -Infinity;
-  #isShort = false;
-  #pauseMs: number;
+  readonly #random: () => number;
+  #consecutiveCutoffs = 0;
+  /** No long poll is tried before this time. */
+  #nextLongPollAtMs = -Infinity;
+  /** This is true from the switch to short polls until a long poll succeeds again. */
+  #isInShortPollMode = false;
+  /** The current delay before a short poll, without jitter. */
+  #shortPollDelayMs: number;
 
-  /** @param rng in [0, 1) */
-  constructor(options: LongPollOptions, rng: () => number) {
+  /**
+   * Creates a policy that starts with long polls.
+   *
+   * @param random Returns a random number in [0, 1).
+   */
+  constructor(options: LongPollOptions, random: () => number) {
     this.#options = options;
-    this.#rng = rng;
-    this.#pauseMs = options.pauseMs;
+    this.#random = random;
+    this.#shortPollDelayMs = options.pauseMs;
   }
 
-  isAllowed(now: number): boolean {
-    return now >= this.#shortUntil;
+  isAllowed(nowMs: number): boolean {
+    return nowMs >= this.#nextLongPollAtMs;
   }
 
   /**
-   * A long poll was answered.
-   * @returns whether that ends a period of short polls
+   * Records that a long poll has received its response.
+   *
+   * @returns Whether this ends a period of short polls.
    */
   longPollAnswered(): boolean {
-    const ended = this.#isShort;
-    this.#cuts = 0;
-    this.#isShort = false;
-    return ended;
+    const wasInShortPollMode = this.#isInShortPollMode;
+    this.#consecutiveCutoffs = 0;
+    this.#isInShortPollMode = false;
+    return wasInShortPollMode;
   }
 
   /**
-   * A long poll was cut off, and the member answered a short one right after it.
-   * @returns whether that begins a period of short polls
+   * Records that a long poll was cut off, and that the member responded to the short poll that followed.
+   *
+   * @returns Whether this begins a period of short polls.
    */
-  cut(now: number): boolean {
-    this.#cuts += 1;
-    if (!this.#isShort && this.#cuts < this.#options.cutsMax) return false;
-    const begun = !this.#isShort;
-    this.#isShort = true;
-    this.#shortUntil = now + this.#jittered(this.#options.againMs);
-    this.#pauseMs = this.#options.pauseMs;
-    return begun;
+  cut(nowMs: number): boolean {
+    this.#consecutiveCutoffs += 1;
+    const wasInShortPollMode = this.#isInShortPollMode;
+    if (!wasInShortPollMode && this.#consecutiveCutoffs < this.#options.cutsMax) return false;
+
+    this.#isInShortPollMode = true;
+    this.#nextLongPollAtMs = nowMs + this.#addJitter(this.#options.againMs);
+    this.#shortPollDelayMs = this.#options.pauseMs;
+    return !wasInShortPollMode;
   }
 
   /**
-   * @param waitMs longest time that a long poll would wait
-   * @returns ms to wait before the next short poll
+   * Returns how long to wait before the next short poll.
+   *
+   * @param longPollMs The longest time for which a long poll would have waited. The result does not exceed it.
    */
-  pauseMs(waitMs: number): number {
-    return Math.min(this.#jittered(this.#pauseMs), waitMs);
+  pauseMs(longPollMs: number): number {
+    return Math.min(this.#addJitter(this.#shortPollDelayMs), longPollMs);
   }
 
-  /** A short poll was answered. */
-  shortPollAnswered(isUnlike: boolean, waitMs: number): void {
-    this.#pauseMs = isUnlike ? this.#options.pauseMs : Math.min(this.#pauseMs * 2, waitMs);
+  /**
+   * Records that a short poll has received its response, and adjusts the delay before the next short poll.
+   *
+   * @param isStateDifferent Whether the member's state differs from the state that the poll named.
+   * @param longPollMs The longest time for which a long poll would have waited.
+   */
+  shortPollAnswered(isStateDifferent: boolean, longPollMs: number): void {
+    this.#shortPollDelayMs = isStateDifferent
+      ? this.#options.pauseMs
+      : Math.min(this.#shortPollDelayMs * 2, longPollMs);
   }
 
-  #jittered(ms: number): number {
-    return ms * (0.75 + this.#rng() / 2);
+  /** Varies a duration randomly by ±25%. */
+  #addJitter(durationMs: number): number {
+    return durationMs * (0.75 + this.#random() / 2);
   }
 }

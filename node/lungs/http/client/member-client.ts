@@ -1,7 +1,10 @@
 /**
- * One exchange with a member, encrypted in both directions (noise/). It opens a session if there is none, accepts only
- * answers from that session, and limits time and size. Two failures are corrected and retried once: a session that the
- * member no longer knows, and a kept-alive socket that the other side had already closed.
+ * Sends the requests of the HTTP transport to other members of the cluster. Each request is encrypted with the Noise
+ * protocol (see ../noise/) and sent as the body of an outer POST request. The response is encrypted in the same way.
+ *
+ * The client opens a Noise session if there is none, accepts only responses from that session, and limits the duration
+ * and the size of each response. It retries once after each of two harmless failures: the member has forgotten the
+ * session, or the other side had already closed the keep-alive socket.
  */
 import type { Socket } from 'node:net';
 import axios, { type AxiosResponse } from 'axios';
@@ -26,183 +29,274 @@ import { hasWaitingSocket, type Endpoint } from './endpoint.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 
 export interface MemberClientModules {
+  /** The id of this node. */
   readonly self: NodeId;
-  /** read for each session */
+  /** Returns the current keys of the cluster, which may change while the node runs. */
   readonly keys: () => MemberKeys;
   readonly clock: Clock;
   readonly onBytes: CountBytes;
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly health: Health;
-  /** the port at which this node answers HTTP, as seen by a member at that URL; null: none */
-  readonly portFor: (url: string) => number | null;
+  /** Returns the port at which the member at the URL can reach this node's HTTP server, or null if there is none. */
+  readonly portFor: (memberUrl: string) => number | null;
+  /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
   readonly duplicateIds?: DuplicateIdDetector;
-  /** Ed25519 of this node, which proves its identity */
+  /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
-/** One request to a member, as it is before encryption. */
+/** The value of `expectedMember` for a request that accepts a response from any member. */
+export const ANY_MEMBER = '';
+
+/** A request to a member, before it is encrypted. */
 export interface Call {
+  /** The category under which the metrics count the bytes of the request and its response. */
   readonly kind: TrafficKind;
   readonly method: 'GET' | 'POST';
-  /** the member that must answer; '' accepts any */
-  readonly to: NodeId | '';
-  /** path and query */
+  /** The member that must respond. */
+  readonly to: NodeId | typeof ANY_MEMBER;
+  /** The path and the query string. */
   readonly target: string;
+  /** The value of the If-None-Match header, or an empty string to omit the header. */
   readonly ifNoneMatch: string;
   readonly body: Uint8Array;
   readonly answerBytesMax: number;
-  /** ms that the member may hold its answer; 0: it answers at once */
+  /** How long the member may delay its response. It is 0 unless the request is a long poll. */
   readonly heldMs: number;
-  /** limit of the whole call: connecting, sending and receiving */
+  /** The time limit of the whole request, including connecting, sending and receiving. */
   readonly timeoutMs: number;
-  /** aborts the call; the time limit uses it too */
+  /** Aborts the request. The client also uses this controller when the request times out. */
   readonly controller: AbortController;
 }
 
-/** How a call ended. Only an `authenticated` answer comes from the member. */
+/** Describes how a request ended. */
 export type Answer =
+  /** The expected member has responded. This is the only outcome that has a response. */
   | {
       readonly kind: 'authenticated';
       readonly member: NodeId;
+      /** The HTTP status inside the encrypted response. */
       readonly status: number;
+      /** The number of records in the member's state, or null if the response does not include the number. */
       readonly records: number | null;
       readonly flags: StateFlags;
+      /** The member's wall clock in ms since the epoch, or null if the response does not include the time. */
       readonly wallMs: number | null;
       readonly body: Uint8Array;
-      /** the sender has our own identity but is another process */
+      /** Whether the responder is another process that uses this node's identity. */
       readonly isTwin: boolean;
-      /** duration of the last attempt, without the handshake */
+      /** The round-trip time of the last attempt, without the handshake. */
       readonly rttMs: number;
     }
+  /** A response has arrived, but nothing proves that it comes from a member. */
   | { readonly kind: 'unauthenticated'; readonly reason: string }
-  /** a member answered, but not the one that was asked */
+  /** A different member than the expected member is at the URL. */
   | { readonly kind: 'misdirected'; readonly reason: string }
-  /**
-   * `isCut`: the member or a proxy closed the connection before it answered. `isTooLarge`: a proxy refused a body of
-   * that size
-   */
-  | { readonly kind: 'failed'; readonly reason: string; readonly isCut: boolean; readonly isTooLarge?: true }
+  /** The request timed out, the connection failed, or a proxy refused the request. */
+  | {
+      readonly kind: 'failed';
+      readonly reason: string;
+      /** Whether the member or a proxy ended the request before the member had responded. */
+      readonly isCut: boolean;
+      /** True if a proxy refused the request because of the size of its body. */
+      readonly isTooLarge?: true;
+    }
+  /** The caller has aborted the request. */
   | { readonly kind: 'aborted' };
 
-type Retryable = { readonly kind: 'lost-session' } | { readonly kind: 'stale-socket' };
-type Attempt = Answer | Retryable;
-/** An answer with status 200 and its body, or 401 without one. */
-type Reply = { readonly kind: 'reply'; readonly bytes: Uint8Array | null; readonly rttMs: number };
+type RetryableFailure = { readonly kind: 'lost-session' } | { readonly kind: 'stale-socket' };
+type AttemptOutcome = Answer | RetryableFailure;
 
-const TIME_IS_UP = Symbol('time is up');
-/** A socket that the other side had closed fails within a round trip. A held answer that fails later was cut off. */
-const STALE_MS_MAX = 250;
+/** The response to the outer POST request, before it is decrypted. */
+interface OuterResponse {
+  readonly kind: 'reply';
+  /** The body of a response with status 200, or null if the server refused the request with status 401. */
+  readonly bytes: Uint8Array | null;
+  readonly rttMs: number;
+}
+
+/** The reason with which a request is aborted when it times out. */
+const TIMEOUT_ABORT_REASON = Symbol('time is up');
+
 /**
- * Statuses with which proxies answer in place of a member: they require credentials, or the wait was too long. A member
- * that is starting also answers 503.
+ * A socket that the other side had already closed fails within one round trip. If a long poll fails after more than
+ * this time, it was cut off instead.
  */
-const INTERMEDIARY = new Set([407, 408, 502, 503, 504]);
-/** Members accept everything that a lung sends, but a proxy may not. */
-const TOO_LARGE = 413;
-const UNAUTHORIZED = 401;
-const HANDSHAKE = { kind: 'probe', heldMs: 0, answerBytesMax: 1024 } as const;
+const MAX_STALE_SOCKET_FAILURE_MS = 250;
 
-/** Sends calls to members with axios. The sessions and sockets belong to the endpoints. */
+/**
+ * The statuses with which a proxy responds in place of the member, because it requires credentials or has waited too
+ * long. A member that is still starting also responds with 503.
+ */
+const PROXY_ERROR_STATUSES = new Set([407, 408, 502, 503, 504]);
+/** Only a proxy responds with this status, because members accept every size that this transport sends. */
+const HTTP_CONTENT_TOO_LARGE = 413;
+const HTTP_UNAUTHORIZED = 401;
+
+const MAX_HANDSHAKE_RESPONSE_BYTES = 1024;
+/** The room for the session fields that precede the encrypted message in a request. */
+const MAX_SESSION_PREFIX_BYTES = 1024;
+const MAX_ERROR_MESSAGE_LENGTH = 200;
+
+/** Sends requests to members with axios. The sessions and the sockets are stored in the endpoint of each URL. */
 export class MemberClient {
-  readonly #modules: MemberClientModules;
-  readonly #bytes: SocketBytes;
+  readonly #dependencies: MemberClientModules;
+  readonly #byteCounter: SocketBytes;
   readonly #credentials: Credentials;
 
-  constructor(modules: MemberClientModules) {
-    this.#modules = modules;
-    this.#bytes = new SocketBytes(modules.onBytes);
-    this.#credentials = newCredentials({ id: modules.self, sign: modules.sign });
+  constructor(dependencies: MemberClientModules) {
+    this.#dependencies = dependencies;
+    this.#byteCounter = new SocketBytes(dependencies.onBytes);
+    this.#credentials = newCredentials({ id: dependencies.self, sign: dependencies.sign });
   }
 
   /**
-   * Never rejects. While the member's process leaves connections waiting, only one call at a time is sent, and its time
-   * limit doubles (see `backedOffMs`). The others fail at once.
+   * Sends a request and returns its outcome. The promise never rejects.
+   *
+   * A member is stalled if its machine accepts connections but its process does not respond in time. A stalled member
+   * gets only one request at a time, and the timeout doubles with each request. Other requests fail at once.
    */
-  async call(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const { clock, health } = this.#modules;
-    if (endpoint.isStalled && hasWaitingSocket(endpoint))
+  async call(endpoint: Endpoint, request: Call): Promise<Answer> {
+    const { clock, health } = this.#dependencies;
+    if (endpoint.isStalled && hasWaitingSocket(endpoint)) {
       return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', isCut: false };
-    const startedAt = clock.monotonicMs();
-    let isWaiting = false;
-    const limitMs = Math.max(call.timeoutMs, call.heldMs + endpoint.backoffMs);
-    const cancel = afterScaledTimeout(clock, limitMs, health, () => {
-      isWaiting = hasWaitingSocket(endpoint);
-      call.controller.abort(TIME_IS_UP);
+    }
+
+    const startedAtMs = clock.monotonicMs();
+    const timeoutMs = Math.max(request.timeoutMs, request.heldMs + endpoint.backoffMs);
+    let isStalled = false;
+    const cancelTimeout = afterScaledTimeout(clock, timeoutMs, health, () => {
+      isStalled = hasWaitingSocket(endpoint);
+      request.controller.abort(TIMEOUT_ABORT_REASON);
     });
-    const answer = await this.#withRetries(endpoint, call).finally(cancel);
-    if (answer.kind === 'aborted') return answer;
-    const isAlive = isWaiting || answer.kind === 'authenticated';
-    endpoint.backoffMs = isAlive
-      ? backedOffMs(Math.max(0, clock.monotonicMs() - startedAt - call.heldMs))
-      : 0;
-    endpoint.isStalled = isWaiting;
-    return answer;
+
+    const outcome = await this.#sendWithRetries(endpoint, request).finally(cancelTimeout);
+    if (outcome.kind === 'aborted') return outcome;
+
+    // If the remote machine is reachable, the next request allows more time than this request took.
+    const isMachineReachable = isStalled || outcome.kind === 'authenticated';
+    if (isMachineReachable) {
+      const elapsedMs = clock.monotonicMs() - startedAtMs;
+      const responseDelayMs = Math.max(0, elapsedMs - request.heldMs);
+      endpoint.backoffMs = backedOffMs(responseDelayMs);
+    } else {
+      endpoint.backoffMs = 0;
+    }
+    endpoint.isStalled = isStalled;
+    return outcome;
   }
 
-  async #withRetries(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const { signal } = call.controller;
-    const retried = new Set<Retryable['kind']>();
+  /** Sends a request, and retries it at most once for each kind of retryable failure. */
+  async #sendWithRetries(endpoint: Endpoint, request: Call): Promise<Answer> {
+    const { signal } = request.controller;
+    const retriedFailures = new Set<RetryableFailure['kind']>();
+
     for (;;) {
-      const attempt = await this.#attempt(endpoint, call);
-      if (signal.reason === TIME_IS_UP) return { kind: 'failed', reason: 'timeout', isCut: false };
+      const outcome = await this.#sendOnce(endpoint, request);
+      if (signal.reason === TIMEOUT_ABORT_REASON) return { kind: 'failed', reason: 'timeout', isCut: false };
       if (signal.aborted) return { kind: 'aborted' };
-      if (attempt.kind !== 'lost-session' && attempt.kind !== 'stale-socket') return attempt;
-      if (retried.has(attempt.kind))
-        return { kind: 'failed', reason: `${attempt.kind}, twice`, isCut: attempt.kind === 'stale-socket' };
-      retried.add(attempt.kind);
+
+      const isRetryable = outcome.kind === 'lost-session' || outcome.kind === 'stale-socket';
+      if (!isRetryable) return outcome;
+
+      if (retriedFailures.has(outcome.kind)) {
+        return { kind: 'failed', reason: `${outcome.kind}, twice`, isCut: outcome.kind === 'stale-socket' };
+      }
+      retriedFailures.add(outcome.kind);
     }
   }
 
-  async #attempt(endpoint: Endpoint, call: Call): Promise<Attempt> {
-    const { clock, keys } = this.#modules;
-    if (endpoint.session?.isFresh(keys().own.psk, clock.monotonicMs()) !== true) {
-      const failure = await this.#handshake(endpoint, call);
-      if (failure !== null) return failure;
+  /** Opens a session if necessary, sends the encrypted request, and decrypts the response. */
+  async #sendOnce(endpoint: Endpoint, request: Call): Promise<AttemptOutcome> {
+    const { clock, keys } = this.#dependencies;
+    const hasUsableSession = endpoint.session?.isFresh(keys().own.psk, clock.monotonicMs()) ?? false;
+    if (!hasUsableSession) {
+      const handshakeFailure = await this.#openSession(endpoint, request);
+      if (handshakeFailure !== null) return handshakeFailure;
     }
+
     const { session } = endpoint;
     if (session === null) return { kind: 'lost-session' };
-    if (call.to !== '' && session.peer !== call.to)
-      return { kind: 'misdirected', reason: 'another member answered' };
-    const { bytes, decrypt } = session.encrypt(this.#messageOf(endpoint, call, session.peer));
-    const reply = await this.#post(endpoint, call, bytes);
-    if (reply.kind !== 'reply') return reply;
-    if (reply.bytes === null) {
-      // Another call may have opened a new one in the meantime.
+
+    const isWrongMember = request.to !== ANY_MEMBER && session.peer !== request.to;
+    if (isWrongMember) return { kind: 'misdirected', reason: 'a different member responded at this address' };
+
+    const requestMessage = this.#createMessage(endpoint, request, session.peer);
+    const encryptedRequest = session.encrypt(requestMessage);
+    const outerResponse = await this.#post(endpoint, request, encryptedRequest.bytes);
+    if (outerResponse.kind !== 'reply') return outerResponse;
+
+    if (outerResponse.bytes === null) {
+      // The member no longer knows the session. Another request may already have replaced it with a new session.
       if (endpoint.session === session) endpoint.session = null;
       return { kind: 'lost-session' };
     }
-    const message = decrypt(reply.bytes);
-    return message === null
-      ? { kind: 'unauthenticated', reason: 'an answer that the member did not encrypt for this request' }
-      : this.#read(message, session.peer, reply.rttMs);
+
+    const responseMessage = encryptedRequest.decrypt(outerResponse.bytes);
+    if (responseMessage === null) {
+      return {
+        kind: 'unauthenticated',
+        reason: 'a response that the member did not encrypt for this request',
+      };
+    }
+    return this.#readResponse(responseMessage, session.peer, outerResponse.rttMs);
   }
 
-  /** Opens a session with the member that answers at this URL. @returns null when that succeeded */
-  async #handshake(endpoint: Endpoint, call: Call): Promise<Attempt | null> {
-    const start = new SessionStart(this.#credentials, this.#modules.keys().own.psk);
-    const reply = await this.#post(endpoint, { ...call, ...HANDSHAKE }, start.bytes);
-    if (reply.kind !== 'reply') return reply;
-    const session = reply.bytes && start.end(reply.bytes, this.#modules.clock.monotonicMs());
+  /**
+   * Performs a handshake with the member at the endpoint, and stores the new session in the endpoint.
+   *
+   * @param request The request that needs the session. Aborting that request also aborts the handshake.
+   * @returns The failure, or null if the handshake succeeded.
+   */
+  async #openSession(endpoint: Endpoint, request: Call): Promise<AttemptOutcome | null> {
+    const { keys, clock } = this.#dependencies;
+    const handshake = new SessionStart(this.#credentials, keys().own.psk);
+    const handshakeRequest: Call = {
+      ...request,
+      kind: 'probe',
+      heldMs: 0,
+      answerBytesMax: MAX_HANDSHAKE_RESPONSE_BYTES,
+    };
+
+    const outerResponse = await this.#post(endpoint, handshakeRequest, handshake.bytes);
+    if (outerResponse.kind !== 'reply') return outerResponse;
+
+    const { bytes } = outerResponse;
+    const session = bytes === null ? null : handshake.end(bytes, clock.monotonicMs());
     if (session === null)
-      return { kind: 'unauthenticated', reason: 'no member of this cluster answers there' };
+      return {
+        kind: 'unauthenticated',
+        reason: 'the server at this address is not a member of this cluster',
+      };
+
     endpoint.session = session;
     return null;
   }
 
-  #messageOf(endpoint: Endpoint, { method, target, ifNoneMatch, body }: Call, peer: NodeId): Message {
-    const { portFor, duplicateIds, clock } = this.#modules;
-    const port = portFor(endpoint.url);
-    const headers = {
-      [WALL_HEADER]: String(Math.round(clock.wallMs())),
-      ...(ifNoneMatch !== '' && { 'if-none-match': ifNoneMatch }),
-      ...(port !== null && { [PORT_HEADER]: String(port) }),
-      ...duplicateIds?.headersFor(peer),
-    };
-    return { head: { method, target, headers }, body };
+  /** Builds the message that will be encrypted, which consists of the request and the headers of this protocol. */
+  #createMessage(endpoint: Endpoint, request: Call, receiver: NodeId): Message {
+    const { portFor, duplicateIds, clock } = this.#dependencies;
+    const advertisedPort = portFor(endpoint.url);
+
+    const headers: Record<string, string> = { [WALL_HEADER]: String(Math.round(clock.wallMs())) };
+    if (request.ifNoneMatch !== '') headers['if-none-match'] = request.ifNoneMatch;
+    if (advertisedPort !== null) headers[PORT_HEADER] = String(advertisedPort);
+    if (duplicateIds !== undefined) Object.assign(headers, duplicateIds.headersFor(receiver));
+
+    const head = { method: request.method, target: request.target, headers };
+    return { head, body: request.body };
   }
 
-  async #post(endpoint: Endpoint, call: Call, body: Uint8Array): Promise<Reply | Attempt> {
-    const { clock } = this.#modules;
-    const startedAt = clock.monotonicMs();
+  /** Sends the outer POST request, whose body is a handshake message or an encrypted request. */
+  async #post(endpoint: Endpoint, request: Call, body: Uint8Array): Promise<OuterResponse | AttemptOutcome> {
+    const { clock } = this.#dependencies;
+    const startedAtMs = clock.monotonicMs();
+
+    // `proxy: false` stops axios from applying the proxy variables of the environment. It must be left out for a
+    // proxied http:// URL, because there it would also bypass the proxy that is configured in the endpoint's agent.
+    const usesPlainHttpProxy = endpoint.isProxied && endpoint.url.startsWith('http:');
+    const proxyOption = usesPlainHttpProxy ? {} : { proxy: false as const };
+
     let response: AxiosResponse<unknown>;
     try {
       response = await axios.request<unknown>({
@@ -218,85 +312,97 @@ export class MemberClient {
         // mutation point: http-pool
         httpAgent: endpoint.agent,
         httpsAgent: endpoint.agent,
-        // `false` keeps axios from applying the variables of the process. But it would also bypass the proxy of
-        // Node's own agent, which http:// members use.
-        ...(!(endpoint.isProxied && endpoint.url.startsWith('http:')) && { proxy: false }),
+        ...proxyOption,
         maxRedirects: 0,
-        maxContentLength: encryptedBytesMax(call.answerBytesMax),
-        maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MARGIN_BYTES,
+        maxContentLength: encryptedBytesMax(request.answerBytesMax),
+        maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MAX_SESSION_PREFIX_BYTES,
         decompress: false,
         responseType: 'arraybuffer',
         transformRequest: [],
         transformResponse: [],
         validateStatus: null,
-        signal: call.controller.signal,
+        signal: request.controller.signal,
       });
     } catch (error) {
-      this.#bytes.count(socketIn(error), call.kind);
-      return failureOf(error, call.heldMs > 0 ? clock.monotonicMs() - startedAt : 0);
+      this.#byteCounter.count(findSocket(error), request.kind);
+      const isLongPoll = request.heldMs > 0;
+      const longPollElapsedMs = isLongPoll ? clock.monotonicMs() - startedAtMs : 0;
+      return classifyError(error, longPollElapsedMs);
     }
-    this.#bytes.count(socketIn(response), call.kind);
-    return replyIn(response, clock.monotonicMs() - startedAt);
+
+    this.#byteCounter.count(findSocket(response), request.kind);
+    return classifyResponse(response, clock.monotonicMs() - startedAtMs);
   }
 
-  #read({ head, body }: Message, member: NodeId, rttMs: number): Answer {
-    const { status, header } = headIn(head);
-    const records = header(RECORDS_HEADER);
-    const { duplicateIds } = this.#modules;
+  /** Converts a decrypted response to an outcome, and passes its headers to the detector of duplicate identities. */
+  #readResponse(message: Message, member: NodeId, rttMs: number): Answer {
+    const { duplicateIds } = this.#dependencies;
+    const { status, getHeader } = parseResponseHead(message.head);
+    const isDuplicate = duplicateIds?.onHeaders(member, getHeader(HOLDER_HEADER), getHeader(TWINS_HEADER));
+
+    // This header holds a number, followed by flags that each begin with a semicolon.
+    const recordCountHeader = getHeader(RECORDS_HEADER);
+    const recordCountText = recordCountHeader.replace(/;.*/, '');
+
     return {
       kind: 'authenticated',
       member,
       status,
-      records: numberIn(records.replace(/;.*/, '')),
-      flags: flagsIn(records),
-      wallMs: numberIn(header(WALL_HEADER)),
-      body,
-      isTwin: duplicateIds?.onHeaders(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,
+      records: numberIn(recordCountText),
+      flags: flagsIn(recordCountHeader),
+      wallMs: numberIn(getHeader(WALL_HEADER)),
+      body: message.body,
+      isTwin: isDuplicate ?? false,
       rttMs,
     };
   }
 }
 
-/** Room for the session fields that precede the encrypted message. */
-const MARGIN_BYTES = 1024;
-
-function replyIn({ status, data }: AxiosResponse<unknown>, rttMs: number): Reply | Attempt {
+/** Returns the outer response if it may come from a member, or else the failure that its status indicates. */
+function classifyResponse(response: AxiosResponse<unknown>, rttMs: number): OuterResponse | AttemptOutcome {
+  const { status, data } = response;
   if (status === 200 && ArrayBuffer.isView(data)) {
     return { kind: 'reply', bytes: new Uint8Array(data.buffer, data.byteOffset, data.byteLength), rttMs };
   }
-  if (status === UNAUTHORIZED) return { kind: 'reply', bytes: null, rttMs };
-  if (INTERMEDIARY.has(status))
-    return {
-      kind: 'failed',
-      reason: `a proxy, or a member that is starting, answered ${status}`,
-      isCut: true,
-    };
-  if (status === TOO_LARGE)
-    return {
-      kind: 'failed',
-      reason: 'a proxy refused a body of this size (413)',
-      isCut: false,
-      isTooLarge: true,
-    };
-  return { kind: 'unauthenticated', reason: `an answer that is not encrypted (${status})` };
+  if (status === HTTP_UNAUTHORIZED) return { kind: 'reply', bytes: null, rttMs };
+
+  if (PROXY_ERROR_STATUSES.has(status)) {
+    const reason = `a proxy, or a member that is starting, responded with status ${status}`;
+    return { kind: 'failed', reason, isCut: true };
+  }
+  if (status === HTTP_CONTENT_TOO_LARGE) {
+    const reason = 'a proxy refused a body of this size (413)';
+    return { kind: 'failed', reason, isCut: false, isTooLarge: true };
+  }
+  return { kind: 'unauthenticated', reason: `the response is not encrypted (status ${status})` };
 }
 
-/** The status and the headers of an encrypted answer. The member may have put anything there. */
-function headIn(head: unknown): { readonly status: number; readonly header: (name: string) => string } {
-  const given = typeof head === 'object' && head !== null ? head : {};
-  const status = 'status' in given && Number.isSafeInteger(given.status) ? Number(given.status) : 0;
-  const headers: Readonly<Record<string, unknown>> =
-    'headers' in given && typeof given.headers === 'object' ? { ...given.headers } : {};
-  return {
-    status,
-    header: (name) => {
-      const value = headers[name];
-      return typeof value === 'string' ? value : '';
-    },
+/** The status and the headers of a decrypted response. */
+interface ResponseHead {
+  /** The HTTP status, or 0 if the member sent no valid status. */
+  readonly status: number;
+  /** Returns the value of a header, or an empty string if the header is missing or is not a string. */
+  readonly getHeader: (name: string) => string;
+}
+
+/** Parses the head of a decrypted response, which may be any JSON value if the member is faulty or malicious. */
+function parseResponseHead(head: unknown): ResponseHead {
+  const fields = typeof head === 'object' && head !== null ? head : {};
+
+  const hasStatus = 'status' in fields && Number.isSafeInteger(fields.status);
+  const status = hasStatus ? Number(fields.status) : 0;
+
+  const rawHeaders = 'headers' in fields ? fields.headers : undefined;
+  const headers: Readonly<Record<string, unknown>> = typeof rawHeaders === 'object' ? { ...rawHeaders } : {};
+  const getHeader = (name: string): string => {
+    const value = headers[name];
+    return typeof value === 'string' ? value : '';
   };
+
+  return { status, getHeader };
 }
 
-/** @returns null when the body is not JSON */
+/** Parses a body as JSON. Returns null if the body is not valid JSON. */
 export function parseJson(body: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(body).toString('utf8'));
@@ -305,27 +411,40 @@ export function parseJson(body: Uint8Array): unknown {
   }
 }
 
-/** Recognised by shape, because Node's own errors may come from another realm. */
-interface Failure {
+/**
+ * The fields of a failed request's error. The error is inspected by its fields and not with `instanceof`, because the
+ * errors of Node.js may come from another JavaScript realm.
+ */
+interface RequestErrorFields {
   readonly code?: unknown;
   readonly message?: unknown;
   readonly request?: { readonly reusedSocket?: unknown };
 }
 
-/** @param waitedMs how long the call had waited for a held answer */
-function failureOf(error: unknown, waitedMs: number): Attempt {
-  const { code, message, request } = error as Failure;
-  const isReset = code === 'ECONNRESET' || code === 'EPIPE';
-  if (isReset && request?.reusedSocket === true && waitedMs < STALE_MS_MAX) return { kind: 'stale-socket' };
-  const detail = typeof message === 'string' ? message.slice(0, 200) : 'unknown';
+/**
+ * Converts an error of axios to the outcome of an attempt.
+ *
+ * @param longPollElapsedMs How long a long poll had been running when it failed. It is 0 for other requests.
+ */
+function classifyError(error: unknown, longPollElapsedMs: number): AttemptOutcome {
+  const { code, message, request } = error as RequestErrorFields;
+  const isConnectionReset = code === 'ECONNRESET' || code === 'EPIPE';
+
+  const wasSocketReused = request?.reusedSocket === true;
+  const isStaleSocket =
+    isConnectionReset && wasSocketReused && longPollElapsedMs < MAX_STALE_SOCKET_FAILURE_MS;
+  if (isStaleSocket) return { kind: 'stale-socket' };
+
+  const detail = typeof message === 'string' ? message.slice(0, MAX_ERROR_MESSAGE_LENGTH) : 'unknown';
   return {
     kind: 'failed',
     reason: typeof code === 'string' ? `${code}: ${detail}` : detail,
-    isCut: isReset || code === 'ECONNABORTED' || code === 'ERR_BAD_RESPONSE',
+    isCut: isConnectionReset || code === 'ECONNABORTED' || code === 'ERR_BAD_RESPONSE',
   };
 }
 
-function socketIn(answer: unknown): Socket | null {
-  const { request } = answer as { readonly request?: { readonly socket?: Socket | null } };
+/** Returns the socket of the request that led to an axios response or error, or null if the request had no socket. */
+function findSocket(responseOrError: unknown): Socket | null {
+  const { request } = responseOrError as { readonly request?: { readonly socket?: Socket | null } };
   return request?.socket ?? null;
 }

@@ -1,7 +1,9 @@
 /**
- * Polls a member once. The member holds its answer until the root changes. Where a proxy cuts off such long polls, a
- * short poll follows (see `LongPollPolicy`). So a cut by a proxy is not reported while the member still answers short
- * polls.
+ * Polls another member of the cluster once for the Merkle root of its state. The HTTP transport normally uses a long
+ * poll, in which the member delays its response until its root changes. In a short poll the member responds at once.
+ *
+ * If a proxy cuts off a long poll, a short poll follows immediately, so that the cutoff does not count as a failure of
+ * the member. long-poll-policy.ts decides when to use only short polls.
  */
 import type { Clock } from '../../../ports.ts';
 import type { Answer, Call, MemberClient } from './member-client.ts';
@@ -10,61 +12,95 @@ import type { Endpoint } from './endpoint.ts';
 export interface PollModules {
   readonly client: MemberClient;
   readonly clock: Clock;
-  /** called when polls of this endpoint become short, and when they become long again */
-  readonly onShortPolls: (isShort: boolean) => void;
+  /** Called with true when the endpoint switches to short polls, and with false when it returns to long polls. */
+  readonly onShortPolls: (usesShortPolls: boolean) => void;
 }
 
 export interface StateQuestion {
-  /** the request for a short poll */
+  /** The request for a short poll. The request for a long poll is derived from it. */
   readonly short: Call;
-  /** ms that the member may hold its answer until the root changes; 0: it answers at once */
+  /** How long the member may wait for its root to change. With 0, a short poll is sent at once. */
   readonly heldMs: number;
 }
 
 export interface StateAnswer {
   readonly answer: Answer;
-  /** the member may have held the answer, so its duration is not a round trip */
+  /** Whether the outcome belongs to a long poll, whose duration is not a round-trip time. */
   readonly isHeld: boolean;
 }
 
-/** Never rejects. */
+/** Polls the member at the endpoint. The promise never rejects. */
 export async function pollState(
-  modules: PollModules,
+  dependencies: PollModules,
   endpoint: Endpoint,
-  question: StateQuestion,
+  options: StateQuestion,
 ): Promise<StateAnswer> {
-  const { client, clock, onShortPolls } = modules;
-  const { short, heldMs } = question;
-  const { longPolls } = endpoint;
-  if (heldMs > 0 && longPolls.isAllowed(clock.monotonicMs())) {
-    const answer = await client.call(endpoint, heldOf(question));
-    if (answer.kind !== 'failed' || !answer.isCut) {
-      if (answer.kind === 'authenticated' && longPolls.longPollAnswered()) onShortPolls(false);
-      return { answer, isHeld: true };
-    }
-    const again = await client.call(endpoint, short);
-    if (again.kind === 'authenticated' && longPolls.cut(clock.monotonicMs())) onShortPolls(true);
-    return { answer: again, isHeld: false };
+  const { client, clock } = dependencies;
+  const { short: shortPollRequest, heldMs: longPollMs } = options;
+  const policy = endpoint.longPolls;
+
+  const isLongPollWanted = longPollMs > 0;
+  if (isLongPollWanted && policy.isAllowed(clock.monotonicMs())) {
+    return sendLongPoll(dependencies, endpoint, options);
   }
-  if (heldMs > 0) await pause(clock, longPolls.pauseMs(heldMs), short.controller.signal);
-  const answer = await client.call(endpoint, short);
-  if (answer.kind === 'authenticated' && heldMs > 0)
-    longPolls.shortPollAnswered(answer.status === 200, heldMs);
-  return { answer, isHeld: false };
+
+  // A short poll that replaces a long poll is delayed, because the caller would otherwise poll in a tight loop.
+  if (isLongPollWanted) await sleep(clock, policy.pauseMs(longPollMs), shortPollRequest.controller.signal);
+
+  const outcome = await client.call(endpoint, shortPollRequest);
+  if (isLongPollWanted && outcome.kind === 'authenticated') {
+    // A member whose root matches the request responds with status 304 instead.
+    const isStateDifferent = outcome.status === 200;
+    policy.shortPollAnswered(isStateDifferent, longPollMs);
+  }
+  return { answer: outcome, isHeld: false };
 }
 
-function heldOf({ short, heldMs }: StateQuestion): Call {
-  const target = `${short.target}?wait=${heldMs / 1000}`;
-  return { ...short, target, heldMs, timeoutMs: heldMs + short.timeoutMs };
+/** Sends a long poll. If the long poll is cut off, sends a short poll and returns the result of the short poll. */
+async function sendLongPoll(
+  dependencies: PollModules,
+  endpoint: Endpoint,
+  options: StateQuestion,
+): Promise<StateAnswer> {
+  const { client, clock, onShortPolls } = dependencies;
+  const policy = endpoint.longPolls;
+
+  const longPollOutcome = await client.call(endpoint, createLongPollRequest(options));
+  if (longPollOutcome.kind === 'authenticated') {
+    const hasLeftShortPollMode = policy.longPollAnswered();
+    if (hasLeftShortPollMode) onShortPolls(false);
+  }
+
+  const wasLongPollCutOff = longPollOutcome.kind === 'failed' && longPollOutcome.isCut;
+  if (!wasLongPollCutOff) return { answer: longPollOutcome, isHeld: true };
+
+  const shortPollOutcome = await client.call(endpoint, options.short);
+  if (shortPollOutcome.kind === 'authenticated') {
+    const hasEnteredShortPollMode = policy.cut(clock.monotonicMs());
+    if (hasEnteredShortPollMode) onShortPolls(true);
+  }
+  return { answer: shortPollOutcome, isHeld: false };
 }
 
-function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+function createLongPollRequest(options: StateQuestion): Call {
+  const { short: shortPollRequest, heldMs: longPollMs } = options;
+  const waitSeconds = longPollMs / 1000;
+  return {
+    ...shortPollRequest,
+    target: `${shortPollRequest.target}?wait=${waitSeconds}`,
+    heldMs: longPollMs,
+    timeoutMs: longPollMs + shortPollRequest.timeoutMs,
+  };
+}
+
+/** Resolves after the delay, or earlier if the signal aborts. */
+function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const end = (): void => {
-      cancel();
+    const finish = (): void => {
+      cancelTimer();
       resolve();
     };
-    const cancel = clock.after(ms, end);
-    signal.addEventListener('abort', end, { once: true });
+    const cancelTimer = clock.after(delayMs, finish);
+    signal.addEventListener('abort', finish, { once: true });
   });
 }

@@ -1,86 +1,140 @@
 /**
- * The sockets that lead to one member. They go directly there, or through the proxy for the scheme of its URL
- * (HTTP_PROXY, HTTPS_PROXY), unless NO_PROXY or loopback exempts it. Requests with http:// go to the proxy as absolute
- * URLs. Requests with https:// go through a tunnel (tunnels.ts).
+ * Creates the pool of sockets through which the HTTP transport reaches one other member of the cluster. The sockets go
+ * through the proxy for the scheme of the member's URL (HTTP_PROXY or HTTPS_PROXY), unless the host is a loopback
+ * address or is listed in NO_PROXY. An http:// request is sent to the proxy with an absolute URL, and an https://
+ * request goes through a tunnel (see tunnel-agent.ts).
  *
- * Agents handle this, because they keep proxied sockets in the endpoint's own pool, where giving up on a member
- * closes them too. axios would keep its tunnels in an inaccessible pool.
+ * The proxy support of axios is not used, because axios keeps its tunnels in a pool that is inaccessible. With one
+ * agent for each URL, giving up on a member also closes the proxied sockets to that member.
  *
- * `proxy-from-env` does not decide the exemptions: it reads only `process.env`, and knows no ranges or CIDR blocks.
+ * The package `proxy-from-env` is not used for NO_PROXY either, because it reads only `process.env`, and supports
+ * neither address ranges nor CIDR blocks.
  */
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { BlockList, isIP } from 'node:net';
 import { TunnelAgent } from './tunnels.ts';
 
-/** The proxy settings, as config/proxies.ts has checked them. */
+/** The proxy settings of the node, which config/proxies.ts has already validated. */
 export interface Proxies {
-  /** URLs of the proxies for members with http:// and with https://; null: no proxy */
+  /** The URL of the proxy for members with an http:// URL, or null to connect directly. */
   readonly http: string | null;
+  /** The URL of the proxy for members with an https:// URL, or null to connect directly. */
   readonly https: string | null;
-  /** host, host:port, .domain, *.domain, address, address range (a-b), CIDR block, or * for all */
+  /**
+   * The entries of NO_PROXY. An entry is a host, `host:port`, `.domain`, `*.domain`, an IP address, a range of
+   * addresses (`first-last`), a CIDR block, or `*` for all hosts.
+   */
   readonly exempt: readonly string[];
 }
 
-/** The kept-alive sockets to one URL. */
+/** The keep-alive sockets to one URL. */
 export interface Pool {
   readonly agent: HttpAgent;
   readonly isProxied: boolean;
 }
 
-/** Enough for a held poll, a probe and a few exchanges at a time. Further calls wait for a socket. */
-const SOCKETS_MAX = 8;
+/** This is enough for a long poll and several other requests at the same time. Further requests wait for a socket. */
+const MAX_SOCKETS_PER_URL = 8;
 
-/** Makes a new pool; the caller destroys its agent. @param url a valid http:// or https:// URL */
+/** Matches `[address]` and `[address]:port`, and captures the address and the port. */
+const BRACKETED_ADDRESS_PATTERN = /^\[(.*)\](?::(\d+))?$/;
+
+/** Matches `address`, `address/prefixLength` and `address-lastAddress`, and captures those three parts. */
+const ADDRESS_RANGE_PATTERN = /^([^/-]+)(?:\/(\d{1,3})|-(.+))?$/;
+
+/**
+ * Creates a pool of sockets. The caller must destroy the pool's agent when the pool is no longer needed.
+ *
+ * @param url A valid http:// or https:// URL.
+ */
 export function poolFor(url: string, proxies: Proxies): Pool {
-  const { protocol, hostname, port } = new URL(url);
-  const isTls = protocol === 'https:';
-  const proxy = isTls ? proxies.https : proxies.http;
-  const options = { keepAlive: true, maxSockets: SOCKETS_MAX, maxFreeSockets: SOCKETS_MAX };
-  const host = hostname.replace(/^\[|\]$/g, '');
-  const isExempt = (entry: string): boolean =>
-    exempts(entry.toLowerCase(), host, port || (isTls ? '443' : '80'));
-  if (proxy === null || isLoopbackHost(host) || proxies.exempt.some(isExempt)) {
-    return { agent: isTls ? new HttpsAgent(options) : new HttpAgent(options), isProxied: false };
-  }
-  const agent = isTls
-    ? new TunnelAgent(proxy, { ...options, noDelay: true })
-    : new HttpAgent({ ...options, proxyEnv: { HTTP_PROXY: proxy } });
-  return { agent, isProxied: true };
-}
+  const parsedUrl = new URL(url);
+  const isTls = parsedUrl.protocol === 'https:';
+  const hostWithoutBrackets = parsedUrl.hostname.replace(/^\[|\]$/g, '');
+  const defaultPort = isTls ? '443' : '80';
+  const port = parsedUrl.port === '' ? defaultPort : parsedUrl.port;
 
-/** @param host an address without brackets, or a name */
-export function isLoopbackHost(host: string): boolean {
-  return host === 'localhost' || host.endsWith('.localhost') || host === '::1' || /^127\.[\d.]+$/.test(host);
+  const proxyUrl = isTls ? proxies.https : proxies.http;
+  const agentOptions = {
+    keepAlive: true,
+    maxSockets: MAX_SOCKETS_PER_URL,
+    maxFreeSockets: MAX_SOCKETS_PER_URL,
+  };
+  if (proxyUrl === null || shouldBypassProxy(hostWithoutBrackets, port, proxies)) {
+    const directAgent = isTls ? new HttpsAgent(agentOptions) : new HttpAgent(agentOptions);
+    return { agent: directAgent, isProxied: false };
+  }
+
+  const proxyAgent = isTls
+    ? new TunnelAgent(proxyUrl, { ...agentOptions, noDelay: true })
+    : new HttpAgent({ ...agentOptions, proxyEnv: { HTTP_PROXY: proxyUrl } });
+  return { agent: proxyAgent, isProxied: true };
 }
 
 /**
- * @param entry of NO_PROXY, in lower case
- * @param host an address without brackets, or a name
+ * Returns whether the host always refers to the local machine.
+ *
+ * @param host A host name, or an IP address without brackets.
  */
-function exempts(entry: string, host: string, port: string): boolean {
-  if (entry === '*' || entry === `${host}:${port}`) return true;
-  if (isIP(host) !== 0) {
-    const [, address = entry, onlyPort = port] = /^\[(.*)\](?::(\d+))?$/.exec(entry) ?? [];
-    if (onlyPort === port && addressesIn(address).check(host, familyOf(host))) return true;
-  }
-  if (entry.startsWith('*.')) return host.endsWith(entry.slice(1));
-  return entry.startsWith('.') ? `.${host}`.endsWith(entry) : entry === host;
+export function isLoopbackHost(host: string): boolean {
+  const isLoopbackName = host === 'localhost' || host.endsWith('.localhost');
+  return isLoopbackName || host === '::1' || /^127\.[\d.]+$/.test(host);
 }
 
-/** @param entry an address, a range or a block; any other text has no addresses */
-function addressesIn(entry: string): BlockList {
+function shouldBypassProxy(host: string, port: string, proxies: Proxies): boolean {
+  if (isLoopbackHost(host)) return true;
+  return proxies.exempt.some((entry) => matchesNoProxyEntry(entry.toLowerCase(), host, port));
+}
+
+/**
+ * Returns whether an entry of NO_PROXY applies to a host and port.
+ *
+ * @param entry The entry, in lower case.
+ * @param host A host name, or an IP address without brackets.
+ */
+function matchesNoProxyEntry(entry: string, host: string, port: string): boolean {
+  if (entry === '*' || entry === `${host}:${port}`) return true;
+
+  const isIpAddress = isIP(host) !== 0;
+  if (isIpAddress && matchesAddressEntry(entry, host, port)) return true;
+
+  // `*.example.com` matches only the subdomains, whereas `.example.com` also matches example.com itself.
+  if (entry.startsWith('*.')) return host.endsWith(entry.slice(1));
+  if (entry.startsWith('.')) return `.${host}`.endsWith(entry);
+  return entry === host;
+}
+
+/** Returns whether an entry of NO_PROXY covers an IP address. An entry in brackets may be limited to one port. */
+function matchesAddressEntry(entry: string, address: string, port: string): boolean {
+  const bracketMatch = BRACKETED_ADDRESS_PATTERN.exec(entry);
+  const addressRange = bracketMatch?.[1] ?? entry;
+  const requiredPort = bracketMatch?.[2];
+  if (requiredPort !== undefined && requiredPort !== port) return false;
+
+  return parseAddressRange(addressRange).check(address, getIpFamily(address));
+}
+
+/**
+ * Parses an IP address, a range of addresses or a CIDR block. The resulting `BlockList` serves only as a set of
+ * addresses. The set is empty for any other text.
+ */
+function parseAddressRange(text: string): BlockList {
+  const match = ADDRESS_RANGE_PATTERN.exec(text);
+  const firstAddress = match?.[1] ?? '';
+  const prefixLength = match?.[2];
+  const lastAddress = match?.[3] ?? firstAddress;
+
   const addresses = new BlockList();
-  const [, first = '', bits, last = first] = /^([^/-]+)(?:\/(\d{1,3})|-(.+))?$/.exec(entry) ?? [];
   try {
-    if (bits === undefined) addresses.addRange(first, last, familyOf(first));
-    else addresses.addSubnet(first, Number(bits), familyOf(first));
+    if (prefixLength === undefined) addresses.addRange(firstAddress, lastAddress, getIpFamily(firstAddress));
+    else addresses.addSubnet(firstAddress, Number(prefixLength), getIpFamily(firstAddress));
   } catch {
-    // It is a name, a reversed range or a block with too many bits.
+    // The text is a host name, a reversed range, or a block whose prefix is too long. The set stays empty.
   }
   return addresses;
 }
 
-function familyOf(address: string): 'ipv4' | 'ipv6' {
+function getIpFamily(address: string): 'ipv4' | 'ipv6' {
   return isIP(address) === 6 ? 'ipv6' : 'ipv4';
 }

@@ -1,26 +1,28 @@
-/** Tracks running calls, so that `stop` can end them all. */
+/** Tracks the running requests of the HTTP transport, so that the transport can abort them all when it stops. */
 import type { Call } from './member-client.ts';
 
-/** The calls that have begun and not ended. */
 export class RunningCalls {
-  readonly #running = new Map<AbortController, Promise<void>>();
+  /** Maps the abort controller of each running request to the promise of the task that performs the request. */
+  readonly #runningTasks = new Map<AbortController, Promise<void>>();
 
   /**
-   * @param exchange ends when the call's controller aborts. It rejects only because of a bug, which may end the process
+   * Starts a task that performs a request, and tracks the request until the task has finished.
+   *
+   * @param performRequest Sends the request and handles its outcome. It must finish when the request is aborted. It
+   *   must not reject, because the rejection would be unhandled and could end the process.
    */
-  run({ controller }: Call, exchange: () => Promise<void>): void {
-    this.#running.set(
-      controller,
-      exchange().finally(() => this.#running.delete(controller)),
-    );
+  run(request: Call, performRequest: () => Promise<void>): void {
+    const { controller } = request;
+    const task = performRequest().finally(() => this.#runningTasks.delete(controller));
+    this.#runningTasks.set(controller, task);
   }
 
   abort(): void {
-    for (const controller of this.#running.keys()) controller.abort();
+    for (const controller of this.#runningTasks.keys()) controller.abort();
   }
 
-  /** Resolves when no call is left. */
+  /** Resolves when all requests that are running now have finished. */
   async ended(): Promise<void> {
-    await Promise.allSettled(this.#running.values());
+    await Promise.allSettled(this.#runningTasks.values());
   }
 }

@@ -1,51 +1,69 @@
 /**
- * An agent that reaches https:// members through a proxy's tunnel (CONNECT), so the proxy cannot read the requests.
+ * An HTTP agent that reaches https:// URLs through a proxy's CONNECT tunnel, so that the proxy cannot read the
+ * requests. proxies.ts uses this agent for the requests to other members of the cluster.
  *
- * Node's own tunnels are not used. In Node 24.21, the socket of a refused tunnel stays open without an error listener,
- * so a reset from the proxy ends the process.
+ * The tunnels that are built into Node.js are not used. In Node.js 24.21, the socket of a refused tunnel stays open
+ * without an error listener, so a reset from the proxy ends the process.
  */
 import { once } from 'node:events';
 import type { ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 
-/** Time to establish a tunnel, TLS included. The caller has given up long before; this limit closes the socket. */
-const TUNNEL_MS_MAX = 10_000;
+/**
+ * The time allowed for establishing a tunnel, including the TLS handshake. The request itself times out much earlier,
+ * so the only purpose of this limit is to close the socket.
+ */
+const TUNNEL_TIMEOUT_MS = 10_000;
 
 type ConnectOptions = Parameters<HttpsProxyAgent<string>['connect']>[1];
 
 /**
- * Adds two things to the library. It closes tunnels that are not established yet, after a time limit and on `destroy`.
- * And a refusal of the proxy is an error, where the library would pass it on as the member's answer.
+ * Extends `HttpsProxyAgent` in two ways:
+ *
+ * - A tunnel that is not established yet is closed after a timeout, and when the agent is destroyed.
+ * - If the proxy refuses the tunnel, the request fails. The library would present the refusal as the server's response.
  */
 export class TunnelAgent extends HttpsProxyAgent<string> {
-  readonly #pending = new Set<AbortController>();
+  /** The abort controllers of the tunnels that are being established. */
+  readonly #pendingTunnels = new Set<AbortController>();
 
   override async connect(request: ClientRequest, options: ConnectOptions): Promise<Socket> {
-    const pending = new AbortController();
-    const timer = setTimeout(() => pending.abort(), TUNNEL_MS_MAX);
-    this.#pending.add(pending);
-    this.connectOpts.signal = pending.signal;
-    let status = 0;
-    request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => (status = statusCode));
+    const abortController = new AbortController();
+    const timer = setTimeout(() => abortController.abort(), TUNNEL_TIMEOUT_MS);
+    this.#pendingTunnels.add(abortController);
+    // The library passes `connectOpts` to the socket that it opens to the proxy.
+    this.connectOpts.signal = abortController.signal;
+
+    let proxyStatus = 0;
+    request.once('proxyConnect', (proxyResponse: { readonly statusCode: number }) => {
+      proxyStatus = proxyResponse.statusCode;
+    });
+
     try {
       const socket = await super.connect(request, options);
-      if (status !== 200) throw new Error(`no tunnel through ${this.proxy.origin}: it answered ${status}`);
-      // An abort ends the wait first, and the socket reports it afterwards.
+      if (proxyStatus !== 200) {
+        throw new Error(
+          `no tunnel through ${this.proxy.origin}: the proxy responded with status ${proxyStatus}`,
+        );
+      }
+
+      // After an abort, the socket emits its error only when `once` has stopped listening. Without this listener, that
+      // error would be unhandled.
       socket.on('error', () => undefined);
-      await once(socket, 'secureConnect', { signal: pending.signal });
+      await once(socket, 'secureConnect', { signal: abortController.signal });
       return socket;
     } catch (error) {
-      pending.abort();
+      abortController.abort();
       throw error;
     } finally {
       clearTimeout(timer);
-      this.#pending.delete(pending);
+      this.#pendingTunnels.delete(abortController);
     }
   }
 
   override destroy(): void {
-    for (const pending of this.#pending) pending.abort();
+    for (const abortController of this.#pendingTunnels) abortController.abort();
     super.destroy();
   }
 }

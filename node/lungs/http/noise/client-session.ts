@@ -1,10 +1,15 @@
 /**
- * The client's side of a session with one member. The handshake takes one round trip; its last message travels with the
- * first request.
+ * The client side of an encrypted session with another member of the cluster. ../client/member-client.ts uses this file
+ * to build the bodies of its HTTP requests.
  *
- *   handshake   1 ‖ message 1                                   →  id ‖ message 2
- *   request     2 ‖ id ‖ u32 number ‖ message 3 ‖ request       →  answer     until the first answer has come
- *               3 ‖ id ‖ u32 number ‖ request                   →  answer
+ * The Noise handshake consists of three messages (see handshake.ts). It costs only one round trip, because message 3 is
+ * sent together with the requests until the first response has arrived. The bodies have these formats, where `+` means
+ * concatenation and the request number is a 32-bit big-endian integer:
+ *
+ *   purpose         first byte   rest of the request body                                response body
+ *   handshake       1            message 1                                               session id + message 2
+ *   first request   2            session id + request number + message 3 + ciphertext    ciphertext
+ *   later request   3            session id + request number + ciphertext                ciphertext
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import {
@@ -16,94 +21,111 @@ import {
 } from './handshake.ts';
 import { decryptMessage, encryptMessage, type Message } from './message.ts';
 
-/** The first byte of a request's body. */
+/** The values of the first byte of a request body. */
 export const KIND = { handshake: 1, first: 2, request: 3 } as const;
 export const ID_BYTES = 16;
 export const NUMBER_BYTES = 4;
 
 /**
- * Age at which a session is replaced, ms. A guess: whoever steals the keys of a process can read at most what it sent
- * since then, and a handshake is cheap.
+ * A session is replaced at this age, so an attacker who steals the keys of a process can decrypt only the traffic of
+ * this period. The value is an estimate, and a new handshake is cheap.
  */
 export const SESSION_MS = 600_000;
-/** The server remembers a number plus one in 32 bits. */
-const NUMBER_MAX = 2 ** 32 - 2;
 
-/** The body of one HTTP request, and the means to read its answer. */
+/** The server adds one to each request number and stores the result in 32 bits, which limits the number. */
+const MAX_REQUEST_NUMBER = 2 ** 32 - 2;
+
+/** The body of one HTTP request, together with the function that decrypts its response. */
 export interface EncryptedRequest {
   readonly bytes: Uint8Array;
-  /** @returns null when this is not the answer to this request */
-  readonly decrypt: (answer: Uint8Array) => Message | null;
+  /** Decrypts the response body. Returns null if the body is not the authentic response to this request. */
+  readonly decrypt: (responseBody: Uint8Array) => Message | null;
 }
 
-interface SessionFacts {
-  readonly id: Uint8Array;
+interface ClientSessionOptions {
+  readonly sessionId: Uint8Array;
   readonly keys: SessionKeys;
   readonly message3: Uint8Array;
-  /** of the handshake */
+  /** The pre-shared key that the handshake used. */
   readonly psk: Uint8Array;
-  /** monotonic ms */
-  readonly startedAt: number;
+  /** The monotonic time at which the session was opened. */
+  readonly startedAtMs: number;
 }
 
-/** Numbers and encrypts the requests to one member. `SessionStart` makes it. */
+/** Numbers and encrypts the requests to one member. Use `ClientHandshake` to create a session. */
 export class ClientSession {
-  readonly #id: Uint8Array;
+  readonly #sessionId: Uint8Array;
   readonly #keys: SessionKeys;
   readonly #psk: Uint8Array;
-  readonly #startedAt: number;
-  /** null once the member has answered, which proves that it finished the handshake */
+  readonly #startedAtMs: number;
+  /** The last handshake message. It becomes null with the first response, which proves that the member has got it. */
   #message3: Uint8Array | null;
-  #next = 0;
+  #nextRequestNumber = 0;
 
-  constructor({ id, keys, message3, psk, startedAt }: SessionFacts) {
-    this.#id = id;
+  constructor({ sessionId, keys, message3, psk, startedAtMs }: ClientSessionOptions) {
+    this.#sessionId = sessionId;
     this.#keys = keys;
     this.#message3 = message3;
     this.#psk = psk;
-    this.#startedAt = startedAt;
+    this.#startedAtMs = startedAtMs;
   }
 
+  /** The authenticated member at the other end of the session. */
   get peer(): NodeId {
     return this.#keys.peer;
   }
 
   /**
-   * @param psk derived from the current cluster key. A session opened under another key is stale
-   * @param now monotonic ms
+   * Returns whether the session may be used for another request.
+   *
+   * @param currentPsk The pre-shared key that is derived from the current cluster key. A session that was opened with
+   *   another key is no longer usable.
+   * @param nowMs The current time on the monotonic clock.
    */
-  isFresh(psk: Uint8Array, now: number): boolean {
-    return now - this.#startedAt < SESSION_MS && this.#next <= NUMBER_MAX && isSame(psk, this.#psk);
+  isFresh(currentPsk: Uint8Array, nowMs: number): boolean {
+    const isYoungEnough = nowMs - this.#startedAtMs < SESSION_MS;
+    const hasNumbersLeft = this.#nextRequestNumber <= MAX_REQUEST_NUMBER;
+    return isYoungEnough && hasNumbersLeft && isSame(currentPsk, this.#psk);
   }
 
   encrypt(message: Message): EncryptedRequest {
     const { requestKey, responseKey } = this.#keys;
-    const number = this.#next;
-    this.#next += 1;
-    const numberBytes = Buffer.alloc(NUMBER_BYTES);
-    numberBytes.writeUInt32BE(number);
-    const prefix =
-      this.#message3 === null
-        ? [Uint8Array.of(KIND.request), this.#id, numberBytes]
-        : [Uint8Array.of(KIND.first), this.#id, numberBytes, this.#message3];
+    const requestNumber = this.#nextRequestNumber;
+    this.#nextRequestNumber += 1;
+
+    const prefixFields = this.#createPrefixFields(requestNumber);
+    const ciphertext = encryptMessage(requestKey, requestNumber, message);
     return {
-      bytes: Buffer.concat([...prefix, encryptMessage(requestKey, number, message)]),
-      decrypt: (answer) => {
-        const decrypted = decryptMessage(responseKey, number, answer);
-        if (decrypted !== null) this.#message3 = null;
-        return decrypted;
+      bytes: Buffer.concat([...prefixFields, ciphertext]),
+      decrypt: (responseBody) => {
+        const response = decryptMessage(responseKey, requestNumber, responseBody);
+        if (response !== null) this.#message3 = null;
+        return response;
       },
     };
   }
+
+  /** Returns the fields that precede the ciphertext in the body of a request. */
+  #createPrefixFields(requestNumber: number): readonly Uint8Array[] {
+    const numberBytes = Buffer.alloc(NUMBER_BYTES);
+    numberBytes.writeUInt32BE(requestNumber);
+
+    if (this.#message3 === null) return [Uint8Array.of(KIND.request), this.#sessionId, numberBytes];
+    return [Uint8Array.of(KIND.first), this.#sessionId, numberBytes, this.#message3];
+  }
 }
 
-/** A session that is being opened. Post `bytes`, and pass the answer's body to `end`. */
+/** Opens a session. Send `requestBody` to the member, and pass the body of the response to `finish`. */
 export class SessionStart {
   readonly bytes: Uint8Array;
   readonly #initiator: Initiator;
   readonly #psk: Uint8Array;
 
-  /** @param psk 32 bytes */
+  /**
+   * Begins a handshake.
+   *
+   * @param psk The 32-byte pre-shared key, which is derived from the cluster key.
+   */
   constructor(credentials: Credentials, psk: Uint8Array) {
     this.#psk = psk;
     this.#initiator = initiate(credentials, psk);
@@ -111,17 +133,28 @@ export class SessionStart {
   }
 
   /**
-   * @param now monotonic ms
-   * @returns null when the answer does not come from a member of this cluster
+   * Completes the handshake with the member's response.
+   *
+   * @param nowMs The current time on the monotonic clock.
+   * @returns The new session, or null if the response does not come from a member of this cluster.
    */
-  end(answer: Uint8Array, now: number): ClientSession | null {
-    if (answer.length !== ID_BYTES + MESSAGE_2_BYTES) return null;
-    const finished = this.#initiator.finish(answer.subarray(ID_BYTES));
-    const id = answer.slice(0, ID_BYTES);
-    return finished && new ClientSession({ id, ...finished, psk: this.#psk, startedAt: now });
+  end(responseBody: Uint8Array, nowMs: number): ClientSession | null {
+    if (responseBody.length !== ID_BYTES + MESSAGE_2_BYTES) return null;
+
+    const message2 = responseBody.subarray(ID_BYTES);
+    const result = this.#initiator.finish(message2);
+    if (result === null) return null;
+
+    return new ClientSession({
+      sessionId: responseBody.slice(0, ID_BYTES),
+      keys: result.keys,
+      message3: result.message3,
+      psk: this.#psk,
+      startedAtMs: nowMs,
+    });
   }
 }
 
-export function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  return Buffer.compare(one, other) === 0;
+export function isSame(first: Uint8Array, second: Uint8Array): boolean {
+  return Buffer.compare(first, second) === 0;
 }

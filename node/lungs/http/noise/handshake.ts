@@ -1,13 +1,21 @@
 /**
- * The handshake of two members, `Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b`, by the package `noise-handshake`:
+ * The handshake with which two members of the cluster authenticate each other and agree on keys for their HTTP traffic.
+ * It runs the protocol `Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b` with the package `noise-handshake`.
  *
- *   1  → psk, e                    only a holder of the cluster's key can ask, and nobody else gets an answer
- *   2  ← e, ee, s, es   ‖ identity
- *   3  → s, se          ‖ identity
+ *   message   direction           Noise tokens    payload
+ *   1         client to server    psk, e          none
+ *   2         server to client    e, ee, s, es    the server's identity proof
+ *   3         client to server    s, se           the client's identity proof
  *
- * The static key `s` is new with each process. The member signs it with its identity key, as in libp2p's Noise:
+ * The pre-shared key (`psk`) is derived from the cluster's secret key. Only a client with that key can create a valid
+ * message 1, and no other client gets message 2.
  *
- *   identity = Ed25519 public key, 32 bytes ‖ signature over "aethel/noise-static-key/v1\0" ‖ s, 64 bytes
+ * Each process generates a new static key (`s`), and signs it with the node's long-term identity key, as in the Noise
+ * handshake of libp2p. The identity proof consists of the node's Ed25519 public key (32 bytes) and that signature (64
+ * bytes). The signature covers the text "aethel/noise-static-key/v1\0", followed by the static public key.
+ *
+ * In this folder, client-session.ts and server-sessions.ts build sessions on this handshake, and message.ts encrypts
+ * the requests and responses of a session.
  *
  * @see https://noiseprotocol.org/noise.html
  */
@@ -19,68 +27,89 @@ import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../../../p
 import { SIGNATURE_BYTES, verifySignature, type Signer } from '../../../protocol/state/signature.ts';
 import { TAG_BYTES, type CipherKey } from './cipher.ts';
 
-const PATTERN = 'XXpsk0';
+const HANDSHAKE_PATTERN = 'XXpsk0';
 const PROLOGUE = Buffer.from('aethel/http/v2');
-const DOMAIN = Buffer.from('aethel/noise-static-key/v1\0');
-const X25519_BYTES = 32;
-const IDENTITY_BYTES = PUBLIC_KEY_BYTES + SIGNATURE_BYTES;
+/** This prefix keeps the signature of a static key from being valid for any other purpose. */
+const SIGNATURE_PREFIX = Buffer.from('aethel/noise-static-key/v1\0');
+const X25519_KEY_BYTES = 32;
+const IDENTITY_PROOF_BYTES = PUBLIC_KEY_BYTES + SIGNATURE_BYTES;
 
-/** Sizes of the three messages, in bytes. */
-export const MESSAGE_1_BYTES = X25519_BYTES + TAG_BYTES;
-export const MESSAGE_2_BYTES = 2 * X25519_BYTES + IDENTITY_BYTES + 2 * TAG_BYTES;
-export const MESSAGE_3_BYTES = X25519_BYTES + IDENTITY_BYTES + 2 * TAG_BYTES;
+// Each handshake message has a fixed size. Every static key and every payload is encrypted, and so has its own tag.
+export const MESSAGE_1_BYTES = X25519_KEY_BYTES + TAG_BYTES;
+export const MESSAGE_2_BYTES = 2 * X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 * TAG_BYTES;
+export const MESSAGE_3_BYTES = X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 * TAG_BYTES;
 
-/** What a process uses to prove its identity. */
+/** The values with which a process proves its identity in a handshake. */
 export interface Credentials {
   readonly staticKey: KeyPair;
+  /** The node's public key, followed by its signature of the static key. */
   readonly identity: Uint8Array;
 }
 
-/** The result of a handshake: the authenticated other side, and one key for each direction. */
+/** The result of a handshake, which is the authenticated id of the other side and one key for each direction. */
 export interface SessionKeys {
   readonly peer: NodeId;
   readonly requestKey: CipherKey;
   readonly responseKey: CipherKey;
 }
 
-/** The client's side of a handshake, after message 1. */
+/** The client side of a handshake, after it has created message 1. */
 export interface Initiator {
   readonly message1: Uint8Array;
-  /** Call it once. @returns null when message 2 does not come from a member, or belongs to another handshake */
+  /**
+   * Processes message 2 and creates message 3. Call this function only once.
+   *
+   * @returns Null if message 2 does not come from a member, or belongs to another handshake.
+   */
   readonly finish: (
     message2: Uint8Array,
   ) => { readonly keys: SessionKeys; readonly message3: Uint8Array } | null;
 }
 
-/** The server's side of a handshake, after message 2. */
+/** The server side of a handshake, after it has created message 2. */
 export interface Responder {
   readonly message2: Uint8Array;
-  /** the pre-shared key that message 1 uses */
+  /** The pre-shared key that message 1 used. */
   readonly psk: Uint8Array;
   /**
-   * @returns null when message 3 is not from the member that sent message 1. Call it again for the next candidate,
-   *   because any eavesdropper could have sent this one
+   * Processes message 3. After a failure, this function may be called again with another message 3, because the failed
+   * message may have been forged by an eavesdropper.
+   *
+   * @returns Null if message 3 does not come from the member that sent message 1.
    */
   readonly finish: (message3: Uint8Array) => SessionKeys | null;
 }
 
-/** Makes a static key, and signs it with the node's identity. */
+/** The state of the server side of a handshake that is waiting for message 3. */
+interface ResponderState {
+  readonly noise: Noise;
+  readonly message2: Uint8Array;
+}
+
+/** Generates a static key, and signs it with the node's identity key. */
 export function newCredentials({ id, sign }: Signer): Credentials {
   const staticKey = x25519.generateKeyPair();
-  const signature = sign(Buffer.concat([DOMAIN, staticKey.publicKey]));
+  const signature = sign(Buffer.concat([SIGNATURE_PREFIX, staticKey.publicKey]));
   return { staticKey, identity: Buffer.concat([publicKeyOf(id), signature]) };
 }
 
-/** @param psk 32 bytes */
-export function initiate({ staticKey, identity }: Credentials, psk: Uint8Array): Initiator {
-  const noise = new Noise(PATTERN, true, staticKey, { psk });
+/**
+ * Starts a handshake as the client.
+ *
+ * @param psk The 32-byte pre-shared key.
+ */
+export function initiate(credentials: Credentials, psk: Uint8Array): Initiator {
+  const isInitiator = true;
+  const noise = new Noise(HANDSHAKE_PATTERN, isInitiator, credentials.staticKey, { psk });
   noise.initialise(PROLOGUE);
+
   return {
     message1: noise.send(),
     finish: (message2) => {
-      const peer = peerIn(noise, message2);
+      const peer = authenticateSender(noise, message2);
       if (peer === null) return null;
-      const message3 = noise.send(identity);
+
+      const message3 = noise.send(credentials.identity);
       assert(noise.tx !== null && noise.rx !== null, 'Message 3 ends the handshake.');
       return { keys: { peer, requestKey: noise.tx, responseKey: noise.rx }, message3 };
     },
@@ -88,78 +117,99 @@ export function initiate({ staticKey, identity }: Credentials, psk: Uint8Array):
 }
 
 /**
- * @param psks 32 bytes each; message 1 may use any of them
- * @returns null when it uses none of them
+ * Processes message 1 as the server.
+ *
+ * @param acceptedPsks The 32-byte pre-shared keys that the client may have used.
+ * @returns Null if message 1 is not valid under any of the keys.
  */
 export function respond(
   credentials: Credentials,
-  psks: readonly Uint8Array[],
+  acceptedPsks: readonly Uint8Array[],
   message1: Uint8Array,
 ): Responder | null {
-  for (const psk of psks) {
-    // The copy does not keep the buffer of the whole request alive.
-    const responder = respondWith(credentials, psk, Uint8Array.from(message1));
+  for (const psk of acceptedPsks) {
+    // The message is copied, so that the responder does not keep the buffer of the whole request in memory.
+    const responder = respondWithKey(credentials, psk, Uint8Array.from(message1));
     if (responder !== null) return responder;
   }
   return null;
 }
 
 /**
- * An invalid message leaves the library's state unusable, and the state cannot be copied. So after a forged message 3,
- * the first two steps are repeated with the same ephemeral key. That yields the same message 2, which is not sent.
+ * Processes message 1 under one pre-shared key. Returns null if the message is not valid under that key.
+ *
+ * A forged message 3 leaves the library's handshake state unusable, and the state cannot be copied beforehand. To allow
+ * another attempt, the responder rebuilds the state by processing message 1 again with the same ephemeral key. That
+ * produces the same message 2, which is not sent a second time.
  */
-function respondWith(
-  { staticKey, identity }: Credentials,
-  psk: Uint8Array,
-  message1: Uint8Array,
-): Responder | null {
-  const ephemeralSecret = randomBytes(X25519_BYTES);
+function respondWithKey(credentials: Credentials, psk: Uint8Array, message1: Uint8Array): Responder | null {
+  // With this curve object, the library always generates the same ephemeral key.
+  const ephemeralSecret = randomBytes(X25519_KEY_BYTES);
   const curve = {
     ...x25519,
     generateKeyPair: () => x25519.generateKeyPair(Uint8Array.from(ephemeralSecret)),
   };
-  const begin = (): { readonly noise: Noise; readonly message2: Uint8Array } | null => {
-    const noise = new Noise(PATTERN, false, staticKey, { psk, curve });
+
+  const processMessage1 = (): ResponderState | null => {
+    const isInitiator = false;
+    const noise = new Noise(HANDSHAKE_PATTERN, isInitiator, credentials.staticKey, { psk, curve });
     noise.initialise(PROLOGUE);
-    if (payloadOf(noise, message1)?.length !== 0) return null;
+
+    const payload = readPayload(noise, message1);
+    if (payload === null || payload.length > 0) return null;
+
     try {
-      return { noise, message2: noise.send(identity) };
+      return { noise, message2: noise.send(credentials.identity) };
     } catch {
-      // The ephemeral key in message 1 is of small order.
+      // The library throws if the ephemeral key in message 1 is a weak key (a curve point of small order).
       return null;
     }
   };
-  let unused = begin();
-  if (unused === null) return null;
+
+  let unusedState = processMessage1();
+  if (unusedState === null) return null;
+
   return {
-    message2: unused.message2,
+    message2: unusedState.message2,
     psk,
     finish: (message3) => {
-      const noise = (unused ?? begin())?.noise;
-      assert(noise !== undefined, 'Message 1 was valid before.');
-      unused = null;
-      const peer = peerIn(noise, message3);
+      const state = unusedState ?? processMessage1();
+      assert(state !== null, 'Message 1 was valid before.');
+      unusedState = null;
+
+      const { noise } = state;
+      const peer = authenticateSender(noise, message3);
       if (peer === null) return null;
+
       assert(noise.tx !== null && noise.rx !== null, 'Message 3 ends the handshake.');
       return { peer, requestKey: noise.rx, responseKey: noise.tx };
     },
   };
 }
 
-/** Reads a message that ends with an identity. @returns null unless that identity has signed the static key */
-function peerIn(noise: Noise, message: Uint8Array): NodeId | null {
-  const identity = payloadOf(noise, message);
-  if (identity?.length !== IDENTITY_BYTES || noise.rs === null) return null;
-  const publicKey = identity.subarray(0, PUBLIC_KEY_BYTES);
-  const signature = identity.subarray(PUBLIC_KEY_BYTES);
-  const isSigned = verifySignature(signature, Buffer.concat([DOMAIN, noise.rs]), publicKey);
-  return isSigned ? nodeIdOf(publicKey) : null;
+/**
+ * Processes message 2 or 3, and verifies the identity proof in its payload.
+ *
+ * @returns The sender's id, or null unless the sender's identity key has signed the sender's static key.
+ */
+function authenticateSender(noise: Noise, message: Uint8Array): NodeId | null {
+  const identityProof = readPayload(noise, message);
+  const remoteStaticKey = noise.rs;
+  if (identityProof?.length !== IDENTITY_PROOF_BYTES || remoteStaticKey === null) return null;
+
+  const publicKey = identityProof.subarray(0, PUBLIC_KEY_BYTES);
+  const signature = identityProof.subarray(PUBLIC_KEY_BYTES);
+  const signedBytes = Buffer.concat([SIGNATURE_PREFIX, remoteStaticKey]);
+  return verifySignature(signature, signedBytes, publicKey) ? nodeIdOf(publicKey) : null;
 }
 
-/** @returns null for a message that is too short, was changed, or has a key of small order */
-function payloadOf(noise: Noise, message: Uint8Array): Uint8Array | null {
+/**
+ * Processes a handshake message and returns its decrypted payload. Returns null if the message is too short, was
+ * modified, or contains a weak key.
+ */
+function readPayload(noise: Noise, message: Uint8Array): Uint8Array | null {
   try {
-    // The library keeps a part of the message, and overwrites it when the handshake ends.
+    // The message is copied, because the library keeps a part of it and overwrites that part when the handshake ends.
     return noise.recv(Buffer.from(message));
   } catch {
     return null;

@@ -1,129 +1,188 @@
 /**
- * The server side of sessions with members. Sessions live in memory only, so messages recorded before a restart cannot
- * be replayed: their session is unknown.
+ * The server side of the encrypted sessions that other members of the cluster open with this node. The middleware in
+ * ../server/noise-middleware.ts uses this file. handshake.ts describes the three handshake messages and the pre-shared
+ * key (PSK), and client-session.ts describes the format of requests.
+ *
+ * Sessions are kept only in memory. A request that was recorded before a restart therefore cannot be replayed
+ * afterwards, because its session is unknown.
  */
 import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { respond, type Credentials, type Responder, type SessionKeys } from './handshake.ts';
 import { ID_BYTES, isSame, SESSION_MS } from './client-session.ts';
 
-/** Sessions of one member. It needs one for each URL at which it knows this node. A guess. */
-const PER_MEMBER_MAX = 8;
-/** All sessions, about 2 KB each. A guess: several times a large cluster. */
-const SESSIONS_MAX = 4_096;
-/** Limits on unfinished handshakes, and on first messages that are remembered so that replays are rejected cheaply. */
-const PENDING_MAX = 256;
-const SEEN_MAX = 4_096;
-/** The client replaces a session at `SESSION_MS`, and may have sent a request just before. */
-const KEPT_MS = SESSION_MS + 60_000;
-const SWEEP_MS = 60_000;
-/** Size of the replay window: how many requests may arrive out of order. A client has eight connections. */
-const WINDOW = 256;
+/** A member needs one session for each URL under which it knows this node. The value is an estimate. */
+const MAX_SESSIONS_PER_MEMBER = 8;
 
-/** A session, as the server sees it. */
+/** Each session takes about 2 KB. The value is an estimate, and is several times what a large cluster needs. */
+const MAX_SESSIONS = 4_096;
+
+const MAX_PENDING_HANDSHAKES = 256;
+
+/** This many first handshake messages are remembered, so that a replayed message can be rejected cheaply. */
+const MAX_REMEMBERED_HANDSHAKES = 4_096;
+
+/** The server keeps a session longer than the client uses it, because the client's last request may be in transit. */
+const SESSION_RETENTION_MS = SESSION_MS + 60_000;
+
+/** The minimum time between two searches for expired sessions. */
+const EXPIRY_CHECK_INTERVAL_MS = 60_000;
+
+/** The number of requests that may arrive out of order. A client uses at most eight connections at a time. */
+const REPLAY_WINDOW_SIZE = 256;
+
+/** The keys and the replay protection of one established session. */
 export class ServerSession {
   readonly keys: SessionKeys;
-  /** of the handshake */
+  /** The pre-shared key that the handshake used. */
   readonly psk: Uint8Array;
-  /** monotonic ms */
+  /** The monotonic time at which the session was established. */
   readonly startedAt: number;
-  /** for each remainder of `WINDOW`, the highest request number seen, plus one */
-  readonly #seen = new Uint32Array(WINDOW);
+  /**
+   * Each request number maps to one slot, which is its remainder modulo the window size. A slot holds the lowest number
+   * that it still accepts, which is one more than the last number that it has accepted.
+   */
+  readonly #replayWindow = new Uint32Array(REPLAY_WINDOW_SIZE);
 
-  constructor(keys: SessionKeys, psk: Uint8Array, startedAt: number) {
+  constructor(keys: SessionKeys, psk: Uint8Array, startedAtMs: number) {
     this.keys = keys;
     this.psk = psk;
-    this.startedAt = startedAt;
+    this.startedAt = startedAtMs;
   }
 
-  /** @returns false when the number was seen before, or is far behind the others */
-  acceptNumber(number: number): boolean {
-    const at = number % WINDOW;
-    if (number < (this.#seen[at] ?? 0)) return false;
-    this.#seen[at] = number + 1;
+  /**
+   * Marks a request number as used.
+   *
+   * @returns False if the number has been used before, or is too far behind the latest numbers to be checked.
+   */
+  acceptNumber(requestNumber: number): boolean {
+    const slot = requestNumber % REPLAY_WINDOW_SIZE;
+    const lowestAcceptableNumber = this.#replayWindow[slot] ?? 0;
+    if (requestNumber < lowestAcceptableNumber) return false;
+
+    this.#replayWindow[slot] = requestNumber + 1;
     return true;
   }
 }
 
-/** Answers handshakes, and keeps a bounded number of sessions. */
+/** Responds to handshakes, and keeps a bounded number of sessions. */
 export class ServerSessions {
   readonly #credentials: Credentials;
-  readonly #psks: () => readonly Uint8Array[];
-  readonly #now: () => number;
-  readonly #seenMessages1 = new Set<string>();
-  readonly #pending = new Map<string, Responder>();
-  /** least recently used first */
+  readonly #listAcceptedPsks: () => readonly Uint8Array[];
+  readonly #getNowMs: () => number;
+  readonly #seenFirstMessages = new Set<string>();
+  /** The handshakes that are waiting for message 3, keyed by session id. */
+  readonly #pendingHandshakes = new Map<string, Responder>();
+  /** The established sessions, keyed by session id. The least recently used session comes first. */
   readonly #sessions = new Map<string, ServerSession>();
-  #sweptAt = 0;
+  #lastExpiryCheckAtMs = 0;
 
   /**
-   * @param psks returns the pre-shared keys that members may use now
-   * @param now monotonic ms
+   * Creates an empty set of sessions.
+   *
+   * @param listAcceptedPsks Returns the pre-shared keys that members may currently use.
+   * @param getNowMs Returns the current time on the monotonic clock.
    */
-  constructor(credentials: Credentials, psks: () => readonly Uint8Array[], now: () => number) {
+  constructor(
+    credentials: Credentials,
+    listAcceptedPsks: () => readonly Uint8Array[],
+    getNowMs: () => number,
+  ) {
     this.#credentials = credentials;
-    this.#psks = psks;
-    this.#now = now;
-  }
-
-  /** @returns id ‖ message 2; null when the sender does not have the cluster's key, or message 1 is a replay */
-  respond(message1: Uint8Array): Uint8Array | null {
-    const text = textOf(message1);
-    if (this.#seenMessages1.has(text)) return null;
-    const responder = respond(this.#credentials, this.#psks(), message1);
-    if (responder === null) return null;
-    limit(this.#seenMessages1, SEEN_MAX);
-    this.#seenMessages1.add(text);
-    limit(this.#pending, PENDING_MAX);
-    const id = randomBytes(ID_BYTES);
-    this.#pending.set(textOf(id), responder);
-    return Buffer.concat([id, responder.message2]);
+    this.#listAcceptedPsks = listAcceptedPsks;
+    this.#getNowMs = getNowMs;
   }
 
   /**
-   * @param message3 null when the client has already finished the handshake
-   * @returns null when the session is unknown or has expired
+   * Processes the first message of a handshake.
+   *
+   * @returns The body of the response, which is the new session id followed by message 2. Returns null if the sender
+   *   does not have the cluster key, or if the message is a replay.
    */
-  find(id: Uint8Array, message3: Uint8Array | null): ServerSession | null {
-    this.#sweep();
-    const text = textOf(id);
-    const session = this.#sessions.get(text) ?? (message3 && this.#establish(text, message3));
-    this.#sessions.delete(text);
-    if (session === null || !this.#psks().some((psk) => isSame(psk, session.psk))) return null;
-    this.#sessions.set(text, session);
+  respond(message1: Uint8Array): Uint8Array | null {
+    const messageKey = toMapKey(message1);
+    if (this.#seenFirstMessages.has(messageKey)) return null;
+
+    const responder = respond(this.#credentials, this.#listAcceptedPsks(), message1);
+    if (responder === null) return null;
+
+    evictOldestIfFull(this.#seenFirstMessages, MAX_REMEMBERED_HANDSHAKES);
+    this.#seenFirstMessages.add(messageKey);
+
+    evictOldestIfFull(this.#pendingHandshakes, MAX_PENDING_HANDSHAKES);
+    const sessionId = randomBytes(ID_BYTES);
+    this.#pendingHandshakes.set(toMapKey(sessionId), responder);
+
+    return Buffer.concat([sessionId, responder.message2]);
+  }
+
+  /**
+   * Returns the session with the given id. If its handshake is still pending, message 3 establishes the session.
+   *
+   * @param message3 The last handshake message, or null if the request does not include that message.
+   * @returns Null if the session is unknown, has expired, or uses a pre-shared key that is no longer accepted.
+   */
+  find(sessionId: Uint8Array, message3: Uint8Array | null): ServerSession | null {
+    this.#removeExpiredSessions();
+
+    const mapKey = toMapKey(sessionId);
+    const session = this.#sessions.get(mapKey) ?? this.#finishHandshake(mapKey, message3);
+    if (session === null) return null;
+
+    // A valid session is deleted and inserted again, which marks it as the most recently used session.
+    this.#sessions.delete(mapKey);
+    const isPskStillAccepted = this.#listAcceptedPsks().some((psk) => isSame(psk, session.psk));
+    if (!isPskStillAccepted) return null;
+
+    this.#sessions.set(mapKey, session);
     return session;
   }
 
-  #establish(id: string, message3: Uint8Array): ServerSession | null {
-    const responder = this.#pending.get(id);
-    const keys = responder?.finish(message3) ?? null;
-    if (responder === undefined || keys === null) return null;
-    this.#pending.delete(id);
-    const own = this.#of(keys.peer);
-    if (own.length >= PER_MEMBER_MAX && own[0] !== undefined) this.#sessions.delete(own[0]);
-    limit(this.#sessions, SESSIONS_MAX);
-    return new ServerSession(keys, responder.psk, this.#now());
+  /** Creates the session of a pending handshake and makes room for it. Returns null if there is no valid message 3. */
+  #finishHandshake(mapKey: string, message3: Uint8Array | null): ServerSession | null {
+    const responder = this.#pendingHandshakes.get(mapKey);
+    if (responder === undefined || message3 === null) return null;
+
+    const keys = responder.finish(message3);
+    if (keys === null) return null;
+
+    this.#pendingHandshakes.delete(mapKey);
+    this.#makeRoomForSession(keys.peer);
+    return new ServerSession(keys, responder.psk, this.#getNowMs());
   }
 
-  #of(peer: NodeId): readonly string[] {
-    return [...this.#sessions].flatMap(([id, { keys }]) => (keys.peer === peer ? [id] : []));
+  /** Evicts the least recently used sessions, so that one more session of the member stays within the limits. */
+  #makeRoomForSession(member: NodeId): void {
+    const memberSessionIds: string[] = [];
+    for (const [sessionId, session] of this.#sessions) {
+      if (session.keys.peer === member) memberSessionIds.push(sessionId);
+    }
+
+    const [leastRecentId] = memberSessionIds;
+    if (memberSessionIds.length >= MAX_SESSIONS_PER_MEMBER && leastRecentId !== undefined) {
+      this.#sessions.delete(leastRecentId);
+    }
+    evictOldestIfFull(this.#sessions, MAX_SESSIONS);
   }
 
-  #sweep(): void {
-    const now = this.#now();
-    if (now - this.#sweptAt < SWEEP_MS) return;
-    this.#sweptAt = now;
-    for (const [id, { startedAt }] of this.#sessions)
-      if (now - startedAt > KEPT_MS) this.#sessions.delete(id);
+  #removeExpiredSessions(): void {
+    const nowMs = this.#getNowMs();
+    if (nowMs - this.#lastExpiryCheckAtMs < EXPIRY_CHECK_INTERVAL_MS) return;
+    this.#lastExpiryCheckAtMs = nowMs;
+
+    for (const [sessionId, session] of this.#sessions) {
+      if (nowMs - session.startedAt > SESSION_RETENTION_MS) this.#sessions.delete(sessionId);
+    }
   }
 }
 
-/** Makes room for one more. */
-function limit(all: Set<string> | Map<string, unknown>, max: number): void {
-  const [oldest] = all.keys();
-  if (all.size >= max && oldest !== undefined) all.delete(oldest);
+/** Makes room for one more entry in a collection of limited size, by deleting the entry that was inserted first. */
+function evictOldestIfFull(collection: Set<string> | Map<string, unknown>, maxSize: number): void {
+  const [oldestKey] = collection.keys();
+  if (collection.size >= maxSize && oldestKey !== undefined) collection.delete(oldestKey);
 }
 
-function textOf(bytes: Uint8Array): string {
+/** Converts bytes to a string without loss, because maps and sets would compare byte arrays by identity. */
+function toMapKey(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 }

@@ -1,34 +1,38 @@
 /**
- * The member whose request is being answered. It is stored on the response itself: a WeakMap would keep every response
- * until the next full garbage collection, 10 KB each.
+ * Attaches the authenticated sender of a request to the Express response, so that later handlers know which member of
+ * the cluster they are serving. noise-middleware.ts sets the value.
+ *
+ * The value is stored in a property of the response. A WeakMap would keep every response, at 10 KB each, in memory
+ * until the next full garbage collection.
  */
 import type { Response } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';
 import type { Refusal } from './refusals.ts';
 
-/** The authenticated sender of a request. */
+/** The authenticated member that sent a request. */
 export interface Asker {
   readonly member: NodeId;
   /**
-   * Reads the body, as this member sent it.
+   * Reads and decrypts the body of the request.
    *
-   * @param limitMs for the whole body to arrive
+   * @param timeoutMs The time within which the whole body must arrive.
+   * @returns The body, or the reason to refuse the request.
    */
-  readonly readBody: (limitMs: number) => Promise<Uint8Array | Refusal>;
+  readonly readBody: (timeoutMs: number) => Promise<Uint8Array | Refusal>;
 }
 
-const ASKER = Symbol('asker');
+const REQUESTER_PROPERTY = Symbol('asker');
 
-interface Answering {
-  [ASKER]?: Asker;
+interface RequesterHolder {
+  [REQUESTER_PROPERTY]?: Asker;
 }
 
-/** Call it once the request is authenticated. */
-export function setAsker(response: Response & Answering, asker: Asker): void {
-  response[ASKER] = asker;
+/** Records who sent the request. Call this function only after the request has been authenticated. */
+export function setAsker(response: Response & RequesterHolder, requester: Asker): void {
+  response[REQUESTER_PROPERTY] = requester;
 }
 
-/** @returns null for requests of non-members */
-export function askerOf(response: Response & Answering): Asker | null {
-  return response[ASKER] ?? null;
+/** Returns the member that sent the request, or null if the request does not come from a member. */
+export function askerOf(response: Response & RequesterHolder): Asker | null {
+  return response[REQUESTER_PROPERTY] ?? null;
 }

@@ -1,48 +1,56 @@
-/** Reads a request body in pieces, only as fast as the caller asks for them. */
+/**
+ * Reads the body of an HTTP request in pieces of a chosen size, and only as fast as the caller consumes them. The
+ * middleware in noise-middleware.ts can thereby authenticate a request before it accepts a large body.
+ */
 import type { IncomingMessage } from 'node:http';
 
-/** Its methods never reject. */
+/** Reads one request body. Its methods never reject, because a connection error counts as the end of the body. */
 export class BodyReader {
-  readonly #chunks: AsyncIterator<Uint8Array>;
-  #rest: Uint8Array = Buffer.alloc(0);
+  readonly #chunkIterator: AsyncIterator<Uint8Array>;
+  /** The bytes that have been taken from the request, but have not been returned to the caller yet. */
+  #bufferedBytes: Uint8Array = Buffer.alloc(0);
 
   constructor(request: IncomingMessage) {
-    this.#chunks = (request as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]();
+    const bodyStream = request as AsyncIterable<Uint8Array>;
+    this.#chunkIterator = bodyStream[Symbol.asyncIterator]();
   }
 
-  /** @returns `size` bytes; fewer at the end of the request, or when the client has disconnected */
-  async read(size: number): Promise<Uint8Array> {
-    const chunks = [this.#rest];
-    let length = this.#rest.length;
-    while (length < size) {
-      const chunk = await this.#next();
+  /** Reads the next `byteCount` bytes. The result is shorter if the body ends or the client disconnects first. */
+  async read(byteCount: number): Promise<Uint8Array> {
+    const chunks = [this.#bufferedBytes];
+    let availableCount = this.#bufferedBytes.length;
+    while (availableCount < byteCount) {
+      const chunk = await this.#readNextChunk();
       if (chunk === null) break;
       chunks.push(chunk);
-      length += chunk.length;
+      availableCount += chunk.length;
     }
-    const all = chunks.length === 1 ? this.#rest : Buffer.concat(chunks);
-    this.#rest = all.subarray(size);
-    return all.subarray(0, size);
+
+    const availableBytes = chunks.length === 1 ? this.#bufferedBytes : Buffer.concat(chunks);
+    this.#bufferedBytes = availableBytes.subarray(byteCount);
+    return availableBytes.subarray(0, byteCount);
   }
 
   /**
-   * Reads and discards the rest, because a client that is still sending would not read an answer.
+   * Reads and discards the rest of the body. This is necessary before a request is refused, because a client that is
+   * still sending does not read the response.
    *
-   * @returns false when there is more than `max`
+   * @returns True if the body has ended, and false if reading stopped because more than `maxBytes` were left.
    */
-  async skip(max: number): Promise<boolean> {
-    let left = max - this.#rest.length;
-    for (;;) {
-      if (left < 0) return false;
-      const chunk = await this.#next();
+  async skip(maxBytes: number): Promise<boolean> {
+    let discardedBytes = this.#bufferedBytes.length;
+    while (discardedBytes <= maxBytes) {
+      const chunk = await this.#readNextChunk();
       if (chunk === null) return true;
-      left -= chunk.length;
+      discardedBytes += chunk.length;
     }
+    return false;
   }
 
-  async #next(): Promise<Uint8Array | null> {
+  /** Returns the next chunk of the body, or null if the body has ended or the connection has failed. */
+  async #readNextChunk(): Promise<Uint8Array | null> {
     try {
-      const { done, value } = await this.#chunks.next();
+      const { done, value } = await this.#chunkIterator.next();
       return done === true ? null : value;
     } catch {
       return null;

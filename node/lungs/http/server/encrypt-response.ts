@@ -1,4 +1,8 @@
-/** Encrypts an answer to a member once its status, headers and body are known. */
+/**
+ * Encrypts the response to a request of another member of the cluster. A route writes an ordinary Express response, and
+ * this file turns its status, headers and body into the encrypted body of an outer response with status 200. The
+ * middleware in noise-middleware.ts enables the encryption for each authenticated request.
+ */
 import type { Response } from 'express';
 import type { Clock } from '../../../ports.ts';
 import type { DuplicateIdDetector } from '../duplicate-ids.ts';
@@ -8,85 +12,125 @@ import { encryptMessage } from '../noise/message.ts';
 
 export interface AnswerModules {
   readonly clock: Clock;
-  /** the number of records behind the root, sent with every state; absent: members use `state_size` */
+  /**
+   * Returns the number of records in this node's state, which is sent in every response of the state route. If the
+   * function is omitted, members use the field `state_size` of the response instead.
+   */
   readonly records?: () => number;
-  /** sent with the number of records */
+  /** Returns the flags that are sent together with the number of records. By default no flag is set. */
   readonly flags?: () => StateFlags;
-  /** detects other processes with this node's identity; absent: no detection */
+  /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
   readonly duplicateIds?: DuplicateIdDetector;
 }
 
+/** Describes the request whose response is to be encrypted. */
 export interface Question {
   readonly session: ServerSession;
+  /** The number of the request within its session. The response is encrypted under the same number. */
   readonly number: number;
-  /** a poll of the state, whose answer also says how many records there are, and what time it is */
+  /** Whether the request reads the node's state. The response then also gets the number of records and the time. */
   readonly isOfState: boolean;
 }
 
-/** Headers that stay unencrypted, because they reveal nothing about the answer. */
-const PLAIN_HEADERS: ReadonlySet<string> = new Set([
+type HeaderValues = Readonly<Record<string, string>>;
+
+/** These headers stay on the outer response, because they reveal nothing about its content. */
+const UNENCRYPTED_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'content-security-policy',
   'cross-origin-resource-policy',
   'x-content-type-options',
 ]);
-const OWN_HEADER = /^aethel-/;
-const NO_BODY = new Uint8Array(0);
 
-/** Wraps `response.end`. An answer that a route sends in pieces never leaves the node. */
-export function encryptResponse(response: Response, modules: AnswerModules, question: Question): void {
-  const { session, number, isOfState } = question;
-  const { req: request } = response;
-  const end = response.end.bind(response) as (body: Uint8Array) => Response;
-  const encryptingEnd = (...args: unknown[]): Response => {
-    // Only one answer per request: a second one would reuse the nonce.
+/** Matches the names of the headers that this project defines. Only these headers are sent in encrypted form. */
+const CUSTOM_HEADER_PATTERN = /^aethel-/;
+
+const EMPTY_BODY = new Uint8Array(0);
+
+/**
+ * Replaces `response.end` with a version that encrypts the response.
+ *
+ * A route must send its whole response in one call of `end`. If the route streams the response instead, the connection
+ * is destroyed, so that no plaintext leaves the node.
+ */
+export function encryptResponse(response: Response, dependencies: AnswerModules, context: Question): void {
+  const request = response.req;
+  const originalEnd = response.end.bind(response) as (body: Uint8Array) => Response;
+
+  response.end = (chunk?: unknown, encoding?: unknown): Response => {
+    // Further calls are ignored, because encrypting a second response would reuse the nonce.
     response.end = () => response;
     if (response.headersSent) return response.destroy();
-    const { statusCode: status } = response;
-    const body = status === 304 || status === 204 ? NO_BODY : bytesOf(args[0], args[1]);
-    const headers = {
-      ...ownHeadersOf(response),
-      ...(isOfState && stateHeaders(modules)),
-      ...modules.duplicateIds?.headersFor(session.keys.peer),
-    };
-    const encrypted = encryptMessage(session.keys.responseKey, number, { head: { status, headers }, body });
-    for (const name of response.getHeaderNames()) if (!PLAIN_HEADERS.has(name)) response.removeHeader(name);
-    response.status(200).setHeader('Cache-Control', 'no-store');
-    response.setHeader('Content-Type', 'application/octet-stream');
-    response.setHeader('Content-Length', String(encrypted.length));
-    // Restores the outer request: the server later checks it to see whether a member owns the connection.
+
+    const status = response.statusCode;
+    const isStatusWithoutBody = status === 304 || status === 204;
+    const body = isStatusWithoutBody ? EMPTY_BODY : toBytes(chunk, encoding);
+    const headers = collectInnerHeaders(response, dependencies, context);
+    const message = { head: { status, headers }, body };
+    const ciphertext = encryptMessage(context.session.keys.responseKey, context.number, message);
+
+    setOuterStatusAndHeaders(response, ciphertext.length);
+
+    // The middleware has replaced the method and the URL with those of the decrypted request. They are restored here,
+    // because the server later inspects them to see whether the connection belongs to a member.
     request.method = 'POST';
     request.url = SYNC_PATH;
-    return end(encrypted);
+    return originalEnd(ciphertext);
   };
-  response.end = encryptingEnd;
+
   response.write = () => {
     response.destroy();
     return false;
   };
 }
 
-function ownHeadersOf(response: Response): Readonly<Record<string, string>> {
-  const own = response.getHeaderNames().filter((name) => OWN_HEADER.test(name));
-  return Object.fromEntries(own.map((name) => [name, String(response.getHeader(name))]));
+/** Returns the headers to send inside the encrypted message. */
+function collectInnerHeaders(
+  response: Response,
+  dependencies: AnswerModules,
+  context: Question,
+): HeaderValues {
+  const customHeaders = getCustomHeaders(response);
+  const stateHeaders = context.isOfState ? createStateHeaders(dependencies) : {};
+  const duplicateIdHeaders = dependencies.duplicateIds?.headersFor(context.session.keys.peer);
+  return { ...customHeaders, ...stateHeaders, ...duplicateIdHeaders };
 }
 
-/** What members learn with every state: the number of records behind the root, and the time. */
-function stateHeaders({ clock, records, flags }: AnswerModules): Readonly<Record<string, string>> {
-  return {
-    ...(records !== undefined && { [RECORDS_HEADER]: `${records()}${suffixOf(flags?.())}` }),
-    [WALL_HEADER]: String(Math.round(clock.wallMs())),
-  };
+function getCustomHeaders(response: Response): HeaderValues {
+  const names = response.getHeaderNames().filter((name) => CUSTOM_HEADER_PATTERN.test(name));
+  return Object.fromEntries(names.map((name) => [name, String(response.getHeader(name))]));
 }
 
-/** What a route gave to `response.end`. */
-function bytesOf(chunk: unknown, encoding: unknown): Uint8Array {
+/** Creates the headers with the number of records and the current time, which accompany the node's state. */
+function createStateHeaders({ clock, records, flags }: AnswerModules): HeaderValues {
+  const headers: Record<string, string> = {};
+  if (records !== undefined) {
+    const recordCount = records();
+    const flagsSuffix = suffixOf(flags?.());
+    headers[RECORDS_HEADER] = `${recordCount}${flagsSuffix}`;
+  }
+  headers[WALL_HEADER] = String(Math.round(clock.wallMs()));
+  return headers;
+}
+
+/** Replaces the status and the headers that the route has set, so that they do not appear in plaintext. */
+function setOuterStatusAndHeaders(response: Response, contentLength: number): void {
+  for (const name of response.getHeaderNames()) {
+    if (!UNENCRYPTED_HEADERS.has(name)) response.removeHeader(name);
+  }
+
+  response.status(200);
+  response.setHeader('Cache-Control', 'no-store');
+  response.setHeader('Content-Type', 'application/octet-stream');
+  response.setHeader('Content-Length', String(contentLength));
+}
+
+/** Converts the first two arguments of `response.end` to the bytes of the body. Either argument may be a callback. */
+function toBytes(chunk: unknown, encoding: unknown): Uint8Array {
   if (typeof chunk === 'string') {
-    return Buffer.from(
-      chunk,
-      typeof encoding === 'string' && Buffer.isEncoding(encoding) ? encoding : 'utf8',
-    );
+    const isValidEncoding = typeof encoding === 'string' && Buffer.isEncoding(encoding);
+    return Buffer.from(chunk, isValidEncoding ? encoding : 'utf8');
   }
   if (ArrayBuffer.isView(chunk)) return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-  return NO_BODY;
+  return EMPTY_BODY;
 }

@@ -1,13 +1,19 @@
-/** All the handlers that answer members over HTTP. */
+/**
+ * Assembles the Express handlers that serve the other members of the cluster. This folder is the server side of the
+ * node's HTTP transport. Read noise-middleware.ts next, which authenticates and decrypts the requests of members, and
+ * then sync-route.ts, which handles the messages with which members synchronize their states.
+ */
 import type { RequestHandler } from 'express';
 import type { SyncRouteOptions } from '../options.ts';
 import { noiseMiddleware, type MemberModules } from './noise-middleware.ts';
 import { syncRoute } from './sync-route.ts';
 
-/** Mount them before every route that members read. */
+/**
+ * Creates the handlers. Mount them before the routes of the public API, because members also call some of those routes.
+ */
 export function memberRoutes(
-  modules: MemberModules,
+  dependencies: MemberModules,
   options: Partial<SyncRouteOptions> = {},
 ): readonly RequestHandler[] {
-  return [noiseMiddleware(modules), syncRoute(modules, options)];
+  return [noiseMiddleware(dependencies), syncRoute(dependencies, options)];
 }

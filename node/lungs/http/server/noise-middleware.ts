@@ -1,6 +1,10 @@
 /**
- * Decrypts the requests of members, which all come as `POST /api/lattice/sync`, and encrypts the answers. The routes
- * behind it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
+ * The Express middleware that authenticates and decrypts the requests of other members of the cluster, and encrypts the
+ * responses. It uses the Noise protocol, and ../noise/client-session.ts describes the format of the request bodies.
+ *
+ * Every request of a member arrives as an outer `POST /api/lattice/sync`, whose body holds either a handshake message
+ * or an encrypted inner request. The routes after this middleware see only the inner request. That request is either a
+ * GET of the node's state, identity or status, or a POST with a synchronization message for sync-route.ts.
  */
 import type { Request, RequestHandler, Response } from 'express';
 import {
@@ -34,196 +38,291 @@ import { MessageDecrypter, PART_BYTES, encryptedBytesMax } from '../noise/messag
 import { encryptResponse, type AnswerModules } from './encrypt-response.ts';
 import { ID_BYTES, KIND, NUMBER_BYTES } from '../noise/client-session.ts';
 
-export interface MemberModules extends AnswerModules, OutsiderModules {
+export interface MemberModules extends AnswerModules {
+  /** The id of this node. */
   readonly self: NodeId;
-  /** Ed25519 of this node, which proves its identity */
+  /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
-  /** read for each request */
+  /** Returns the current keys of the cluster. It is called for each request, because the keys may change. */
   readonly keys: () => MemberKeys;
-  /** called when a member asks and names the port at which it answers; `host` is the address from which it connects */
+  /** Receives the events about requests, such as signs of life and refusals. */
+  readonly sink: LungSink;
+  /**
+   * Returns whether the cluster's operator has revoked a node or has never admitted it. If the function is omitted,
+   * every node that has the cluster key counts as a member.
+   */
+  readonly isOutsider?: (node: NodeId) => boolean;
+  /**
+   * Called when a member's request advertises the port of the member's own HTTP server.
+   *
+   * @param host The IP address from which the member has connected.
+   */
   readonly onAsker?: (member: NodeId, host: string, port: number) => void;
-  /** counts requests of members, headers included */
+  /** Counts the bytes of members' requests and of their responses, including headers. */
   readonly onBytes?: CountBytes;
 }
 
-/** The request inside an encrypted one. */
-interface Inner {
+/** The request inside an encrypted request, without its body. */
+interface InnerRequest {
   readonly method: 'GET' | 'POST';
-  /** path and query */
+  /** The path and the query string. */
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
 }
 
-interface Decrypted {
+/** A request whose first part has been decrypted, which proves who sent it. */
+interface AuthenticatedRequest {
   readonly session: ServerSession;
-  readonly number: number;
-  readonly inner: Inner;
+  readonly requestNumber: number;
+  readonly innerRequest: InnerRequest;
+  /** Decrypts the remaining parts of the body. */
   readonly decrypter: MessageDecrypter;
 }
 
-const INNER_HEADERS = ['if-none-match', PORT_HEADER, HOLDER_HEADER, TWINS_HEADER, WALL_HEADER] as const;
-const REQUEST_BYTES_MAX = encryptedBytesMax(EXCHANGE_BYTES_MAX);
+/** All other headers of an inner request are dropped. */
+const ALLOWED_INNER_HEADERS = [
+  'if-none-match',
+  PORT_HEADER,
+  HOLDER_HEADER,
+  TWINS_HEADER,
+  WALL_HEADER,
+] as const;
 
-/** Mount it before every route that members read. Other requests pass unchanged. */
-export function noiseMiddleware(modules: MemberModules): RequestHandler {
-  const { self, sign, keys, clock, sink, duplicateIds } = modules;
+/** Matches the target of a long poll, which waits for the state to change. */
+const LONG_POLL_TARGET_PATTERN = /^\/api\/lattice\/state\?wait=[0-9.]{1,10}$/;
+
+const MAX_REQUEST_BYTES = encryptedBytesMax(EXCHANGE_BYTES_MAX);
+
+/** The number of TCP ports. Every valid port is smaller. */
+const PORT_COUNT = 65_536;
+
+/** The minimum time between two events about refused non-members. Such nodes retry once a second. */
+const NON_MEMBER_REPORT_INTERVAL_MS = 60_000;
+
+/** Creates the middleware. Mount it before all routes that members call. Other requests pass through unchanged. */
+export function noiseMiddleware(dependencies: MemberModules): RequestHandler {
+  const { self, sign, keys: getKeys, clock, sink, onBytes } = dependencies;
   // mutation point: member-keys
-  const psks = (): readonly Uint8Array[] => acceptedOf(keys()).map(({ psk }) => psk);
-  const sessions = new ServerSessions(newCredentials({ id: self, sign }), psks, () => clock.monotonicMs());
-  const bytes = modules.onBytes === undefined ? null : new SocketBytes(modules.onBytes);
-  const refusesOutsider = outsiderCheck(modules);
+  const listPsks = (): readonly Uint8Array[] => acceptedOf(getKeys()).map((key) => key.psk);
+  const credentials = newCredentials({ id: self, sign });
+  const sessions = new ServerSessions(credentials, listPsks, () => clock.monotonicMs());
+  const byteCounter = onBytes === undefined ? null : new SocketBytes(onBytes);
+  const reportNonMember = createNonMemberReporter(clock, sink);
 
   return async (request, response, next) => {
     if (!isSync(request)) return next();
+
     const { socket } = request;
     const reader = new BodyReader(request);
-    const [kind = 0] = await reader.read(1);
-    if (kind === KIND.handshake) {
-      response.once('close', () => bytes?.count(socket, 'probe'));
-      return handshake(response, await reader.read(MESSAGE_1_BYTES + 1));
+    const [bodyType = 0] = await reader.read(1);
+    if (bodyType === KIND.handshake) {
+      response.once('close', () => byteCounter?.count(socket, 'probe'));
+      // Reading one extra byte reveals a message that is too long.
+      const message1 = await reader.read(MESSAGE_1_BYTES + 1);
+      return handleHandshake(message1, response, sessions, sink);
     }
-    const decrypted = await decrypt(reader, kind);
-    if (typeof decrypted === 'string') {
-      if (!(await reader.skip(REQUEST_BYTES_MAX))) response.setHeader('Connection', 'close');
-      return refuse(response, decrypted);
+
+    const requestOrRefusal = await authenticateRequest(reader, bodyType, sessions, sink);
+    if (typeof requestOrRefusal === 'string') {
+      const hasBodyEnded = await reader.skip(MAX_REQUEST_BYTES);
+      if (!hasBodyEnded) response.setHeader('Connection', 'close');
+      return refuse(response, requestOrRefusal);
     }
-    const { session, number, inner, decrypter } = decrypted;
-    const member = session.keys.peer;
-    encryptResponse(response, modules, { session, number, isOfState: inner.target.startsWith(STATE_PATH) });
-    rewrite(request, inner);
-    response.once('close', () => bytes?.count(socket, trafficOf(inner)));
-    // The unread body of a refused exchange would block the next request on this connection.
-    response.once('finish', () => void reader.skip(REQUEST_BYTES_MAX));
-    if (refusesOutsider(member, response)) return;
-    setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, decrypter, limitMs) });
-    const header = (name: string): string => inner.headers[name] ?? '';
-    duplicateIds?.onHeaders(member, header(HOLDER_HEADER), header(TWINS_HEADER));
-    if (member !== self) {
-      const wallMs = numberIn(header(WALL_HEADER));
-      sink({
-        type: 'peer-seen',
-        peer: member,
-        rttMs: null,
-        beacon: null,
-        ...(wallMs !== null && { wallMs }),
-      });
-      const port = numberIn(header(PORT_HEADER)) ?? 0;
-      if (port > 0 && port < 65_536) modules.onAsker?.(member, socket.remoteAddress ?? '', port);
+
+    const { session, requestNumber, innerRequest, decrypter } = requestOrRefusal;
+    const isStateRequest = innerRequest.target.startsWith(STATE_PATH);
+    encryptResponse(response, dependencies, { session, number: requestNumber, isOfState: isStateRequest });
+    replaceWithInnerRequest(request, innerRequest);
+    response.once('close', () => byteCounter?.count(socket, getTrafficKind(innerRequest)));
+    response.once('finish', () => {
+      // If a route refuses the request, the unread body would block the next request on this connection.
+      void reader.skip(MAX_REQUEST_BYTES);
+    });
+
+    // The sender has the cluster key, but the operator may have revoked the sender or may never have admitted it.
+    const sender = session.keys.peer;
+    if (dependencies.isOutsider?.(sender) === true) {
+      reportNonMember(sender);
+      return refuse(response, 'outsider');
     }
+
+    setAsker(response, {
+      member: sender,
+      readBody: (timeoutMs) => readDecryptedBody(reader, decrypter, clock, timeoutMs),
+    });
+    reportSender(sender, socket, innerRequest, dependencies);
     return next();
   };
+}
 
-  function handshake(response: Response, message1: Uint8Array): void {
-    const answer = message1.length === MESSAGE_1_BYTES ? sessions.respond(message1) : null;
-    if (answer === null) {
-      sink({ type: 'refused', peer: null, what: 'peer', reason: 'a handshake without the cluster’s key' });
-      return refuse(response, 'not-a-member');
-    }
-    response.status(200).setHeader('Content-Type', 'application/octet-stream');
-    response.end(answer);
+/** Responds to the first message of a handshake, or refuses it if the sender does not have the cluster key. */
+function handleHandshake(
+  message1: Uint8Array,
+  response: Response,
+  sessions: ServerSessions,
+  sink: LungSink,
+): void {
+  const responseBody = message1.length === MESSAGE_1_BYTES ? sessions.respond(message1) : null;
+  if (responseBody === null) {
+    sink({ type: 'refused', peer: null, what: 'peer', reason: 'a handshake without the cluster’s key' });
+    refuse(response, 'not-a-member');
+    return;
   }
 
-  async function decrypt(reader: BodyReader, kind: number): Promise<Decrypted | Refusal> {
-    if (kind !== KIND.first && kind !== KIND.request) return 'not-a-member';
-    const id = await reader.read(ID_BYTES);
-    const numberBytes = Buffer.from(await reader.read(NUMBER_BYTES));
-    const message3 = kind === KIND.first ? await reader.read(MESSAGE_3_BYTES) : null;
-    const session = numberBytes.length === NUMBER_BYTES ? sessions.find(id, message3) : null;
-    if (session === null) return 'unknown-session';
-    const number = numberBytes.readUInt32BE();
-    const decrypter = new MessageDecrypter(session.keys.requestKey, number);
-    const refused = (reason: string, refusal: Refusal, peer: NodeId | null = session.keys.peer): Refusal => {
-      sink({ type: 'refused', peer, what: 'message', reason });
-      return refusal;
-    };
-    // An eavesdropper knows the session id, so this request may not be from the member.
-    if (!decrypter.feed(await reader.read(PART_BYTES)))
-      return refused('a request that its member did not encrypt', 'unknown-session', null);
-    if (!session.acceptNumber(number)) return refused('a replayed request', 'replayed');
-    const inner = innerOf(decrypter.head);
-    return inner === null
-      ? refused('a request that members do not send', 'not-understood')
-      : { session, number, inner, decrypter };
+  response.status(200).setHeader('Content-Type', 'application/octet-stream');
+  response.end(responseBody);
+}
+
+/**
+ * Reads the session fields of a request and decrypts its first part.
+ *
+ * @param bodyType The first byte of the body, which the caller has already read.
+ * @returns The authenticated request, or the reason to refuse the request.
+ */
+async function authenticateRequest(
+  reader: BodyReader,
+  bodyType: number,
+  sessions: ServerSessions,
+  sink: LungSink,
+): Promise<AuthenticatedRequest | Refusal> {
+  if (bodyType !== KIND.first && bodyType !== KIND.request) return 'not-a-member';
+
+  const sessionId = await reader.read(ID_BYTES);
+  const numberBytes = Buffer.from(await reader.read(NUMBER_BYTES));
+  const message3 = bodyType === KIND.first ? await reader.read(MESSAGE_3_BYTES) : null;
+  const session = numberBytes.length === NUMBER_BYTES ? sessions.find(sessionId, message3) : null;
+  if (session === null) return 'unknown-session';
+
+  const reportRefusal = (peer: NodeId | null, reason: string): void =>
+    sink({ type: 'refused', peer, what: 'message', reason });
+
+  const requestNumber = numberBytes.readUInt32BE();
+  const decrypter = new MessageDecrypter(session.keys.requestKey, requestNumber);
+  const firstPart = await reader.read(PART_BYTES);
+  const isAuthentic = decrypter.feed(firstPart);
+  if (!isAuthentic) {
+    // The report does not name the session's member, because any eavesdropper can learn and use the session id.
+    reportRefusal(null, 'a request that its member did not encrypt');
+    return 'unknown-session';
   }
 
-  async function bodyOf(
-    reader: BodyReader,
-    decrypter: MessageDecrypter,
-    limitMs: number,
-  ): Promise<Uint8Array | Refusal> {
-    if (decrypter.missing > EXCHANGE_BYTES_MAX) return 'too-large';
-    const { promise: tooLate, resolve } = Promise.withResolvers<null>();
-    const cancel = clock.after(limitMs, () => resolve(null));
-    try {
-      while (decrypter.body === null) {
-        const part = await Promise.race([reader.read(PART_BYTES), tooLate]);
-        if (part === null || part.length === 0) return 'request-timeout';
-        if (!decrypter.feed(part)) return 'other-body';
-      }
-      return decrypter.body;
-    } finally {
-      cancel();
+  const isNewNumber = session.acceptNumber(requestNumber);
+  if (!isNewNumber) {
+    reportRefusal(session.keys.peer, 'a replayed request');
+    return 'replayed';
+  }
+
+  const innerRequest = parseInnerRequest(decrypter.head);
+  if (innerRequest === null) {
+    reportRefusal(session.keys.peer, 'a request that members do not send');
+    return 'not-understood';
+  }
+  return { session, requestNumber, innerRequest, decrypter };
+}
+
+/** Reads and decrypts the remaining parts of a request. Returns the whole body, or the reason to refuse the request. */
+async function readDecryptedBody(
+  reader: BodyReader,
+  decrypter: MessageDecrypter,
+  clock: Clock,
+  timeoutMs: number,
+): Promise<Uint8Array | Refusal> {
+  if (decrypter.missing > EXCHANGE_BYTES_MAX) return 'too-large';
+
+  const { promise: timeout, resolve: resolveTimeout } = Promise.withResolvers<null>();
+  const cancelTimer = clock.after(timeoutMs, () => resolveTimeout(null));
+  try {
+    while (decrypter.body === null) {
+      // The part is null after a timeout, and empty if the request has ended too early.
+      const part = await Promise.race([reader.read(PART_BYTES), timeout]);
+      if (part === null || part.length === 0) return 'request-timeout';
+
+      const isAuthentic = decrypter.feed(part);
+      if (!isAuthentic) return 'other-body';
     }
+    return decrypter.body;
+  } finally {
+    cancelTimer();
   }
 }
 
-/** Rewrites the request, so that later handlers see the decrypted one. */
-function rewrite(request: Request, { method, target, headers }: Inner): void {
+/**
+ * Passes on what a request reveals about its sender: that the sender is alive, its clock, its address, and any evidence
+ * that two processes share an identity.
+ */
+function reportSender(
+  sender: NodeId,
+  socket: Request['socket'],
+  innerRequest: InnerRequest,
+  dependencies: MemberModules,
+): void {
+  const { self, sink, duplicateIds } = dependencies;
+  const getHeader = (name: string): string => innerRequest.headers[name] ?? '';
+
+  duplicateIds?.onHeaders(sender, getHeader(HOLDER_HEADER), getHeader(TWINS_HEADER));
+  if (sender === self) return;
+
+  const peerSeenEvent = { type: 'peer-seen', peer: sender, rttMs: null, beacon: null } as const;
+  const wallMs = numberIn(getHeader(WALL_HEADER));
+  sink(wallMs === null ? peerSeenEvent : { ...peerSeenEvent, wallMs });
+
+  const port = numberIn(getHeader(PORT_HEADER));
+  const isValidPort = port !== null && port > 0 && port < PORT_COUNT;
+  if (isValidPort) dependencies.onAsker?.(sender, socket.remoteAddress ?? '', port);
+}
+
+/** Creates a function that emits an event about a refused non-member, but at most once a minute. */
+function createNonMemberReporter(clock: Clock, sink: LungSink): (nonMember: NodeId) => void {
+  let lastReportAtMs = -Infinity;
+  return (nonMember) => {
+    const nowMs = clock.monotonicMs();
+    if (nowMs - lastReportAtMs <= NON_MEMBER_REPORT_INTERVAL_MS) return;
+
+    lastReportAtMs = nowMs;
+    sink({ type: 'refused', peer: nonMember, what: 'peer', reason: 'not_admitted' });
+  };
+}
+
+/** Overwrites the outer request, so that later handlers see the decrypted request. */
+function replaceWithInnerRequest(request: Request, { method, target, headers }: InnerRequest): void {
   request.method = method;
   request.url = target;
   request.originalUrl = target;
   request.headers = { host: request.headers.host, ...headers };
 }
 
-/** @returns null when it is none of the requests that members send */
-function innerOf(head: unknown): Inner | null {
-  if (typeof head !== 'object' || head === null || !('method' in head) || !('target' in head)) return null;
+/** Validates the head of a decrypted message. Returns null unless it describes a request that members may send. */
+function parseInnerRequest(head: unknown): InnerRequest | null {
+  if (typeof head !== 'object' || head === null) return null;
+  if (!('method' in head) || !('target' in head)) return null;
+
   const { method, target } = head;
   if (typeof target !== 'string') return null;
-  const given = 'headers' in head && typeof head.headers === 'object' ? { ...head.headers } : {};
-  const all: Readonly<Record<string, unknown>> = given;
-  const headers = Object.fromEntries(
-    INNER_HEADERS.flatMap((name) => (typeof all[name] === 'string' ? [[name, all[name]]] : [])),
-  );
+
+  const headers = pickAllowedHeaders('headers' in head ? head.headers : undefined);
   if (method === 'POST' && target === SYNC_PATH) return { method, target, headers };
-  const isRead = [STATE_PATH, IDENTITY_PATH, STATUS_PATH].includes(target) || POLL.test(target);
-  return method === 'GET' && isRead ? { method, target, headers } : null;
+  if (method === 'GET' && isAllowedGetTarget(target)) return { method, target, headers };
+  return null;
 }
 
-const POLL = /^\/api\/lattice\/state\?wait=[0-9.]{1,10}$/;
+function pickAllowedHeaders(rawHeaders: unknown): Record<string, string> {
+  const allHeaders: Readonly<Record<string, unknown>> =
+    typeof rawHeaders === 'object' ? { ...rawHeaders } : {};
 
-function trafficOf({ method, headers }: Inner): TrafficKind {
+  const allowedHeaders: Record<string, string> = {};
+  for (const name of ALLOWED_INNER_HEADERS) {
+    const value = allHeaders[name];
+    if (typeof value === 'string') allowedHeaders[name] = value;
+  }
+  return allowedHeaders;
+}
+
+function isAllowedGetTarget(target: string): boolean {
+  return [STATE_PATH, IDENTITY_PATH, STATUS_PATH].includes(target) || LONG_POLL_TARGET_PATTERN.test(target);
+}
+
+/** Returns the category under which the metrics count a request. Of the GET requests, only polls are conditional. */
+function getTrafficKind({ method, headers }: InnerRequest): TrafficKind {
   if (method === 'POST') return 'exchange';
   return headers['if-none-match'] === undefined ? 'probe' : 'poll';
-}
-
-// Refuses nodes that have the cluster key but are revoked or not admitted. Such nodes retry once a second.
-
-interface OutsiderModules {
-  readonly clock: Clock;
-  readonly sink: LungSink;
-  /** whether the operator has revoked this node or never admitted it; absent: there are no outsiders */
-  readonly isOutsider?: (member: NodeId) => boolean;
-}
-
-/** Least time between two events about refused outsiders, ms. */
-const TELL_EVERY_MS = 60_000;
-
-/** @returns a function that says whether it has refused this member's request */
-function outsiderCheck({
-  isOutsider,
-  sink,
-  clock,
-}: OutsiderModules): (member: NodeId, response: Response) => boolean {
-  let toldMs = -Infinity;
-  return (member, response) => {
-    if (isOutsider?.(member) !== true) return false;
-    const now = clock.monotonicMs();
-    if (now - toldMs > TELL_EVERY_MS) {
-      toldMs = now;
-      sink({ type: 'refused', peer: member, what: 'peer', reason: 'not_admitted' });
-    }
-    refuse(response, 'outsider');
-    return true;
-  };
 }

@@ -1,30 +1,49 @@
-/** The problem with which a member's request is refused, in the format of all other failures of the API. */
+/**
+ * Lists the reasons for which the handlers in this folder refuse a request that claims to come from another member of
+ * the cluster, and sends the error responses. The responses have the same format (RFC 9457) as all other errors of the
+ * API.
+ */
 import type { Response } from 'express';
 import { HttpProblem, type ProblemSlug } from '../../../errors.ts';
 import { EXCHANGE_BYTES_MAX } from '../../../ports.ts';
 
-const CLOSE = { Connection: 'close' };
-const AGAIN_SOON = { 'Retry-After': '1' };
+interface RefusalResponse {
+  /** The explanation for a human reader. */
+  readonly detail: string;
+  readonly headers: Readonly<Record<string, string>>;
+}
 
-const REFUSALS = {
-  'not-a-member': ['This call needs a request encrypted with the cluster’s key.', CLOSE],
-  outsider: ['The cluster’s operator has revoked this node, or has not admitted it.', CLOSE],
-  'unknown-session': ['This session is unknown or has expired. Open a new one.', {}],
-  replayed: ['The node has already answered this request.', {}],
-  'other-body': ['The body is not the one that was encrypted.', {}],
-  'too-large': [`A message holds at most ${EXCHANGE_BYTES_MAX} bytes.`, CLOSE],
-  'request-timeout': ['The body did not arrive in time.', CLOSE],
-  busy: ['Too many exchanges are running. Try again.', AGAIN_SOON],
-  'not-understood': ['The node does not understand this message.', {}],
-  'no-answer': ['The node could not answer in time.', {}],
-} as const satisfies Partial<Record<ProblemSlug, readonly [string, Readonly<Record<string, string>>]>>;
+const CLOSE_CONNECTION = { Connection: 'close' };
+const RETRY_SOON = { 'Retry-After': '1' };
 
-export type Refusal = keyof typeof REFUSALS;
+/** The response for each reason. The key is the error type, from which `HttpProblem` derives the HTTP status. */
+const REFUSAL_RESPONSES = {
+  'not-a-member': {
+    detail: 'This call needs a request encrypted with the cluster’s key.',
+    headers: CLOSE_CONNECTION,
+  },
+  outsider: {
+    detail: 'The cluster’s operator has revoked this node, or has not admitted it.',
+    headers: CLOSE_CONNECTION,
+  },
+  'unknown-session': { detail: 'This session is unknown or has expired. Open a new one.', headers: {} },
+  replayed: { detail: 'The node has already answered this request.', headers: {} },
+  'other-body': { detail: 'The body is not the one that was encrypted.', headers: {} },
+  'too-large': { detail: `A message holds at most ${EXCHANGE_BYTES_MAX} bytes.`, headers: CLOSE_CONNECTION },
+  'request-timeout': { detail: 'The body did not arrive in time.', headers: CLOSE_CONNECTION },
+  busy: { detail: 'Too many exchanges are running. Try again.', headers: RETRY_SOON },
+  'not-understood': { detail: 'The node does not understand this message.', headers: {} },
+  'no-answer': { detail: 'The node could not answer in time.', headers: {} },
+} as const satisfies Partial<Record<ProblemSlug, RefusalResponse>>;
 
-/** Ends the response with this problem, unless it has begun or is closed. */
+/** A reason for refusing a request. */
+export type Refusal = keyof typeof REFUSAL_RESPONSES;
+
+/** Sends the error response for a refusal, unless a response has already begun or the connection is closed. */
 export function refuse(response: Response, refusal: Refusal): void {
   if (response.destroyed || response.headersSent) return;
-  const [detail, headers] = REFUSALS[refusal];
+
+  const { detail, headers } = REFUSAL_RESPONSES[refusal];
   const problem = new HttpProblem(refusal, detail);
   response.status(problem.status).set({ 'Cache-Control': 'no-store', ...headers });
   response.setHeader('Content-Type', 'application/problem+json');

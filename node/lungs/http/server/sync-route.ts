@@ -1,4 +1,10 @@
-/** `POST /api/lattice/sync` carries the messages of anti-entropy between members. Mount it after `noiseMiddleware`. */
+/**
+ * Handles `POST /api/lattice/sync`, which carries the anti-entropy messages with which members of the cluster compare
+ * and repair their states. One request together with its response is called an exchange.
+ *
+ * The route limits the number of concurrent exchanges, and leaves the content of the messages to the node's protocol
+ * logic. It relies on noise-middleware.ts for authentication and encryption.
+ */
 import type { RequestHandler, Response } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { askerOf } from './askers.ts';
@@ -7,58 +13,91 @@ import { SYNC_ROUTE_DEFAULTS, type SyncRouteOptions } from '../options.ts';
 import { refuse, type Refusal } from './refusals.ts';
 import type { MemberModules } from './noise-middleware.ts';
 
-interface Answered {
+/** The response that the protocol logic has computed for an exchange. */
+interface ExchangeResponse {
   readonly bytes: Uint8Array;
-  readonly taken: () => void;
+  /** Must be called when the whole response has been sent. */
+  readonly onSent: () => void;
 }
 
-/** Handles this one route and passes every other request on. */
+/** Creates the handler of the route. Mount it after the Noise middleware. Other requests pass through unchanged. */
 export function syncRoute(
-  modules: Pick<MemberModules, 'clock' | 'sink'>,
+  dependencies: Pick<MemberModules, 'clock' | 'sink'>,
   options: Partial<SyncRouteOptions> = {},
 ): RequestHandler {
-  const { clock, sink } = modules;
+  const { clock, sink } = dependencies;
   const { exchangesMax, exchangesPerMemberMax, timeLimitMs } = { ...SYNC_ROUTE_DEFAULTS, ...options };
-  const running = new Map<NodeId, number>();
-  let total = 0;
+  const exchangeCountByMember = new Map<NodeId, number>();
+  let totalExchangeCount = 0;
+
+  /** Counts one more running exchange of the member. Returns false instead if a limit has been reached. */
+  function tryAcquireSlot(member: NodeId): boolean {
+    const memberExchangeCount = exchangeCountByMember.get(member) ?? 0;
+    if (totalExchangeCount >= exchangesMax || memberExchangeCount >= exchangesPerMemberMax) return false;
+
+    totalExchangeCount += 1;
+    exchangeCountByMember.set(member, memberExchangeCount + 1);
+    return true;
+  }
+
+  function releaseSlot(member: NodeId): void {
+    totalExchangeCount -= 1;
+
+    const remainingCount = (exchangeCountByMember.get(member) ?? 1) - 1;
+    if (remainingCount > 0) exchangeCountByMember.set(member, remainingCount);
+    else exchangeCountByMember.delete(member);
+  }
+
+  /** Passes a request to the protocol logic as an event, and waits for the response or for a reason to refuse. */
+  function dispatchRequest(
+    body: Uint8Array,
+    member: NodeId,
+    response: Response,
+  ): Promise<ExchangeResponse | Refusal> {
+    return new Promise((resolve) => {
+      const finish = (result: ExchangeResponse | Refusal): void => {
+        cancelTimer();
+        resolve(result);
+      };
+      const cancelTimer = clock.after(timeLimitMs, () => finish('no-answer'));
+      // The wait also ends if the member disconnects.
+      response.once('close', () => finish('no-answer'));
+
+      const respond = (bytes: Uint8Array | null, onSent = (): void => undefined): void => {
+        if (bytes === null) finish('not-understood');
+        else finish({ bytes, onSent });
+      };
+      sink({
+        type: 'request-received',
+        peer: member,
+        bytes: body,
+        answer: respond,
+        isAwaited: () => !response.destroyed,
+      });
+    });
+  }
 
   return async (request, response, next) => {
     if (!isSync(request)) return next();
-    const asker = askerOf(response);
-    if (asker === null) return refuse(response, 'not-a-member');
-    const { member } = asker;
-    const ofMember = running.get(member) ?? 0;
-    if (total >= exchangesMax || ofMember >= exchangesPerMemberMax) return refuse(response, 'busy');
-    total += 1;
-    running.set(member, ofMember + 1);
+
+    const requester = askerOf(response);
+    if (requester === null) return refuse(response, 'not-a-member');
+
+    const { member } = requester;
+    if (!tryAcquireSlot(member)) return refuse(response, 'busy');
+
     try {
-      const body = await asker.readBody(timeLimitMs);
-      if (typeof body === 'string') return refuse(response, body);
-      const answer = await askCore(body, member, response);
-      if (typeof answer === 'string') return refuse(response, answer);
+      const bodyOrRefusal = await requester.readBody(timeLimitMs);
+      if (typeof bodyOrRefusal === 'string') return refuse(response, bodyOrRefusal);
+
+      const resultOrRefusal = await dispatchRequest(bodyOrRefusal, member, response);
+      if (typeof resultOrRefusal === 'string') return refuse(response, resultOrRefusal);
+
       response.status(200).setHeader('Content-Type', 'application/octet-stream');
-      response.once('finish', answer.taken);
-      response.end(answer.bytes);
+      response.once('finish', resultOrRefusal.onSent);
+      response.end(resultOrRefusal.bytes);
     } finally {
-      total -= 1;
-      const left = (running.get(member) ?? 1) - 1;
-      if (left > 0) running.set(member, left);
-      else running.delete(member);
+      releaseSlot(member);
     }
   };
-
-  function askCore(body: Uint8Array, peer: NodeId, response: Response): Promise<Answered | Refusal> {
-    return new Promise((resolve) => {
-      const finish = (result: Answered | Refusal): void => {
-        cancel();
-        resolve(result);
-      };
-      const cancel = clock.after(timeLimitMs, () => finish('no-answer'));
-      // The asking member has disconnected.
-      response.once('close', () => finish('no-answer'));
-      const answer = (bytes: Uint8Array | null, taken = (): void => undefined): void =>
-        finish(bytes === null ? 'not-understood' : { bytes, taken });
-      sink({ type: 'request-received', peer, bytes: body, answer, isAwaited: () => !response.destroyed });
-    });
-  }
 }

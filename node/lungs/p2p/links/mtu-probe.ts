@@ -48,8 +48,11 @@ export async function probeMtu(connection: Connection): Promise<void> {
  */
 export function logMtuFailures(logger: Logger, peer: NodeId, failureCount: number): void {
   const fields = { tag: 'LATTICE_P2P', peer };
-  if (failureCount === 0) logger.info('large messages pass again', fields);
+  if (failureCount === 0) logger.info('large messages reach the member again', fields);
   if (failureCount === FAILURES_BEFORE_WARNING) {
-    logger.warn('a member connects, but large messages do not pass: check the MTU on the way', fields);
+    logger.warn(
+      'a member connects, but large messages do not pass; check the MTU of the network path, such as a VPN',
+      fields,
+    );
   }
 }

@@ -129,5 +129,5 @@ function describeGreetingFailure(greetingError: unknown, dialError: unknown): st
   if (isHandshakeFailure(greetingError)) return reasonOf(greetingError);
 
   const cause = reasonOf(dialError);
-  return `the connection closed before its greeting, so it may have another cluster key (${cause})`;
+  return `the peer closed the connection during the handshake, so it may have a different cluster key (${cause})`;
 }

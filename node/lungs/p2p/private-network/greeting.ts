@@ -52,7 +52,7 @@ export function greeting(connection: ProtectedConnection, signal?: AbortSignal):
       removeListeners();
       const isCorrect = timingSafeEqual(receivedBytes.subarray(0, GREETING.length), GREETING);
       if (!isCorrect) {
-        refuse(handshakeFailure('it does not have the cluster key'));
+        refuse(handshakeFailure('the peer does not have the cluster key'));
         return;
       }
 
@@ -63,7 +63,7 @@ export function greeting(connection: ProtectedConnection, signal?: AbortSignal):
 
     const onInterrupted = (): void => {
       removeListeners();
-      refuse(new Error('said nothing'));
+      refuse(new Error('the peer sent no handshake in time'));
     };
 
     connection.addEventListener('message', onData);

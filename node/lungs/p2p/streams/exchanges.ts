@@ -117,7 +117,7 @@ export class Exchanges {
       // The failure is reported in a later turn of the event loop, because the caller must not be called back before
       // this method has returned.
       await setImmediate();
-      const reason = connection === null ? 'not connected' : `question of ${bytes.length} bytes is too large`;
+      const reason = connection === null ? 'not connected' : `request of ${bytes.length} bytes is too large`;
       onUnanswered(peer, exchange, reason);
       return;
     }
@@ -165,7 +165,7 @@ export class Exchanges {
       const { response, onSent } = await this.#runRequestHandler(peer, stream, request, deadline.signal);
       if (response === null) throw new Error('refused');
       if (response.length > EXCHANGE_BYTES_MAX) {
-        throw new Error(`answer of ${response.length} bytes is too large`);
+        throw new Error(`response of ${response.length} bytes is too large`);
       }
 
       stream.send(frameOf(response));
@@ -197,7 +197,7 @@ export class Exchanges {
     signal: AbortSignal,
   ): Promise<HandlerResult> {
     return new Promise((resolve, reject) => {
-      const onClose = (): void => reject(new Error('asker is gone'));
+      const onClose = (): void => reject(new Error('the requester is gone'));
       stream.addEventListener('close', onClose);
       signal.addEventListener('abort', () => reject(signal.reason));
 

@@ -1,4 +1,11 @@
-/** This node's own log: seals what one step wrote as a commit, and chains it to the one before. */
+/**
+ * Signs the records that this node writes.
+ *
+ * The records that are written in one step of the protocol core start as drafts, which have no signature. At the end of
+ * the step, `AuthorLog` groups the drafts into commits, signs each commit once, and appends a seal to every draft. The
+ * seal is the signature together with the hashes that prove that the record belongs to the commit. Each commit contains
+ * the hash of the previous commit, so the commits of a node form a chain. commit.ts defines the formats.
+ */
 import { always, sometimes } from '../../assertions.ts';
 import { publicKeyOf, type NodeId } from '../../ids.ts';
 import { HASH_BYTES, LEAVES_MAX, PartialTree } from './commit-tree.ts';
@@ -6,91 +13,115 @@ import { hashOfStatement, sealBytes, statementOf, writeSealHead } from './commit
 import type { LogEntry } from './log-page.ts';
 import type { DraftRecord } from '../record.ts';
 
-/** The last commit of a log: its last sequence and its hash, 32 bytes. */
+/** Identifies the last commit of a log. */
 export interface LogEnd {
+  /** The sequence number of the commit's last record. */
   readonly sequence: number;
+  /** The commit's 32-byte hash. */
   readonly head: Uint8Array;
 }
 
-/** Signs this node's commits, and keeps the head of their chain. */
 export class AuthorLog {
-  readonly #author: Uint8Array;
+  readonly #authorPublicKey: Uint8Array;
   readonly #sign: (bytes: Uint8Array) => Uint8Array;
-  #head: Uint8Array = new Uint8Array(HASH_BYTES);
-  /** of the last commit; 0: none since the start */
-  #last = 0;
-  readonly #untaken: LogEntry[] = [];
+  #lastCommitHash: Uint8Array = new Uint8Array(HASH_BYTES);
+  /** The sequence number of the last signed record, or 0 if the node has signed none since it started. */
+  #lastSequence = 0;
+  /** The commits that have been signed since the last call of `drain`. */
+  readonly #newCommits: LogEntry[] = [];
 
-  /** @param sign Ed25519 of `self` */
-  constructor(self: NodeId, sign: (bytes: Uint8Array) => Uint8Array) {
-    this.#author = publicKeyOf(self);
+  /**
+   * @param authorId The id of this node.
+   * @param sign Creates an Ed25519 signature with this node's private key.
+   */
+  constructor(authorId: NodeId, sign: (bytes: Uint8Array) => Uint8Array) {
+    this.#authorPublicKey = publicKeyOf(authorId);
     this.#sign = sign;
   }
 
-  /** Hash of the last commit, 32 bytes; zeros when none is known. */
+  /** The 32-byte hash of the last commit. It is all zeros if no commit is known. */
   get head(): Uint8Array {
-    return this.#head;
-  }
-
-  /** Null until this node has written since its start: the store does not remember the sequence. */
-  get end(): LogEnd | null {
-    return this.#last === 0 ? null : { sequence: this.#last, head: this.#head };
-  }
-
-  /** Restores the head from the store. */
-  load(head: Uint8Array): void {
-    this.#head = head;
-  }
-
-  /** The commits since the last call, for the store. */
-  drain(): readonly LogEntry[] {
-    return this.#untaken.splice(0);
+    return this.#lastCommitHash;
   }
 
   /**
-   * Gives every draft its seal. Sequences without a gap share a commit.
+   * The last commit, or null if this node has not written since it started. The store on disk keeps only the hash of
+   * the last commit, and not its sequence number.
+   */
+  get end(): LogEnd | null {
+    if (this.#lastSequence === 0) return null;
+    return { sequence: this.#lastSequence, head: this.#lastCommitHash };
+  }
+
+  /** Continues the chain after a restart, from the hash that the store on disk has kept. */
+  load(lastCommitHash: Uint8Array): void {
+    this.#lastCommitHash = lastCommitHash;
+  }
+
+  /** Returns the commits that have been signed since the last call, so that the caller can store them. */
+  drain(): readonly LogEntry[] {
+    return this.#newCommits.splice(0);
+  }
+
+  /**
+   * Appends a seal to the bytes of every draft. Drafts with consecutive sequence numbers share a commit, up to the
+   * maximum size of a commit.
    *
-   * @param drafts in the order of their sequences
+   * @param drafts The unsigned records, sorted by sequence number.
    */
   seal(drafts: readonly DraftRecord[]): void {
-    for (let from = 0; from < drafts.length;) {
-      let to = from + 1;
-      while (to < drafts.length && to - from < LEAVES_MAX && follows(drafts[to], drafts[to - 1])) to += 1;
-      this.#commit(drafts.slice(from, to));
-      from = to;
+    let commitStart = 0;
+    while (commitStart < drafts.length) {
+      const commitEnd = findCommitEnd(drafts, commitStart);
+      this.#signCommit(drafts.slice(commitStart, commitEnd));
+      commitStart = commitEnd;
     }
   }
 
-  #commit(drafts: readonly DraftRecord[]): void {
-    const [first] = drafts;
-    if (first === undefined) return;
-    const leaves = drafts.length;
-    always(first.dot.sequence > this.#last, 'a commit begins after the end of the one before it');
-    always(
-      drafts.at(-1)?.dot.sequence === first.dot.sequence + leaves - 1,
-      "a commit's sequences have no gap",
-    );
-    sometimes(leaves > 1, 'one commit has several records');
-    const tree = new PartialTree(leaves);
-    for (const [index, { id }] of drafts.entries()) tree.add(index, id);
+  #signCommit(drafts: readonly DraftRecord[]): void {
+    const [firstDraft] = drafts;
+    if (firstDraft === undefined) return;
+
+    const leafCount = drafts.length;
+    const firstSequence = firstDraft.dot.sequence;
+    const lastSequence = firstSequence + leafCount - 1;
+    always(firstSequence > this.#lastSequence, 'a commit begins after the end of the one before it');
+    always(drafts.at(-1)?.dot.sequence === lastSequence, "a commit's sequences have no gap");
+    sometimes(leafCount > 1, 'one commit has several records');
+
+    const tree = new PartialTree(leafCount);
+    for (const [index, draft] of drafts.entries()) tree.add(index, draft.id);
     // mutation point: root-of-commit
     const root = tree.join();
-    const previous = this.#head;
-    const statement = statementOf(this.#author, first.dot.sequence, leaves, previous, root);
-    const head = { leaves, previous, signature: this.#sign(statement) };
+
+    const previousHash = this.#lastCommitHash;
+    const statement = statementOf(this.#authorPublicKey, firstSequence, leafCount, previousHash, root);
+    const header = { leaves: leafCount, previous: previousHash, signature: this.#sign(statement) };
+
     for (const [index, draft] of drafts.entries()) {
       const body = draft.bytes;
-      const bytes = new Uint8Array(body.length + sealBytes(leaves, index));
-      bytes.set(body);
-      tree.writePath(index, bytes, writeSealHead(head, index, bytes, body.length));
-      draft.bytes = bytes;
+      const sealedBytes = new Uint8Array(body.length + sealBytes(leafCount, index));
+      sealedBytes.set(body);
+      const pathOffset = writeSealHead(header, index, sealedBytes, body.length);
+      tree.writePath(index, sealedBytes, pathOffset);
+      draft.bytes = sealedBytes;
     }
-    this.#head = hashOfStatement(statement);
-    this.#last = first.dot.sequence + leaves - 1;
-    this.#untaken.push({ first: first.dot.sequence, leaves, hash: this.#head });
+
+    this.#lastCommitHash = hashOfStatement(statement);
+    this.#lastSequence = lastSequence;
+    this.#newCommits.push({ first: firstSequence, leaves: leafCount, hash: this.#lastCommitHash });
   }
 }
 
-function follows(draft: DraftRecord | undefined, before: DraftRecord | undefined): boolean {
-  return draft?.dot.sequence === (before?.dot.sequence ?? 0) + 1;
+/** Returns the index after the last draft that can share a commit with the draft at `startIndex`. */
+function findCommitEnd(drafts: readonly DraftRecord[], startIndex: number): number {
+  const maxEndIndex = Math.min(drafts.length, startIndex + LEAVES_MAX);
+  let endIndex = startIndex + 1;
+  while (endIndex < maxEndIndex && areConsecutive(drafts[endIndex - 1], drafts[endIndex])) endIndex += 1;
+  return endIndex;
+}
+
+function areConsecutive(previous: DraftRecord | undefined, next: DraftRecord | undefined): boolean {
+  const previousSequence = previous?.dot.sequence ?? 0;
+  return next?.dot.sequence === previousSequence + 1;
 }

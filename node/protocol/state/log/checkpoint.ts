@@ -1,9 +1,13 @@
 /**
- * The size and root of a node's log of commits, signed by the node as a C2SP checkpoint (ADR 30).
+ * Signs and verifies checkpoints. A checkpoint is a text in which a node states the size and the Merkle root of its log
+ * of commits (commit-log.ts). Clients get checkpoints from the HTTP API, and can use them to verify that the node never
+ * rewrites its log (ADR 30).
  *
- *     aethel/log/v1/<peer id>/<name of the log>      also the name of the key
- *     <commits>
- *     <root, base64>
+ * The format is the C2SP checkpoint of transparency logs. The signed text has three lines:
+ *
+ *     aethel/log/v1/<peer id>/<log name>      the origin line, which is also used as the name of the signing key
+ *     <number of commits>
+ *     <root in base64>
  *
  * @see https://c2sp.org/tlog-checkpoint
  */
@@ -15,35 +19,49 @@ import type { Signer } from '../signature.ts';
 import { openNote, signNote } from '../proof/signed-note.ts';
 import { base64, base64Of } from '../proof/strict-json.ts';
 
-/** What a node signs about its log of commits: whose log, which one, its size and its root (ADR 30). */
+/** The content of a checkpoint: the size and the root of a log, and which log that is. */
 export interface Checkpoint extends TreeHead {
+  /** The node that owns the log and has signed the checkpoint. */
   readonly peerId: NodeId;
-  /** see `CommitLog.name` */
+  /** The number that distinguishes this log from other logs of the same node. See `CommitLog.name`. */
   readonly name: number;
 }
 
-const TEXT = /^aethel\/log\/v1\/(\w{40,60})\/([1-9][0-9]{0,15})\n([1-9][0-9]{0,15})\n([A-Za-z0-9+/]{43}=)\n/;
+/** Matches the three signed lines, and captures the peer id, the log name, the size and the root. */
+const SIGNED_TEXT_PATTERN =
+  /^aethel\/log\/v1\/(\w{40,60})\/([1-9][0-9]{0,15})\n([1-9][0-9]{0,15})\n([A-Za-z0-9+/]{43}=)\n/;
 
-/** The first line of a checkpoint, which names its log. */
-export function originOf(peerId: NodeId, name: number): string {
-  return `aethel/log/v1/${peerId}/${name}`;
+/** Returns the first line of a checkpoint, which identifies the log. */
+export function originOf(peerId: NodeId, logName: number): string {
+  return `aethel/log/v1/${peerId}/${logName}`;
 }
 
-/** The signed text of a checkpoint; `readCheckpoint` verifies it. */
-export function writeCheckpoint({ name, size, root }: Omit<Checkpoint, 'peerId'>, signer: Signer): string {
+/** Returns the text of the checkpoint, followed by its signature. */
+export function writeCheckpoint(checkpoint: Omit<Checkpoint, 'peerId'>, signer: Signer): string {
+  const { name, size, root } = checkpoint;
   const origin = originOf(signer.id, name);
-  return signNote(`${origin}\n${size}\n${base64(root)}\n`, origin, signer);
+  const text = `${origin}\n${size}\n${base64(root)}\n`;
+  return signNote(text, origin, signer);
 }
 
 /**
- * @param note from anywhere; it names its signer
- * @throws CodecError if it is not a checkpoint, or the node that it names did not sign it
+ * Verifies the signature of a checkpoint, and returns the checkpoint's content.
+ *
+ * @param note The signed checkpoint, which may come from an untrusted source. Its first line names the signer.
+ * @throws CodecError if the note is not a checkpoint, or if the node that it names did not sign it.
  */
 export function readCheckpoint(note: string): Checkpoint {
-  const [text, peerId = '', nameText, sizeText, root] = TEXT.exec(note) ?? [];
-  const [name, size] = [Number(nameText), Number(sizeText)];
-  if (!isNodeId(peerId) || !Number.isSafeInteger(name) || !Number.isSafeInteger(size))
-    throw new CodecError('not a checkpoint');
-  if (openNote(note, originOf(peerId, name), peerId) !== text) throw new CodecError('malformed checkpoint');
-  return { peerId, name, size, root: base64Of(root, 'the root', HASH_BYTES) };
+  const match = SIGNED_TEXT_PATTERN.exec(note);
+  const [matchedText, peerId = '', nameText, sizeText, rootBase64] = match ?? [];
+  const name = Number(nameText);
+  const size = Number(sizeText);
+  const hasValidNumbers = Number.isSafeInteger(name) && Number.isSafeInteger(size);
+  if (!isNodeId(peerId) || !hasValidNumbers) throw new CodecError('not a checkpoint');
+
+  // The signed text must consist of the three matched lines and nothing else.
+  const signedText = openNote(note, originOf(peerId, name), peerId);
+  if (signedText !== matchedText) throw new CodecError('malformed checkpoint');
+
+  const root = base64Of(rootBase64, 'the root', HASH_BYTES);
+  return { peerId, name, size, root };
 }

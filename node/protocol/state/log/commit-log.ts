@@ -1,21 +1,26 @@
 /**
- * A node's own commits as an RFC 6962 log, whose entries are the commits' statements (ADR 30). It computes roots and
- * proofs from pages (log-page.ts), and reads one page for each hash of a proof.
+ * Computes the roots and proofs of a node's commit log, which the HTTP API serves to clients (ADR 30).
  *
- * Methods return null for what lies beyond the log's end, or needs a page that was dropped or is damaged.
+ * The commit log is an append-only Merkle tree as defined in RFC 6962 (Certificate Transparency). It has one entry for
+ * each commit of this node, where a commit is a group of records under one signature (commit.ts). The size of the log
+ * is its number of entries.
+ *
+ * The entries are stored in pages (log-page.ts), and old pages are dropped. Each hash of a proof requires reading one
+ * page. A method returns null if its argument lies beyond the end of the log, or if it needs a page that was dropped or
+ * is damaged.
  */
 import { PAGE_ENTRIES, subtreesBefore, type LogEntry, type LogPage } from './log-page.ts';
 import { consistencySubtrees, inclusionSubtrees, joined, rootOver, type Subtree } from './log-proofs.ts';
 
+/** Gives access to the stored pages of a log. */
 export interface LogPages {
   readonly newest: LogPage;
-  /** number of the oldest page that is kept */
+  /** The number of the oldest page that has not been dropped. */
   readonly oldest: number;
-  /** A page from `oldest` up to the one before `newest`; null: it is damaged. */
-  readonly at: (number: number) => LogPage | null;
+  /** Reads any retained page other than the newest. Returns null if the page is damaged. */
+  readonly at: (pageNumber: number) => LogPage | null;
 }
 
-/** Roots, entries and proofs of the stored log of commits. */
 export class CommitLog {
   readonly #pages: LogPages;
 
@@ -23,91 +28,135 @@ export class CommitLog {
     this.#pages = pages;
   }
 
-  /** The first sequence of its first commit. A node that lost its log begins one with another name. */
+  /**
+   * The name of the log, which is the sequence number of the first record in its first commit. A node that has lost its
+   * log begins a new log, which therefore has a different name.
+   */
   get name(): number {
     return this.#pages.newest.name;
   }
 
-  /** All commits, also those whose pages were dropped. */
+  /** The number of commits in the log, including the commits whose pages were dropped. */
   get size(): number {
-    const { number, entries } = this.#pages.newest;
-    return number * PAGE_ENTRIES + entries.length;
+    const newestPage = this.#pages.newest;
+    return newestPage.number * PAGE_ENTRIES + newestPage.entries.length;
   }
 
-  /** The smallest size for which the log still has a root and proofs. */
+  /** The smallest size for which the retained pages can still provide a root and proofs. */
   get sizeMin(): number {
     return this.#pages.oldest * PAGE_ENTRIES + 1;
   }
 
-  /** The root when the log had this size. */
+  /** Computes the root that the log had when it had this size. */
   root(size: number): Uint8Array | null {
-    return this.#has(size) ? this.#rootOf({ from: 0, to: size }) : null;
+    if (!this.#isSizeAvailable(size)) return null;
+    return this.#computeSubtreeRoot({ from: 0, to: size });
   }
 
-  /** The commit that has the record with this sequence, and its index in the log. */
+  /**
+   * Finds the commit that contains the record with this sequence number. Returns the commit and its index in the log.
+   */
   find(sequence: number): (LogEntry & { readonly index: number }) | null {
-    let [low, high] = [this.#pages.oldest, this.#pages.newest.number];
-    while (low <= high) {
-      const middle = Math.floor((low + high) / 2);
-      const page = this.#soundPage(middle, high);
+    // This is a binary search over the page numbers, which skips damaged pages.
+    let lowPageNumber = this.#pages.oldest;
+    let highPageNumber = this.#pages.newest.number;
+
+    while (lowPageNumber <= highPageNumber) {
+      const middlePageNumber = Math.floor((lowPageNumber + highPageNumber) / 2);
+      const page = this.#findFirstIntactPage(middlePageNumber, highPageNumber);
       const entries = page?.entries ?? [];
-      const at = entries.findLastIndex(({ first }) => first <= sequence);
-      const entry = entries[at];
-      if (page === null || entry === undefined) high = middle - 1;
-      else if (sequence >= entry.first + entry.leaves) low = page.number + 1;
-      else return { ...entry, index: page.number * PAGE_ENTRIES + at };
+      const indexInPage = entries.findLastIndex((entry) => entry.first <= sequence);
+      const candidate = entries[indexInPage];
+
+      if (page === null || candidate === undefined) {
+        highPageNumber = middlePageNumber - 1;
+        continue;
+      }
+
+      const containsSequence = sequence < candidate.first + candidate.leaves;
+      if (containsSequence) return { ...candidate, index: page.number * PAGE_ENTRIES + indexInPage };
+      lowPageNumber = page.number + 1;
     }
     return null;
   }
 
-  /** The proof that the log of this size has the entry at `index`: hashes of 32 bytes, the lowest first. */
+  /**
+   * Creates the proof that the log contained the entry at `index` when the log had this size.
+   *
+   * @returns The 32-byte hashes of the proof, ordered from the leaf towards the root.
+   */
   inclusion(index: number, size: number): readonly Uint8Array[] | null {
-    if (!this.#has(index + 1) || !this.#has(size) || index >= size) return null;
-    return this.#proof(index, inclusionSubtrees(index, size));
+    const isAvailable = this.#isSizeAvailable(index + 1) && this.#isSizeAvailable(size);
+    if (!isAvailable || index >= size) return null;
+
+    return this.#computeProofHashes(index, inclusionSubtrees(index, size));
   }
 
-  /** The proof that the log of this size continues that of `oldSize`. */
-  consistency(oldSize: number, size: number): readonly Uint8Array[] | null {
-    if (!this.#has(oldSize) || !this.#has(size) || oldSize > size) return null;
-    return this.#proof(oldSize - 1, consistencySubtrees(oldSize, size));
+  /** Creates the proof that the log grew from `oldSize` to `newSize` only by appending entries. */
+  consistency(oldSize: number, newSize: number): readonly Uint8Array[] | null {
+    const isAvailable = this.#isSizeAvailable(oldSize) && this.#isSizeAvailable(newSize);
+    if (!isAvailable || oldSize > newSize) return null;
+
+    return this.#computeProofHashes(oldSize - 1, consistencySubtrees(oldSize, newSize));
   }
 
-  #has(size: number): boolean {
+  #isSizeAvailable(size: number): boolean {
     return size >= this.sizeMin && size <= this.size;
   }
 
-  /** Subtrees on the left of the entry at `index` come from its page, because theirs may have been dropped. */
-  #proof(index: number, subtrees: readonly Subtree[]): readonly Uint8Array[] | null {
-    const page = this.#page(Math.floor(index / PAGE_ENTRIES));
+  /**
+   * Computes the roots of the subtrees that make up a proof about the entry at `entryIndex`.
+   *
+   * The pages before the entry's page may have been dropped. The roots of the subtrees that cover those pages are
+   * therefore taken from the entry's page, which stores them.
+   */
+  #computeProofHashes(entryIndex: number, subtrees: readonly Subtree[]): readonly Uint8Array[] | null {
+    const page = this.#readPage(Math.floor(entryIndex / PAGE_ENTRIES));
     if (page === null) return null;
-    const before = subtreesBefore(page.number);
-    const roots = subtrees.map(
-      (subtree) => page.before[before.findIndex(({ to }) => to === subtree.to)] ?? this.#rootOf(subtree),
-    );
-    return roots.every((root) => root !== null) ? roots : null;
+
+    const precedingSubtrees = subtreesBefore(page.number);
+    const roots = subtrees.map((subtree) => {
+      const storedRootIndex = precedingSubtrees.findIndex((preceding) => preceding.to === subtree.to);
+      const storedRoot = page.before[storedRootIndex];
+      return storedRoot ?? this.#computeSubtreeRoot(subtree);
+    });
+
+    const hasAllRoots = roots.every((root) => root !== null);
+    return hasAllRoots ? roots : null;
   }
 
-  /** Computes the root from the page of the subtree's last entry. */
-  #rootOf({ from, to }: Subtree): Uint8Array | null {
-    const page = this.#page(Math.floor((to - 1) / PAGE_ENTRIES));
+  /** Computes the root of a subtree. Only the page with the subtree's last entry has to be read. */
+  #computeSubtreeRoot(subtree: Subtree): Uint8Array | null {
+    const lastEntryIndex = subtree.to - 1;
+    const page = this.#readPage(Math.floor(lastEntryIndex / PAGE_ENTRIES));
     if (page === null) return null;
-    const start = page.number * PAGE_ENTRIES;
-    const own = page.entries.slice(Math.max(0, from - start), to - start).map(({ hash }) => hash);
-    const outside = subtreesBefore(page.number).filter((subtree) => subtree.from < from).length;
-    return page.before.slice(outside).reduceRight((right, left) => joined(left, right), rootOver(own));
+
+    // The end of the subtree consists of entries of this page.
+    const pageStartIndex = page.number * PAGE_ENTRIES;
+    const startInPage = Math.max(0, subtree.from - pageStartIndex);
+    const endInPage = subtree.to - pageStartIndex;
+    const leafHashes = page.entries.slice(startInPage, endInPage).map((entry) => entry.hash);
+
+    // The rest consists of preceding subtrees, whose roots the page stores. Those that start too early are left out.
+    const excludedSubtrees = subtreesBefore(page.number).filter((preceding) => preceding.from < subtree.from);
+    const includedRoots = page.before.slice(excludedSubtrees.length);
+
+    let root = rootOver(leafHashes);
+    for (const leftRoot of includedRoots.toReversed()) root = joined(leftRoot, root);
+    return root;
   }
 
-  /** The first page from `from` up to `to` that is not damaged. */
-  #soundPage(from: number, to: number): LogPage | null {
-    for (let number = from; number <= to; number += 1) {
-      const page = this.#page(number);
+  /** Returns the first undamaged page in a range of page numbers, which includes both bounds. */
+  #findFirstIntactPage(firstPageNumber: number, lastPageNumber: number): LogPage | null {
+    for (let pageNumber = firstPageNumber; pageNumber <= lastPageNumber; pageNumber += 1) {
+      const page = this.#readPage(pageNumber);
       if (page !== null) return page;
     }
     return null;
   }
 
-  #page(number: number): LogPage | null {
+  #readPage(pageNumber: number): LogPage | null {
     const { newest, at } = this.#pages;
-    return number === newest.number ? newest : at(number);
+    return pageNumber === newest.number ? newest : at(pageNumber);
   }
 }

@@ -1,195 +1,321 @@
 /**
- * The Merkle tree over the records of one commit, hashed as RFC 6962 section 2.1 says, whose entries are the records'
- * ids in the order of their sequences. So a record proves with at most nine hashes that its author signed it.
+ * Computes the Merkle tree over the records of one commit. A commit is a group of records that an author signs
+ * together, and the signature covers the root of this tree (commit.ts).
  *
- *     leaf      SHA-256(0x00 ‖ id)
- *     node      SHA-256(0x01 ‖ left ‖ right)
+ * The leaves are the ids of the records, in the order of their sequence numbers. The tree is hashed as in RFC 6962,
+ * section 2.1:
  *
- * Level by level the nodes are joined in pairs, and a last one without a partner moves up as it is. That gives the tree
- * of the RFC, which splits at the greatest power of two.
+ *     leaf         SHA-256(0x00 ‖ id)
+ *     inner node   SHA-256(0x01 ‖ left ‖ right)
  *
- * Several records of one commit share a tree (`PartialTree`): they need only those hashes that do not follow from the
- * records themselves, and none at all when the whole commit is there.
+ * This file builds the tree level by level, starting at the leaves. The nodes of a level are hashed in pairs, and a
+ * last node without a sibling moves up to the next level unchanged. The result is the same tree as in the RFC, which
+ * describes it from the top down by splitting at the greatest power of two.
+ *
+ * The path of a leaf is the list of sibling hashes on the way from the leaf to the root. With its path, which has at
+ * most nine hashes, a record can prove that its author signed it. When several records of a commit are sent together,
+ * the receiver needs only the hashes that it cannot compute from those records (`PartialCommitTree`). It needs no
+ * hashes at all if it has the whole commit.
  */
 import type { RecordId } from '../../ids.ts';
 import { copyDigest, HASH_BYTES, sha256, writeDigest } from '../memory/hash-words.ts';
 
 export { HASH_BYTES };
-/** Records in one commit. A path has nine hashes at most. */
+
+/** The maximum number of records in a commit. It limits a path to nine hashes. */
 export const LEAVES_MAX = 512;
-/** A tree of 512 leaves, plus one unpaired node on each of ten levels. */
-const NODES_MAX = 2 * LEAVES_MAX + 10;
+/** The number of levels in the largest tree, including the leaves and the root. */
+const MAX_LEVELS = 10;
+const MAX_NODES = computeMaxNodeCount(LEAVES_MAX);
 
-const leafInput = Buffer.alloc(1 + HASH_BYTES);
-const nodeInput = Buffer.alloc(1 + 2 * HASH_BYTES);
-nodeInput[0] = 1;
+// The input of a hash consists of a prefix byte, followed by either a record's id or the hashes of two children.
+const INNER_NODE_PREFIX = 1;
+const ID_OFFSET = 1;
+const LEFT_CHILD_OFFSET = 1;
+const RIGHT_CHILD_OFFSET = LEFT_CHILD_OFFSET + HASH_BYTES;
 
-/** @returns how many hashes lead from this leaf to the root */
-export function pathLength(leaves: number, index: number): number {
-  let length = 0;
-  for (let width = leaves, node = index; width > 1; width = (width + 1) >> 1, node >>= 1)
-    if ((node ^ 1) < width) length += 1;
-  return length;
+// These buffers are reused for every hash, to avoid allocations. The prefix of a leaf is 0, so it need not be written.
+const leafHashInput = Buffer.alloc(ID_OFFSET + HASH_BYTES);
+const innerNodeHashInput = Buffer.alloc(RIGHT_CHILD_OFFSET + HASH_BYTES);
+innerNodeHashInput[0] = INNER_NODE_PREFIX;
+
+/** The reused buffer in which `computeRootFromPath` builds its result. */
+const pathResultBuffer = Buffer.alloc(HASH_BYTES);
+
+/**
+ * The hashes of the `PartialCommitTree` that is currently in use. Its nodes are numbered level by level, from left to
+ * right, starting at the leaves.
+ */
+const nodeHashes = Buffer.alloc(MAX_NODES * HASH_BYTES);
+/** Has a 1 for each node in `nodeHashes` that is an added leaf or an ancestor of an added leaf, and otherwise a 0. */
+const computedNodeFlags = new Uint8Array(MAX_NODES);
+/** Caches a view of each hash in `nodeHashes`. See `getNodeHash`. */
+const nodeHashViews: Uint8Array[] = [];
+
+/**
+ * Returns the index of the node that is paired with this node on its level. The pairs are (0, 1), (2, 3), and so on.
+ */
+function getSiblingIndex(indexInLevel: number): number {
+  return indexInLevel ^ 1;
 }
 
 /**
- * The root that follows from one record and its path.
+ * Returns whether a node has a sibling. Only the last node of a level with an odd width has none.
  *
- * @param path of `pathLength` hashes, the lowest first
- * @returns memory that is valid until the next call
+ * @param levelWidth The number of nodes on the node's level.
  */
-export function rootFrom(id: RecordId, leaves: number, index: number, path: Uint8Array): Uint8Array {
-  writeLeaf(id, root, 0);
-  let at = 0;
-  for (let [width, node] = [leaves, index]; width > 1; width = Math.ceil(width / 2), node >>= 1) {
-    if ((node ^ 1) >= width) continue;
-    const isRight = node % 2 === 1;
-    root.copy(nodeInput, isRight ? 1 + HASH_BYTES : 1);
-    nodeInput.set(path.subarray(at, at + HASH_BYTES), isRight ? 1 : 1 + HASH_BYTES);
-    writeDigest(sha256(nodeInput), root, 0);
-    at += HASH_BYTES;
-  }
-  return root;
+export function hasSibling(indexInLevel: number, levelWidth: number): boolean {
+  return getSiblingIndex(indexInLevel) < levelWidth;
 }
 
-const root = Buffer.alloc(HASH_BYTES);
+/** Returns the index of a node's parent on the level above. */
+export function getParentIndex(indexInLevel: number): number {
+  return indexInLevel >> 1;
+}
 
-/** A record's place in the tree of its commit. */
+/** Returns the number of nodes on the level above a level with this many nodes, which is half of them, rounded up. */
+export function getParentLevelWidth(levelWidth: number): number {
+  return (levelWidth + 1) >> 1;
+}
+
+/** Returns the number of hashes in the path of a leaf. */
+export function pathLength(leafCount: number, leafIndex: number): number {
+  let hashCount = 0;
+  let indexInLevel = leafIndex;
+  for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+    if (hasSibling(indexInLevel, levelWidth)) hashCount += 1;
+    indexInLevel = getParentIndex(indexInLevel);
+  }
+  return hashCount;
+}
+
+/**
+ * Computes the root of a tree from the id of one record and the record's path.
+ *
+ * @param path The concatenated hashes of the path, ordered from the leaf towards the root.
+ * @returns A shared buffer, which the next call overwrites.
+ */
+export function rootFrom(id: RecordId, leafCount: number, leafIndex: number, path: Uint8Array): Uint8Array {
+  const currentHash = pathResultBuffer;
+  writeLeafHash(id, currentHash, 0);
+
+  let pathOffset = 0;
+  let indexInLevel = leafIndex;
+  for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+    if (hasSibling(indexInLevel, levelWidth)) {
+      const siblingHash = path.subarray(pathOffset, pathOffset + HASH_BYTES);
+      pathOffset += HASH_BYTES;
+
+      const isRightChild = indexInLevel % 2 === 1;
+      currentHash.copy(innerNodeHashInput, isRightChild ? RIGHT_CHILD_OFFSET : LEFT_CHILD_OFFSET);
+      innerNodeHashInput.set(siblingHash, isRightChild ? LEFT_CHILD_OFFSET : RIGHT_CHILD_OFFSET);
+      writeDigest(sha256(innerNodeHashInput), currentHash, 0);
+    }
+    indexInLevel = getParentIndex(indexInLevel);
+  }
+  return currentHash;
+}
+
+/** A record's position in the tree of its commit, and its path. */
 export interface Leaf {
   readonly index: number;
-  /** the hashes from the leaf to the root, the lowest first */
+  /** The concatenated hashes of the path, ordered from the leaf towards the root. */
   readonly path: Uint8Array;
 }
 
+/** A node that can be computed from the leaves that are present. */
+interface ComputableNode {
+  readonly indexInLevel: number;
+  /** The part of a path that leads from this node to the root. */
+  readonly remainingPath: Uint8Array;
+}
+
 /**
- * What `PartialTree.join` asks for, taken from the paths of the leaves that are present.
+ * Lists the hashes that are needed to compute the root when only some leaves are present. The hashes are taken from the
+ * paths of those leaves, and are listed in the order in which `PartialCommitTree.computeRoot` requests them.
  *
- * @param leaves of the whole tree
- * @param there the leaves that are present, ascending
+ * @param leafCount The number of leaves in the whole tree.
+ * @param presentLeaves The leaves that are present, sorted by index.
  */
-export function lackingIn(leaves: number, there: readonly Leaf[]): readonly Uint8Array[] {
-  const lacking: Uint8Array[] = [];
-  if (there.length === leaves) return lacking;
-  let nodes = there.map(({ index, path }) => ({ node: index, path }));
-  for (let width = leaves; width > 1; width = Math.ceil(width / 2)) {
-    const above: typeof nodes = [];
-    for (let i = 0; i < nodes.length; i += 1) {
-      const { node, path } = nodes[i] as (typeof nodes)[number];
-      const hasSibling = (node ^ 1) < width;
-      if (hasSibling && nodes[i + 1]?.node === node + 1 && node % 2 === 0) i += 1;
-      else if (hasSibling) lacking.push(path.subarray(0, HASH_BYTES));
-      above.push({ node: node >> 1, path: hasSibling ? path.subarray(HASH_BYTES) : path });
-    }
-    nodes = above;
-  }
-  return lacking;
-}
+export function lackingIn(leafCount: number, presentLeaves: readonly Leaf[]): readonly Uint8Array[] {
+  const missingHashes: Uint8Array[] = [];
+  if (presentLeaves.length === leafCount) return missingHashes;
 
-/** The number of hashes that `lackingIn` gives for the leaves from one to another. */
-export function lackingOfRun(leaves: number, from: number, to: number): number {
-  let count = 0;
-  let [low, high] = [from, to];
-  for (let width = leaves; width > 1; width = Math.ceil(width / 2)) {
-    count += low % 2;
-    if (high % 2 === 0 && high + 1 < width) count += 1;
-    low >>= 1;
-    high >>= 1;
+  let levelNodes = presentLeaves.map((leaf) => ({ indexInLevel: leaf.index, remainingPath: leaf.path }));
+  for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+    const parentNodes: ComputableNode[] = [];
+
+    for (let i = 0; i < levelNodes.length; i += 1) {
+      const { indexInLevel, remainingPath } = levelNodes[i] as ComputableNode;
+      const parentIndex = getParentIndex(indexInLevel);
+      if (!hasSibling(indexInLevel, levelWidth)) {
+        parentNodes.push({ indexInLevel: parentIndex, remainingPath });
+        continue;
+      }
+
+      const isLeftChild = indexInLevel % 2 === 0;
+      const isNextNodeSibling = isLeftChild && levelNodes[i + 1]?.indexInLevel === indexInLevel + 1;
+      if (isNextNodeSibling) {
+        // Both children are computable, so no hash is missing. The sibling is skipped because it has the same parent.
+        i += 1;
+      } else {
+        missingHashes.push(remainingPath.subarray(0, HASH_BYTES));
+      }
+      parentNodes.push({ indexInLevel: parentIndex, remainingPath: remainingPath.subarray(HASH_BYTES) });
+    }
+    levelNodes = parentNodes;
   }
-  return count;
+  return missingHashes;
 }
 
 /**
- * The part of the tree that can be computed from some of its leaves. All instances share one buffer: finish one before
- * starting the next.
+ * Counts the hashes that `listMissingHashes` returns if the present leaves are all the leaves from `firstLeafIndex` up
+ * to and including `lastLeafIndex`.
+ */
+export function lackingOfRun(leafCount: number, firstLeafIndex: number, lastLeafIndex: number): number {
+  let missingCount = 0;
+  let firstIndex = firstLeafIndex;
+  let lastIndex = lastLeafIndex;
+
+  // On each level, only the nodes at the two ends of the range can have a sibling that lies outside the range.
+  for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+    const lacksLeftSibling = firstIndex % 2 === 1;
+    const lacksRightSibling = lastIndex % 2 === 0 && hasSibling(lastIndex, levelWidth);
+    if (lacksLeftSibling) missingCount += 1;
+    if (lacksRightSibling) missingCount += 1;
+
+    firstIndex = getParentIndex(firstIndex);
+    lastIndex = getParentIndex(lastIndex);
+  }
+  return missingCount;
+}
+
+/**
+ * The part of a commit's tree that can be computed from some or all of its leaves. To use it, add the leaves, call
+ * `computeRoot`, and then write the paths.
+ *
+ * All instances share the same memory, so creating an instance invalidates the previous instance.
  */
 export class PartialTree {
-  readonly #leaves: number;
+  readonly #leafCount: number;
 
-  /** @param leaves of the whole tree */
-  constructor(leaves: number) {
-    this.#leaves = leaves;
-    known.fill(0, 0, 2 * leaves + 10);
+  /** @param leafCount The number of leaves in the whole tree. */
+  constructor(leafCount: number) {
+    this.#leafCount = leafCount;
+    computedNodeFlags.fill(0, 0, computeMaxNodeCount(leafCount));
   }
 
-  add(index: number, id: RecordId): void {
-    writeLeaf(id, nodes, index * HASH_BYTES);
-    known[index] = 1;
+  add(leafIndex: number, id: RecordId): void {
+    writeLeafHash(id, nodeHashes, leafIndex * HASH_BYTES);
+    computedNodeFlags[leafIndex] = 1;
   }
 
-  /** As `add` of the id whose 32 bytes begin at `from`. */
-  addIn(index: number, bytes: Buffer, from: number): void {
-    copyDigest(bytes, from, leafInput, 1);
-    writeDigest(sha256(leafInput), nodes, index * HASH_BYTES);
-    known[index] = 1;
+  /** Works like `addLeaf`, but reads the 32 bytes of the record's id from `source`. */
+  addIn(leafIndex: number, source: Buffer, idOffset: number): void {
+    copyDigest(source, idOffset, leafHashInput, ID_OFFSET);
+    writeDigest(sha256(leafHashInput), nodeHashes, leafIndex * HASH_BYTES);
+    computedNodeFlags[leafIndex] = 1;
   }
 
   /**
-   * Joins everything that was added, up to the root.
+   * Computes all ancestors of the added leaves, and returns the root.
    *
-   * @param lacking called for each hash that cannot be computed, level by level from the left; gives its 32 bytes
-   * @returns the root
+   * @param readMissingHash Supplies the next 32-byte hash that cannot be computed from the added leaves. These hashes
+   *   are requested level by level, from left to right. The argument may be omitted if all leaves were added.
    */
-  join(lacking: () => Uint8Array = nothingLacks): Uint8Array {
-    let from = 0;
-    for (let width = this.#leaves; width > 1; width = Math.ceil(width / 2)) {
-      for (let left = 0; left < width; left += 2) this.#joinPair(from, width, left, lacking);
-      from += width;
-    }
-    return new Uint8Array(hashAt(from));
-  }
-
-  /** Writes the path of a leaf that was added, after `join`. @returns where it ends */
-  writePath(index: number, target: Uint8Array, at: number): number {
-    let to = at;
-    let from = 0;
-    for (let width = this.#leaves, node = index; width > 1; width = (width + 1) >> 1, node >>= 1) {
-      const sibling = node ^ 1;
-      if (sibling < width) {
-        target.set(hashAt(from + sibling), to);
-        to += HASH_BYTES;
+  join(readMissingHash: () => Uint8Array = throwMissingLeafError): Uint8Array {
+    let levelStart = 0;
+    for (let levelWidth = this.#leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+      for (let leftIndex = 0; leftIndex < levelWidth; leftIndex += 2) {
+        this.#computeParent(levelStart, levelWidth, leftIndex, readMissingHash);
       }
-      from += width;
+      levelStart += levelWidth;
     }
-    return to;
+
+    // The root is the only node of the top level. It is copied because the next tree reuses the memory.
+    return new Uint8Array(getNodeHash(levelStart));
   }
 
-  #joinPair(from: number, width: number, left: number, lacking: () => Uint8Array): void {
-    const one = from + left;
-    const other = one + 1;
-    const up = from + width + (left >> 1);
-    const hasOther = left + 1 < width;
-    if (known[one] === 0 && (!hasOther || known[other] === 0)) return;
-    known[up] = 1;
-    if (!hasOther) {
-      nodes.set(hashAt(one), up * HASH_BYTES);
+  /**
+   * Writes the path of an added leaf into `target`. Call `computeRoot` first.
+   *
+   * @returns The offset after the path.
+   */
+  writePath(leafIndex: number, target: Uint8Array, startOffset: number): number {
+    let offset = startOffset;
+    let levelStart = 0;
+    let indexInLevel = leafIndex;
+
+    for (let levelWidth = this.#leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+      if (hasSibling(indexInLevel, levelWidth)) {
+        const siblingHash = getNodeHash(levelStart + getSiblingIndex(indexInLevel));
+        target.set(siblingHash, offset);
+        offset += HASH_BYTES;
+      }
+      levelStart += levelWidth;
+      indexInLevel = getParentIndex(indexInLevel);
+    }
+    return offset;
+  }
+
+  /**
+   * Computes the parent of a pair of nodes, unless there is no added leaf below that parent.
+   *
+   * @param levelStart The number of the first node on the pair's level.
+   * @param leftIndex The index of the pair's left node within its level.
+   */
+  #computeParent(
+    levelStart: number,
+    levelWidth: number,
+    leftIndex: number,
+    readMissingHash: () => Uint8Array,
+  ): void {
+    const leftNode = levelStart + leftIndex;
+    const rightNode = leftNode + 1;
+    const parentNode = levelStart + levelWidth + getParentIndex(leftIndex);
+
+    const hasRightNode = hasSibling(leftIndex, levelWidth);
+    const isLeftComputed = computedNodeFlags[leftNode] !== 0;
+    const isRightComputed = hasRightNode && computedNodeFlags[rightNode] !== 0;
+    if (!isLeftComputed && !isRightComputed) return;
+
+    computedNodeFlags[parentNode] = 1;
+    if (!hasRightNode) {
+      nodeHashes.set(getNodeHash(leftNode), parentNode * HASH_BYTES);
       return;
     }
-    if (known[one] === 0) nodes.set(lacking(), one * HASH_BYTES);
-    if (known[other] === 0) nodes.set(lacking(), other * HASH_BYTES);
-    nodeInput.set(hashAt(one), 1);
-    nodeInput.set(hashAt(other), 1 + HASH_BYTES);
-    writeDigest(sha256(nodeInput), nodes, up * HASH_BYTES);
+
+    if (!isLeftComputed) nodeHashes.set(readMissingHash(), leftNode * HASH_BYTES);
+    if (!isRightComputed) nodeHashes.set(readMissingHash(), rightNode * HASH_BYTES);
+
+    innerNodeHashInput.set(getNodeHash(leftNode), LEFT_CHILD_OFFSET);
+    innerNodeHashInput.set(getNodeHash(rightNode), RIGHT_CHILD_OFFSET);
+    writeDigest(sha256(innerNodeHashInput), nodeHashes, parentNode * HASH_BYTES);
   }
 }
 
-function nothingLacks(): never {
+/** Returns an upper bound for the nodes of a tree: two for each leaf, plus one node without a sibling on each level. */
+function computeMaxNodeCount(leafCount: number): number {
+  return 2 * leafCount + MAX_LEVELS;
+}
+
+function throwMissingLeafError(): never {
   throw new Error('a leaf of the tree was not added');
 }
 
-const nodes = Buffer.alloc(NODES_MAX * HASH_BYTES);
-/** 1 for each node that follows from the leaves */
-const known = new Uint8Array(NODES_MAX);
-
-const views: Uint8Array[] = [];
-
-/** The hash of a node. The views are kept: `set` of one is faster than a loop, and than `Buffer.copy`. */
-function hashAt(node: number): Uint8Array {
-  for (let next = views.length; next <= node; next += 1)
-    views.push(new Uint8Array(nodes.buffer, nodes.byteOffset + next * HASH_BYTES, HASH_BYTES));
-  return views[node] as Uint8Array;
+/**
+ * Returns a view of a node's hash. The views are cached, because copying a hash by passing its view to `Uint8Array.set`
+ * is faster than a loop and faster than `Buffer.copy`.
+ */
+function getNodeHash(node: number): Uint8Array {
+  while (nodeHashViews.length <= node) {
+    const byteOffset = nodeHashes.byteOffset + nodeHashViews.length * HASH_BYTES;
+    nodeHashViews.push(new Uint8Array(nodeHashes.buffer, byteOffset, HASH_BYTES));
+  }
+  return nodeHashViews[node] as Uint8Array;
 }
 
-function writeLeaf(id: RecordId, target: Buffer, at: number): void {
-  leafInput.write(id, 1, 'hex');
-  writeDigest(sha256(leafInput), target, at);
+function writeLeafHash(id: RecordId, target: Buffer, offset: number): void {
+  leafHashInput.write(id, ID_OFFSET, 'hex');
+  writeDigest(sha256(leafHashInput), target, offset);
 }

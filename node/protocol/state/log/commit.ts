@@ -1,22 +1,33 @@
 /**
- * A commit: records that an author wrote together, under one signature. Each author's commits are a chain.
+ * Defines the binary formats of a commit. A commit is a group of records that an author (the node that wrote them)
+ * signs together, so that one signature serves many records.
  *
- *     statement   "aethel/commit/v1\0"
- *                 32  author
- *                 u64 first            sequence of the first record; the others follow without a gap
- *                 u16 leaves           number of records, 1 to 512
- *                 32  previous         SHA-256(0x00 ‖ statement) of the author's previous commit; zeros: none known
- *                 32  root             of the tree over the records' ids (commit-tree.ts)
+ * The bytes that the author signs are called the commit's statement. Its numbers are big-endian:
  *
- * The author signs the statement. Each record carries what is needed to verify it on its own, its **seal**:
+ *     17 bytes   "aethel/commit/v1\0"
+ *     32 bytes   the author's public key
+ *     u64        the sequence number of the first record, after which the other records follow without a gap
+ *     u16        the leaf count, which is the number of records, from 1 to 512
+ *     32 bytes   the hash of the author's previous commit, SHA-256(0x00 ‖ its statement), or zeros if none is known
+ *     32 bytes   the root of the Merkle tree whose leaves are the ids of the records (commit-tree.ts)
  *
- *     u16 leaves, u16 index, 32 previous, 64 signature, path (32 bytes a hash)
+ * Every record ends with a seal, which contains what is needed to verify the record without the rest of its commit:
  *
- * The rest of the statement follows from the record: its dot gives the author and, with the index, the first sequence;
- * its id and the path give the root.
+ *     u16        the leaf count
+ *     u16        the record's index in the commit
+ *     32 bytes   the hash of the previous commit
+ *     64 bytes   the signature of the statement
+ *     the rest   the path, which is the 32-byte hashes that lead from the record's id to the root
  *
- * An author never uses a sequence twice. So two different statements for one sequence prove that the author
- * equivocated.
+ * The fields before the path are the seal's header. A verifier derives the remaining fields of the statement from the
+ * record itself. The record names its author, its sequence number minus its index is the first sequence number, and its
+ * id and its path give the root.
+ *
+ * An honest author never uses a sequence number twice. Two different statements that include the same sequence number
+ * therefore prove that the author equivocated, which means that it signed conflicting records.
+ *
+ * The other files of this folder build on these formats. author-log.ts signs this node's commits. commit-log.ts and
+ * checkpoint.ts publish them as a verifiable log. recent-commits.ts and contradiction.ts detect equivocation.
  */
 import { hash } from 'node:crypto';
 import { ByteReader, CodecError } from '../../codec.ts';
@@ -25,153 +36,215 @@ import { HASH_BYTES, LEAVES_MAX, pathLength, rootFrom } from './commit-tree.ts';
 import { areEqual } from '../memory/hash-words.ts';
 import { SIGNATURE_BYTES } from '../signature.ts';
 
-/** The same for all records of a commit. */
+/** The fields of a seal that are the same for all records of a commit. */
 export interface CommitHead {
+  /** The number of records in the commit. */
   readonly leaves: number;
-  /** 32 bytes */
+  /** The 32-byte hash of the author's previous commit. */
   readonly previous: Uint8Array;
   readonly signature: Uint8Array;
 }
 
+/** The fields of a statement, except for the root. */
+export interface CommitStatementFields {
+  readonly authorPublicKey: Uint8Array;
+  readonly firstSequence: number;
+  readonly leafCount: number;
+  readonly previousHash: Uint8Array;
+}
+
+/**
+ * The prefix of every statement. It prevents the signature of a commit from being valid for another kind of message.
+ */
 export const COMMIT_DOMAIN = Buffer.from('aethel/commit/v1\0', 'latin1');
-const STATEMENT_BYTES = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES + 8 + 2 + 2 * HASH_BYTES;
-const LEAVES_AT = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES + 8;
-const PREVIOUS_AT = 2 + 2;
-const SIGNATURE_AT = PREVIOUS_AT + HASH_BYTES;
-/** Size of a seal without its path. */
-export const SEAL_HEAD_BYTES = SIGNATURE_AT + SIGNATURE_BYTES;
-export const SEAL_BYTES_MAX = SEAL_HEAD_BYTES + Math.ceil(Math.log2(LEAVES_MAX)) * HASH_BYTES;
+/** The byte that RFC 6962 puts before an entry of a log when it hashes the entry. */
+const LEAF_HASH_PREFIX = Uint8Array.of(0);
 
-/** The length of a seal. */
-export function sealBytes(leaves: number, index: number): number {
-  return SEAL_HEAD_BYTES + pathLength(leaves, index) * HASH_BYTES;
+const SEQUENCE_BYTES = 8;
+const LEAF_COUNT_BYTES = 2;
+const INDEX_BYTES = 2;
+
+const STATEMENT_SEQUENCE_OFFSET = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES;
+const STATEMENT_LEAF_COUNT_OFFSET = STATEMENT_SEQUENCE_OFFSET + SEQUENCE_BYTES;
+const STATEMENT_PREVIOUS_HASH_OFFSET = STATEMENT_LEAF_COUNT_OFFSET + LEAF_COUNT_BYTES;
+const STATEMENT_ROOT_OFFSET = STATEMENT_PREVIOUS_HASH_OFFSET + HASH_BYTES;
+const STATEMENT_BYTES = STATEMENT_ROOT_OFFSET + HASH_BYTES;
+
+export const SEAL_INDEX_OFFSET = LEAF_COUNT_BYTES;
+export const SEAL_PREVIOUS_HASH_OFFSET = SEAL_INDEX_OFFSET + INDEX_BYTES;
+const SEAL_SIGNATURE_OFFSET = SEAL_PREVIOUS_HASH_OFFSET + HASH_BYTES;
+/** The length of a seal without its path. */
+export const SEAL_HEAD_BYTES = SEAL_SIGNATURE_OFFSET + SIGNATURE_BYTES;
+const MAX_PATH_HASHES = Math.ceil(Math.log2(LEAVES_MAX));
+export const SEAL_BYTES_MAX = SEAL_HEAD_BYTES + MAX_PATH_HASHES * HASH_BYTES;
+
+/** Returns the length of the seal of the record at this index of a commit. */
+export function sealBytes(leafCount: number, index: number): number {
+  return SEAL_HEAD_BYTES + pathLength(leafCount, index) * HASH_BYTES;
 }
 
-/** @returns where the path begins */
-export function writeSealHead(
-  { leaves, previous, signature }: CommitHead,
-  index: number,
-  target: Uint8Array,
-  at: number,
-): number {
-  target[at] = leaves >> 8;
-  target[at + 1] = leaves & 0xff;
-  target[at + 2] = index >> 8;
-  target[at + 3] = index & 0xff;
-  target.set(previous, at + PREVIOUS_AT);
-  target.set(signature, at + SIGNATURE_AT);
-  return at + SEAL_HEAD_BYTES;
+/**
+ * Writes the header of the seal for the record at this index of a commit.
+ *
+ * @returns The offset at which the caller must write the path.
+ */
+export function writeSealHead(commit: CommitHead, index: number, target: Uint8Array, offset: number): number {
+  writeUint16(target, offset, commit.leaves);
+  writeUint16(target, offset + SEAL_INDEX_OFFSET, index);
+  target.set(commit.previous, offset + SEAL_PREVIOUS_HASH_OFFSET);
+  target.set(commit.signature, offset + SEAL_SIGNATURE_OFFSET);
+  return offset + SEAL_HEAD_BYTES;
 }
 
-/** A seal, read in place. Views of its parts are made on demand: for most records of a message, nobody needs them. */
+/**
+ * Reads a seal without copying it. The views of its byte fields are created on demand, because they are never needed
+ * for most records of a message.
+ */
 export class Seal implements CommitHead {
+  /** The number of records in the commit. */
   readonly leaves: number;
+  /** The position of the record in its commit. */
   readonly index: number;
   readonly #bytes: Uint8Array;
-  readonly #from: number;
+  readonly #offset: number;
 
   /**
-   * @param bytes with the seal from `from` to their end
-   * @throws CodecError on anything but one whole seal that a record of this sequence can have
+   * @param bytes Contains the seal, from `offset` to the end.
+   * @param sequence The sequence number of the record to which the seal belongs.
+   * @throws CodecError unless the bytes are exactly one seal, and that seal is possible for this sequence number.
    */
-  constructor(bytes: Uint8Array, from: number, sequence: number) {
-    const length = bytes.length - from;
+  constructor(bytes: Uint8Array, offset: number, sequence: number) {
+    const length = bytes.length - offset;
     if (length < SEAL_HEAD_BYTES) throw new CodecError(`seal of ${length} bytes`);
-    this.leaves = (bytes[from] ?? 0) * 256 + (bytes[from + 1] ?? 0);
-    this.index = (bytes[from + 2] ?? 0) * 256 + (bytes[from + 3] ?? 0);
+
+    this.leaves = readUint16(bytes, offset);
+    this.index = readUint16(bytes, offset + SEAL_INDEX_OFFSET);
     this.#bytes = bytes;
-    this.#from = from;
+    this.#offset = offset;
+
     checkPlace(this.leaves, this.index, sequence);
-    if (length !== sealBytes(this.leaves, this.index)) throw new CodecError(`seal of ${length} bytes`);
+    const expectedLength = sealBytes(this.leaves, this.index);
+    if (length !== expectedLength) throw new CodecError(`seal of ${length} bytes`);
   }
 
   get previous(): Uint8Array {
-    return this.#bytes.subarray(this.#from + PREVIOUS_AT, this.#from + SIGNATURE_AT);
+    return this.#bytes.subarray(
+      this.#offset + SEAL_PREVIOUS_HASH_OFFSET,
+      this.#offset + SEAL_SIGNATURE_OFFSET,
+    );
   }
 
   get signature(): Uint8Array {
-    return this.#bytes.subarray(this.#from + SIGNATURE_AT, this.#from + SEAL_HEAD_BYTES);
+    return this.#bytes.subarray(this.#offset + SEAL_SIGNATURE_OFFSET, this.#offset + SEAL_HEAD_BYTES);
   }
 
   get path(): Uint8Array {
-    return this.#bytes.subarray(this.#from + SEAL_HEAD_BYTES);
+    return this.#bytes.subarray(this.#offset + SEAL_HEAD_BYTES);
   }
 
-  /** Whether both have the same `CommitHead`. */
+  /** Returns whether the other seal has the same leaf count, previous hash and signature. */
   hasHeadOf(other: Seal): boolean {
-    const count = SEAL_HEAD_BYTES - PREVIOUS_AT;
-    return (
-      this.leaves === other.leaves &&
-      areEqual(this.#bytes, this.#from + PREVIOUS_AT, other.#bytes, other.#from + PREVIOUS_AT, count)
-    );
+    if (this.leaves !== other.leaves) return false;
+
+    // The previous hash and the signature are adjacent, so they are compared as one range of bytes.
+    const rangeBytes = SEAL_HEAD_BYTES - SEAL_PREVIOUS_HASH_OFFSET;
+    const rangeStart = this.#offset + SEAL_PREVIOUS_HASH_OFFSET;
+    const otherRangeStart = other.#offset + SEAL_PREVIOUS_HASH_OFFSET;
+    return areEqual(this.#bytes, rangeStart, other.#bytes, otherRangeStart, rangeBytes);
   }
 }
 
-/** @throws CodecError when no record of this sequence can be at this place of a commit */
-export function checkPlace(leaves: number, index: number, sequence: number): void {
-  if (leaves < 1 || leaves > LEAVES_MAX) throw new CodecError(`commit of ${leaves} records`);
-  if (index >= leaves) throw new CodecError(`record ${index} of a commit of ${leaves}`);
-  if (sequence <= index) throw new CodecError('commit that begins before sequence 1');
-  if (sequence - index > Number.MAX_SAFE_INTEGER - (leaves - 1))
-    throw new CodecError('commit that ends after sequence 2^53-1');
+/**
+ * Checks that a record with this sequence number can be at this index of a commit with `leafCount` records.
+ *
+ * @throws CodecError if that is impossible.
+ */
+export function checkPlace(leafCount: number, index: number, sequence: number): void {
+  if (leafCount < 1 || leafCount > LEAVES_MAX) throw new CodecError(`commit of ${leafCount} records`);
+  if (index >= leafCount) throw new CodecError(`record ${index} of a commit of ${leafCount}`);
+
+  const firstSequence = sequence - index;
+  const maxFirstSequence = Number.MAX_SAFE_INTEGER - (leafCount - 1);
+  if (firstSequence <= 0) throw new CodecError('commit that begins before sequence 1');
+  if (firstSequence > maxFirstSequence) throw new CodecError('commit that ends after sequence 2^53-1');
 }
 
-/** What the author must have signed if this seal is the record's. */
+/** Rebuilds the statement that the author must have signed if this seal belongs to the record with this id. */
 export function statementFrom(author: NodeId, sequence: number, id: RecordId, seal: Seal): Uint8Array {
   const { leaves, index, previous, path } = seal;
   const root = rootFrom(id, leaves, index, path);
-  return statementOf(publicKeyOf(author), sequence - index, leaves, previous, root);
+  const firstSequence = sequence - index;
+  return statementOf(publicKeyOf(author), firstSequence, leaves, previous, root);
 }
 
-/** The bytes that an author signs for a commit. */
+/** Returns the bytes that an author signs for a commit. */
 export function statementOf(
-  author: Uint8Array,
-  first: number,
-  leaves: number,
-  previous: Uint8Array,
+  authorPublicKey: Uint8Array,
+  firstSequence: number,
+  leafCount: number,
+  previousHash: Uint8Array,
   root: Uint8Array,
 ): Uint8Array {
   const statement = Buffer.allocUnsafe(STATEMENT_BYTES);
   COMMIT_DOMAIN.copy(statement);
-  statement.set(author, COMMIT_DOMAIN.length);
-  let at = COMMIT_DOMAIN.length + PUBLIC_KEY_BYTES;
-  at = statement.writeUInt32BE(Math.floor(first / 2 ** 32), at);
-  at = statement.writeUInt32BE(first % 2 ** 32, at);
-  at = statement.writeUInt16BE(leaves, at);
-  statement.set(previous, at);
-  statement.set(root, at + HASH_BYTES);
+  statement.set(authorPublicKey, COMMIT_DOMAIN.length);
+
+  // The 64-bit sequence number is written as two 32-bit halves.
+  const lowHalfOffset = statement.writeUInt32BE(
+    Math.floor(firstSequence / 2 ** 32),
+    STATEMENT_SEQUENCE_OFFSET,
+  );
+  statement.writeUInt32BE(firstSequence % 2 ** 32, lowHalfOffset);
+
+  statement.writeUInt16BE(leafCount, STATEMENT_LEAF_COUNT_OFFSET);
+  statement.set(previousHash, STATEMENT_PREVIOUS_HASH_OFFSET);
+  statement.set(root, STATEMENT_ROOT_OFFSET);
   return statement;
 }
 
-/** Reads all fields but the root from a complete statement. */
-export function readStatement(statement: Uint8Array): {
-  readonly author: Uint8Array;
-  readonly first: number;
-  readonly leaves: number;
-  readonly previous: Uint8Array;
-} {
+/** Decodes a complete statement. The prefix is not checked, so use `isCommitStatement` first for untrusted bytes. */
+export function readStatement(statement: Uint8Array): CommitStatementFields {
   const reader = new ByteReader(statement.subarray(COMMIT_DOMAIN.length));
   return {
-    author: reader.bytes(PUBLIC_KEY_BYTES),
-    first: reader.u64(),
-    leaves: reader.u16(),
-    previous: reader.bytes(HASH_BYTES),
+    authorPublicKey: reader.bytes(PUBLIC_KEY_BYTES),
+    firstSequence: reader.u64(),
+    leafCount: reader.u16(),
+    previousHash: reader.bytes(HASH_BYTES),
   };
 }
 
-/** How many records share this signature. */
-export function sharedBy({ message }: { readonly message: Uint8Array }): number {
-  return (message[LEAVES_AT] ?? 0) * 256 + (message[LEAVES_AT + 1] ?? 0);
+/**
+ * Returns the number of records that a commit's signature covers.
+ *
+ * @param signedCommit An object whose `message` is the commit's statement.
+ */
+export function sharedBy(signedCommit: { readonly message: Uint8Array }): number {
+  return readUint16(signedCommit.message, STATEMENT_LEAF_COUNT_OFFSET);
 }
 
-/** Whether these bytes have the form of a commit's statement. */
+/** Returns whether the message has the length and the prefix of a statement. */
 export function isStatement(message: Uint8Array): boolean {
-  return message.length === STATEMENT_BYTES && COMMIT_DOMAIN.every((byte, at) => message[at] === byte);
+  if (message.length !== STATEMENT_BYTES) return false;
+  return COMMIT_DOMAIN.every((byte, offset) => message[offset] === byte);
 }
 
-/** What the next commit names as its `previous`, 32 bytes: the statement's hash as an entry of an RFC 6962 log. */
+/**
+ * Computes the 32-byte hash that identifies a commit. The author's next commit includes it as its previous hash. It is
+ * also the commit's leaf hash in the author's RFC 6962 log (commit-log.ts).
+ */
 export function hashOfStatement(statement: Uint8Array): Uint8Array {
-  return Buffer.from(hash('sha256', Buffer.concat([LEAF, statement]), 'hex'), 'hex');
+  const hashInput = Buffer.concat([LEAF_HASH_PREFIX, statement]);
+  const hashHex = hash('sha256', hashInput, 'hex');
+  return Buffer.from(hashHex, 'hex');
 }
 
-const LEAF = Uint8Array.of(0);
+function readUint16(bytes: Uint8Array, offset: number): number {
+  const highByte = bytes[offset] ?? 0;
+  const lowByte = bytes[offset + 1] ?? 0;
+  return highByte * 256 + lowByte;
+}
+
+function writeUint16(target: Uint8Array, offset: number, value: number): void {
+  target[offset] = value >> 8;
+  target[offset + 1] = value & 0xff;
+}

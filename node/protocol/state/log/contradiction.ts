@@ -1,7 +1,14 @@
 /**
- * Proves that a node equivocated. No sequence is ever used twice, so each belongs to one commit for ever. An author
- * that signs one sequence into two commits has equivocated, and the two signatures prove it. So has an author whose
- * commit follows one with later sequences.
+ * Decides whether two signed messages of a node contradict each other. The offline verifier (`scripts/`) uses this to
+ * prove that a node equivocated, which means that it signed conflicting versions of its history.
+ *
+ * A node signs its records in groups called commits (commit.ts). An honest node never uses a sequence number twice, so
+ * each sequence number belongs to exactly one commit. There are therefore two kinds of proof:
+ *
+ * - The node signed two different commits that include the same sequence number.
+ * - The node signed a commit whose sequence numbers do not come after those of the commit that it names as previous.
+ *
+ * Records, commit statements and state notes are first converted to a common form, `CommitClaim`, and then compared.
  */
 import { nodeIdOf, type NodeId } from '../../ids.ts';
 import { hashOfStatement, isStatement, readStatement } from './commit.ts';
@@ -9,35 +16,44 @@ import { sealOf, signedOf, verifySigned, type SignedRecord, type VerifiedRecord 
 import { SIGNATURE_BYTES } from '../signature.ts';
 import type { StateNote } from '../proof/state-note.ts';
 
-/** What a signature says: these sequences of its author belong to the commit with this hash. */
+/** An author's signed claim that a range of its sequence numbers belongs to a certain commit. */
 export interface CommitClaim {
   readonly author: NodeId;
   readonly first: number;
+  /** The range includes this sequence number. */
   readonly last: number;
-  /** 32 bytes, see `hashOfStatement` */
+  /** The commit's 32-byte hash, as computed by `hashCommitStatement`. */
   readonly commit: Uint8Array;
-  /** the hash of the commit before it; null: the signature does not say */
+  /** The hash of the author's previous commit, or null if the signed message does not contain it. */
   readonly previous: Uint8Array | null;
 }
 
-/** @returns null when the note says nothing of its node's log */
-export function claimOfNote({ peerId, log }: StateNote): CommitClaim | null {
-  return log === null
-    ? null
-    : { author: peerId, first: log.sequence, last: log.sequence, commit: log.head, previous: null };
+/**
+ * Returns the claim that a state note (a node's signed summary of its state) makes about the node's last commit.
+ * Returns null if the note does not mention a commit.
+ */
+export function claimOfNote(note: StateNote): CommitClaim | null {
+  const { peerId, log } = note;
+  if (log === null) return null;
+
+  return { author: peerId, first: log.sequence, last: log.sequence, commit: log.head, previous: null };
 }
 
-/** What a record's commit claims about its author's log. */
+/** Returns the claim that the author made by signing the record's commit. */
 export function claimOfRecord(record: VerifiedRecord): CommitClaim {
   const { author, sequence } = record.dot;
-  const { index, leaves, previous } = sealOf(record);
-  const first = sequence - index;
-  const commit = hashOfStatement(signedOf(record).message);
-  return { author, first, last: first + leaves - 1, commit, previous };
+  const seal = sealOf(record);
+  const firstSequence = sequence - seal.index;
+  const lastSequence = firstSequence + seal.leaves - 1;
+
+  const statement = signedOf(record).message;
+  const commitHash = hashOfStatement(statement);
+  return { author, first: firstSequence, last: lastSequence, commit: commitHash, previous: seal.previous };
 }
 
 /**
- * What proves that an author signed a record under its dot, in hex: the commit's statement and signature, 187 bytes.
+ * Returns the evidence that the author used the record's sequence number in a commit. The evidence is the commit's
+ * statement followed by its signature, which is 187 bytes, encoded as hex.
  */
 export function evidenceOf(record: SignedRecord): string {
   const { message, signature } = signedOf(record);
@@ -45,34 +61,46 @@ export function evidenceOf(record: SignedRecord): string {
 }
 
 /**
- * @param bytes a commit's statement, followed by its signature
- * @returns null if the bytes are not a statement, or if its author did not sign it
+ * Verifies a signed statement, and returns its claim.
+ *
+ * @param bytes A commit's statement, followed by its signature.
+ * @returns null if the bytes are not a statement, or if the author that it names did not sign it.
  */
 export function claimOfStatement(bytes: Uint8Array): CommitClaim | null {
-  const message = bytes.subarray(0, -SIGNATURE_BYTES);
-  if (!isStatement(message) || !verifySigned({ message, signature: bytes.subarray(-SIGNATURE_BYTES) }))
-    return null;
-  const { author, first, leaves, previous } = readStatement(message);
+  const statement = bytes.subarray(0, -SIGNATURE_BYTES);
+  if (!isStatement(statement)) return null;
+
+  const signature = bytes.subarray(-SIGNATURE_BYTES);
+  if (!verifySigned({ message: statement, signature })) return null;
+
+  const { authorPublicKey, firstSequence, leafCount, previousHash } = readStatement(statement);
   return {
-    author: nodeIdOf(author),
-    first,
-    last: first + leaves - 1,
-    commit: hashOfStatement(message),
-    previous,
+    author: nodeIdOf(authorPublicKey),
+    first: firstSequence,
+    last: firstSequence + leafCount - 1,
+    commit: hashOfStatement(statement),
+    previous: previousHash,
   };
 }
 
 /**
- * Whether `next` names `before` as its previous commit, although its sequences are not later. Two commits with the same
- * previous one prove nothing: a node that was restored from a backup makes them (ADR 30).
+ * Returns whether `successor` names `predecessor` as its previous commit, although its sequence numbers do not come
+ * after those of `predecessor`.
+ *
+ * Two commits that merely name the same previous commit prove nothing, because an honest node creates such commits
+ * after it is restored from a backup (ADR 30).
  */
-export function isOutOfOrder(before: CommitClaim, next: CommitClaim): boolean {
-  const isNamed = next.previous !== null && Buffer.compare(next.previous, before.commit) === 0;
-  return before.author === next.author && isNamed && next.first <= before.last;
+export function isOutOfOrder(predecessor: CommitClaim, successor: CommitClaim): boolean {
+  const haveSameAuthor = predecessor.author === successor.author;
+  const areChained =
+    successor.previous !== null && Buffer.compare(successor.previous, predecessor.commit) === 0;
+  const startsTooEarly = successor.first <= predecessor.last;
+  return haveSameAuthor && areChained && startsTooEarly;
 }
 
-/** Whether these two give one sequence to different commits. */
-export function doContradict(one: CommitClaim, other: CommitClaim): boolean {
-  const haveCommon = one.first <= other.last && other.first <= one.last;
-  return one.author === other.author && haveCommon && Buffer.compare(one.commit, other.commit) !== 0;
+/** Returns whether the two claims assign the same sequence number of one author to different commits. */
+export function doContradict(a: CommitClaim, b: CommitClaim): boolean {
+  const haveSameAuthor = a.author === b.author;
+  const haveCommonSequence = a.first <= b.last && b.first <= a.last;
+  return haveSameAuthor && haveCommonSequence && Buffer.compare(a.commit, b.commit) !== 0;
 }

@@ -1,114 +1,171 @@
 /**
- * The stored form of a node's log of its own commits (ADR 30). A page has up to 64 entries, and the roots of all that
- * came before it. So appending needs only the newest page, and old pages can be dropped without changing any root.
+ * Defines the pages in which a node stores its commit log, and appends entries to them. The commit log is an
+ * append-only Merkle tree with one entry for each commit (signed group of records) of this node. See commit-log.ts and
+ * ADR 30.
  *
- *     u64 name      of the log: the first sequence of its first commit
- *     u64 number    of the page, from 0
- *     32 × n        one root for each bit that is set in `number`, the greatest subtree first
- *     entries       u64 first, u16 leaves, 32 hash
+ * A page holds up to 64 entries. It also holds the roots of the subtrees that together cover all earlier pages.
+ * Appending therefore needs only the newest page, and old pages can be dropped without changing any root.
+ *
+ * A page is encoded as follows:
+ *
+ *     u64             the name of the log, which is the first sequence number of its first commit
+ *     u64             the page number, starting at 0
+ *     32 bytes each   the roots of the preceding subtrees, largest first, one for each set bit of the page number
+ *     42 bytes each   the entries, each with a u64 first sequence number, a u16 record count and a 32-byte hash
  */
 import { ByteReader, ByteWriter, CodecError } from '../../codec.ts';
 import { HASH_BYTES } from './commit-tree.ts';
 import { joined, rootOver, type Subtree } from './log-proofs.ts';
 
-/** A power of two. With 64, a page fits into one page of LMDB. */
+/** This must be a power of two. With 64 entries, an encoded page fits into one page of the LMDB database. */
 export const PAGE_ENTRIES = 64;
-const ENTRY_BYTES = 8 + 2 + HASH_BYTES;
-/** A page number has 47 bits at most. */
-const PAGE_BYTES_MAX = 16 + 47 * HASH_BYTES + PAGE_ENTRIES * ENTRY_BYTES;
 
-/** One commit in its author's log. */
+const U64_BYTES = 8;
+const U16_BYTES = 2;
+const PAGE_HEADER_BYTES = 2 * U64_BYTES;
+const ENTRY_BYTES = U64_BYTES + U16_BYTES + HASH_BYTES;
+/** A page number has at most 47 bits, and a page has one preceding root for each set bit. */
+const MAX_PRECEDING_ROOTS = 47;
+const MAX_PAGE_BYTES = PAGE_HEADER_BYTES + MAX_PRECEDING_ROOTS * HASH_BYTES + PAGE_ENTRIES * ENTRY_BYTES;
+
+/** Describes one commit in its author's log. */
 export interface LogEntry {
-  /** sequence of its first record */
+  /** The sequence number of the commit's first record. */
   readonly first: number;
-  /** number of its records */
+  /** The number of records in the commit. */
   readonly leaves: number;
-  /** its leaf hash, 32 bytes; see `hashOfStatement` */
+  /** The commit's 32-byte leaf hash in the log, as computed by `hashCommitStatement`. */
   readonly hash: Uint8Array;
 }
 
-/** Up to 64 consecutive commits, decoded. With `before`, one page gives the root of the log up to its end. */
+/** A decoded page. It contains everything that is needed to compute the root of the log up to the end of the page. */
 export interface LogPage {
+  /** The name of the log to which the page belongs. */
   readonly name: number;
   readonly number: number;
-  /** the roots of `subtreesBefore(number)` */
+  /** The roots of the subtrees that `listPrecedingSubtrees` returns for this page. */
   readonly before: readonly Uint8Array[];
-  /** 1 to 64, in the order of their sequences */
+  /** Between 1 and 64 consecutive commits, sorted by sequence number. */
   readonly entries: readonly LogEntry[];
 }
 
-/** The full subtrees that hold all entries before a page, the greatest first. */
-export function subtreesBefore(page: number): readonly Subtree[] {
+/**
+ * Lists the complete subtrees that together cover all entries before a page, largest first. There is one subtree for
+ * each set bit of the page number. For example, page 5 (binary 101) is preceded by subtrees of 4 pages and of 1 page.
+ */
+export function subtreesBefore(pageNumber: number): readonly Subtree[] {
   const subtrees: Subtree[] = [];
-  let to = page * PAGE_ENTRIES;
-  for (let [bits, width] = [page, PAGE_ENTRIES]; bits > 0; bits = Math.floor(bits / 2), width *= 2) {
-    if (bits % 2 === 0) continue;
-    subtrees.unshift({ from: to - width, to });
-    to -= width;
+  let subtreeEnd = pageNumber * PAGE_ENTRIES;
+  let subtreeSize = PAGE_ENTRIES;
+
+  for (let remainingBits = pageNumber; remainingBits > 0; remainingBits = Math.floor(remainingBits / 2)) {
+    const isBitSet = remainingBits % 2 !== 0;
+    if (isBitSet) {
+      subtrees.unshift({ from: subtreeEnd - subtreeSize, to: subtreeEnd });
+      subtreeEnd -= subtreeSize;
+    }
+    subtreeSize *= 2;
   }
   return subtrees;
 }
 
-/** The entries that a log with this newest page does not have yet. Sequences only grow, so they tell. */
-function newerThan(newest: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
-  let last = newest?.entries.at(-1)?.first ?? 0;
-  return entries.filter(({ first }) => {
-    const isNew = first > last;
-    if (isNew) last = first;
-    return isNew;
-  });
-}
-
 /**
- * Appends entries, and skips those that the log has: a store may be given a batch twice.
+ * Appends entries to a log, without changing the given page. Entries that the log already has are skipped, because the
+ * store may receive the same batch twice.
  *
- * @param newest null: the first entry begins a log
- * @returns `newest` with its new entries, then the pages that follow it; none if the log is still empty
+ * @param newestPage The log's newest page, or null to begin a new log.
+ * @returns The pages to store, which are the updated newest page and any new pages after it. The list is empty if the
+ *   log is still empty.
  */
-export function appended(newest: LogPage | null, entries: readonly LogEntry[]): readonly LogPage[] {
-  const fresh = newerThan(newest, entries);
-  if (fresh[0] === undefined) return newest === null ? [] : [newest];
+export function appended(newestPage: LogPage | null, entries: readonly LogEntry[]): readonly LogPage[] {
+  const newEntries = filterNewEntries(newestPage, entries);
+  const [firstNewEntry] = newEntries;
+  if (firstNewEntry === undefined) return newestPage === null ? [] : [newestPage];
+
   const pages: LogPage[] = [];
-  let page = newest ?? { name: fresh[0].first, number: 0, before: [], entries: [] };
-  for (let from = 0; ; page = following(page)) {
-    const to = from + PAGE_ENTRIES - page.entries.length;
-    page = { ...page, entries: [...page.entries, ...fresh.slice(from, to)] };
-    pages.push(page);
-    if (to >= fresh.length) return pages;
-    from = to;
+  let page = newestPage ?? { name: firstNewEntry.first, number: 0, before: [], entries: [] };
+  let appendedCount = 0;
+  for (;;) {
+    const freeEntryCount = PAGE_ENTRIES - page.entries.length;
+    const entriesForPage = newEntries.slice(appendedCount, appendedCount + freeEntryCount);
+    const updatedPage = { ...page, entries: [...page.entries, ...entriesForPage] };
+    pages.push(updatedPage);
+
+    appendedCount += entriesForPage.length;
+    if (appendedCount === newEntries.length) return pages;
+    page = createNextPage(updatedPage);
   }
 }
 
-/** The empty page after a full one. */
-function following({ name, number, before, entries }: LogPage): LogPage {
-  const kept = [...before];
-  let root = rootOver(entries.map(({ hash }) => hash));
-  for (let bits = number; bits % 2 === 1; bits = (bits - 1) / 2)
-    root = joined(kept.pop() as Uint8Array, root);
-  return { name, number: number + 1, before: [...kept, root], entries: [] };
-}
-
-/** The stored form of a page, as described at the top of this file. */
-export function encodePage({ name, number, before, entries }: LogPage): Uint8Array {
-  const writer = new ByteWriter(PAGE_BYTES_MAX).u64(name).u64(number);
-  for (const root of before) writer.bytes(root);
-  for (const { first, leaves, hash } of entries) writer.u64(first).u16(leaves).bytes(hash);
+export function encodePage(page: LogPage): Uint8Array {
+  const writer = new ByteWriter(MAX_PAGE_BYTES);
+  writer.u64(page.name);
+  writer.u64(page.number);
+  for (const root of page.before) writer.bytes(root);
+  for (const entry of page.entries) {
+    writer.u64(entry.first);
+    writer.u16(entry.leaves);
+    writer.bytes(entry.hash);
+  }
   return writer.finish();
 }
 
-/** The page refers to `bytes`. @throws CodecError */
+/**
+ * Decodes a page. The hashes in the result are views of `bytes`, and not copies.
+ *
+ * @throws CodecError if the bytes are not a valid page.
+ */
 export function decodePage(bytes: Uint8Array): LogPage {
   const reader = new ByteReader(bytes);
-  const name = reader.u64();
-  const number = reader.u64();
-  const before = subtreesBefore(number).map(() => reader.bytes(HASH_BYTES));
-  const length = reader.remaining / ENTRY_BYTES;
-  if (!Number.isInteger(length) || length < 1 || length > PAGE_ENTRIES)
-    throw new CodecError(`log page of ${bytes.length} bytes`);
-  const entries = Array.from({ length }, () => ({
-    first: reader.u64(),
-    leaves: reader.u16(),
-    hash: reader.bytes(HASH_BYTES),
-  }));
-  return { name, number, before, entries };
+  const logName = reader.u64();
+  const pageNumber = reader.u64();
+  const precedingRoots = subtreesBefore(pageNumber).map(() => reader.bytes(HASH_BYTES));
+
+  const entryCount = reader.remaining / ENTRY_BYTES;
+  const isValidCount = Number.isInteger(entryCount) && entryCount >= 1 && entryCount <= PAGE_ENTRIES;
+  if (!isValidCount) throw new CodecError(`log page of ${bytes.length} bytes`);
+
+  const entries = Array.from({ length: entryCount }, () => readEntry(reader));
+  return { name: logName, number: pageNumber, before: precedingRoots, entries };
+}
+
+function readEntry(reader: ByteReader): LogEntry {
+  return { first: reader.u64(), leaves: reader.u16(), hash: reader.bytes(HASH_BYTES) };
+}
+
+/**
+ * Returns the entries that the log does not have yet. Sequence numbers only increase, so an entry is new if it starts
+ * after the last entry of the log.
+ */
+function filterNewEntries(newestPage: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
+  const newEntries: LogEntry[] = [];
+  let lastEntryStart = newestPage?.entries.at(-1)?.first ?? 0;
+
+  for (const entry of entries) {
+    if (entry.first > lastEntryStart) {
+      newEntries.push(entry);
+      lastEntryStart = entry.first;
+    }
+  }
+  return newEntries;
+}
+
+/** Creates the empty page that follows a full page. */
+function createNextPage(fullPage: LogPage): LogPage {
+  const precedingRoots = [...fullPage.before];
+  let newRoot = rootOver(fullPage.entries.map((entry) => entry.hash));
+
+  // Two subtrees of the same size merge into one, like a carry in binary addition. This happens once for each trailing
+  // 1 bit of the full page's number.
+  for (
+    let remainingBits = fullPage.number;
+    remainingBits % 2 === 1;
+    remainingBits = (remainingBits - 1) / 2
+  ) {
+    const leftRoot = precedingRoots.pop() as Uint8Array;
+    newRoot = joined(leftRoot, newRoot);
+  }
+  precedingRoots.push(newRoot);
+
+  return { name: fullPage.name, number: fullPage.number + 1, before: precedingRoots, entries: [] };
 }

@@ -1,105 +1,163 @@
 /**
- * Inclusion and consistency proofs of an RFC 6962 log: which subtrees a proof consists of, and how it is checked.
- * Sizes go up to 2^53, so nothing here uses bit operators.
+ * Implements the proofs of an append-only Merkle log, as defined in RFC 6962 (Certificate Transparency).
+ *
+ * An inclusion proof shows that a log contains an entry. A consistency proof shows that a log grew only by appending.
+ * Each proof is a list of the roots of certain subtrees. commit-log.ts uses this file to find out which subtrees those
+ * are, and the offline verifier (`scripts/`) uses it to check proofs.
+ *
+ * A log may have up to 2^53 entries, so this file avoids JavaScript's bit operators, which work on 32 bits.
  *
  * @see https://www.rfc-editor.org/rfc/rfc6962#section-2.1
  */
 import { hash } from 'node:crypto';
 
-/** The entries from `from` up to `to`, without `to`. */
+/** A subtree, identified by the range of entries that it covers. */
 export interface Subtree {
+  /** The index of the first entry. */
   readonly from: number;
+  /** The index after the last entry. */
   readonly to: number;
 }
 
-/** A log at one size. */
+/** The state of a log at one moment. */
 export interface TreeHead {
+  /** The number of entries. */
   readonly size: number;
-  /** 32 bytes */
+  /** The 32-byte Merkle root of those entries. */
   readonly root: Uint8Array;
 }
 
-const NODE = Uint8Array.of(1);
+/** The result of walking down from the root of a log. */
+interface Descent {
+  /** The siblings of the subtrees that the walk entered, ordered from the bottom to the top. */
+  readonly siblings: readonly Subtree[];
+  readonly finalSubtree: Subtree;
+}
 
-/** The RFC 6962 hash of an inner node. */
+const INNER_NODE_PREFIX = Uint8Array.of(1);
+
+/** Computes the hash of an inner node from the hashes of its children. */
 export function joined(left: Uint8Array, right: Uint8Array): Uint8Array {
-  return hash('sha256', Buffer.concat([NODE, left, right]), 'buffer');
+  return hash('sha256', Buffer.concat([INNER_NODE_PREFIX, left, right]), 'buffer');
 }
 
-/** The root over these leaf hashes; there must be at least one. */
-export function rootOver(leaves: readonly Uint8Array[]): Uint8Array {
-  if (leaves.length === 1) return leaves[0] as Uint8Array;
-  const split = leftWidth(leaves.length);
-  return joined(rootOver(leaves.slice(0, split)), rootOver(leaves.slice(split)));
+/** Computes the root of the tree with these leaves. The list must not be empty. */
+export function rootOver(leafHashes: readonly Uint8Array[]): Uint8Array {
+  if (leafHashes.length === 1) return leafHashes[0] as Uint8Array;
+
+  const leftSize = computeLeftSubtreeSize(leafHashes.length);
+  const leftRoot = rootOver(leafHashes.slice(0, leftSize));
+  const rightRoot = rootOver(leafHashes.slice(leftSize));
+  return joined(leftRoot, rightRoot);
 }
 
-/** The subtrees whose roots prove that the log of this size has the entry at `index`, lowest first. */
-export function inclusionSubtrees(index: number, size: number): readonly Subtree[] {
-  return descend(index, size, ({ from, to }) => to - from === 1).siblings;
+/**
+ * Lists the subtrees whose roots prove that a log of this size contains the entry at `entryIndex`. They are ordered
+ * from the bottom of the tree to the top.
+ */
+export function inclusionSubtrees(entryIndex: number, logSize: number): readonly Subtree[] {
+  const isLeaf = (subtree: Subtree): boolean => subtree.to - subtree.from === 1;
+  return descendTowardsEntry(entryIndex, logSize, isLeaf).siblings;
 }
 
-/** The subtrees whose roots prove that the log of this size continues that of `oldSize` (1 … size), lowest first. */
-export function consistencySubtrees(oldSize: number, size: number): readonly Subtree[] {
-  const { siblings, reached } = descend(oldSize - 1, size, ({ to }) => to === oldSize);
-  // A subtree that begins at 0 is the old log, whose root the verifier has.
-  return reached.from === 0 ? siblings : [reached, ...siblings];
+/**
+ * Lists the subtrees whose roots prove that a log grew from `oldSize` to `newSize` only by appending. They are ordered
+ * from the bottom of the tree to the top.
+ *
+ * @param oldSize Must be at least 1 and at most `newSize`.
+ */
+export function consistencySubtrees(oldSize: number, newSize: number): readonly Subtree[] {
+  const endsWithOldLog = (subtree: Subtree): boolean => subtree.to === oldSize;
+  const { siblings, finalSubtree } = descendTowardsEntry(oldSize - 1, newSize, endsWithOldLog);
+
+  // The verifier already has the root of the old log, so the proof leaves that root out.
+  const isWholeOldLog = finalSubtree.from === 0;
+  return isWholeOldLog ? siblings : [finalSubtree, ...siblings];
 }
 
-/** @param leaf the entry's leaf hash; @param index a whole number */
+/**
+ * Returns whether the proof shows that the log contains the entry with this leaf hash at `entryIndex`.
+ *
+ * @param entryIndex Must be an integer.
+ */
 export function isIncluded(
-  leaf: Uint8Array,
-  index: number,
-  path: readonly Uint8Array[],
+  leafHash: Uint8Array,
+  entryIndex: number,
+  proof: readonly Uint8Array[],
   log: TreeHead,
 ): boolean {
-  if (index < 0 || index >= log.size) return false;
-  const subtrees = inclusionSubtrees(index, log.size);
-  if (subtrees.length !== path.length) return false;
-  const root = path.reduce(
-    (below, sibling, i) =>
-      (subtrees[i]?.from ?? 0) > index ? joined(below, sibling) : joined(sibling, below),
-    leaf,
-  );
-  return Buffer.compare(root, log.root) === 0;
-}
+  if (entryIndex < 0 || entryIndex >= log.size) return false;
 
-/** Whether `newer` begins with all entries of `older`, in the same order. */
-export function isConsistent(older: TreeHead, newer: TreeHead, proof: readonly Uint8Array[]): boolean {
-  if (older.size < 1 || older.size > newer.size) return false;
-  const subtrees = consistencySubtrees(older.size, newer.size);
+  const subtrees = inclusionSubtrees(entryIndex, log.size);
   if (subtrees.length !== proof.length) return false;
-  let [oldRoot, newRoot] = [older.root, older.root];
-  for (const [i, sibling] of proof.entries()) {
-    const to = subtrees[i]?.to ?? 0;
-    if (to === older.size) [oldRoot, newRoot] = [sibling, sibling];
-    else if (to < older.size) [oldRoot, newRoot] = [joined(sibling, oldRoot), joined(sibling, newRoot)];
-    else newRoot = joined(newRoot, sibling);
+
+  let computedRoot = leafHash;
+  for (const [i, siblingHash] of proof.entries()) {
+    const siblingStart = subtrees[i]?.from ?? 0;
+    const isRightSibling = siblingStart > entryIndex;
+    computedRoot = isRightSibling ? joined(computedRoot, siblingHash) : joined(siblingHash, computedRoot);
   }
-  return Buffer.compare(oldRoot, older.root) === 0 && Buffer.compare(newRoot, newer.root) === 0;
+  return Buffer.compare(computedRoot, log.root) === 0;
 }
 
-/** Walks from the root towards an entry until `isReached` holds. */
-function descend(
-  index: number,
-  size: number,
-  isReached: (subtree: Subtree) => boolean,
-): { readonly siblings: readonly Subtree[]; readonly reached: Subtree } {
+/** Returns whether the proof shows that `newLog` begins with all entries of `oldLog`, in the same order. */
+export function isConsistent(oldLog: TreeHead, newLog: TreeHead, proof: readonly Uint8Array[]): boolean {
+  if (oldLog.size < 1 || oldLog.size > newLog.size) return false;
+
+  const subtrees = consistencySubtrees(oldLog.size, newLog.size);
+  if (subtrees.length !== proof.length) return false;
+
+  // Both roots are computed upwards from the subtree that ends where the old log ends. That subtree is the whole old
+  // log, unless the first hash of the proof supplies a smaller subtree.
+  let computedOldRoot = oldLog.root;
+  let computedNewRoot = oldLog.root;
+  for (const [i, subtreeRoot] of proof.entries()) {
+    const subtreeEnd = subtrees[i]?.to ?? 0;
+    if (subtreeEnd === oldLog.size) {
+      computedOldRoot = subtreeRoot;
+      computedNewRoot = subtreeRoot;
+    } else if (subtreeEnd < oldLog.size) {
+      // A sibling on the left belongs to both logs.
+      computedOldRoot = joined(subtreeRoot, computedOldRoot);
+      computedNewRoot = joined(subtreeRoot, computedNewRoot);
+    } else {
+      // A sibling on the right belongs only to the new log.
+      computedNewRoot = joined(computedNewRoot, subtreeRoot);
+    }
+  }
+
+  const matchesOldRoot = Buffer.compare(computedOldRoot, oldLog.root) === 0;
+  return matchesOldRoot && Buffer.compare(computedNewRoot, newLog.root) === 0;
+}
+
+/** Walks from the root of a log towards an entry, and stops at the first subtree for which `shouldStop` is true. */
+function descendTowardsEntry(
+  entryIndex: number,
+  logSize: number,
+  shouldStop: (subtree: Subtree) => boolean,
+): Descent {
   const siblings: Subtree[] = [];
-  let reached: Subtree = { from: 0, to: size };
-  while (!isReached(reached)) {
-    const { from, to } = reached;
-    const split = from + leftWidth(to - from);
-    const left = { from, to: split };
-    const right = { from: split, to };
-    siblings.unshift(index < split ? right : left);
-    reached = index < split ? left : right;
+  let subtree: Subtree = { from: 0, to: logSize };
+
+  while (!shouldStop(subtree)) {
+    const splitIndex = subtree.from + computeLeftSubtreeSize(subtree.to - subtree.from);
+    const left = { from: subtree.from, to: splitIndex };
+    const right = { from: splitIndex, to: subtree.to };
+
+    const isEntryOnLeft = entryIndex < splitIndex;
+    siblings.unshift(isEntryOnLeft ? right : left);
+    subtree = isEntryOnLeft ? left : right;
   }
-  return { siblings, reached };
+  return { siblings, finalSubtree: subtree };
 }
 
-/** The greatest power of two below `width`, which is at least 2. */
-function leftWidth(width: number): number {
-  let left = 1;
-  while (2 * left < width) left *= 2;
-  return left;
+/**
+ * Returns the number of entries in the left child of a tree, which is the greatest power of two below the tree's size.
+ *
+ * @param treeSize Must be at least 2.
+ */
+function computeLeftSubtreeSize(treeSize: number): number {
+  let leftSize = 1;
+  while (2 * leftSize < treeSize) leftSize *= 2;
+  return leftSize;
 }

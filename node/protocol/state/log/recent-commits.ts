@@ -1,6 +1,10 @@
 /**
- * The statements of the commits that each author has sent lately. They show an equivocation that the live records
- * cannot: the first record of the sequence may be replaced already, or its author may never have sent it.
+ * Remembers the latest commits (signed groups of records) of each author, in order to detect equivocation. An author
+ * equivocates if it signs two different commits that include the same sequence number.
+ *
+ * Comparing the current records is not enough to detect this. The first record with that sequence number may already
+ * have been overwritten, or its author may never have sent it. The signed statement of a commit, however, names all of
+ * the commit's sequence numbers (commit.ts).
  */
 import type { NodeId } from '../../ids.ts';
 import { readStatement } from './commit.ts';
@@ -8,81 +12,104 @@ import { bufferOf } from '../kept-record.ts';
 import { RECENT_AUTHORS_MAX, RECENT_COMMITS_MAX } from '../options.ts';
 import type { Signed } from '../record.ts';
 
-/** Two different commits of one author that share a sequence. */
+/** Describes two different commits of one author that have a sequence number in common. */
 export interface Overlap {
-  /** the first one that they share */
+  /** The lowest sequence number that both commits include. */
   readonly sequence: number;
-  /** statement and signature of each in hex, in the order of arrival */
+  /** The two commits in the order of their arrival. Each is its statement followed by its signature, in hex. */
   readonly evidence: readonly [string, string];
 }
 
-/** The bytes are Latin-1 texts, because a small buffer would keep alive the 64 KiB that it shares with others. */
-interface Commit {
-  readonly first: number;
-  readonly last: number;
+/**
+ * The statement and the signature are stored as Latin-1 strings, with one character for each byte. A small `Buffer`
+ * would keep alive the whole 64 KiB of memory that it shares with other buffers.
+ */
+interface RememberedCommit {
+  readonly firstSequence: number;
+  readonly lastSequence: number;
   readonly statement: string;
   readonly signature: string;
 }
 
-/** What is remembered of one author. */
-interface History {
-  /** oldest first */
-  readonly commits: Commit[];
-  /** no remembered commit has a greater sequence */
-  sequenceMax: number;
+interface AuthorHistory {
+  /** The author's latest commits in the order of their arrival. */
+  readonly commits: RememberedCommit[];
+  /** No remembered commit includes a sequence number above this number. */
+  highestSequence: number;
 }
 
-/** A bounded memory of each author's last commits, to detect equivocation. */
+/** Keeps a limited number of commits for a limited number of authors, and forgets the oldest first. */
 export class RecentCommits {
-  /** oldest first */
-  readonly #byAuthor = new Map<NodeId, History>();
-  #latest: Signed | null = null;
+  /** The map is ordered by the time at which each author was added. */
+  readonly #historyByAuthor = new Map<NodeId, AuthorHistory>();
+  #lastSignedCommit: Signed | null = null;
 
   /**
-   * @param signed a commit's statement, with a verified signature
-   * @returns null if it contradicts no remembered commit, or is one of them
+   * Remembers a commit, and compares it with the author's other commits.
+   *
+   * @param signedCommit The commit's statement and signature. The caller must have verified the signature.
+   * @returns The overlap with another commit, or null if there is none or if this commit was already known.
    */
-  add(author: NodeId, signed: Signed): Overlap | null {
-    // Records that came together have the same object.
-    if (signed === this.#latest) return null;
-    this.#latest = signed;
-    const commit = commitOf(signed);
-    const history = this.#historyOf(author);
-    const overlapping = overlappingIn(history, commit);
-    if (overlapping.some(({ statement }) => statement === commit.statement)) return null;
-    if (history.commits.push(commit) > RECENT_COMMITS_MAX) history.commits.shift();
-    history.sequenceMax = Math.max(history.sequenceMax, commit.last);
-    const rival = overlapping.at(-1);
-    if (rival === undefined) return null;
-    return { sequence: Math.max(rival.first, commit.first), evidence: [hexOf(rival), hexOf(commit)] };
+  add(author: NodeId, signedCommit: Signed): Overlap | null {
+    // The records of a commit that arrived in one message share this object, so only the first needs to be checked.
+    if (signedCommit === this.#lastSignedCommit) return null;
+    this.#lastSignedCommit = signedCommit;
+
+    const commit = toRememberedCommit(signedCommit);
+    const history = this.#getOrCreateHistory(author);
+    const overlappingCommits = listOverlappingCommits(history, commit);
+    const isAlreadyKnown = overlappingCommits.some(({ statement }) => statement === commit.statement);
+    if (isAlreadyKnown) return null;
+
+    history.commits.push(commit);
+    if (history.commits.length > RECENT_COMMITS_MAX) history.commits.shift();
+    history.highestSequence = Math.max(history.highestSequence, commit.lastSequence);
+
+    const conflictingCommit = overlappingCommits.at(-1);
+    if (conflictingCommit === undefined) return null;
+    return {
+      sequence: Math.max(conflictingCommit.firstSequence, commit.firstSequence),
+      evidence: [formatEvidence(conflictingCommit), formatEvidence(commit)],
+    };
   }
 
-  #historyOf(author: NodeId): History {
-    const known = this.#byAuthor.get(author);
-    if (known !== undefined) return known;
-    const [oldest = author] = this.#byAuthor.keys();
-    if (this.#byAuthor.size >= RECENT_AUTHORS_MAX) this.#byAuthor.delete(oldest);
-    const history = { commits: [], sequenceMax: 0 };
-    this.#byAuthor.set(author, history);
+  #getOrCreateHistory(author: NodeId): AuthorHistory {
+    const existingHistory = this.#historyByAuthor.get(author);
+    if (existingHistory !== undefined) return existingHistory;
+
+    if (this.#historyByAuthor.size >= RECENT_AUTHORS_MAX) {
+      const [oldestAuthor] = this.#historyByAuthor.keys();
+      if (oldestAuthor !== undefined) this.#historyByAuthor.delete(oldestAuthor);
+    }
+
+    const history = { commits: [], highestSequence: 0 };
+    this.#historyByAuthor.set(author, history);
     return history;
   }
 }
 
-function commitOf({ message, signature }: Signed): Commit {
-  const { first, leaves } = readStatement(message);
+function toRememberedCommit({ message, signature }: Signed): RememberedCommit {
+  const { firstSequence, leafCount } = readStatement(message);
   return {
-    first,
-    last: first + (leaves - 1),
+    firstSequence,
+    lastSequence: firstSequence + (leafCount - 1),
     statement: bufferOf(message).toString('latin1'),
     signature: bufferOf(signature).toString('latin1'),
   };
 }
 
-/** Most commits follow all earlier ones, and need no search. */
-function overlappingIn({ commits, sequenceMax }: History, { first, last }: Commit): readonly Commit[] {
-  return first > sequenceMax ? [] : commits.filter((other) => other.first <= last && first <= other.last);
+function listOverlappingCommits(
+  history: AuthorHistory,
+  commit: RememberedCommit,
+): readonly RememberedCommit[] {
+  // Most commits come after all earlier commits, and then no search is needed.
+  if (commit.firstSequence > history.highestSequence) return [];
+
+  return history.commits.filter(
+    (other) => other.firstSequence <= commit.lastSequence && commit.firstSequence <= other.lastSequence,
+  );
 }
 
-function hexOf({ statement, signature }: Commit): string {
+function formatEvidence({ statement, signature }: RememberedCommit): string {
   return Buffer.from(statement + signature, 'latin1').toString('hex');
 }

@@ -1,202 +1,272 @@
 /**
- * An allocator for many small blocks of bytes, in few large slabs outside the JavaScript heap.
+ * A compacting allocator for many small blocks of bytes. It keeps them in a few large buffers, called slabs, outside
+ * the JavaScript heap. packed-records.ts stores each record in one block.
  *
- * Blocks are appended to the current slab. A released block is only marked. When more than a twelfth of the memory is
- * waste, the live blocks of the most wasteful slab move to the current one, and their owner is told the new positions.
- * With `live` as the bytes of the live blocks in their frames, this bounds the memory:
+ * In its slab, each block is wrapped in a frame:
  *
- *     held ≤ 12/11 × live + 1.5 × slabBytes
+ *     u32    the length of the block, with the top bit set once the block has been released
+ *     ...    the block
+ *     ...    padding up to a multiple of 4 bytes
  *
- * Compaction terminates, because each move gains memory: the most wasteful slab wastes more than a twelfth of itself,
- * and blocks larger than a twelfth of a slab have slabs of their own. At worst eleven bytes are copied for each byte
- * gained, under random churn about five. So a new block first takes a released frame of its size, if one is remembered.
- * Overwrites with values of similar sizes then move almost nothing.
+ * New frames are appended to the current slab. Releasing a block only marks its frame, which then counts as waste. When
+ * more than a twelfth of all memory is waste, the allocator compacts the most wasteful slab. It moves that slab's live
+ * blocks to the current slab, reports their new positions through a callback, and frees the slab. This limits the
+ * memory as follows:
  *
- *     frame   u32 length of the block, top bit set when released; the block; zeros up to a multiple of 4
+ *     heldBytes ≤ 12/11 × liveBytes + 1.5 × slabBytes
+ *
+ * Compaction terminates because every round gains memory. The most wasteful slab wastes more than a twelfth of its
+ * size, whereas the unusable end of a slab is smaller than that, because larger blocks get a slab of their own.
+ *
+ * Compaction copies at most eleven bytes for each byte that it gains, and about five if blocks are released at random.
+ * To avoid this cost, a new block reuses a released frame of the same size if the allocator remembers one. Overwriting
+ * values with values of a similar size then moves almost nothing.
  */
-/** A position is valid until the next `release`, which may move blocks. In units of 4 bytes; below 2^32. */
+
+/**
+ * The address of a block. It is valid until the next call of `release`, which may move blocks. It counts units of 4
+ * bytes across all slabs, and is less than 2^32.
+ */
 export type Position = number;
 
 export interface BlocksOptions {
   /**
-   * Size of a slab, a power of two. Default 1 MiB: the largest record is smaller than a twelfth of it, and emptying a
-   * slab blocks the thread for about 3 ms, longer for larger slabs. The first slabs are smaller, so that an empty store
-   * costs almost nothing.
+   * The size of a slab, which must be a power of two. The default is 1 MiB, so that the largest record takes less than
+   * a twelfth of a slab. Compacting a slab of that size blocks the thread for about 3 ms, and larger slabs take longer.
+   * The first slabs are smaller than this size, so that an empty store needs almost no memory.
    */
   readonly slabBytes: number;
 }
 
-const BLOCKS_DEFAULTS: BlocksOptions = { slabBytes: 1_048_576 };
+const DEFAULT_OPTIONS: BlocksOptions = { slabBytes: 1_048_576 };
 
-/** the share of memory that may be waste; a smaller one means more copying */
-const WASTE_MAX = 1 / 12;
-const SLAB_BYTES_MIN = 4_096;
-const FRAME_BYTES = 4;
-const UNIT_BYTES = 4;
-const POSITIONS = 2 ** 32;
-const RELEASED = 0x8000_0000;
-/** Released frames are remembered up to this size, and this many of each size: 0.5 MiB at most. Guesses. */
-const HOLE_BYTES_MAX = 2_048;
-const HOLES_MAX = 128;
+/** The fraction of the memory that may be waste. A smaller fraction causes more copying. */
+const MAX_WASTE_FRACTION = 1 / 12;
+const MIN_SLAB_BYTES = 4_096;
+const FRAME_HEADER_BYTES = 4;
+const POSITION_UNIT_BYTES = 4;
+const POSITION_LIMIT = 2 ** 32;
+/** The top bit of a frame's header, which is set when the block is released. */
+const RELEASED_FLAG = 0x8000_0000;
+const NO_SLAB = -1;
+
+// These two limits are estimates. They keep the lists of reusable frames below 0.5 MiB.
+const MAX_REUSABLE_FRAME_BYTES = 2_048;
+const MAX_REUSABLE_FRAMES_PER_SIZE = 128;
 
 interface Slab {
-  readonly bytes: Buffer;
-  /** where the next frame goes */
-  used: number;
-  /** bytes of frames that are not released */
-  live: number;
+  readonly buffer: Buffer;
+  /** The offset at which the next frame is appended. */
+  usedBytes: number;
+  /** The total size of the frames that have not been released. */
+  liveBytes: number;
 }
 
-/** A compacting allocator outside the heap. It tells its owner when a block moves. */
 export class Blocks {
-  readonly #moved: (to: Position, from: Position) => void;
+  readonly #onBlockMoved: (newPosition: Position, oldPosition: Position) => void;
   readonly #slabBytes: number;
-  readonly #slabUnits: number;
-  /** null: the slab was freed, and its number will be reused */
+  readonly #positionsPerSlab: number;
+  /** An element is null if its slab was freed. Its index is then in `#freeSlabIndexes`, to be reused. */
   readonly #slabs: (Slab | null)[] = [];
-  readonly #vacant: number[] = [];
-  /** released frames by their size */
-  readonly #holes = new Map<number, Position[]>();
-  #current = -1;
-  #held = 0;
-  #live = 0;
+  readonly #freeSlabIndexes: number[] = [];
+  /** The positions of released frames that new blocks may reuse. */
+  readonly #reusableFramesBySize = new Map<number, Position[]>();
+  /** The slab to which new frames are appended. */
+  #currentSlabIndex = NO_SLAB;
+  #heldBytes = 0;
+  #liveBytes = 0;
 
-  /** @param moved called with the new position of a live block; must not allocate or release */
-  constructor(moved: (to: Position, from: Position) => void, options: BlocksOptions = BLOCKS_DEFAULTS) {
-    this.#moved = moved;
+  /** @param onBlockMoved Is called after compaction has moved a block. It must not allocate or release blocks. */
+  constructor(
+    onBlockMoved: (newPosition: Position, oldPosition: Position) => void,
+    options: BlocksOptions = DEFAULT_OPTIONS,
+  ) {
+    this.#onBlockMoved = onBlockMoved;
     this.#slabBytes = options.slabBytes;
-    this.#slabUnits = options.slabBytes / UNIT_BYTES;
+    this.#positionsPerSlab = options.slabBytes / POSITION_UNIT_BYTES;
   }
 
-  /** Bytes of all slabs. */
+  /** The total size of all slabs. */
   get heldBytes(): number {
-    return this.#held;
+    return this.#heldBytes;
   }
 
-  /** Bytes of the live blocks, frames included. */
+  /** The total size of the blocks that have not been released, including their frames. */
   get liveBytes(): number {
-    return this.#live;
+    return this.#liveBytes;
   }
 
-  /** Memory for a block. The caller must fill it at once; before that its content is undefined. */
+  /** Allocates a block of this many bytes. The memory is not initialised, so the caller must fill it immediately. */
   allocate(length: number): Position {
-    const size = frameBytes(length);
-    const position = this.#holes.get(size)?.pop() ?? this.#append(size);
-    const slab = this.#slab(Math.floor(position / this.#slabUnits));
-    slab.bytes.writeUInt32LE(length, this.startOf(position) - FRAME_BYTES);
-    slab.live += size;
-    this.#live += size;
+    const frameBytes = computeFrameBytes(length);
+    const reusedPosition = this.#reusableFramesBySize.get(frameBytes)?.pop();
+    const position = reusedPosition ?? this.#appendFrame(frameBytes);
+
+    const slab = this.#getSlabAtPosition(position);
+    slab.buffer.writeUInt32LE(length, this.#getFrameOffset(position));
+    slab.liveBytes += frameBytes;
+    this.#liveBytes += frameBytes;
     return position;
   }
 
-  /** The buffer that holds the block. */
+  /** Returns the buffer that contains the block, among other blocks. */
   bytesOf(position: Position): Buffer {
-    return this.#slab(Math.floor(position / this.#slabUnits)).bytes;
+    return this.#getSlabAtPosition(position).buffer;
   }
 
-  /** Where in `bytesOf` the block begins. */
+  /** Returns the offset at which the block begins in the buffer that `getBuffer` returns. */
   startOf(position: Position): number {
-    return (position % this.#slabUnits) * UNIT_BYTES + FRAME_BYTES;
+    return this.#getFrameOffset(position) + FRAME_HEADER_BYTES;
   }
 
+  /** Returns the length of the block in bytes. */
   lengthOf(position: Position): number {
-    return this.bytesOf(position).readUInt32LE(this.startOf(position) - FRAME_BYTES);
+    return this.bytesOf(position).readUInt32LE(this.#getFrameOffset(position));
   }
 
-  /** Frees a block. Other blocks may move. */
+  /** Frees a block. This may start a compaction, which moves other blocks. */
   release(position: Position): void {
-    const slab = this.#slab(Math.floor(position / this.#slabUnits));
-    const at = this.startOf(position) - FRAME_BYTES;
-    const length = slab.bytes.readUInt32LE(at);
-    if (length >= RELEASED) throw new RangeError(`block ${position} was released before`);
-    slab.bytes.writeUInt32LE(length + RELEASED, at);
-    slab.live -= frameBytes(length);
-    this.#live -= frameBytes(length);
-    this.#recordHole(position, frameBytes(length));
-    while (this.#wastedBytes() > this.#held * WASTE_MAX) this.#empty(this.#worst());
+    const slab = this.#getSlabAtPosition(position);
+    const frameOffset = this.#getFrameOffset(position);
+    const length = slab.buffer.readUInt32LE(frameOffset);
+    const wasReleased = length >= RELEASED_FLAG;
+    if (wasReleased) throw new RangeError(`block ${position} was released before`);
+
+    const frameBytes = computeFrameBytes(length);
+    slab.buffer.writeUInt32LE(length + RELEASED_FLAG, frameOffset);
+    slab.liveBytes -= frameBytes;
+    this.#liveBytes -= frameBytes;
+    this.#rememberReusableFrame(position, frameBytes);
+
+    while (this.#computeWastedBytes() > this.#heldBytes * MAX_WASTE_FRACTION) {
+      this.#compactSlab(this.#findMostWastefulSlabIndex());
+    }
   }
 
-  #append(size: number): Position {
-    const current = this.#slabs[this.#current];
-    const number = current && current.bytes.length - current.used >= size ? this.#current : this.#open(size);
-    const slab = this.#slab(number);
-    slab.used += size;
-    return number * this.#slabUnits + (slab.used - size) / UNIT_BYTES;
+  /** Reserves a frame at the end of the current slab, or in a new slab if the frame does not fit. */
+  #appendFrame(frameBytes: number): Position {
+    const fitsInCurrentSlab = frameBytes <= this.#getFreeBytesInCurrentSlab();
+    const slabIndex = fitsInCurrentSlab ? this.#currentSlabIndex : this.#createSlab(frameBytes);
+
+    const slab = this.#getSlab(slabIndex);
+    const frameOffset = slab.usedBytes;
+    slab.usedBytes += frameBytes;
+    return this.#toPosition(slabIndex, frameOffset);
   }
 
-  #recordHole(position: Position, size: number): void {
-    if (size > HOLE_BYTES_MAX) return;
-    const holes = this.#holes.get(size);
-    if (holes === undefined) this.#holes.set(size, [position]);
-    else if (holes.length < HOLES_MAX) holes.push(position);
+  #rememberReusableFrame(position: Position, frameBytes: number): void {
+    if (frameBytes > MAX_REUSABLE_FRAME_BYTES) return;
+
+    const positions = this.#reusableFramesBySize.get(frameBytes);
+    if (positions === undefined) this.#reusableFramesBySize.set(frameBytes, [position]);
+    else if (positions.length < MAX_REUSABLE_FRAMES_PER_SIZE) positions.push(position);
   }
 
-  #slab(number: number): Slab {
-    const slab = this.#slabs[number];
-    if (!slab) throw new RangeError(`no slab ${number}`);
+  #toPosition(slabIndex: number, frameOffset: number): Position {
+    return slabIndex * this.#positionsPerSlab + frameOffset / POSITION_UNIT_BYTES;
+  }
+
+  #getFrameOffset(position: Position): number {
+    return (position % this.#positionsPerSlab) * POSITION_UNIT_BYTES;
+  }
+
+  #getSlabAtPosition(position: Position): Slab {
+    return this.#getSlab(Math.floor(position / this.#positionsPerSlab));
+  }
+
+  #getSlab(slabIndex: number): Slab {
+    const slab = this.#slabs[slabIndex];
+    if (!slab) throw new RangeError(`no slab ${slabIndex}`);
     return slab;
   }
 
-  #wastedBytes(): number {
-    const current = this.#slabs[this.#current];
-    const free = current ? current.bytes.length - current.used : 0;
-    return this.#held - this.#live - free;
+  #getFreeBytesInCurrentSlab(): number {
+    const currentSlab = this.#slabs[this.#currentSlabIndex];
+    return currentSlab ? currentSlab.buffer.length - currentSlab.usedBytes : 0;
   }
 
-  /** A new slab. A large block gets its own, so that no slab ends with much unusable memory. */
-  #open(size: number): number {
-    const usual = Math.min(this.#slabBytes, Math.max(SLAB_BYTES_MIN, powerOfTwoFrom(this.#held)));
-    const isOwn = size > usual * WASTE_MAX;
-    const slab: Slab = { bytes: Buffer.allocUnsafeSlow(isOwn ? size : usual), used: 0, live: 0 };
-    const number = this.#vacant.pop() ?? this.#slabs.length;
-    if ((number + 1) * this.#slabUnits > POSITIONS) throw new RangeError(`more than ${number} slabs`);
-    this.#slabs[number] = slab;
-    this.#held += slab.bytes.length;
-    if (!isOwn) this.#current = number;
-    return number;
+  #computeWastedBytes(): number {
+    return this.#heldBytes - this.#liveBytes - this.#getFreeBytesInCurrentSlab();
   }
 
-  #worst(): number {
-    let worst = -1;
-    let most = 0;
-    for (const [number, slab] of this.#slabs.entries()) {
+  /**
+   * Creates a slab with room for a frame of this size, and returns the slab's index. The new slab normally becomes the
+   * current slab. A large frame gets a dedicated slab instead, so that no slab ends with much unusable memory.
+   */
+  #createSlab(frameBytes: number): number {
+    // Regular slabs grow with the total memory until they reach the configured size.
+    const proportionalBytes = Math.max(MIN_SLAB_BYTES, roundUpToPowerOfTwo(this.#heldBytes));
+    const regularSlabBytes = Math.min(this.#slabBytes, proportionalBytes);
+    const isDedicated = frameBytes > regularSlabBytes * MAX_WASTE_FRACTION;
+    const buffer = Buffer.allocUnsafeSlow(isDedicated ? frameBytes : regularSlabBytes);
+
+    const slabIndex = this.#freeSlabIndexes.pop() ?? this.#slabs.length;
+    const endPosition = (slabIndex + 1) * this.#positionsPerSlab;
+    if (endPosition > POSITION_LIMIT) throw new RangeError(`more than ${slabIndex} slabs`);
+
+    this.#slabs[slabIndex] = { buffer, usedBytes: 0, liveBytes: 0 };
+    this.#heldBytes += buffer.length;
+    if (!isDedicated) this.#currentSlabIndex = slabIndex;
+    return slabIndex;
+  }
+
+  #findMostWastefulSlabIndex(): number {
+    let mostWastefulIndex = NO_SLAB;
+    let highestWasteFraction = 0;
+
+    for (const [slabIndex, slab] of this.#slabs.entries()) {
       if (slab === null) continue;
-      const end = number === this.#current ? slab.used : slab.bytes.length;
-      const share = (end - slab.live) / slab.bytes.length;
-      if (share > most) [worst, most] = [number, share];
-    }
-    return worst;
-  }
 
-  /** Moves the live blocks out of a slab and frees it. */
-  #empty(number: number): void {
-    const slab = this.#slab(number);
-    if (number === this.#current) this.#current = -1;
-    // Some holes are in this slab. The others stay waste until their slabs are emptied.
-    this.#holes.clear();
-    for (let at = 0; at < slab.used && slab.live > 0;) {
-      const word = slab.bytes.readUInt32LE(at);
-      const isLive = word < RELEASED;
-      const size = frameBytes(isLive ? word : word - RELEASED);
-      if (isLive) {
-        const to = this.allocate(word);
-        slab.bytes.copy(this.bytesOf(to), this.startOf(to), at + FRAME_BYTES, at + size);
-        slab.live -= size;
-        this.#live -= size;
-        this.#moved(to, number * this.#slabUnits + at / UNIT_BYTES);
+      // The unused end of a slab is waste, except in the current slab, where new frames can still use it.
+      const consumedBytes = slabIndex === this.#currentSlabIndex ? slab.usedBytes : slab.buffer.length;
+      const wasteFraction = (consumedBytes - slab.liveBytes) / slab.buffer.length;
+      if (wasteFraction > highestWasteFraction) {
+        mostWastefulIndex = slabIndex;
+        highestWasteFraction = wasteFraction;
       }
-      at += size;
     }
-    this.#slabs[number] = null;
-    this.#vacant.push(number);
-    this.#held -= slab.bytes.length;
+    return mostWastefulIndex;
+  }
+
+  /** Moves the live blocks out of a slab, and then frees the slab. */
+  #compactSlab(slabIndex: number): void {
+    const slab = this.#getSlab(slabIndex);
+    if (slabIndex === this.#currentSlabIndex) this.#currentSlabIndex = NO_SLAB;
+    // Some of the reusable frames are in this slab, and must not be used any more. For simplicity all of them are
+    // forgotten, so the frames in other slabs remain waste until those slabs are compacted.
+    this.#reusableFramesBySize.clear();
+
+    let frameOffset = 0;
+    while (frameOffset < slab.usedBytes && slab.liveBytes > 0) {
+      const header = slab.buffer.readUInt32LE(frameOffset);
+      const isLive = header < RELEASED_FLAG;
+      const length = isLive ? header : header - RELEASED_FLAG;
+      const frameBytes = computeFrameBytes(length);
+
+      if (isLive) {
+        const newPosition = this.allocate(length);
+        const blockOffset = frameOffset + FRAME_HEADER_BYTES;
+        const frameEnd = frameOffset + frameBytes;
+        slab.buffer.copy(this.bytesOf(newPosition), this.startOf(newPosition), blockOffset, frameEnd);
+        slab.liveBytes -= frameBytes;
+        this.#liveBytes -= frameBytes;
+        this.#onBlockMoved(newPosition, this.#toPosition(slabIndex, frameOffset));
+      }
+      frameOffset += frameBytes;
+    }
+
+    this.#slabs[slabIndex] = null;
+    this.#freeSlabIndexes.push(slabIndex);
+    this.#heldBytes -= slab.buffer.length;
   }
 }
 
-function frameBytes(length: number): number {
-  return Math.ceil((FRAME_BYTES + length) / UNIT_BYTES) * UNIT_BYTES;
+/** Returns the size of the frame for a block of this length, including the header and the padding. */
+function computeFrameBytes(blockLength: number): number {
+  return Math.ceil((FRAME_HEADER_BYTES + blockLength) / POSITION_UNIT_BYTES) * POSITION_UNIT_BYTES;
 }
 
-function powerOfTwoFrom(bytes: number): number {
-  return 2 ** Math.ceil(Math.log2(Math.max(1, bytes)));
+function roundUpToPowerOfTwo(value: number): number {
+  const exponent = Math.ceil(Math.log2(Math.max(1, value)));
+  return 2 ** exponent;
 }

@@ -1,220 +1,281 @@
 /**
- * The bytes of large records. Memory holds only their heads (`packed-record.ts`); the bytes are read from the store
- * when somebody needs them. The bytes of the newest records stay here until the store can return them, and a little
- * longer.
+ * Provides the bytes of large records, which are kept on disk instead of in memory.
  *
- * Bytes that the store does not return any more, or returns damaged, are lost. Their record stays live: its head says
- * what it replaces, and its id says which bytes are right (`isWhole`). A read or the scrub finds them
- * (`upkeep/scrub.ts`), and they are fetched from a member (`upkeep/repair.ts`).
+ * For a large record, memory holds only the metadata (packed-record.ts). The complete bytes, called the body here, are
+ * read from disk on demand by the record's serial number, which is its position in this node's store. The bodies of the
+ * newest records are cached at least until they can be read from disk.
+ *
+ * A body is lost if the disk no longer returns it, or returns it damaged. The record still takes part in merges,
+ * because its metadata states which records it replaces, and its id identifies the correct bytes. A loss is discovered
+ * by a read or by the background scrub, which checks all bodies in repeated passes (`upkeep/scrub.ts`). The body is
+ * then fetched from another member of the cluster (`upkeep/repair.ts`).
  */
 import type { RecordId } from '../../ids.ts';
 import { canonicalOf, KeptRecord } from '../kept-record.ts';
-import { bodyBytesOf, type SignedRecord } from '../record.ts';
+import { bodyBytesOf, FLAGS_AT, TOMBSTONE, type SignedRecord } from '../record.ts';
 
-/** Reads single records of the store. */
+/** Reads single records from the store on disk. */
 export interface BodyReader {
   /**
-   * What the store keeps under this serial, see `keptForm`; valid until the next call. Null if the serial is empty, not
-   * written yet, or damaged.
+   * Returns the stored form (stored-form.ts) of the record with this serial number. The result is valid only until the
+   * next call. It is null if there is no such record, if the record has not been written yet, or if it is damaged.
    *
-   * @throws when the store's own structure is damaged
+   * @throws If the structure of the database itself is damaged.
    */
   read(serial: number): Uint8Array | null;
 }
 
 export interface BodiesOptions {
   /**
-   * Records of more bytes than this have their bodies in the store. The seal does not count, because an author adds it
-   * later. Default 636: 1 KiB with the longest seal. A read from the store costs a few µs more. Raising it can make an
-   * existing store too large for its memory.
+   * A record with more bytes than this is large, and its body is kept on disk. The seal (the signature and its proof)
+   * does not count, because the author adds it later. The default of 636 bytes makes 1 KiB with the longest seal.
+   *
+   * Reading a record from disk takes a few microseconds longer than reading it from memory. Raising this limit can make
+   * an existing store too large for the node's memory.
    */
   readonly packedBytesMax: number;
   /**
-   * This many bytes of the newest records stay in memory although the store has them. Default 2 MiB: new records are
-   * read again soon, to be sent to members.
+   * This many bytes of the newest large records stay cached even after they are on disk. The default is 2 MiB. The
+   * cache helps because a new record is soon read again, in order to be sent to other members.
    */
   readonly youngBytesMax: number;
 }
 
-const BODIES_DEFAULTS: BodiesOptions = { packedBytesMax: 636, youngBytesMax: 2_097_152 };
+const DEFAULT_OPTIONS: BodiesOptions = { packedBytesMax: 636, youngBytesMax: 2_097_152 };
 
-const TOMBSTONE = 1;
-/** Eviction stops after finding this many records that the store does not have yet. */
-const MISSES_MAX = 4;
+/** One round of eviction gives up after it has met this many cached records that are not on disk yet. */
+const MAX_EVICTION_MISSES = 4;
 /**
- * The most lost records remembered: half of what a `Map` can hold. Others are found again when they are read. Each
- * takes at most 150 bytes, which is less than its head and indexes take.
+ * The maximum number of lost records that are remembered, which is half of what a `Map` can hold. Further losses are
+ * discovered again by a later read. An entry takes at most 150 bytes, which is less than the record's metadata and
+ * index entries take.
  */
-const LOST_MAX = 2 ** 23;
+const MAX_LOST_RECORDS = 2 ** 23;
 
-interface Young {
+interface CachedBody {
   readonly id: RecordId;
   readonly bytes: Uint8Array;
-  /** the first pass of the scrub that did not find it in the store */
-  missedIn?: number;
+  /** The number of the first scrub pass that did not find the record on disk. Undefined if no pass has missed it. */
+  firstMissedPass?: number;
 }
 
-/** Reads large records from the store, caches the newest, and tracks the lost ones. */
+/** Reads the bodies of large records from disk, caches the newest bodies, and keeps track of lost bodies. */
 export class Bodies {
-  readonly #reader: BodyReader | null;
+  readonly #diskReader: BodyReader | null;
   readonly #options: BodiesOptions;
-  /** by serial, oldest first */
-  readonly #young = new Map<number, Young>();
-  #youngBytes = 0;
-  /** by serial; found by reading, and no more than `LOST_MAX` */
-  readonly #lost = new Map<number, RecordId>();
-  /** serials behind a damaged page of the store. They cannot be written either, so no member is asked for them */
-  readonly #unreachable = new Set<number>();
-  /** how many were found damaged since `drainFound` */
-  #found = 0;
+  /** The map is in the order of eviction, which begins with the oldest record. */
+  readonly #cacheBySerial = new Map<number, CachedBody>();
+  #cachedBytes = 0;
+  readonly #lostIdsBySerial = new Map<number, RecordId>();
+  /**
+   * The records that cannot be reached because a page of the database is damaged. They could not be written again
+   * either, so they do not count as lost and are not requested from other members.
+   */
+  readonly #unreachableSerials = new Set<number>();
+  /** The number of records that were found to be lost or unreachable since the last call of `drainDamagedCount`. */
+  #newlyDamagedCount = 0;
 
-  /** @param reader null: all records are held in memory */
-  constructor(reader: BodyReader | null, options: BodiesOptions = BODIES_DEFAULTS) {
-    this.#reader = reader;
+  /** @param diskReader If this is null, no record counts as large, and all records are held in memory. */
+  constructor(diskReader: BodyReader | null, options: BodiesOptions = DEFAULT_OPTIONS) {
+    this.#diskReader = diskReader;
     this.#options = options;
   }
 
-  /** Whether memory holds only the head of this record. @param bytes canonical, from `from` to their end */
-  belongsOnDisk(bytes: Uint8Array, from: number): boolean {
-    const isLarge = isWhole({ bytes }) && bodyBytesOf(bytes, from) > this.#options.packedBytesMax;
-    return isLarge && this.#reader !== null && bytes[from + 1] !== TOMBSTONE;
+  /**
+   * Returns whether the record's body is kept on disk, so that memory holds only its metadata.
+   *
+   * @param bytes Contains the record's canonical encoding (record.ts), from `offset` to the end.
+   */
+  belongsOnDisk(bytes: Uint8Array, offset: number): boolean {
+    const isLarge = isWhole({ bytes }) && bodyBytesOf(bytes, offset) > this.#options.packedBytesMax;
+    if (!isLarge || this.#diskReader === null) return false;
+
+    const isTombstone = bytes[offset + FLAGS_AT] === TOMBSTONE;
+    return !isTombstone;
   }
 
-  /** Bytes held in memory. */
+  /** The total size of the cached bodies. */
   get heldBytes(): number {
-    return this.#youngBytes;
+    return this.#cachedBytes;
   }
 
-  /** Adds a record that the store does not have yet. */
+  /** Caches the body of a record that is not on disk yet. */
   add(serial: number, { id, bytes }: Pick<SignedRecord, 'id' | 'bytes'>): void {
-    this.#young.set(serial, { id, bytes });
-    this.#youngBytes += bytes.length;
-    this.#pruneReplaced();
+    this.#cacheBySerial.set(serial, { id, bytes });
+    this.#cachedBytes += bytes.length;
+    this.#evictOldBodies();
   }
 
-  /** Forgets the oldest bytes that the store has. Records that are missing or damaged there are tried again later. */
-  #pruneReplaced(): void {
-    let misses = 0;
-    for (const [serial, young] of this.#young) {
-      if (this.#youngBytes <= this.#options.youngBytesMax || misses === MISSES_MAX) return;
-      if (this.#stored(serial, young.id) !== null) this.remove(serial);
-      else {
-        misses += 1;
-        this.#young.delete(serial);
-        this.#young.set(serial, young);
+  /** Evicts the oldest bodies until the cache is within its limit. A body is evicted only if it is intact on disk. */
+  #evictOldBodies(): void {
+    let missCount = 0;
+    for (const [serial, cachedBody] of this.#cacheBySerial) {
+      const isWithinLimit = this.#cachedBytes <= this.#options.youngBytesMax;
+      if (isWithinLimit || missCount === MAX_EVICTION_MISSES) return;
+
+      const isOnDisk = this.#readStoredForm(serial, cachedBody.id) !== null;
+      if (isOnDisk) {
+        this.remove(serial);
+      } else {
+        missCount += 1;
+        // Inserting the entry again moves it to the end of the map, so that it is tried again later.
+        this.#cacheBySerial.delete(serial);
+        this.#cacheBySerial.set(serial, cachedBody);
       }
     }
   }
 
-  /** Updates a local record once it is sealed. @param bytes including the seal */
-  seal(serial: number, bytes: Uint8Array): void {
-    const young = this.#young.get(serial);
-    if (young === undefined) return;
-    this.#young.set(serial, { id: young.id, bytes });
-    this.#youngBytes += bytes.length - young.bytes.length;
+  /**
+   * Replaces the cached body of a record that this node wrote, after the record has been signed.
+   *
+   * @param sealedBytes The record's bytes, which now end with its seal.
+   */
+  seal(serial: number, sealedBytes: Uint8Array): void {
+    const cachedBody = this.#cacheBySerial.get(serial);
+    if (cachedBody === undefined) return;
+
+    this.#cacheBySerial.set(serial, { id: cachedBody.id, bytes: sealedBytes });
+    this.#cachedBytes += sealedBytes.length - cachedBody.bytes.length;
   }
 
+  /** Removes a record from the cache and from the list of lost records. The disk is not changed. */
   remove(serial: number): void {
-    this.#lost.delete(serial);
-    const young = this.#young.get(serial);
-    if (young === undefined) return;
-    this.#young.delete(serial);
-    this.#youngBytes -= young.bytes.length;
+    this.#lostIdsBySerial.delete(serial);
+
+    const cachedBody = this.#cacheBySerial.get(serial);
+    if (cachedBody === undefined) return;
+    this.#cacheBySerial.delete(serial);
+    this.#cachedBytes -= cachedBody.bytes.length;
   }
 
-  /** The canonical bytes of a record; null: they are lost. */
+  /** Returns the canonical bytes of a record. If they cannot be read, marks the record as lost and returns null. */
   read(serial: number, id: RecordId): Uint8Array | null {
-    const young = this.#young.get(serial);
-    if (young !== undefined) return young.bytes;
-    const bytes = this.#copied(serial, id);
-    if (bytes === null) this.#lose(serial, id);
+    const cachedBody = this.#cacheBySerial.get(serial);
+    if (cachedBody !== undefined) return cachedBody.bytes;
+
+    const bytes = this.#copyFromDisk(serial, id);
+    if (bytes === null) this.#markLost(serial, id);
     return bytes;
   }
 
   /**
-   * Checks the store's copy of a record. The store may not have a new record yet, so one whose bytes are still here is
-   * lost only if a later pass misses it too.
+   * Checks for the scrub that the record is intact on disk, and marks the record as lost if it is not. A cached record
+   * may simply not have been written yet, so it counts as lost only if a later pass misses it too.
+   *
+   * @param passNumber Identifies the current pass of the scrub.
    */
-  check(serial: number, id: RecordId, pass: number): void {
-    if (this.#stored(serial, id) !== null) return void this.#lost.delete(serial);
-    const young = this.#young.get(serial);
-    if (young !== undefined) young.missedIn ??= pass;
-    if (young?.missedIn !== pass) this.#lose(serial, id);
+  check(serial: number, id: RecordId, passNumber: number): void {
+    const isOnDisk = this.#readStoredForm(serial, id) !== null;
+    if (isOnDisk) {
+      this.#lostIdsBySerial.delete(serial);
+      return;
+    }
+
+    const cachedBody = this.#cacheBySerial.get(serial);
+    if (cachedBody !== undefined) {
+      cachedBody.firstMissedPass ??= passNumber;
+      if (cachedBody.firstMissedPass === passNumber) return;
+    }
+    this.#markLost(serial, id);
   }
 
-  /** How many records were found damaged since the last call. */
+  /** Returns the number of records that were found to be lost or unreachable since the last call. */
   drainFound(): number {
-    const found = this.#found;
-    this.#found = 0;
-    return found;
+    const damagedCount = this.#newlyDamagedCount;
+    this.#newlyDamagedCount = 0;
+    return damagedCount;
   }
 
   /**
-   * Like `read`, for a record that may be removed here first. It works until the store removes the record too, and a
-   * miss is no loss. Bytes that are in memory now are kept, because the store may not return them yet.
+   * Creates a function that reads the record's body later, even if the record has been removed from memory by then. The
+   * function works until the record is also removed from disk. It then returns null, without marking the record as
+   * lost.
    */
   readerOf(serial: number, id: RecordId): () => Uint8Array | null {
-    const young = this.#young.get(serial)?.bytes;
-    return () => young ?? this.#copied(serial, id);
+    // A cached body is captured now, because it may not be on disk yet.
+    const cachedBytes = this.#cacheBySerial.get(serial)?.bytes;
+    return () => cachedBytes ?? this.#copyFromDisk(serial, id);
   }
 
+  /** The number of records that cannot be read because a page of the database is damaged. */
   get unreachableCount(): number {
-    return this.#unreachable.size;
+    return this.#unreachableSerials.size;
   }
 
   get lostCount(): number {
-    return this.#lost.size;
+    return this.#lostIdsBySerial.size;
   }
 
-  /** Records whose bytes were found to be lost, in that order. @param from how many to skip */
-  lost(from = 0, count = Infinity): readonly RecordId[] {
+  /** Lists the ids of the records whose bodies are lost, in the order in which the losses were discovered. */
+  lost(skipCount = 0, maxCount = Infinity): readonly RecordId[] {
     const ids: RecordId[] = [];
-    let at = 0;
-    for (const id of this.#lost.values()) {
-      if (ids.length >= count) break;
-      if (at >= from) ids.push(id);
-      at += 1;
+    let index = 0;
+    for (const id of this.#lostIdsBySerial.values()) {
+      if (ids.length >= maxCount) break;
+      if (index >= skipCount) ids.push(id);
+      index += 1;
     }
     return ids;
   }
 
-  /** Restores the bytes of a lost record. @returns whether it was lost; then it must be stored again */
+  /**
+   * Restores a lost body from an intact copy of the record.
+   *
+   * @returns Whether the body was lost. If so, the caller must write the record to disk again.
+   */
   heal(serial: number, record: Pick<SignedRecord, 'id' | 'bytes'>): boolean {
-    if (this.#lost.get(serial) !== record.id) return false;
+    const isLost = this.#lostIdsBySerial.get(serial) === record.id;
+    if (!isLost) return false;
+
     this.remove(serial);
     this.add(serial, record);
     return true;
   }
 
-  #lose(serial: number, id: RecordId): void {
-    if (this.#lost.has(serial) || this.#unreachable.has(serial) || this.#lost.size >= LOST_MAX) return;
-    this.#lost.set(serial, id);
-    this.#found += 1;
+  #markLost(serial: number, id: RecordId): void {
+    const isAlreadyKnown = this.#lostIdsBySerial.has(serial) || this.#unreachableSerials.has(serial);
+    if (isAlreadyKnown || this.#lostIdsBySerial.size >= MAX_LOST_RECORDS) return;
+
+    this.#lostIdsBySerial.set(serial, id);
+    this.#newlyDamagedCount += 1;
   }
 
-  #copied(serial: number, id: RecordId): Uint8Array | null {
-    const kept = this.#stored(serial, id);
-    return kept === null ? null : new Uint8Array(canonicalOf(kept));
+  #markUnreachable(serial: number): void {
+    const isAlreadyKnown = this.#unreachableSerials.has(serial);
+    if (isAlreadyKnown || this.#unreachableSerials.size >= MAX_LOST_RECORDS) return;
+
+    this.#unreachableSerials.add(serial);
+    this.#newlyDamagedCount += 1;
   }
 
-  /** @returns null unless the store has this very record under the serial */
-  #stored(serial: number, id: RecordId): Uint8Array | null {
+  /**
+   * Returns a copy of the record's canonical bytes, which stays valid after further reads, or null if there are none.
+   */
+  #copyFromDisk(serial: number, id: RecordId): Uint8Array | null {
+    const storedForm = this.#readStoredForm(serial, id);
+    return storedForm === null ? null : new Uint8Array(canonicalOf(storedForm));
+  }
+
+  /** Reads a record from disk. Returns null unless the disk has a record with this id under this serial number. */
+  #readStoredForm(serial: number, id: RecordId): Uint8Array | null {
     try {
-      const kept = this.#reader?.read(serial) ?? null;
-      this.#unreachable.delete(serial);
-      return kept !== null && new KeptRecord(kept).id === id ? kept : null;
+      const storedForm = this.#diskReader?.read(serial) ?? null;
+      this.#unreachableSerials.delete(serial);
+      if (storedForm === null) return null;
+
+      const storedId = new KeptRecord(storedForm).id;
+      return storedId === id ? storedForm : null;
     } catch {
-      if (this.#unreachable.has(serial) || this.#unreachable.size >= LOST_MAX) return null;
-      this.#unreachable.add(serial);
-      this.#found += 1;
+      this.#markUnreachable(serial);
       return null;
     }
   }
 }
 
 /**
- * Whether the bytes of a record are here. Without them its value is '', which is not JSON. Everything else is right, so
- * it can be compared and replaced, but neither shown nor sent.
+ * Returns whether a record object contains its bytes. If it does not, its value is the empty string, which is not valid
+ * JSON. All other fields are still correct, so the record can be compared and replaced, but it must not be returned to
+ * a client or sent to another node.
  */
 export function isWhole({ bytes }: Pick<SignedRecord, 'bytes'>): boolean {
   return bytes.length > 0;

@@ -1,33 +1,64 @@
 /**
- * Hashes the usual bucket, in which every key has one record, from bytes to bytes. `hashLeaf` in merkle.ts does the
- * same for any entries, more slowly.
+ * A fast way to hash a bucket of the Merkle trie. A bucket is a leaf of the trie with up to 16 entries, and an entry
+ * consists of a path (the hash of a key) and the ids of the key's records.
+ *
+ * This file handles only the usual case, in which every key has exactly one record, and works directly on bytes.
+ * merkle.ts specifies the hash, and has a slower implementation that handles all cases.
+ *
+ * To hash a bucket, call `writeBucketEntry` for each entry, and then call `hashBucket`. All callers share one buffer,
+ * so they must finish one bucket before they begin the next.
  */
 import { BUCKET_MAX } from '../merkle.ts';
-import { HASH_WORDS, PAIR_BYTES, PAIR_WORDS, sha256 } from './hash-words.ts';
+import { HASH_WORDS, PAIR_BYTES, PAIR_WORDS, sha256, WORD_BYTES } from './hash-words.ts';
 
-/** path, u16 count, one id */
-const ENTRY_BYTES = PAIR_BYTES + 2;
+/** The input of the hash begins with one zero byte, which marks it as a bucket. */
+const PREFIX_BYTES = 1;
+const ID_COUNT_BYTES = 2;
+/** In the input of the hash, each entry consists of its path, the number of its ids, and its single id. */
+const ENTRY_BYTES = PAIR_BYTES + ID_COUNT_BYTES;
+/** Words are written in the byte order in which the processor read them, which reproduces the original bytes. */
+const IS_LITTLE_ENDIAN = true;
 
-/** Scratch memory for the preimage; its content is valid only during one call of the trie. */
-const preimage = new DataView(new ArrayBuffer(1 + BUCKET_MAX * ENTRY_BYTES));
-/** by number of entries: views of the same memory */
-const preimages = Array.from(
+const hashInput = new DataView(new ArrayBuffer(PREFIX_BYTES + BUCKET_MAX * ENTRY_BYTES));
+/** Has a view of the start of `hashInput` for each possible number of entries, so that hashing allocates no view. */
+const hashInputsByEntryCount = Array.from(
   { length: BUCKET_MAX + 1 },
-  (_, count) => new Uint8Array(preimage.buffer, 0, 1 + count * ENTRY_BYTES),
+  (_, entryCount) => new Uint8Array(hashInput.buffer, 0, PREFIX_BYTES + entryCount * ENTRY_BYTES),
 );
 
-/** Puts path and id, which are at `from`, into the preimage as its entry of this number. */
-export function putInBucket(number: number, words: Uint32Array, from: number): void {
-  let to = 1 + number * ENTRY_BYTES;
-  for (let i = 0; i < HASH_WORDS; i++, to += 4) preimage.setUint32(to, words[from + i] ?? 0, true);
-  preimage.setUint16(to, 1);
-  to += 2;
-  for (let i = HASH_WORDS; i < PAIR_WORDS; i++, to += 4) preimage.setUint32(to, words[from + i] ?? 0, true);
+/**
+ * Writes one entry of the bucket that is to be hashed next.
+ *
+ * @param entryIndex The position of the entry in the bucket.
+ * @param source Contains the entry's path at `wordOffset`, followed by its id.
+ */
+export function putInBucket(entryIndex: number, source: Uint32Array, wordOffset: number): void {
+  let byteOffset = PREFIX_BYTES + entryIndex * ENTRY_BYTES;
+
+  // Copy the path.
+  for (let i = 0; i < HASH_WORDS; i++) {
+    hashInput.setUint32(byteOffset, source[wordOffset + i] ?? 0, IS_LITTLE_ENDIAN);
+    byteOffset += WORD_BYTES;
+  }
+
+  const idCount = 1;
+  hashInput.setUint16(byteOffset, idCount);
+  byteOffset += ID_COUNT_BYTES;
+
+  // Copy the id.
+  for (let i = HASH_WORDS; i < PAIR_WORDS; i++) {
+    hashInput.setUint32(byteOffset, source[wordOffset + i] ?? 0, IS_LITTLE_ENDIAN);
+    byteOffset += WORD_BYTES;
+  }
 }
 
-/** The digest of the first `count` entries that were put. */
-export function hashBucket(count: number): string {
-  const hashed = preimages[count];
-  if (hashed === undefined) throw new RangeError(`${count} entries in a bucket`);
-  return sha256(hashed);
+/**
+ * Hashes the bucket whose entries were written with `writeBucketEntry`.
+ *
+ * @returns The digest as a string with one character for each byte.
+ */
+export function hashBucket(entryCount: number): string {
+  const input = hashInputsByEntryCount[entryCount];
+  if (input === undefined) throw new RangeError(`${entryCount} entries in a bucket`);
+  return sha256(input);
 }

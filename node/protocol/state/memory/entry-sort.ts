@@ -1,176 +1,265 @@
 /**
- * Sorts the entries of a trie by path without moving them: a radix sort over the first 32 bits of the paths, then an
- * insertion sort of the few entries that are equal there.
+ * Stores and sorts the entries that trie-loader.ts collects for the Merkle trie. An entry takes 64 bytes, and consists
+ * of a path (the hash of a key) followed by a record id. The entries lie in large chunks of memory, and are numbered in
+ * the order in which they were added.
+ *
+ * The entries themselves are never moved. Instead, this file sorts an array with one small item for each entry. An item
+ * consists of two 32-bit words, which are the entry's number and its prefix (the first 32 bits of its path). The
+ * position of an item in that array is called its rank.
+ *
+ * A radix sort first orders the items by prefix. An insertion sort then orders the few items with equal prefixes by
+ * their whole paths.
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { bigEndian, comparePaths, PAIR_BYTES } from './hash-words.ts';
+import { bigEndian, comparePaths, PAIR_BYTES, PAIR_WORDS, WORD_BYTES } from './hash-words.ts';
 import type { SortedEntries } from './trie-bulk-build.ts';
 
-/** A chunk takes 32 MiB. */
-const CHUNK_SHIFT = 19;
-export const CHUNK_ENTRIES = 1 << CHUNK_SHIFT;
+/** A full chunk holds 2^19 entries, which take 32 MiB. */
+const CHUNK_ENTRIES_LOG2 = 19;
+export const CHUNK_ENTRIES = 1 << CHUNK_ENTRIES_LOG2;
 
-/** This many entries take a millisecond. */
-const PIECE_ENTRIES = 65_536;
+/** The sort lets other work run after this many entries, which take about a millisecond. */
+const ENTRIES_PER_YIELD = 65_536;
 
-/** The first 32 bits are sorted by eleven at a time, the lowest first. */
+/** The radix sort splits a prefix into three digits of up to eleven bits, and begins with the lowest digit. */
 const DIGIT_BITS = 11;
-const DIGITS = 1 << DIGIT_BITS;
-const PASSES = [0, DIGIT_BITS, 2 * DIGIT_BITS] as const;
+const RADIX = 1 << DIGIT_BITS;
+const DIGIT_SHIFTS = [0, DIGIT_BITS, 2 * DIGIT_BITS] as const;
 
-/** Entries side by side, path and id each, as two views of the same memory. */
+const WORDS_PER_ITEM = 2;
+
+/** Holds consecutive entries. The two fields are views of the same memory. */
 export interface EntryChunk {
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Uint32Array<ArrayBuffer>;
 }
 
-/** Sorts entries by path. Of several entries with the same path, only the last is kept. */
-export function* sorting(chunks: readonly EntryChunk[], count: number): CooperativeTask<EntryOrder> {
-  const scratch = scratchBehind(chunks, count);
-  let order = scratch.subarray(0, 2 * count);
-  let spare = scratch.subarray(2 * count, 4 * count);
-  for (let n = 0; n < count; n++) {
-    order[2 * n] = n;
-    order[2 * n + 1] = bigEndian(entryIn(chunks, n).words[startOf(n) / 4] ?? 0);
-    if (n % PIECE_ENTRIES === 0) yield;
-  }
-  for (const shift of PASSES) {
-    yield* scattering(order, spare, count, shift);
-    [order, spare] = [spare, order];
-  }
-  return new EntryOrder(chunks, order, yield* untying(chunks, order, count));
+/** Creates a chunk with room for this many entries. Its memory is not initialised. */
+export function newEntries(capacity: number): EntryChunk {
+  const { buffer } = Buffer.allocUnsafeSlow(capacity * PAIR_BYTES);
+  return { bytes: Buffer.from(buffer), words: new Uint32Array(buffer) };
 }
 
-/** The unmoved entries and their order: for each rank, the entry's number and the first word of its path. */
-class EntryOrder implements SortedEntries {
+/** Returns the chunk that holds the entry with this number. */
+export function entryIn(chunks: readonly EntryChunk[], entryNumber: number): EntryChunk {
+  const chunk = chunks[entryNumber >>> CHUNK_ENTRIES_LOG2];
+  if (chunk === undefined) throw new RangeError(`no entry ${entryNumber}`);
+  return chunk;
+}
+
+/** Returns the offset in bytes at which an entry begins in its chunk. */
+export function startOf(entryNumber: number): number {
+  return (entryNumber % CHUNK_ENTRIES) * PAIR_BYTES;
+}
+
+function getEntryWordOffset(entryNumber: number): number {
+  return startOf(entryNumber) / WORD_BYTES;
+}
+
+/** Sorts the entries by path. If several entries have the same path, the result includes only the last of them. */
+export function* sorting(
+  chunks: readonly EntryChunk[],
+  entryCount: number,
+): CooperativeTask<SortedEntryView> {
+  // Each pass of the radix sort copies the items from one array to another, so two arrays are needed.
+  const wordsPerArray = WORDS_PER_ITEM * entryCount;
+  const scratch = reserveScratchWords(chunks, entryCount, 2 * wordsPerArray);
+  let items = scratch.subarray(0, wordsPerArray);
+  let spareItems = scratch.subarray(wordsPerArray, 2 * wordsPerArray);
+
+  for (let entryNumber = 0; entryNumber < entryCount; entryNumber++) {
+    const { words } = entryIn(chunks, entryNumber);
+    const prefix = bigEndian(words[getEntryWordOffset(entryNumber)] ?? 0);
+    // An item's initial rank is the number of its entry.
+    setItem(items, entryNumber, entryNumber, prefix);
+    if (entryNumber % ENTRIES_PER_YIELD === 0) yield;
+  }
+
+  for (const digitShift of DIGIT_SHIFTS) {
+    yield* sortByDigit(items, spareItems, entryCount, digitShift);
+    const sortedItems = spareItems;
+    spareItems = items;
+    items = sortedItems;
+  }
+
+  const uniqueCount = yield* sortEqualPrefixes(chunks, items, entryCount);
+  return new SortedEntryView(chunks, items, uniqueCount);
+}
+
+/** Presents the entries in sorted order, by looking up each rank in the sorted items. */
+class SortedEntryView implements SortedEntries {
   readonly #chunks: readonly EntryChunk[];
-  readonly order: Uint32Array<ArrayBuffer>;
+  /** The sorted items. The field is public so that the caller can free their memory after use. */
+  readonly items: Uint32Array<ArrayBuffer>;
   readonly count: number;
 
-  constructor(chunks: readonly EntryChunk[], order: Uint32Array<ArrayBuffer>, count: number) {
+  constructor(chunks: readonly EntryChunk[], items: Uint32Array<ArrayBuffer>, count: number) {
     this.#chunks = chunks;
-    this.order = order;
+    this.items = items;
     this.count = count;
   }
 
   words(rank: number): Uint32Array {
-    return entryIn(this.#chunks, this.order[2 * rank] ?? 0).words;
+    return entryIn(this.#chunks, getItemEntryNumber(this.items, rank)).words;
   }
 
   word(rank: number): number {
-    return startOf(this.order[2 * rank] ?? 0) / 4;
+    return getEntryWordOffset(getItemEntryNumber(this.items, rank));
   }
 
   head(rank: number): number {
-    return this.order[2 * rank + 1] ?? 0;
+    return getItemPrefix(this.items, rank);
   }
 }
 
-/** One pass of the radix sort, from `from` to `to`; stable. */
-function* scattering(
-  from: Uint32Array,
-  to: Uint32Array,
-  count: number,
-  shift: number,
+function getItemEntryNumber(items: Uint32Array, rank: number): number {
+  return items[WORDS_PER_ITEM * rank] ?? 0;
+}
+
+function getItemPrefix(items: Uint32Array, rank: number): number {
+  return items[WORDS_PER_ITEM * rank + 1] ?? 0;
+}
+
+function setItem(items: Uint32Array, rank: number, entryNumber: number, prefix: number): void {
+  items[WORDS_PER_ITEM * rank] = entryNumber;
+  items[WORDS_PER_ITEM * rank + 1] = prefix;
+}
+
+/** Copies the items from `startRank` up to but excluding `endRank`, so that they begin at `targetRank`. */
+function moveItems(items: Uint32Array, targetRank: number, startRank: number, endRank: number): void {
+  items.copyWithin(WORDS_PER_ITEM * targetRank, WORDS_PER_ITEM * startRank, WORDS_PER_ITEM * endRank);
+}
+
+function getDigit(prefix: number, digitShift: number): number {
+  return (prefix >>> digitShift) & (RADIX - 1);
+}
+
+/** Performs one pass of the radix sort, which is a stable counting sort from `source` into `target`. */
+function* sortByDigit(
+  source: Uint32Array,
+  target: Uint32Array,
+  itemCount: number,
+  digitShift: number,
 ): CooperativeTask<void> {
-  const starts = new Uint32Array(DIGITS + 1);
-  for (let n = 0; n < count; n++) {
-    const digit = ((from[2 * n + 1] ?? 0) >>> shift) & (DIGITS - 1);
-    starts[digit + 1] = (starts[digit + 1] ?? 0) + 1;
+  // Each digit's items are counted at the index of the next digit. Summing up these counts then gives the rank at which
+  // each digit begins.
+  const nextRankByDigit = new Uint32Array(RADIX + 1);
+  for (let rank = 0; rank < itemCount; rank++) {
+    const digit = getDigit(getItemPrefix(source, rank), digitShift);
+    nextRankByDigit[digit + 1] = (nextRankByDigit[digit + 1] ?? 0) + 1;
   }
-  for (let digit = 0; digit < DIGITS; digit++)
-    starts[digit + 1] = (starts[digit + 1] ?? 0) + (starts[digit] ?? 0);
-  for (let n = 0; n < count; n++) {
-    const head = from[2 * n + 1] ?? 0;
-    const digit = (head >>> shift) & (DIGITS - 1);
-    const at = starts[digit] ?? 0;
-    starts[digit] = at + 1;
-    to[2 * at] = from[2 * n] ?? 0;
-    to[2 * at + 1] = head;
-    if (n % PIECE_ENTRIES === 0) yield;
+  for (let digit = 0; digit < RADIX; digit++) {
+    const startRank = nextRankByDigit[digit] ?? 0;
+    const digitCount = nextRankByDigit[digit + 1] ?? 0;
+    nextRankByDigit[digit + 1] = startRank + digitCount;
+  }
+
+  for (let rank = 0; rank < itemCount; rank++) {
+    const prefix = getItemPrefix(source, rank);
+    const digit = getDigit(prefix, digitShift);
+    const targetRank = nextRankByDigit[digit] ?? 0;
+    nextRankByDigit[digit] = targetRank + 1;
+    setItem(target, targetRank, getItemEntryNumber(source, rank), prefix);
+    if (rank % ENTRIES_PER_YIELD === 0) yield;
   }
 }
 
 /**
- * Sorts entries with equal first 32 bits by the whole path, and drops all but the last of one path. @returns how many
- * are left
+ * Finishes the sort of items that are already ordered by prefix. Orders the items with equal prefixes by their whole
+ * paths, and keeps only the last item for each path. The result is built in place, at the start of the array.
+ *
+ * @returns The number of items that remain.
  */
-function* untying(chunks: readonly EntryChunk[], order: Uint32Array, count: number): CooperativeTask<number> {
-  let kept = 0;
-  let from = 0;
-  while (from < count) {
-    const end = Math.min(from + PIECE_ENTRIES, count);
-    const tie = firstTie(order, from, end);
-    if (kept < from) order.copyWithin(2 * kept, 2 * from, 2 * tie);
-    kept += tie - from;
-    from = tie;
-    if (tie === end) yield;
-    else {
-      kept = insert(chunks, order, kept, tie);
-      from += 1;
+function* sortEqualPrefixes(
+  chunks: readonly EntryChunk[],
+  items: Uint32Array,
+  itemCount: number,
+): CooperativeTask<number> {
+  let sortedCount = 0;
+  let nextRank = 0;
+
+  while (nextRank < itemCount) {
+    const batchEnd = Math.min(nextRank + ENTRIES_PER_YIELD, itemCount);
+    const tieRank = findFirstTie(items, nextRank, batchEnd);
+
+    // The items before the tie are already in order. They only have to close the gap that dropped duplicates have left.
+    if (sortedCount < nextRank) moveItems(items, sortedCount, nextRank, tieRank);
+    sortedCount += tieRank - nextRank;
+    nextRank = tieRank;
+
+    const hasTie = tieRank !== batchEnd;
+    if (hasTie) {
+      sortedCount = insertByPath(chunks, items, sortedCount, tieRank);
+      nextRank += 1;
+    } else {
+      yield;
     }
   }
-  return kept;
-}
-
-/** The first rank whose 32 bits equal those of the rank before. */
-function firstTie(order: Uint32Array, from: number, end: number): number {
-  for (let rank = Math.max(1, from); rank < end; rank++) {
-    if (order[2 * rank + 1] === order[2 * rank - 1]) return rank;
-  }
-  return end;
-}
-
-/** Inserts one entry into the `kept` sorted ones, or replaces the one with its path. @returns the new count */
-function insert(chunks: readonly EntryChunk[], order: Uint32Array, kept: number, rank: number): number {
-  const n = order[2 * rank] ?? 0;
-  const head = order[2 * rank + 1] ?? 0;
-  let to = kept;
-  for (; to > 0 && order[2 * to - 1] === head; to--) {
-    const difference = compare(chunks, n, order[2 * to - 2] ?? 0);
-    if (difference > 0) break;
-    if (difference < 0) continue;
-    order[2 * to - 2] = n;
-    return kept;
-  }
-  order.copyWithin(2 * to + 2, 2 * to, 2 * kept);
-  order[2 * to] = n;
-  order[2 * to + 1] = head;
-  return kept + 1;
-}
-
-function compare(chunks: readonly EntryChunk[], one: number, other: number): number {
-  return comparePaths(
-    entryIn(chunks, one).words,
-    startOf(one) / 4,
-    entryIn(chunks, other).words,
-    startOf(other) / 4,
-  );
-}
-
-export function newEntries(count: number): EntryChunk {
-  const { buffer } = Buffer.allocUnsafeSlow(count * PAIR_BYTES);
-  return { bytes: Buffer.from(buffer), words: new Uint32Array(buffer) };
+  return sortedCount;
 }
 
 /**
- * Memory for four words per entry, after the entries if it fits there. V8 runs a full garbage collection for every 64
- * MiB that are allocated.
+ * Returns the first rank in the range whose item has the same prefix as the item before it, or `endRank` if none has.
  */
-function scratchBehind(chunks: readonly EntryChunk[], count: number): Uint32Array<ArrayBuffer> {
-  const [{ words } = newEntries(0)] = chunks;
-  const behind = words.subarray((count * PAIR_BYTES) / 4);
-  return behind.length >= 4 * count ? behind : new Uint32Array(4 * count);
+function findFirstTie(items: Uint32Array, startRank: number, endRank: number): number {
+  for (let rank = Math.max(1, startRank); rank < endRank; rank++) {
+    if (getItemPrefix(items, rank) === getItemPrefix(items, rank - 1)) return rank;
+  }
+  return endRank;
 }
 
-/** The chunk that holds an entry. @param n its number */
-export function entryIn(chunks: readonly EntryChunk[], n: number): EntryChunk {
-  const chunk = chunks[n >>> CHUNK_SHIFT];
-  if (chunk === undefined) throw new RangeError(`no entry ${n}`);
-  return chunk;
+/**
+ * Inserts the item at `rank` among the first `sortedCount` items, which are sorted. If one of those has the same path,
+ * the new item replaces it.
+ *
+ * @returns The new number of sorted items.
+ */
+function insertByPath(
+  chunks: readonly EntryChunk[],
+  items: Uint32Array,
+  sortedCount: number,
+  rank: number,
+): number {
+  const entryNumber = getItemEntryNumber(items, rank);
+  const prefix = getItemPrefix(items, rank);
+
+  let targetRank = sortedCount;
+  while (targetRank > 0 && getItemPrefix(items, targetRank - 1) === prefix) {
+    const previousRank = targetRank - 1;
+    const comparison = compareEntryPaths(chunks, entryNumber, getItemEntryNumber(items, previousRank));
+    if (comparison > 0) break;
+    if (comparison === 0) {
+      setItem(items, previousRank, entryNumber, prefix);
+      return sortedCount;
+    }
+    targetRank = previousRank;
+  }
+
+  moveItems(items, targetRank + 1, targetRank, sortedCount);
+  setItem(items, targetRank, entryNumber, prefix);
+  return sortedCount + 1;
 }
 
-/** Where in its chunk an entry begins, in bytes. */
-export function startOf(n: number): number {
-  return (n % CHUNK_ENTRIES) * PAIR_BYTES;
+function compareEntryPaths(
+  chunks: readonly EntryChunk[],
+  entryNumberA: number,
+  entryNumberB: number,
+): number {
+  const wordsA = entryIn(chunks, entryNumberA).words;
+  const wordsB = entryIn(chunks, entryNumberB).words;
+  return comparePaths(wordsA, getEntryWordOffset(entryNumberA), wordsB, getEntryWordOffset(entryNumberB));
+}
+
+/**
+ * Returns temporary memory of at least `wordCount` words. It uses the free end of the first chunk if that is large
+ * enough, because V8 runs a full garbage collection for every 64 MiB that are allocated.
+ */
+function reserveScratchWords(
+  chunks: readonly EntryChunk[],
+  entryCount: number,
+  wordCount: number,
+): Uint32Array<ArrayBuffer> {
+  const firstChunk = chunks[0] ?? newEntries(0);
+  const freeWords = firstChunk.words.subarray(entryCount * PAIR_WORDS);
+  return freeWords.length >= wordCount ? freeWords : new Uint32Array(wordCount);
 }

@@ -1,66 +1,77 @@
 /**
- * The positions of each key's records. A key has a cell, a small number that stays the same while the key exists. The
- * cell holds the position of one record; further ones, those of a conflict, are kept beside the cells.
+ * Keeps track of where the records of each key are in memory, for record-store.ts.
+ *
+ * Every key has a cell, which is identified by a small number that stays the same for as long as the key exists. The
+ * indexes refer to cells, so they need no update when the allocator moves a record. A cell holds the position of one
+ * record. If a key has several conflicting records, the additional positions are kept in a separate map.
  */
 import type { Position } from './blocks.ts';
+import { WORD_BYTES } from './hash-words.ts';
 import { Slab } from './slab.ts';
 
-/** A chunk of cells takes 64 KiB. */
-const CELL_SHIFT = 14;
+/** Cells are allocated in chunks of 2^14, which take 64 KiB. */
+const CELLS_PER_CHUNK_LOG2 = 14;
+/** A cell consists of a single word. */
+const POSITION_WORD = 0;
 
-/** Maps each key's cell number to the positions of its records. */
 export class KeyCells {
-  readonly #cells = new Slab(4, CELL_SHIFT);
-  readonly #others = new Map<number, readonly Position[]>();
+  readonly #cells = new Slab(WORD_BYTES, CELLS_PER_CHUNK_LOG2);
+  readonly #additionalPositionsByCell = new Map<number, readonly Position[]>();
 
-  /** Memory held. */
+  /** The memory that the cells take, without the additional positions. */
   get bytes(): number {
     return this.#cells.bytes;
   }
 
-  /** A cell with one record. */
+  /** Creates a cell for a key with one record, and returns the cell's number, which is never 0. */
   add(position: Position): number {
     const cell = this.#cells.allocate();
-    this.#setFirst(cell, position);
+    this.#setFirstPosition(cell, position);
     return cell;
   }
 
+  /** Allows the cell's number to be reused for another key. */
   free(cell: number): void {
     this.#cells.free(cell);
   }
 
   first(cell: number): Position {
-    return this.#cells.chunk(cell).words[this.#cells.word(cell)] ?? 0;
+    return this.#cells.readWord(cell, POSITION_WORD);
   }
 
   all(cell: number): readonly Position[] {
-    const first = this.first(cell);
-    const others = this.#others.get(cell);
-    return others === undefined ? [first] : [first, ...others];
+    const firstPosition = this.first(cell);
+    const additionalPositions = this.#additionalPositionsByCell.get(cell);
+    return additionalPositions === undefined ? [firstPosition] : [firstPosition, ...additionalPositions];
   }
 
-  set(cell: number, [first, ...others]: readonly Position[]): void {
-    if (first !== undefined) this.#setFirst(cell, first);
-    if (others.length === 0) this.#others.delete(cell);
-    else this.#others.set(cell, others);
+  /** Replaces all positions of a cell. An empty list leaves a stale first position, so the cell must then be freed. */
+  set(cell: number, positions: readonly Position[]): void {
+    const [firstPosition, ...additionalPositions] = positions;
+    if (firstPosition !== undefined) this.#setFirstPosition(cell, firstPosition);
+
+    if (additionalPositions.length === 0) this.#additionalPositionsByCell.delete(cell);
+    else this.#additionalPositionsByCell.set(cell, additionalPositions);
   }
 
-  /** @returns whether `from` was one of the cell's positions */
-  replace(cell: number, from: Position, to: Position): boolean {
-    if (this.first(cell) === from) {
-      this.#setFirst(cell, to);
+  /** Replaces one position of a cell. Returns false, and changes nothing, if the cell does not have `oldPosition`. */
+  replace(cell: number, oldPosition: Position, newPosition: Position): boolean {
+    if (this.first(cell) === oldPosition) {
+      this.#setFirstPosition(cell, newPosition);
       return true;
     }
-    const others = this.#others.get(cell);
-    if (others?.includes(from) !== true) return false;
-    this.#others.set(
-      cell,
-      others.map((position) => (position === from ? to : position)),
+
+    const additionalPositions = this.#additionalPositionsByCell.get(cell);
+    if (additionalPositions === undefined || !additionalPositions.includes(oldPosition)) return false;
+
+    const updatedPositions = additionalPositions.map((position) =>
+      position === oldPosition ? newPosition : position,
     );
+    this.#additionalPositionsByCell.set(cell, updatedPositions);
     return true;
   }
 
-  #setFirst(cell: number, position: Position): void {
-    this.#cells.chunk(cell).words[this.#cells.word(cell)] = position;
+  #setFirstPosition(cell: number, position: Position): void {
+    this.#cells.writeWord(cell, POSITION_WORD, position);
   }
 }

@@ -1,185 +1,272 @@
 /**
- * The keys in the order of their UTF-8 bytes, for listings, in 4 bytes per key: the keys' cells, sorted by the keys.
+ * Keeps the keys of a `RecordStore` sorted by their UTF-8 bytes, so that clients can list them page by page. Each key
+ * is represented by the number of its cell (key-cells.ts), so the sorted array takes only 4 bytes for each key.
  *
- * Nothing is sorted before the first listing. From then on, new and removed keys are noted, and the next listing merges
- * them in one pass. When more than a quarter has changed without a listing, the order is dropped. So neither a write
- * nor a page of a listing pays for sorting everything; only the first page does.
+ * The keys are not sorted until they are first listed. After that, added and removed keys are only noted, and the next
+ * listing merges these changes into the sorted array in one pass. If more than a quarter of the keys change without a
+ * listing, the sorted array is discarded. As a result, only the first page of a listing pays for sorting all keys.
+ * Writes and later pages never do.
  */
 import { firstIndex } from '../binary-search.ts';
 import type { KeyRange } from '../key-range.ts';
+import { WORD_BYTES } from './hash-words.ts';
 import type { KeyBytes } from './packed-records.ts';
 
-/** Where the keys are. */
+/** Gives `KeyOrder` access to the keys that it sorts. */
 export interface OrderedKeys {
-  /** all cells that have a key, in any order */
+  /** Returns a new array with the cells of all keys, in any order. */
   cells(): Uint32Array;
   keyOf(cell: number): KeyBytes;
-  /** Called once the order has dropped a removed cell, whose number may then be reused. */
+  /** Is called when `KeyOrder` no longer refers to the cell of a removed key. The cell's number may then be reused. */
   released(cell: number): void;
 }
 
-/** Up to this many changes never drop the order. */
-const CHANGES_MIN = 1_024;
-/** Shorter runs are sorted by whole keys. */
-const RUN_MIN = 16;
+/** The sorted array is discarded when the pending changes exceed this fraction of its length. */
+const MAX_CHANGED_FRACTION = 1 / 4;
+/** This many pending changes are always allowed, even if the sorted array is short. */
+const ALWAYS_ALLOWED_CHANGES = 1_024;
+/** A group with fewer keys than this is sorted by comparing whole keys. See `sortCellsByKey`. */
+const MIN_GROUP_SIZE_FOR_WORD_SORT = 16;
 
-/** A lazily sorted index of the keys. */
 export class KeyOrder {
-  readonly #keys: OrderedKeys;
-  #sorted: Uint32Array | null = null;
-  #added: number[] = [];
-  readonly #gone = new Set<number>();
+  readonly #keySource: OrderedKeys;
+  /** The cells in the order of their keys, without the pending changes. Null if the keys are not currently sorted. */
+  #sortedCells: Uint32Array | null = null;
+  #pendingAdditions: number[] = [];
+  readonly #pendingRemovals = new Set<number>();
 
-  constructor(keys: OrderedKeys) {
-    this.#keys = keys;
+  constructor(keySource: OrderedKeys) {
+    this.#keySource = keySource;
   }
 
-  /** @param cell not in the order */
+  /** Notes a new key. The cell must not be known already. */
   add(cell: number): void {
-    if (this.#sorted === null) return;
-    this.#added.push(cell);
-    this.#bound(this.#sorted.length);
+    if (this.#sortedCells === null) return;
+
+    this.#pendingAdditions.push(cell);
+    this.#discardOrderIfTooStale(this.#sortedCells.length);
   }
 
-  /** The cell's number may be used again after `released`, which comes now or later. */
+  /** Notes a removed key. The cell must not be reused until `onCellReleased` is called, which happens now or later. */
   remove(cell: number): void {
-    if (this.#sorted === null) {
-      this.#keys.released(cell);
+    if (this.#sortedCells === null) {
+      this.#keySource.released(cell);
       return;
     }
-    this.#gone.add(cell);
-    this.#bound(this.#sorted.length);
+
+    this.#pendingRemovals.add(cell);
+    this.#discardOrderIfTooStale(this.#sortedCells.length);
   }
 
-  /** Cells of the keys in this range, the last one first if `isReverse`. A change ends a walk under way. */
-  *within({ from, to }: KeyRange, isReverse: boolean): Generator<number, void, undefined> {
-    const sorted = this.#refresh();
-    const first = from === null ? 0 : this.#firstFrom(sorted, 0, from);
-    const end = to === null ? sorted.length : this.#firstFrom(sorted, first, to);
-    if (isReverse) for (let i = end - 1; i >= first; i--) yield sorted[i] ?? 0;
-    else for (let i = first; i < end; i++) yield sorted[i] ?? 0;
-  }
+  /**
+   * Yields the cells of the keys in the range, in ascending order, or in descending order if `isReverse` is true. The
+   * iteration must not be continued after a key has been added or removed.
+   */
+  *within(range: KeyRange, isReverse: boolean): Generator<number, void, undefined> {
+    const cells = this.#updateSortedCells();
+    const startIndex = range.from === null ? 0 : this.#findLowerBound(cells, 0, range.from);
+    const endIndex = range.to === null ? cells.length : this.#findLowerBound(cells, startIndex, range.to);
 
-  #firstFrom(sorted: Uint32Array, low: number, key: Uint8Array): number {
-    return firstIndex(low, sorted.length, (i) => compareWith(this.#keys.keyOf(sorted[i] ?? 0), key) >= 0);
-  }
-
-  #bound(size: number): void {
-    if (this.#added.length + this.#gone.size <= Math.max(CHANGES_MIN, size / 4)) return;
-    this.#sorted = null;
-    this.#added = [];
-    this.#release();
-  }
-
-  #refresh(): Uint32Array {
-    if (this.#sorted === null) {
-      this.#sorted = this.#keys.cells();
-      sortByKey(this.#sorted, this.#keys);
-      return this.#sorted;
+    if (isReverse) {
+      for (let i = endIndex - 1; i >= startIndex; i--) yield cells[i] ?? 0;
+    } else {
+      for (let i = startIndex; i < endIndex; i++) yield cells[i] ?? 0;
     }
-    const gone = this.#gone;
-    const kept = gone.size === 0 ? this.#sorted : without(this.#sorted, gone);
-    const added = Uint32Array.from(this.#added.filter((cell) => !gone.has(cell)));
-    sortByKey(added, this.#keys);
-    this.#sorted = added.length === 0 ? kept : this.#merged(kept, added);
-    this.#added = [];
-    this.#release();
-    return this.#sorted;
   }
 
-  #merged(kept: Uint32Array, added: Uint32Array): Uint32Array {
-    const merged = new Uint32Array(kept.length + added.length);
-    const stride = Math.ceil(kept.length / added.length);
-    let from = 0;
-    for (const [before, cell] of added.entries()) {
-      const isAbove = (i: number): boolean => compare(this.#keys, kept[i] ?? 0, cell) > 0;
-      // Hwang and Lin, 1972: the next place is about one stride away.
-      let low = from;
-      while (low + stride < kept.length && !isAbove(low + stride - 1)) low += stride;
-      const to = firstIndex(low, Math.min(low + stride, kept.length), isAbove);
-      merged.set(kept.subarray(from, to), from + before);
-      merged[to + before] = cell;
-      from = to;
+  /** Returns the first index, from `startIndex` on, whose key is not less than `bound`. */
+  #findLowerBound(sortedCells: Uint32Array, startIndex: number, bound: Uint8Array): number {
+    const isAtOrAboveBound = (index: number): boolean => {
+      const key = this.#keySource.keyOf(sortedCells[index] ?? 0);
+      return compareKeyWithBound(key, bound) >= 0;
+    };
+    return firstIndex(startIndex, sortedCells.length, isAtOrAboveBound);
+  }
+
+  #discardOrderIfTooStale(sortedCount: number): void {
+    const changeCount = this.#pendingAdditions.length + this.#pendingRemovals.size;
+    const maxChangeCount = Math.max(ALWAYS_ALLOWED_CHANGES, sortedCount * MAX_CHANGED_FRACTION);
+    if (changeCount <= maxChangeCount) return;
+
+    this.#sortedCells = null;
+    this.#clearPendingChanges();
+  }
+
+  /** Brings the sorted array up to date, and returns it. */
+  #updateSortedCells(): Uint32Array {
+    if (this.#sortedCells === null) {
+      this.#sortedCells = this.#keySource.cells();
+      sortCellsByKey(this.#sortedCells, this.#keySource);
+      return this.#sortedCells;
     }
-    merged.set(kept.subarray(from), from + added.length);
-    return merged;
+
+    const removedCells = this.#pendingRemovals;
+    const remainingCells =
+      removedCells.size === 0 ? this.#sortedCells : removeCells(this.#sortedCells, removedCells);
+
+    const addedCells = Uint32Array.from(this.#pendingAdditions.filter((cell) => !removedCells.has(cell)));
+    sortCellsByKey(addedCells, this.#keySource);
+
+    this.#sortedCells =
+      addedCells.length === 0 ? remainingCells : this.#mergeSorted(remainingCells, addedCells);
+    this.#clearPendingChanges();
+    return this.#sortedCells;
   }
 
-  #release(): void {
-    for (const cell of this.#gone) this.#keys.released(cell);
-    this.#gone.clear();
+  /**
+   * Merges two sorted arrays, of which `addedCells` is usually much shorter.
+   *
+   * This is the binary merge of Hwang and Lin (1972). The insertion points of the added cells are on average one stride
+   * apart. The search therefore advances in whole strides, and then uses a binary search within one stride.
+   */
+  #mergeSorted(oldCells: Uint32Array, addedCells: Uint32Array): Uint32Array {
+    const mergedCells = new Uint32Array(oldCells.length + addedCells.length);
+    const stride = Math.ceil(oldCells.length / addedCells.length);
+    let copiedOldCount = 0;
+
+    for (const [addedIndex, addedCell] of addedCells.entries()) {
+      const isAfterAddedCell = (oldIndex: number): boolean =>
+        compareCells(this.#keySource, oldCells[oldIndex] ?? 0, addedCell) > 0;
+
+      let strideStart = copiedOldCount;
+      while (strideStart + stride < oldCells.length && !isAfterAddedCell(strideStart + stride - 1)) {
+        strideStart += stride;
+      }
+      const strideEnd = Math.min(strideStart + stride, oldCells.length);
+      const insertionIndex = firstIndex(strideStart, strideEnd, isAfterAddedCell);
+
+      // In the result, everything is shifted by the number of cells that have already been added.
+      mergedCells.set(oldCells.subarray(copiedOldCount, insertionIndex), copiedOldCount + addedIndex);
+      mergedCells[insertionIndex + addedIndex] = addedCell;
+      copiedOldCount = insertionIndex;
+    }
+
+    mergedCells.set(oldCells.subarray(copiedOldCount), copiedOldCount + addedCells.length);
+    return mergedCells;
+  }
+
+  #clearPendingChanges(): void {
+    this.#pendingAdditions = [];
+    for (const cell of this.#pendingRemovals) this.#keySource.released(cell);
+    this.#pendingRemovals.clear();
   }
 }
 
-/** Overwrites `cells`. Uses a table, because `Set.has` for every cell is slow, and a queue lists after each removal. */
-function without(cells: Uint32Array, gone: ReadonlySet<number>): Uint32Array {
-  const isGone = new Uint8Array(1 + [...gone].reduce((a, b) => Math.max(a, b)));
-  for (const cell of gone) isGone[cell] = 1;
-  let end = 0;
+/** Returns the cells that are not in `removedCells`, which must not be empty. The input array is overwritten. */
+function removeCells(cells: Uint32Array, removedCells: ReadonlySet<number>): Uint32Array {
+  // An array of flags is faster than calling `Set.has` for every cell. The speed matters for a client that uses keys as
+  // a queue, because that client lists the keys after every removal.
+  const highestRemovedCell = [...removedCells].reduce((a, b) => Math.max(a, b));
+  const removedFlags = new Uint8Array(highestRemovedCell + 1);
+  for (const cell of removedCells) removedFlags[cell] = 1;
+
+  let remainingCount = 0;
   for (let i = 0; i < cells.length; i++) {
     const cell = cells[i] ?? 0;
-    if (cell >= isGone.length || isGone[cell] === 0) cells[end++] = cell;
+    const isRemoved = cell < removedFlags.length && removedFlags[cell] !== 0;
+    if (isRemoved) continue;
+
+    cells[remainingCount] = cell;
+    remainingCount += 1;
   }
-  return cells.slice(0, end);
+  return cells.slice(0, remainingCount);
 }
 
 /**
- * Sorts by four bytes at a time: key bytes and cell make one 64-bit number, which the engine sorts natively, and runs
- * of equal bytes go on with the next four. Comparing whole keys takes four times as long.
+ * Sorts the cells in place by their keys.
+ *
+ * The keys are sorted by one word (four bytes) at a time. That word and the cell's number are combined into one 64-bit
+ * number, which the JavaScript engine sorts natively. Each group of keys with the same word is then sorted by the next
+ * word. This is four times as fast as comparing whole keys.
  */
-function sortByKey(cells: Uint32Array, keys: OrderedKeys): void {
-  // The second word is the higher one on every processor that Node runs on but s390x.
-  const words = new Uint32Array(2 * cells.length);
-  const numbers = new BigUint64Array(words.buffer);
-  const sortRun = (from: number, to: number, known: number): void => {
-    const depth = sharedBytes(cells.subarray(from, to), keys, known);
-    for (let i = from; i < to; i++) {
+function sortCellsByKey(cells: Uint32Array, keySource: OrderedKeys): void {
+  // Each 64-bit number consists of a cell followed by a word of its key. On a little-endian processor, the key's word
+  // is the more significant half. All processors that Node.js supports are little-endian, except for s390x.
+  const halves = new Uint32Array(2 * cells.length);
+  const combinedNumbers = new BigUint64Array(halves.buffer);
+  const getKeyWord = (index: number): number => halves[2 * index + 1] ?? 0;
+
+  /** Sorts a range of the cells by the word that begins at byte `keyOffset` of their keys. */
+  const sortByWord = (start: number, end: number, keyOffset: number): void => {
+    for (let i = start; i < end; i++) {
       const cell = cells[i] ?? 0;
-      words[2 * i] = cell;
-      words[2 * i + 1] = wordAt(keys.keyOf(cell), depth);
+      halves[2 * i] = cell;
+      halves[2 * i + 1] = readKeyWord(keySource.keyOf(cell), keyOffset);
     }
-    numbers.subarray(from, to).sort();
-    for (let i = from; i < to; i++) cells[i] = words[2 * i] ?? 0;
-    for (let start = from; start < to;) {
-      const word = words[2 * start + 1] ?? 0;
-      let end = start + 1;
-      while (end < to && words[2 * end + 1] === word) end += 1;
-      // Zeros may be bytes of the key or padding after its end.
-      if (word === 0 || end - start < RUN_MIN) cells.subarray(start, end).sort((a, b) => compare(keys, a, b));
-      else sortRun(start, end, depth + 4);
-      start = end;
+    combinedNumbers.subarray(start, end).sort();
+    for (let i = start; i < end; i++) cells[i] = halves[2 * i] ?? 0;
+  };
+
+  /** Completely sorts a range of the cells, whose keys are known to agree in their first `knownPrefixBytes` bytes. */
+  const sortRange = (start: number, end: number, knownPrefixBytes: number): void => {
+    const commonPrefixBytes = measureCommonPrefix(cells.subarray(start, end), keySource, knownPrefixBytes);
+    sortByWord(start, end, commonPrefixBytes);
+
+    let groupStart = start;
+    while (groupStart < end) {
+      const groupWord = getKeyWord(groupStart);
+      let groupEnd = groupStart + 1;
+      while (groupEnd < end && getKeyWord(groupEnd) === groupWord) groupEnd += 1;
+
+      // A word of zeros is ambiguous, because the zeros may be bytes of the key or the padding after its end.
+      const isAmbiguous = groupWord === 0;
+      const isSmallGroup = groupEnd - groupStart < MIN_GROUP_SIZE_FOR_WORD_SORT;
+      if (isAmbiguous || isSmallGroup) {
+        cells.subarray(groupStart, groupEnd).sort((cellA, cellB) => compareCells(keySource, cellA, cellB));
+      } else {
+        sortRange(groupStart, groupEnd, commonPrefixBytes + WORD_BYTES);
+      }
+      groupStart = groupEnd;
     }
   };
-  if (cells.length > 1) sortRun(0, cells.length, 0);
+
+  if (cells.length > 1) sortRange(0, cells.length, 0);
 }
 
-/** The length of the prefix that these keys share, but at least `known`. */
-function sharedBytes(cells: Uint32Array, keys: OrderedKeys, known: number): number {
-  const first = keys.keyOf(cells[0] ?? 0);
-  let shared = first.end - first.start;
-  for (let i = 1; i < cells.length && shared > known; i++) {
-    const { memory, start, end } = keys.keyOf(cells[i] ?? 0);
-    const limit = Math.min(shared, end - start);
-    shared = known;
-    while (shared < limit && memory[start + shared] === first.memory[first.start + shared]) shared += 1;
+/**
+ * Returns the length in bytes of the prefix that the keys of all these cells have in common. The first
+ * `knownPrefixBytes` bytes are not compared, and the result is never less than that.
+ */
+function measureCommonPrefix(cells: Uint32Array, keySource: OrderedKeys, knownPrefixBytes: number): number {
+  const firstKey = keySource.keyOf(cells[0] ?? 0);
+  let commonBytes = firstKey.end - firstKey.start;
+
+  for (let i = 1; i < cells.length && commonBytes > knownPrefixBytes; i++) {
+    const key = keySource.keyOf(cells[i] ?? 0);
+    const maxMatchingBytes = Math.min(commonBytes, key.end - key.start);
+
+    let matchingBytes = knownPrefixBytes;
+    while (matchingBytes < maxMatchingBytes) {
+      if (key.memory[key.start + matchingBytes] !== firstKey.memory[firstKey.start + matchingBytes]) break;
+      matchingBytes += 1;
+    }
+    commonBytes = matchingBytes;
   }
-  return Math.max(known, shared);
+  return Math.max(knownPrefixBytes, commonBytes);
 }
 
-function compare(keys: OrderedKeys, a: number, b: number): number {
-  const [x, y] = [keys.keyOf(a), keys.keyOf(b)];
-  return x.memory.compare(y.memory, y.start, y.end, x.start, x.end);
+/** Compares the keys of two cells. The result is negative if the key of `cellA` comes first. */
+function compareCells(keySource: OrderedKeys, cellA: number, cellB: number): number {
+  const keyA = keySource.keyOf(cellA);
+  const keyB = keySource.keyOf(cellB);
+  // `Buffer.compare` takes the range of the other buffer first, and then its own range.
+  return keyA.memory.compare(keyB.memory, keyB.start, keyB.end, keyA.start, keyA.end);
 }
 
-function compareWith({ memory, start, end }: KeyBytes, key: Uint8Array): number {
-  return memory.compare(key, 0, key.length, start, end);
+function compareKeyWithBound(key: KeyBytes, bound: Uint8Array): number {
+  return key.memory.compare(bound, 0, bound.length, key.start, key.end);
 }
 
-/** Four bytes of a key from `depth` on, as a big-endian number, with zeros behind the key's end. */
-function wordAt({ memory, start, end }: KeyBytes, depth: number): number {
-  const at = start + depth;
-  if (at + 4 <= end) return memory.readUInt32BE(at);
+/** Reads four bytes of a key as a big-endian number. Bytes after the end of the key count as zeros. */
+function readKeyWord(key: KeyBytes, keyOffset: number): number {
+  const wordStart = key.start + keyOffset;
+  const wordEnd = wordStart + WORD_BYTES;
+  if (wordEnd <= key.end) return key.memory.readUInt32BE(wordStart);
+
   let word = 0;
-  for (let i = at; i < at + 4; i++) word = word * 256 + (i < end ? (memory[i] ?? 0) : 0);
+  for (let offset = wordStart; offset < wordEnd; offset++) {
+    const byte = offset < key.end ? (key.memory[offset] ?? 0) : 0;
+    word = word * 256 + byte;
+  }
   return word;
 }

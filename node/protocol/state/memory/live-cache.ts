@@ -1,62 +1,89 @@
 /**
- * The live records that are kept as objects, because unpacking one takes as long as merging one. These are the
- * records of the last key, and of keys in conflict. All lists are greatest first.
+ * Caches some records of a `RecordStore` as objects, because unpacking a record from its compact form takes as long as
+ * merging it. The cache holds the live (current) records of two kinds of keys:
+ *
+ * - The last key that was used, because one write looks up its key several times.
+ * - Keys with a conflict, which means several live records, because every merge into such a key examines all of them.
+ *
+ * Every list of records is sorted by precedence, with the winning record first.
  */
 import { isShared, unshared } from '../received-record.ts';
 import type { SignedRecord } from '../record.ts';
 
-/** Keys in conflict that are cached: 20 MB if a liar makes as many as it can. */
-const CONFLICTS_KEPT = 512;
-/** Larger records are cached only for the last key. */
-const CACHED_BYTES_MAX = 2_048;
+/** This limit keeps the cache within 20 MB, even if a malicious member creates the largest possible conflicts. */
+const MAX_CACHED_CONFLICTS = 512;
+/** A conflict is not cached if one of its records is larger than this. The limit does not apply to the last key. */
+const MAX_CONFLICT_RECORD_BYTES = 2_048;
 
-/** Unpacked records of the last key, and of up to 512 keys in conflict. */
 export class LiveCache {
-  /** each merge looks at all siblings; oldest first */
-  readonly #conflicts = new Map<string, readonly SignedRecord[]>();
-  /** a write asks for its key several times */
-  #last: { readonly key: string; readonly live: readonly SignedRecord[] } | null = null;
+  /** The map is ordered by insertion, and its oldest key is evicted first. */
+  readonly #conflictsByKey = new Map<string, readonly SignedRecord[]>();
+  #lastEntry: { readonly key: string; readonly records: readonly SignedRecord[] } | null = null;
 
-  /** The records of the last key, whichever that is. */
+  /** The records of the last key that was used, or an empty list if there is no such key. */
   get last(): readonly SignedRecord[] {
-    return this.#last?.live ?? [];
+    return this.#lastEntry?.records ?? [];
   }
 
-  /** Null unless this is the last key. */
+  /** Returns the key's records if it is the last key that was used, and otherwise null. */
   ofLast(key: string): readonly SignedRecord[] | null {
-    return this.#last?.key === key ? this.#last.live : null;
+    return this.#lastEntry?.key === key ? this.#lastEntry.records : null;
   }
 
+  /** Returns the key's records if they are cached as a conflict, and otherwise null. */
   ofConflict(key: string): readonly SignedRecord[] | null {
-    return this.#conflicts.get(key) ?? null;
+    return this.#conflictsByKey.get(key) ?? null;
   }
 
-  /** Makes this the last key. @returns the cached list, which may hold copies */
-  keep(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
-    // A received record that ends a conflict passes through a pair, which is not worth a copy.
-    const isConflict = live.length > 2 || (live.length === 2 && !live.some(isShared));
-    const isCached = isConflict && live.every(isSmall);
-    const kept = isCached && live.some(isShared) ? live.map(unshared) : live;
-    this.#last = { key, live: kept };
-    if (isCached) this.#keepConflict(key, kept);
-    return kept;
+  /**
+   * Makes this key the last key. If its records are a conflict that is worth caching, also caches them as a conflict.
+   *
+   * @returns The list that was cached, which may contain copies of the given records.
+   */
+  keep(key: string, records: readonly SignedRecord[]): readonly SignedRecord[] {
+    const shouldCacheConflict = isLastingConflict(records) && records.every(isSmallEnough);
+
+    // A record that arrived in a message shares a large buffer with other records. A cached conflict may stay for a
+    // long time, so it gets copies that do not keep this buffer alive.
+    const needsCopies = shouldCacheConflict && records.some(isShared);
+    const cachedRecords = needsCopies ? records.map(unshared) : records;
+
+    this.#lastEntry = { key, records: cachedRecords };
+    if (shouldCacheConflict) this.#cacheConflict(key, cachedRecords);
+    return cachedRecords;
   }
 
-  /** @param live the key's records after the change; null: unknown */
-  changed(key: string, live: readonly SignedRecord[] | null): void {
-    this.#last = null;
-    this.#conflicts.delete(key);
-    if (live !== null) this.keep(key, live);
+  /**
+   * Updates the cache after the records of a key have changed.
+   *
+   * @param newRecords The key's records after the change, or null if the caller does not have them as objects.
+   */
+  changed(key: string, newRecords: readonly SignedRecord[] | null): void {
+    this.#lastEntry = null;
+    this.#conflictsByKey.delete(key);
+    if (newRecords !== null) this.keep(key, newRecords);
   }
 
-  #keepConflict(key: string, live: readonly SignedRecord[]): void {
-    this.#conflicts.set(key, live);
-    if (this.#conflicts.size <= CONFLICTS_KEPT) return;
-    const [oldest = key] = this.#conflicts.keys();
-    this.#conflicts.delete(oldest);
+  #cacheConflict(key: string, records: readonly SignedRecord[]): void {
+    this.#conflictsByKey.set(key, records);
+    if (this.#conflictsByKey.size <= MAX_CACHED_CONFLICTS) return;
+
+    const [oldestKey] = this.#conflictsByKey.keys();
+    if (oldestKey !== undefined) this.#conflictsByKey.delete(oldestKey);
   }
 }
 
-function isSmall({ bytes }: SignedRecord): boolean {
-  return bytes.length <= CACHED_BYTES_MAX;
+/**
+ * Returns whether the records are a conflict that is likely to last.
+ *
+ * When a received record resolves a conflict, the records that it replaces are removed one by one, so the key briefly
+ * has two records. A pair that includes a record from a message is therefore not worth copying.
+ */
+function isLastingConflict(records: readonly SignedRecord[]): boolean {
+  if (records.length === 2) return !records.some(isShared);
+  return records.length > 2;
+}
+
+function isSmallEnough(record: SignedRecord): boolean {
+  return record.bytes.length <= MAX_CONFLICT_RECORD_BYTES;
 }

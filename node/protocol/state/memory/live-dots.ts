@@ -1,182 +1,280 @@
 /**
- * Which dots have a live record, one bit for each. Most dots of a long history belong to records that were replaced.
- * The search for what a member lacks jumps over them, from one page of 512 dots to the next that exists.
+ * A sparse bitmap that records which dots belong to a live record. A dot is a record's author and sequence number, and
+ * a record is live until another record replaces it.
  *
- * A bit may stay when its record is gone, which costs a look-up.
+ * A node uses the bitmap to find the records that another member lacks. In a long history, most dots belong to records
+ * that were replaced, and the bitmap lets the search skip them. Each author's sequence numbers are divided into pages
+ * of 512 bits, and a page exists only while at least one of its bits is set.
+ *
+ * In rare cases a bit stays set after its record is gone (see `RecordIndex.remove`). That only costs a useless lookup.
  */
 import type { NodeId } from '../../ids.ts';
 import type { Dot } from '../record.ts';
 import type { VersionVector } from '../version-vector.ts';
 
-const PAGE_DOTS = 512;
-const WORD_DOTS = 32;
-const PAGE_WORDS = PAGE_DOTS / WORD_DOTS;
-const PAGES_MIN = 64;
-const GROWTH = 1.25;
-const NONE = -1;
+const BITS_PER_PAGE = 512;
+const BITS_PER_WORD = 32;
+const WORDS_PER_PAGE = BITS_PER_PAGE / BITS_PER_WORD;
+/** Memory is always allocated for a multiple of this many pages. */
+const ALLOCATION_UNIT_PAGES = 64;
+const GROWTH_FACTOR = 1.25;
+const NOT_FOUND = -1;
 
-/** Of one author. */
-interface Pages {
-  /** page of the author's first dot; page numbers count from it to stay small */
-  readonly base: number;
-  /** place of each page among the words, by its number from `base` on */
-  readonly places: Map<number, number>;
-  /** keys of `places`, ascending. Up to half are of removed pages, because removing each at once would move the rest */
-  numbers: number[];
-  count: number;
+/**
+ * The pages of one author. A page's number is its first sequence number divided by 512. Sequence numbers are huge, so
+ * the collections below use relative page numbers, which count from `basePageNumber` and stay small.
+ */
+interface AuthorPages {
+  /** The page number of the first dot that was added for this author. */
+  readonly basePageNumber: number;
+  /** Maps each relative page number to the offset at which the page begins in `LiveDots.#words`. */
+  readonly pageOffsets: Map<number, number>;
+  /**
+   * The relative page numbers in ascending order. Up to half of them belong to pages that were removed, because
+   * deleting each number immediately would shift the rest of the array.
+   */
+  sortedRelativeNumbers: number[];
+  /** The number of bits that are set. */
+  dotCount: number;
 }
 
-/** A sparse bitmap of the dots that have a live record. */
 export class LiveDots {
-  readonly #authors = new Map<NodeId, Pages>();
-  /** pages, back to back */
-  #words = new Uint32Array(PAGES_MIN * PAGE_WORDS);
-  #pages = 0;
-  readonly #free: number[] = [];
-  /** the last page that was found: an author's dots come one after the other */
-  #found = { author: '' as NodeId, page: NONE, place: NONE };
+  readonly #pagesByAuthor = new Map<NodeId, AuthorPages>();
+  /** Holds the pages of all authors, one after another. */
+  #words = new Uint32Array(ALLOCATION_UNIT_PAGES * WORDS_PER_PAGE);
+  /** The number of pages in `#words` that have ever been used. */
+  #allocatedPageCount = 0;
+  readonly #freePageOffsets: number[] = [];
+  /** Caches the last page that was looked up, because consecutive calls usually concern neighbouring dots. */
+  #lastPage = { author: '' as NodeId, pageNumber: NOT_FOUND, offset: NOT_FOUND };
 
+  /** The memory that the pages take. */
   get bytes(): number {
     return this.#words.byteLength;
   }
 
-  /** Dots of this author with a live record. */
+  /** Returns the number of live dots that this author has. */
   countOf(author: NodeId): number {
-    return this.#authors.get(author)?.count ?? 0;
+    return this.#pagesByAuthor.get(author)?.dotCount ?? 0;
   }
 
   add({ author, sequence }: Dot): void {
-    const page = Math.floor(sequence / PAGE_DOTS);
-    const pages = this.#pagesOf(author, page);
-    let place = this.#placeOf(author, pages, page);
-    if (place === NONE) {
-      place = this.#allocate();
-      pages.places.set(page - pages.base, place);
-      insert(pages.numbers, page - pages.base);
-      this.#found = { author, page, place };
-    }
-    const dot = sequence - page * PAGE_DOTS;
-    const word = place + (dot >>> 5);
-    const words = this.#words;
-    const before = words[word] ?? 0;
-    words[word] = before | (1 << (dot & 31));
-    if (words[word] !== before) pages.count += 1;
+    const pageNumber = getPageNumber(sequence);
+    const pages = this.#getOrCreateAuthorPages(author, pageNumber);
+    let pageOffset = this.#findPageOffset(author, pages, pageNumber);
+    if (pageOffset === NOT_FOUND) pageOffset = this.#createPage(author, pages, pageNumber);
+
+    const bitInPage = sequence - pageNumber * BITS_PER_PAGE;
+    const wordOffset = pageOffset + getWordIndex(bitInPage);
+    const bitMask = getBitMask(bitInPage);
+    const oldWord = this.#words[wordOffset] ?? 0;
+    const isAlreadySet = (oldWord & bitMask) !== 0;
+    if (isAlreadySet) return;
+
+    this.#words[wordOffset] = oldWord | bitMask;
+    pages.dotCount += 1;
   }
 
   remove({ author, sequence }: Dot): void {
-    const page = Math.floor(sequence / PAGE_DOTS);
-    const pages = this.#authors.get(author);
-    const place = pages === undefined ? NONE : this.#placeOf(author, pages, page);
-    if (pages === undefined || place === NONE) return;
-    const dot = sequence - page * PAGE_DOTS;
-    const word = place + (dot >>> 5);
-    const words = this.#words;
-    const before = words[word] ?? 0;
-    words[word] = before & ~(1 << (dot & 31));
-    if (words[word] === before) return;
-    pages.count -= 1;
-    if (words[word] !== 0 || !this.#isEmpty(place)) return;
-    pages.places.delete(page - pages.base);
-    if (pages.numbers.length > 2 * pages.places.size)
-      pages.numbers = pages.numbers.filter((number) => pages.places.has(number));
-    this.#free.push(place);
-    this.#found.page = NONE;
-    if (pages.count === 0) this.#authors.delete(author);
+    const pages = this.#pagesByAuthor.get(author);
+    if (pages === undefined) return;
+
+    const pageNumber = getPageNumber(sequence);
+    const pageOffset = this.#findPageOffset(author, pages, pageNumber);
+    if (pageOffset === NOT_FOUND) return;
+
+    const bitInPage = sequence - pageNumber * BITS_PER_PAGE;
+    const wordOffset = pageOffset + getWordIndex(bitInPage);
+    const bitMask = getBitMask(bitInPage);
+    const oldWord = this.#words[wordOffset] ?? 0;
+    const isSet = (oldWord & bitMask) !== 0;
+    if (!isSet) return;
+
+    const newWord = oldWord & ~bitMask;
+    this.#words[wordOffset] = newWord;
+    pages.dotCount -= 1;
+
+    if (newWord === 0 && this.#isPageEmpty(pageOffset)) {
+      this.#freePage(pages, pageNumber, pageOffset);
+      if (pages.dotCount === 0) this.#pagesByAuthor.delete(author);
+    }
   }
 
-  /** @returns the first live dot's sequence among these, both included; negative when there is none */
-  first(author: NodeId, from: number, to: number): number {
-    const pages = this.#authors.get(author);
-    if (pages === undefined) return NONE;
-    const last = Math.floor(to / PAGE_DOTS);
-    let dot = from % PAGE_DOTS;
-    for (let page = Math.floor(from / PAGE_DOTS); page <= last; page = pageAfter(pages, page)) {
-      const place = this.#placeOf(author, pages, page);
-      const found = place === NONE ? NONE : this.#firstIn(place, dot);
-      if (found !== NONE) {
-        const sequence = page * PAGE_DOTS + found;
-        return sequence <= to ? sequence : NONE;
+  /**
+   * Returns the author's lowest live sequence number from `minSequence` up to and including `maxSequence`, or -1 if
+   * there is none.
+   */
+  first(author: NodeId, minSequence: number, maxSequence: number): number {
+    const pages = this.#pagesByAuthor.get(author);
+    if (pages === undefined) return NOT_FOUND;
+
+    const lastPageNumber = getPageNumber(maxSequence);
+    let pageNumber = getPageNumber(minSequence);
+    let startBit = minSequence % BITS_PER_PAGE;
+
+    while (pageNumber <= lastPageNumber) {
+      const pageOffset = this.#findPageOffset(author, pages, pageNumber);
+      const bitInPage = pageOffset === NOT_FOUND ? NOT_FOUND : this.#findFirstSetBit(pageOffset, startBit);
+      if (bitInPage !== NOT_FOUND) {
+        const sequence = pageNumber * BITS_PER_PAGE + bitInPage;
+        return sequence <= maxSequence ? sequence : NOT_FOUND;
       }
-      dot = 0;
+
+      pageNumber = findNextPageNumber(pages, pageNumber);
+      startBit = 0;
     }
-    return NONE;
+    return NOT_FOUND;
   }
 
-  /** Those of the vector's dots that are live, by author, then sequence. @param after continue after this dot */
-  *among(vector: VersionVector, after: Dot | null): Generator<Dot, void, undefined> {
-    for (const { author, from, to } of vector.ranges(after)) {
-      for (
-        let at = this.first(author, from, to);
-        at !== NONE;
-        at = at < to ? this.first(author, at + 1, to) : NONE
-      )
-        yield { author, sequence: at };
+  /**
+   * Yields the live dots that the version vector (a set of dots) contains, sorted by author and then by sequence
+   * number.
+   *
+   * @param afterDot The iteration resumes after this dot. Pass null to start at the beginning.
+   */
+  *among(vector: VersionVector, afterDot: Dot | null): Generator<Dot, void, undefined> {
+    for (const range of vector.ranges(afterDot)) {
+      const { author } = range;
+      let sequence = this.first(author, range.from, range.to);
+
+      while (sequence !== NOT_FOUND) {
+        yield { author, sequence };
+        if (sequence >= range.to) break;
+        sequence = this.first(author, sequence + 1, range.to);
+      }
     }
   }
 
-  #pagesOf(author: NodeId, page: number): Pages {
-    const known = this.#authors.get(author);
-    if (known !== undefined) return known;
-    const pages = { base: page, places: new Map<number, number>(), numbers: [0], count: 0 };
-    this.#authors.set(author, pages);
+  #getOrCreateAuthorPages(author: NodeId, pageNumber: number): AuthorPages {
+    const existingPages = this.#pagesByAuthor.get(author);
+    if (existingPages !== undefined) return existingPages;
+
+    const pages: AuthorPages = {
+      basePageNumber: pageNumber,
+      pageOffsets: new Map(),
+      sortedRelativeNumbers: [0],
+      dotCount: 0,
+    };
+    this.#pagesByAuthor.set(author, pages);
     return pages;
   }
 
-  #placeOf(author: NodeId, { base, places }: Pages, page: number): number {
-    const found = this.#found;
-    if (found.page === page && found.author === author) return found.place;
-    const place = places.get(page - base) ?? NONE;
-    if (place !== NONE) this.#found = { author, page, place };
-    return place;
+  /** Returns the offset of a page in `#words`, or `NOT_FOUND` if the page does not exist. */
+  #findPageOffset(author: NodeId, pages: AuthorPages, pageNumber: number): number {
+    const lastPage = this.#lastPage;
+    if (lastPage.pageNumber === pageNumber && lastPage.author === author) return lastPage.offset;
+
+    const offset = pages.pageOffsets.get(pageNumber - pages.basePageNumber) ?? NOT_FOUND;
+    if (offset !== NOT_FOUND) this.#lastPage = { author, pageNumber, offset };
+    return offset;
   }
 
-  #allocate(): number {
-    const free = this.#free.pop();
-    if (free !== undefined) return free;
-    const place = this.#pages * PAGE_WORDS;
-    this.#pages += 1;
-    if (place + PAGE_WORDS > this.#words.length) {
-      const grown = new Uint32Array(Math.ceil((this.#pages * GROWTH) / PAGES_MIN) * PAGES_MIN * PAGE_WORDS);
-      grown.set(this.#words);
-      this.#words = grown;
+  /** Creates an empty page for an author, and returns its offset. */
+  #createPage(author: NodeId, pages: AuthorPages, pageNumber: number): number {
+    const offset = this.#allocatePage();
+    const relativeNumber = pageNumber - pages.basePageNumber;
+    pages.pageOffsets.set(relativeNumber, offset);
+    insertIfMissing(pages.sortedRelativeNumbers, relativeNumber);
+
+    this.#lastPage = { author, pageNumber, offset };
+    return offset;
+  }
+
+  #freePage(pages: AuthorPages, pageNumber: number, pageOffset: number): void {
+    pages.pageOffsets.delete(pageNumber - pages.basePageNumber);
+
+    const areMostNumbersStale = pages.sortedRelativeNumbers.length > 2 * pages.pageOffsets.size;
+    if (areMostNumbersStale) {
+      pages.sortedRelativeNumbers = pages.sortedRelativeNumbers.filter((relativeNumber) =>
+        pages.pageOffsets.has(relativeNumber),
+      );
     }
-    return place;
+
+    this.#freePageOffsets.push(pageOffset);
+    this.#lastPage.pageNumber = NOT_FOUND;
   }
 
-  #isEmpty(place: number): boolean {
-    for (let at = place; at < place + PAGE_WORDS; at += 1) if (this.#words[at] !== 0) return false;
+  /** Returns the offset of an unused page, and grows `#words` if necessary. All bits of the page are zero. */
+  #allocatePage(): number {
+    const freeOffset = this.#freePageOffsets.pop();
+    if (freeOffset !== undefined) return freeOffset;
+
+    const offset = this.#allocatedPageCount * WORDS_PER_PAGE;
+    this.#allocatedPageCount += 1;
+
+    if (offset + WORDS_PER_PAGE > this.#words.length) {
+      const unitCount = Math.ceil((this.#allocatedPageCount * GROWTH_FACTOR) / ALLOCATION_UNIT_PAGES);
+      const largerWords = new Uint32Array(unitCount * ALLOCATION_UNIT_PAGES * WORDS_PER_PAGE);
+      largerWords.set(this.#words);
+      this.#words = largerWords;
+    }
+    return offset;
+  }
+
+  #isPageEmpty(pageOffset: number): boolean {
+    for (let wordIndex = 0; wordIndex < WORDS_PER_PAGE; wordIndex += 1) {
+      if (this.#words[pageOffset + wordIndex] !== 0) return false;
+    }
     return true;
   }
 
-  /** @param dot in the page, where to begin */
-  #firstIn(place: number, dot: number): number {
-    let at = dot >>> 5;
-    let word = (this.#words[place + at] ?? 0) & (-1 << (dot & 31));
+  /** Returns the index of the page's first set bit at or after `startBit`, or `NOT_FOUND` if there is none. */
+  #findFirstSetBit(pageOffset: number, startBit: number): number {
+    let wordIndex = getWordIndex(startBit);
+    // In the first word, this mask clears the bits below `startBit`.
+    const startMask = -1 << (startBit % BITS_PER_WORD);
+    let word = (this.#words[pageOffset + wordIndex] ?? 0) & startMask;
+
     while (word === 0) {
-      at += 1;
-      if (at === PAGE_WORDS) return NONE;
-      word = this.#words[place + at] ?? 0;
+      wordIndex += 1;
+      if (wordIndex === WORDS_PER_PAGE) return NOT_FOUND;
+      word = this.#words[pageOffset + wordIndex] ?? 0;
     }
-    return at * WORD_DOTS + 31 - Math.clz32(word & -word);
+    return wordIndex * BITS_PER_WORD + countTrailingZeros(word);
   }
 }
 
-function insert(ascending: number[], number: number): void {
-  const at = countBelow(ascending, number);
-  if (ascending[at] !== number) ascending.splice(at, 0, number);
+function getPageNumber(sequence: number): number {
+  return Math.floor(sequence / BITS_PER_PAGE);
 }
 
-/** @returns the next page that may exist; Infinity after the last */
-function pageAfter({ base, numbers }: Pages, page: number): number {
-  return base + (numbers[countBelow(numbers, page - base + 1)] ?? Infinity);
+/** Returns the index of the word of a page that contains this bit. The shift divides by 32. */
+function getWordIndex(bitInPage: number): number {
+  return bitInPage >>> 5;
 }
 
-function countBelow(ascending: readonly number[], limit: number): number {
+/** Returns the mask that selects this bit within its word. */
+function getBitMask(bitInPage: number): number {
+  return 1 << (bitInPage & (BITS_PER_WORD - 1));
+}
+
+/** Returns the index of the lowest set bit of a word that is not zero. */
+function countTrailingZeros(word: number): number {
+  // In two's complement, this clears all bits except the lowest set bit.
+  const lowestSetBit = word & -word;
+  return BITS_PER_WORD - 1 - Math.clz32(lowestSetBit);
+}
+
+/** Returns the number of the next page that may exist after this page, or Infinity if there is none. */
+function findNextPageNumber(pages: AuthorPages, pageNumber: number): number {
+  const relativeNumber = pageNumber - pages.basePageNumber;
+  const nextIndex = findLowerBound(pages.sortedRelativeNumbers, relativeNumber + 1);
+  const nextRelativeNumber = pages.sortedRelativeNumbers[nextIndex] ?? Infinity;
+  return pages.basePageNumber + nextRelativeNumber;
+}
+
+function insertIfMissing(sortedValues: number[], value: number): void {
+  const index = findLowerBound(sortedValues, value);
+  if (sortedValues[index] !== value) sortedValues.splice(index, 0, value);
+}
+
+/** Returns the index of the first value that is at least `minValue`, or the length of the array if there is none. */
+function findLowerBound(sortedValues: readonly number[], minValue: number): number {
   let low = 0;
-  let high = ascending.length;
+  let high = sortedValues.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((ascending[middle] ?? 0) < limit) low = middle + 1;
+    if ((sortedValues[middle] ?? 0) < minValue) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -1,121 +1,172 @@
-/** The Merkle trie of a replica, as merkle.ts specifies it, in less than 100 bytes an entry. */
+/**
+ * Implements the Merkle trie of a node's state, which merkle.ts specifies. Nodes compare its digests to find out where
+ * their states differ.
+ *
+ * The trie has one entry for each key. An entry is found by its path, which is the hash of the key in hex, and it holds
+ * the ids of the key's current records. An entry takes less than 100 bytes of memory. Digests are computed only when
+ * they are requested.
+ *
+ * This class coordinates three parts. trie-nodes.ts holds the memory, trie-structure.ts inserts and removes entries,
+ * and trie-digests.ts computes the digests.
+ */
 import { always } from '../../assertions.ts';
 import type { Digest, RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
-import { HASH_BYTES, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
+import { HASH_BYTES, MAX_QUOTED_CHARACTERS, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
 import { newChunk } from './slab.ts';
 import { TrieDigests } from './trie-digests.ts';
 import { isInner, TrieNodes, type Subtree } from './trie-nodes.ts';
 import { bulkBuilding, type SortedEntries } from './trie-bulk-build.ts';
 import { TrieTree } from './trie-tree.ts';
 
-/** the most ids in an entry, whose count has 16 bits */
-const IDS_MAX = 0xffff;
-const PREFIX = /^[0-9a-f]{0,64}$/;
-/** This many entries take a millisecond or a few. */
-const PIECE_ENTRIES = 256;
+/** The hash of an entry encodes the number of its ids in 16 bits. */
+const MAX_IDS_PER_ENTRY = 0xffff;
+const PATH_PREFIX_PATTERN = /^[0-9a-f]{0,64}$/;
+/** `addSortedEntries` lets other work run after this many insertions, which take one or a few milliseconds. */
+const ENTRIES_PER_YIELD = 256;
 
-/** The record ids under each key's path. Digests are computed when they are asked for. */
+/** See `TrieView` for the documentation of the methods that read the trie. */
 export class MerkleTrie implements TrieView {
   readonly #nodes = new TrieNodes();
-  readonly #tree = new TrieTree(this.#nodes);
+  readonly #structure = new TrieTree(this.#nodes);
   readonly #digests = new TrieDigests(this.#nodes);
-  /** scratch memory for one path and one id */
-  readonly #pair = newChunk(PAIR_BYTES);
-  #root: Digest | null = null;
+  /** A reused buffer for the path and the id of the entry that is being set. */
+  readonly #pathAndId = newChunk(PAIR_BYTES);
+  /** This is null if the trie has changed since the root was last computed. */
+  #cachedRoot: Digest | null = null;
 
   get size(): number {
-    return this.#tree.size;
+    return this.#structure.size;
   }
 
-  /** Memory held, without the ids of conflicts. */
+  /** The memory that the trie takes, not counting the ids of keys that have several records. */
   get bytes(): number {
     return this.#nodes.bytes;
   }
 
-  /** Makes `ids` the entry of this path; an empty list removes the entry. @param ids in any order */
+  /**
+   * Sets the record ids of the entry with this path.
+   *
+   * @param ids The ids in any order. An empty list removes the entry.
+   */
   set(path: string, ids: readonly RecordId[]): void {
-    if (ids.length > IDS_MAX) throw new RangeError(`${ids.length} live records of one key`);
-    const pair = this.#pair;
-    writeHex(path, pair.bytes, 0);
-    for (const id of ids) writeHex(id, pair.bytes, HASH_BYTES);
-    if (ids.length > 0) this.#put(ids.length === 1 ? null : ids.toSorted());
-    else if (this.#tree.remove(pair, 0)) this.#root = null;
-  }
+    if (ids.length > MAX_IDS_PER_ENTRY) throw new RangeError(`${ids.length} live records of one key`);
 
-  /** As `set` of one id. @param bytes with the path at `from`, and the id behind it */
-  setIn(bytes: Buffer, from: number): void {
-    bytes.copy(this.#pair.bytes, 0, from, from + PAIR_BYTES);
-    this.#put(null);
+    writeHex(path, this.#pathAndId.bytes, 0);
+    // The buffer's id is used only if there is exactly one. Every id is written anyway, because that validates it.
+    for (const id of ids) writeHex(id, this.#pathAndId.bytes, HASH_BYTES);
+
+    if (ids.length === 0) {
+      const wasRemoved = this.#structure.remove(this.#pathAndId, 0);
+      if (wasRemoved) this.#cachedRoot = null;
+      return;
+    }
+
+    const conflictIds = ids.length === 1 ? null : ids.toSorted();
+    this.#putBufferedEntry(conflictIds);
   }
 
   /**
-   * As `set` of every entry, in pieces. An empty trie is built from the bottom up, which is several times faster; it
-   * stays empty until the last piece.
+   * Works like `set` with a single id, but takes raw bytes.
+   *
+   * @param source Contains the 32 bytes of the path at `offset`, followed by the 32 bytes of the id.
+   */
+  setIn(source: Buffer, offset: number): void {
+    source.copy(this.#pathAndId.bytes, 0, offset, offset + PAIR_BYTES);
+    this.#putBufferedEntry(null);
+  }
+
+  /**
+   * Sets many entries, and regularly lets other work run.
+   *
+   * An empty trie is built from the bottom up, which is several times faster than inserting the entries one by one. In
+   * that case the trie appears empty until the task finishes, and must not be changed in the meantime.
    */
   *filling(entries: SortedEntries): CooperativeTask<void> {
-    if (this.size > 0) return yield* this.#adding(entries);
-    const top = yield* bulkBuilding(this.#nodes, this.#digests, entries);
+    if (this.size > 0) {
+      yield* this.#insertOneByOne(entries);
+      return;
+    }
+
+    const rootNode = yield* bulkBuilding(this.#nodes, this.#digests, entries);
     always(this.size === 0, 'a trie does not change while it is being filled');
-    this.#tree.install(top, entries.count);
-    this.#root = null;
+    this.#structure.install(rootNode, entries.count);
+    this.#cachedRoot = null;
   }
 
   root(): Digest {
-    this.#root ??= this.#digests.of(this.#tree.top);
-    return this.#root;
+    this.#cachedRoot ??= this.#digests.of(this.#structure.top);
+    return this.#cachedRoot;
   }
 
   digest(prefix: string): Digest {
     if (prefix === '') return this.root();
-    const tree = this.#find(prefix);
-    return isInner(tree) ? this.#digests.of(tree) : hashLeaf(this.#nodes.read(tree, prefix));
+
+    const subtree = this.#findSubtree(prefix);
+    if (isInner(subtree)) return this.#digests.of(subtree);
+    return hashLeaf(this.#nodes.read(subtree, prefix));
   }
 
   children(prefix: string): readonly Digest[] | null {
-    const tree = this.#find(prefix);
-    return isInner(tree) ? this.#digests.ofChildren(tree) : null;
+    const subtree = this.#findSubtree(prefix);
+    return isInner(subtree) ? this.#digests.ofChildren(subtree) : null;
   }
 
   ids(prefix: string, limit: number): readonly RecordId[] {
-    const found: RecordId[] = [];
-    const collect = (tree: Subtree): void => {
-      if (isInner(tree)) {
-        for (let digit = 0; digit < WIDTH && found.length < limit; digit++)
-          collect(this.#nodes.child(tree, digit));
-      } else for (const { ids } of this.#nodes.read(tree, prefix)) found.push(...ids);
+    const collectedIds: RecordId[] = [];
+
+    const collectIds = (subtree: Subtree): void => {
+      if (!isInner(subtree)) {
+        for (const entry of this.#nodes.read(subtree, prefix)) collectedIds.push(...entry.ids);
+        return;
+      }
+      for (let digit = 0; digit < WIDTH && collectedIds.length < limit; digit++) {
+        collectIds(this.#nodes.child(subtree, digit));
+      }
     };
-    collect(this.#find(prefix));
-    return found.slice(0, limit);
+
+    collectIds(this.#findSubtree(prefix));
+    return collectedIds.slice(0, limit);
   }
 
   count(prefix: string): number {
-    const tree = this.#find(prefix);
-    return isInner(tree) ? this.#nodes.count(tree) : this.#nodes.read(tree, prefix).length;
+    const subtree = this.#findSubtree(prefix);
+    return isInner(subtree) ? this.#nodes.count(subtree) : this.#nodes.read(subtree, prefix).length;
   }
 
   entries(prefix: string): readonly TrieEntry[] | null {
-    const tree = this.#find(prefix);
-    return isInner(tree) ? null : this.#nodes.read(tree, prefix);
+    const subtree = this.#findSubtree(prefix);
+    return isInner(subtree) ? null : this.#nodes.read(subtree, prefix);
   }
 
-  *#adding(entries: SortedEntries): CooperativeTask<void> {
+  *#insertOneByOne(entries: SortedEntries): CooperativeTask<void> {
     for (let rank = 0; rank < entries.count; rank++) {
-      const from = entries.word(rank);
-      this.#pair.words.set(entries.words(rank).subarray(from, from + PAIR_WORDS));
-      this.#put(null);
-      if (rank % PIECE_ENTRIES === 0) yield;
+      const wordOffset = entries.word(rank);
+      const entryWords = entries.words(rank).subarray(wordOffset, wordOffset + PAIR_WORDS);
+      this.#pathAndId.words.set(entryWords);
+      this.#putBufferedEntry(null);
+      if (rank % ENTRIES_PER_YIELD === 0) yield;
     }
   }
 
-  /** Stores the entry in `#pair`. @param ids of a conflict, sorted; null: the pair's one id */
-  #put(ids: readonly RecordId[] | null): void {
-    if (this.#tree.put(this.#pair, 0, ids)) this.#root = null;
+  /**
+   * Inserts or updates the entry that is in `#pathAndId`.
+   *
+   * @param conflictIds The sorted ids if the key has several records, or null to use the single id in the buffer.
+   */
+  #putBufferedEntry(conflictIds: readonly RecordId[] | null): void {
+    const hasChanged = this.#structure.put(this.#pathAndId, 0, conflictIds);
+    if (hasChanged) this.#cachedRoot = null;
   }
 
-  #find(prefix: string): Subtree {
-    if (!PREFIX.test(prefix)) throw new RangeError(`invalid path prefix: ${prefix.slice(0, 80)}`);
-    return this.#tree.find(prefix);
+  /**
+   * Returns the inner node for this prefix, or else the bucket (leaf node) that contains the entries with this prefix.
+   */
+  #findSubtree(prefix: string): Subtree {
+    if (!PATH_PREFIX_PATTERN.test(prefix)) {
+      throw new RangeError(`invalid path prefix: ${prefix.slice(0, MAX_QUOTED_CHARACTERS)}`);
+    }
+    return this.#structure.find(prefix);
   }
 }

@@ -1,86 +1,149 @@
 /**
- * Numbers the origins, so that a dot takes only a few bytes. An origin is an author with a base sequence. Origins
- * outlive their records, as authors do in the version vector.
+ * Lets packed-record.ts store a dot in a few bytes instead of 40. A dot is a record's author and sequence number.
+ *
+ * An origin is an author together with a base sequence number. This table gives each origin a small number. A dot is
+ * then stored as the number of its origin and the distance from the origin's base.
+ *
+ * Origins are never removed, even when their records are gone. The node's version vector keeps authors in the same way.
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES } from '../../ids.ts';
 import type { Dot } from '../record.ts';
 import { areEqual } from './hash-words.ts';
 
-/** The difference between a sequence and its origin's takes up to three bytes. */
+/** Bases are multiples of this number, so that the distance from the base fits into a varint of three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
 /**
- * Honest authors need one origin per start and one per two million writes. If an author scatters sequences to fill the
- * memory, further origins count from sequence 0.
+ * An honest author needs one origin for each time it starts, and one more for every two million writes. A malicious
+ * author could scatter its sequence numbers in order to fill the memory. Once the table has this many origins, new
+ * origins therefore get the base 0, which allows only one more origin for each author.
  */
-const ORIGINS_MAX = 65_536;
+const MAX_ORIGINS = 65_536;
 /**
- * Contexts add origins only while the table is smaller than this. Any member can name invented authors in a context,
- * and no quota counts the table.
+ * The dots in a record's context (the list of records that it replaces) add origins only while the table is smaller
+ * than this. Any member can name invented authors in a context, and no memory quota includes this table.
  */
-const CONTEXT_ORIGINS_MAX = 4_096;
-/** Places of the cache, a power of two. A guess: with five members that restarted a few times, few share a place. */
-const RECENT_PLACES = 256;
+const MAX_ORIGINS_FOR_CONTEXTS = 4_096;
+/**
+ * The size of the lookup cache, which must be a power of two. The value is an estimate. With five members that have
+ * each restarted a few times, few origins share a slot.
+ */
+const CACHE_SLOT_COUNT = 256;
+const MIN_PUBLIC_KEY_BUFFER_BYTES = 4 * PUBLIC_KEY_BYTES;
 
-/** Interns authors and base sequences as small numbers. */
 export class OriginTable {
-  readonly #numbers = new Map<string, number>();
+  /** Maps the result of `formatLookupKey` to the origin's number. */
+  readonly #numbersByLookupKey = new Map<string, number>();
+  /** The author and the base of each origin, indexed by the origin's number. */
   readonly #origins: Dot[] = [];
-  #keys = Buffer.alloc(0);
-  /** a direct-mapped cache of origin numbers: a search in `#numbers` makes two strings */
-  readonly #recent = new Uint32Array(RECENT_PLACES);
+  /** The public key of each origin's author, one after another. */
+  #publicKeys = Buffer.alloc(0);
+  /** A direct-mapped cache of origin numbers. It avoids the two strings that a lookup in the map has to create. */
+  readonly #cachedNumbers = new Uint32Array(CACHE_SLOT_COUNT);
 
-  /** @param bytes with a public key at `at` */
-  numberOf(bytes: Buffer, at: number, sequence: number): number {
-    const place = ((bytes[at] ?? 0) + Math.floor(sequence / SEQUENCES_PER_ORIGIN)) & (RECENT_PLACES - 1);
-    const recent = this.#recent[place] ?? 0;
-    if (this.#fits(recent, bytes, at, sequence)) return recent;
-    return (this.#recent[place] = this.#look(bytes, at, sequence));
+  /**
+   * Returns the number of the origin for a dot, and adds the origin if it is new.
+   *
+   * @param bytes Contains the author's public key at `publicKeyOffset`.
+   */
+  numberOf(bytes: Buffer, publicKeyOffset: number, sequence: number): number {
+    const firstKeyByte = bytes[publicKeyOffset] ?? 0;
+    const cacheHash = firstKeyByte + Math.floor(sequence / SEQUENCES_PER_ORIGIN);
+    const cacheSlot = cacheHash & (CACHE_SLOT_COUNT - 1);
+
+    const cachedNumber = this.#cachedNumbers[cacheSlot] ?? 0;
+    if (this.#coversDot(cachedNumber, bytes, publicKeyOffset, sequence)) return cachedNumber;
+
+    const originNumber = this.#findOrAddOrigin(bytes, publicKeyOffset, sequence);
+    this.#cachedNumbers[cacheSlot] = originNumber;
+    return originNumber;
   }
 
-  /** As `numberOf`, for an entry of a context. @returns null if that would add an origin to a large table */
-  numberInContext(bytes: Buffer, at: number, sequence: number): number | null {
-    if (this.#origins.length < CONTEXT_ORIGINS_MAX) return this.numberOf(bytes, at, sequence);
-    const key = bytes.toString('latin1', at, at + PUBLIC_KEY_BYTES);
-    return this.#numbers.get(`${key}${baseOf(sequence)}`) ?? null;
+  /**
+   * Works like `intern`, for a dot in a record's context.
+   *
+   * @returns null if the origin is new and the table is too large to add it.
+   */
+  numberInContext(bytes: Buffer, publicKeyOffset: number, sequence: number): number | null {
+    const canAddOrigin = this.#origins.length < MAX_ORIGINS_FOR_CONTEXTS;
+    if (canAddOrigin) return this.numberOf(bytes, publicKeyOffset, sequence);
+
+    const publicKeyText = readPublicKeyText(bytes, publicKeyOffset);
+    const lookupKey = formatLookupKey(publicKeyText, computeBaseSequence(sequence));
+    return this.#numbersByLookupKey.get(lookupKey) ?? null;
   }
 
-  originOf(number: number): Dot {
-    const origin = this.#origins[number];
-    if (origin === undefined) throw new RangeError(`no origin ${number}`);
+  /** Returns the author and the base sequence number of an origin. */
+  originOf(originNumber: number): Dot {
+    const origin = this.#origins[originNumber];
+    if (origin === undefined) throw new RangeError(`no origin ${originNumber}`);
     return origin;
   }
 
-  writeKey(number: number, target: Buffer, at: number): void {
-    this.#keys.copy(target, at, number * PUBLIC_KEY_BYTES, (number + 1) * PUBLIC_KEY_BYTES);
+  /** Copies the public key of an origin's author into `target`. */
+  writeKey(originNumber: number, target: Buffer, targetOffset: number): void {
+    const sourceOffset = originNumber * PUBLIC_KEY_BYTES;
+    this.#publicKeys.copy(target, targetOffset, sourceOffset, sourceOffset + PUBLIC_KEY_BYTES);
   }
 
-  #fits(number: number, bytes: Buffer, at: number, sequence: number): boolean {
-    const more = sequence - (this.#origins[number]?.sequence ?? Infinity);
-    if (more < 0 || more >= SEQUENCES_PER_ORIGIN) return false;
-    return areEqual(bytes, at, this.#keys, number * PUBLIC_KEY_BYTES, PUBLIC_KEY_BYTES);
+  /** Returns whether the origin exists, has the dot's author, and has a base that is close enough below the dot. */
+  #coversDot(originNumber: number, bytes: Buffer, publicKeyOffset: number, sequence: number): boolean {
+    const origin = this.#origins[originNumber];
+    if (origin === undefined) return false;
+
+    const distance = sequence - origin.sequence;
+    if (distance < 0 || distance >= SEQUENCES_PER_ORIGIN) return false;
+    return areEqual(
+      bytes,
+      publicKeyOffset,
+      this.#publicKeys,
+      originNumber * PUBLIC_KEY_BYTES,
+      PUBLIC_KEY_BYTES,
+    );
   }
 
-  #look(bytes: Buffer, at: number, sequence: number): number {
-    const key = bytes.toString('latin1', at, at + PUBLIC_KEY_BYTES);
-    const first = baseOf(sequence);
-    const known = this.#numbers.get(`${key}${first}`);
-    if (known !== undefined) return known;
-    const origin = this.#origins.length < ORIGINS_MAX ? first : 0;
-    return this.#numbers.get(`${key}${origin}`) ?? this.#add(bytes, at, key, origin);
+  #findOrAddOrigin(bytes: Buffer, publicKeyOffset: number, sequence: number): number {
+    const publicKeyText = readPublicKeyText(bytes, publicKeyOffset);
+    const preferredBase = computeBaseSequence(sequence);
+    const existingNumber = this.#numbersByLookupKey.get(formatLookupKey(publicKeyText, preferredBase));
+    if (existingNumber !== undefined) return existingNumber;
+
+    // A full table falls back to the base 0, for which the author may already have an origin.
+    const isTableFull = this.#origins.length >= MAX_ORIGINS;
+    const base = isTableFull ? 0 : preferredBase;
+    const lookupKey = formatLookupKey(publicKeyText, base);
+    return (
+      this.#numbersByLookupKey.get(lookupKey) ?? this.#addOrigin(bytes, publicKeyOffset, base, lookupKey)
+    );
   }
 
-  #add(bytes: Buffer, at: number, key: string, sequence: number): number {
-    const number = this.#origins.length;
-    const end = (number + 1) * PUBLIC_KEY_BYTES;
-    if (end > this.#keys.length)
-      this.#keys = Buffer.concat([this.#keys], Math.max(4 * PUBLIC_KEY_BYTES, end * 2));
-    bytes.copy(this.#keys, end - PUBLIC_KEY_BYTES, at, at + PUBLIC_KEY_BYTES);
-    this.#origins.push({ author: nodeIdOf(bytes.subarray(at, at + PUBLIC_KEY_BYTES)), sequence });
-    this.#numbers.set(`${key}${sequence}`, number);
-    return number;
+  #addOrigin(bytes: Buffer, publicKeyOffset: number, base: number, lookupKey: string): number {
+    const originNumber = this.#origins.length;
+    const targetOffset = originNumber * PUBLIC_KEY_BYTES;
+    const requiredBytes = targetOffset + PUBLIC_KEY_BYTES;
+    if (requiredBytes > this.#publicKeys.length) {
+      // `Buffer.concat` pads its result to the given length.
+      const newLength = Math.max(MIN_PUBLIC_KEY_BUFFER_BYTES, requiredBytes * 2);
+      this.#publicKeys = Buffer.concat([this.#publicKeys], newLength);
+    }
+
+    const publicKey = bytes.subarray(publicKeyOffset, publicKeyOffset + PUBLIC_KEY_BYTES);
+    publicKey.copy(this.#publicKeys, targetOffset);
+    this.#origins.push({ author: nodeIdOf(publicKey), sequence: base });
+    this.#numbersByLookupKey.set(lookupKey, originNumber);
+    return originNumber;
   }
 }
 
-function baseOf(sequence: number): number {
+/** Rounds a sequence number down to the base of its origin. */
+function computeBaseSequence(sequence: number): number {
   return sequence - (sequence % SEQUENCES_PER_ORIGIN);
+}
+
+/** Returns a public key as a string with one character for each byte. */
+function readPublicKeyText(bytes: Buffer, offset: number): string {
+  return bytes.toString('latin1', offset, offset + PUBLIC_KEY_BYTES);
+}
+
+function formatLookupKey(publicKeyText: string, base: number): string {
+  return `${publicKeyText}${base}`;
 }

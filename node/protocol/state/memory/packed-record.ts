@@ -1,35 +1,40 @@
 /**
- * The in-memory layout of a live record and its serial: the canonical bytes without redundant fields, and with short
- * numbers for authors and sequences. That saves about 60 bytes against the canonical form, and 40 per context entry.
- * Unpacking gives the same record, byte for byte.
+ * Defines the packed form of a record, which is the compact encoding in which a node holds its records in memory.
+ * packed-records.ts manages that memory.
  *
- *     length, key           UTF-8
- *     serial
- *     8 × entries of the context + the flags of the record + 4 when its body is elsewhere
- *     dot
- *     wallMs                its difference d to sequence / 1000: 2d when d ≥ 0, else -2d - 1
- *     counter
- *     expiresAt             if the value expires
- *     entries × entry       the length of the range; then its last dot, whose origin is numbered from 1, or 0 and the
- *                           dot's 40 canonical bytes
- *     value                 up to what follows
- *     u16 index, u32 link   the seal (`seals.ts`); link 0: a draft without one
+ * The packed form omits the redundant fields of the canonical encoding (record.ts), and uses short numbers for authors
+ * and sequence numbers. That saves about 60 bytes for each record, and about 40 more for each range in its context. The
+ * context is the list of earlier records that this record replaces. Unpacking restores the record byte for byte.
  *
- * A large record has only its head here: value and seal are replaced by its id (32 bytes) and its length (u32).
- * `bodies.ts` returns the full bytes for that id.
+ * A varint is an integer with seven bits in each byte, lowest bits first, where a set top bit means that another byte
+ * follows. A dot is an author and a sequence number. It is packed as two varints, which are the number of its origin
+ * (origin-table.ts) and its distance from the origin's base sequence number.
  *
- * A number without a width is a varint: seven bits a byte, the lowest first, the top bit set when more follow. A dot is
- * the number of its origin (`origin-table.ts`) and the difference of the two sequences.
+ * A packed record has these fields:
  *
- * An author's sequences begin at the time in µs and grow one by one (`own-sequence.ts`), so those of one run are close
- * to each other and to the stamps.
+ *     varint   the length of the key, followed by the key in UTF-8
+ *     varint   the serial number, which is the record's position in the store on disk
+ *     varint   8 × the number of context ranges, plus the record's flags, plus 4 if the body is on disk
+ *     dot      the record's dot
+ *     varint   the wall-clock time of the timestamp, as a difference (see `encodeWallTime`)
+ *     varint   the counter of the timestamp
+ *     varint   the expiry time, only if the value expires
+ *     ...      the context ranges (see `packContextRange`)
+ *     ...      the value, which extends up to the next field
+ *     u16      the record's index in its commit
+ *     u32      a link to the record's seal (its signature and proof) in seal-store.ts, or 0 if it is not signed yet
  *
- * Bytes are not checked here: they come from `draftRecord`, from `decodeRecord` or from the local store.
+ * The body of a large record stays on disk (record-bodies.ts). Instead of the last three fields, its packed form has
+ * the record's id (32 bytes) and the length of its body (u32).
+ *
+ * This file does not validate bytes. They come from a record that this node has created, decoded or stored itself.
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
 import type { Stamp } from '../clock.ts';
 import { bufferOf } from '../kept-record.ts';
+import { SEAL_INDEX_OFFSET } from '../log/commit.ts';
 import {
+  AUTHOR_AT,
   bodyBytesOf,
   dotRange,
   EXPIRES,
@@ -39,470 +44,740 @@ import {
   idOf,
   RANGE_BYTES,
   RECORD_VERSION,
+  STAMP_AT,
   TOMBSTONE,
   type Dot,
   type DotRange,
   type SignedRecord,
 } from '../record.ts';
 import type { StoredRecord } from '../write.ts';
+import { areEqual, HASH_BYTES } from './hash-words.ts';
 import type { OriginTable } from './origin-table.ts';
 import type { SealLink, Seals } from './seals.ts';
 
-/** the start of the canonical form: version, flags, author, sequence */
-const HEAD_BYTES = 1 + 1 + PUBLIC_KEY_BYTES + 8;
-const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
-const WALL_BYTES = 6;
+// These are the sizes and offsets of fields in the canonical encoding.
+const CANONICAL_DOT_BYTES = PUBLIC_KEY_BYTES + 8;
+const WALL_MS_BYTES = 6;
+const COUNTER_BYTES = 2;
+const KEY_LENGTH_BYTES = 2;
+const RANGE_COUNT_BYTES = 2;
 const VALUE_LENGTH_BYTES = 4;
-/** a varint below 2^53 */
-const SERIAL_BYTES_MAX = 8;
-const LINK_BYTES = 4;
-/** After the value: index and link. */
-const SEAL_BYTES = 2 + LINK_BYTES;
-const NO_SEAL = 0;
-const ELSEWHERE = 4;
-const LENGTH_BYTES = 4;
-const ELSEWHERE_BYTES = 32 + LENGTH_BYTES;
+const CANONICAL_COUNTER_OFFSET = STAMP_AT + WALL_MS_BYTES;
+const CANONICAL_KEY_LENGTH_OFFSET = CANONICAL_COUNTER_OFFSET + COUNTER_BYTES;
+const CANONICAL_KEY_OFFSET = CANONICAL_KEY_LENGTH_OFFSET + KEY_LENGTH_BYTES;
 
+// These describe the packed form. Its trailer is the fields of fixed size at its end.
+const SEAL_LINK_BYTES = 4;
+const COMMIT_INDEX_BYTES = 2;
+const SEAL_TRAILER_BYTES = COMMIT_INDEX_BYTES + SEAL_LINK_BYTES;
+const BODY_LENGTH_BYTES = 4;
+const BODY_REFERENCE_TRAILER_BYTES = HASH_BYTES + BODY_LENGTH_BYTES;
+const NO_SEAL_LINK = 0;
+const BODY_ON_DISK_FLAG = 4;
+/** The flags take the lowest three bits of their varint, and the number of context ranges takes the rest. */
+const FLAG_BITS = 3;
+/** Marks a context range whose last dot has no origin, and is therefore stored in its canonical encoding. */
+const NO_ORIGIN_MARKER = 0;
+
+/** Each byte of a varint holds a digit below this base. The same value is the bit that means "another byte follows". */
+const VARINT_BASE = 0x80;
+const VARINT_DIGIT_MASK = 0x7f;
+/** A varint below 2^53 takes at most this many bytes. */
+const MAX_VARINT_BYTES = 8;
+
+/** Up to this many bytes, comparing in a loop is faster than calling native code. */
+const MAX_LOOP_COMPARISON_BYTES = 512;
+const MICROSECONDS_PER_MS = 1_000;
+const NO_BYTES = new Uint8Array(0);
+
+/** The input of `packRecord`. */
 export interface Packable {
+  /** Contains the canonical encoding of a valid record, from `offset` to the end. */
   readonly bytes: Buffer;
   readonly from: number;
+  /** The 32 bytes of the record's id if its body stays on disk, or null to pack the whole record. */
   readonly id: Buffer | null;
 }
 
+/** Identifies the body of a large record, which is kept on disk. */
 export interface BodyOnDisk {
   readonly id: RecordId;
-  /** without the seal */
+  /** The length of the record's canonical encoding without the seal. */
   readonly bytes: number;
 }
 
-/** The canonical bytes of a record whose head is here; null: they are lost. */
-type BodyOf = (serial: number, id: RecordId) => Uint8Array | null;
-
-/** What packed records share. */
+/** The tables and functions that supply the parts of a record that its packed form only refers to. */
 export interface Shared {
   readonly origins: OriginTable;
   readonly seals: Seals;
-  readonly bodyOf: BodyOf;
+  /** Returns the canonical bytes of a large record, or null if they are not available. */
+  readonly bodyOf: (serial: number, id: RecordId) => Uint8Array | null;
 }
 
-/**
- * The most bytes that `pack` writes: it adds serial and seal link, and at most one byte to an entry of the context.
- *
- * @param canonicalBytes of a legal record
- */
-export function packedBytesMax(canonicalBytes: number): number {
-  return canonicalBytes + Math.ceil(canonicalBytes / DOT_BYTES) + SERIAL_BYTES_MAX + SEAL_BYTES;
-}
-
-/**
- * @param bytes a legal record, canonical, from `from` to their end
- * @param id its 32 bytes, to pack only the head; null packs all of it
- * @param target with `packedBytesMax` bytes of room
- * @returns the number of bytes written
- */
-export function pack(
-  serial: number,
-  { bytes, from, id }: Packable,
-  { origins, seals }: Shared,
-  target: Buffer,
-): number {
-  const keyAt = from + HEAD_BYTES + WALL_BYTES + 2 + 2;
-  const keyEnd = keyAt + bytes.readUInt16BE(keyAt - 2);
-  const count = bytes.readUInt16BE(keyEnd);
-  let to = writeVarint(target, 0, keyEnd - keyAt);
-  to += bytes.copy(target, to, keyAt, keyEnd);
-  to = writeVarint(target, to, serial);
-  const kind = bytes.readUInt8(from + FLAGS_AT) + (id === null ? 0 : ELSEWHERE);
-  to = writeVarint(target, to, 8 * count + kind);
-  to = packDot(bytes, from + 2, origins, target, to);
-  const late = bytes.readUIntBE(from + HEAD_BYTES, WALL_BYTES) - msOf(sequenceAt(bytes, from + 2));
-  to = writeVarint(target, to, late < 0 ? -2 * late - 1 : 2 * late);
-  to = writeVarint(target, to, bytes.readUInt16BE(from + HEAD_BYTES + WALL_BYTES));
-  const bodyEnd = from + bodyBytesOf(bytes, from);
-  if ((kind & EXPIRES) !== 0)
-    to = writeVarint(target, to, bytes.readUIntBE(bodyEnd - EXPIRY_BYTES, EXPIRY_BYTES));
-  const valueAt = keyEnd + 2 + count * RANGE_BYTES + VALUE_LENGTH_BYTES;
-  for (let at = keyEnd + 2; at < valueAt - VALUE_LENGTH_BYTES; at += RANGE_BYTES)
-    to = packEntry(bytes, at, origins, target, to);
-  if (id !== null) return target.writeUInt32LE(bodyEnd - from, to + id.copy(target, to));
-  const valueEnd = valueAt + bytes.readUInt32BE(valueAt - VALUE_LENGTH_BYTES);
-  to += bytes.copy(target, to, valueAt, valueEnd);
-  const end = to + SEAL_BYTES;
-  if (bodyEnd === bytes.length) writeSeal(target, end, 0, NO_SEAL);
-  else packSeal(bytes, bodyEnd, seals, target, end);
-  return end;
-}
-
-/**
- * Adds the seal to a record that was packed as a draft.
- *
- * @param bytes with the seal from `from` to their end
- * @param end of the packed record
- */
-export function packSeal(bytes: Buffer, from: number, seals: Seals, packed: Buffer, end: number): void {
-  writeSeal(packed, end, bytes.readUInt16BE(from + 2), seals.add(bytes, from));
-}
-
-function writeSeal(packed: Buffer, end: number, index: number, link: SealLink): void {
-  packed.writeUInt32LE(link, packed.writeUInt16LE(index, end - SEAL_BYTES));
-}
-
-/** The link to the seal of a record that is packed whole; null when `Seals` has none. */
-export function packedSealLink(packed: Buffer, end: number): SealLink | null {
-  const link = packed.readUInt32LE(end - LINK_BYTES);
-  return link === NO_SEAL ? null : link;
-}
-
-/** The seal of a packed record, valid until the next call. */
-function sealIn(packed: Buffer, end: number, seals: Seals): Buffer {
-  const link = packed.readUInt32LE(end - LINK_BYTES);
-  return link === NO_SEAL ? packed.subarray(0, 0) : seals.read(link, packed.readUInt16LE(end - SEAL_BYTES));
-}
-
-/** The record packed into the bytes from `start` to `end`. If its body is lost, see `isWhole`. */
-export function unpack(
-  packed: Buffer,
-  start: number,
-  end: number,
-  { origins, seals, bodyOf }: Shared,
-): StoredRecord {
-  const reader = new Reader(packed, start);
-  const keyBytes = reader.varint();
-  const keyAt = reader.skip(keyBytes);
-  const serial = reader.varint();
-  const flags = reader.varint();
-  const packedDot = reader.dot();
-  const late = reader.varint();
-  const counter = reader.varint();
-  const expiresAt = (flags & EXPIRES) === 0 ? undefined : reader.varint();
-  const entries: PackedRange[] = [];
-  for (let left = flags >>> 3; left > 0; left--) entries.push(reader.range());
-  const key = packed.toString('utf8', keyAt, keyAt + keyBytes);
-  const lengthTo = valueLengthAt(keyBytes, entries.length);
-  if ((flags & ELSEWHERE) !== 0) {
-    const dot = dotOf(packedDot, origins);
-    const id = packedId(packed, end);
-    const bytes = bodyOf(serial, id) ?? NO_BYTES;
-    const context = entries.map((entry) => rangeOf(entry, origins));
-    const stamp = { wallMs: wallMsOf(dot, late), counter };
-    return {
-      serial,
-      record: { key, value: valueIn(bytes, lengthTo), expiresAt, dot, context, stamp, id, bytes },
-    };
-  }
-
-  const valueAt = reader.at;
-  const valueEnd = end - SEAL_BYTES;
-  const seal = sealIn(packed, end, seals);
-  const keyTo = HEAD_BYTES + WALL_BYTES + 2 + 2;
-  const bodyBytes =
-    lengthTo + VALUE_LENGTH_BYTES + valueEnd - valueAt + (expiresAt === undefined ? 0 : EXPIRY_BYTES);
-  const bytes = new Uint8Array(bodyBytes + seal.length);
-  const canonical = Buffer.from(bytes.buffer);
-  canonical[0] = RECORD_VERSION;
-  canonical[FLAGS_AT] = flags & (TOMBSTONE | EXPIRES);
-  const dot = writeDot(packedDot, origins, canonical, 2);
-  const wallMs = wallMsOf(dot, late);
-  canonical.writeUIntBE(wallMs, HEAD_BYTES, WALL_BYTES);
-  canonical.writeUInt16BE(counter, HEAD_BYTES + WALL_BYTES);
-  canonical.writeUInt16BE(keyBytes, keyTo - 2);
-  packed.copy(canonical, keyTo, keyAt, keyAt + keyBytes);
-  canonical.writeUInt16BE(entries.length, keyTo + keyBytes);
-  const context = entries.map((entry, at) =>
-    writeRange(entry, origins, canonical, keyTo + keyBytes + 2 + at * RANGE_BYTES),
-  );
-  canonical.writeUInt32BE(valueEnd - valueAt, lengthTo);
-  packed.copy(canonical, lengthTo + VALUE_LENGTH_BYTES, valueAt, valueEnd);
-  if (expiresAt !== undefined) canonical.writeUIntBE(expiresAt, bodyBytes - EXPIRY_BYTES, EXPIRY_BYTES);
-  seal.copy(canonical, bodyBytes);
-
-  const record: SignedRecord = {
-    key,
-    value: (flags & TOMBSTONE) === 0 ? packed.toString('utf8', valueAt, valueEnd) : null,
-    expiresAt,
-    dot,
-    context,
-    stamp: { wallMs, counter },
-    id: idOf(canonical, bodyBytes),
-    bytes,
-  };
-  return { serial, record };
-}
-
-const NO_BYTES = new Uint8Array(0);
-
-/** The large record with this head. @param body its canonical bytes; null: they are not here, see `isWhole` */
-export function withBody(head: SignedRecord, body: Uint8Array | null): SignedRecord {
-  const { key, expiresAt, dot, context, stamp, id } = head;
-  const bytes = body ?? NO_BYTES;
-  const value = valueIn(bytes, valueLengthAt(Buffer.byteLength(key), context.length));
-  return { key, value, expiresAt, dot, context, stamp, id, bytes };
-}
-
-/** Where the canonical form has the length of the value. */
-function valueLengthAt(keyBytes: number, contextEntries: number): number {
-  return HEAD_BYTES + WALL_BYTES + 2 + 2 + keyBytes + 2 + contextEntries * RANGE_BYTES;
-}
-
-/** @param canonical of a record with a value, or nothing. @param at of the value's length */
-function valueIn(canonical: Uint8Array, at: number): string {
-  if (canonical.length === 0) return '';
-  const bytes = bufferOf(canonical);
-  const from = at + VALUE_LENGTH_BYTES;
-  return bytes.toString('utf8', from, from + bytes.readUInt32BE(at));
-}
-
-/** The id of a record whose body is elsewhere. @param end of its packed form */
-function packedId(packed: Buffer, end: number): RecordId {
-  return packed.toString('hex', end - ELSEWHERE_BYTES, end - LENGTH_BYTES) as RecordId;
-}
-
-/**
- * Whether the record packed into the bytes from `start` to `end` is this one, byte by byte; or by its id, if its body
- * is elsewhere.
- *
- * @param record a legal one
- */
-export function isPacked(
-  record: SignedRecord,
-  packed: Buffer,
-  start: number,
-  end: number,
-  { origins, seals }: Shared,
-): boolean {
-  const { bytes, expiresAt, dot, context, stamp } = record;
-  const reader = new Reader(packed, start);
-  const keyBytes = reader.varint();
-  const keyAt = reader.skip(keyBytes);
-  reader.varint();
-  const flags = reader.varint();
-  if ((flags & ELSEWHERE) !== 0) return packedId(packed, end) === record.id;
-  if (flags !== 8 * context.length + flagsOf(record)) return false;
-  if (!isDot(dot, reader.dot(), origins) || wallMsOf(dot, reader.varint()) !== stamp.wallMs) return false;
-  if (reader.varint() !== stamp.counter) return false;
-  if (expiresAt !== undefined && reader.varint() !== expiresAt) return false;
-  for (const range of context) {
-    const { length, last } = reader.range();
-    if (length !== range.sequence - (range.after ?? 0) || !isDot(range, last, origins)) return false;
-  }
-  const keyFrom = HEAD_BYTES + WALL_BYTES + 2 + 2;
-  const valueFrom = keyFrom + keyBytes + 2 + context.length * RANGE_BYTES + VALUE_LENGTH_BYTES;
-  const valueBytes = end - SEAL_BYTES - reader.at;
-  const bodyBytes = bodyBytesOf(bytes);
-  if (
-    bodyBytes !== valueFrom + valueBytes + (expiresAt === undefined ? 0 : EXPIRY_BYTES) ||
-    !areSame(packed, keyAt, bytes, keyFrom, keyBytes) ||
-    !areSame(packed, reader.at, bytes, valueFrom, valueBytes)
-  )
-    return false;
-  const seal = sealIn(packed, end, seals);
-  return bytes.length - bodyBytes === seal.length && areSame(seal, 0, bytes, bodyBytes, seal.length);
-}
-
-/** Up to this many bytes a loop is faster than a call out of JavaScript. */
-const FEW_BYTES = 512;
-
-function areSame(packed: Buffer, at: number, bytes: Uint8Array, from: number, count: number): boolean {
-  if (count > FEW_BYTES) return packed.compare(bytes, from, from + count, at, at + count) === 0;
-  for (let i = 0; i < count; i += 1) if (packed[at + i] !== bytes[from + i]) return false;
-  return true;
-}
-
-/** What can be read of a record without making its object. */
+/** The fields that can be read from a packed record cheaply, without unpacking the whole record. */
 export interface PackedHead {
   readonly serial: number;
   readonly dot: Dot;
   readonly stamp: Stamp;
 }
 
+interface PackedDot {
+  readonly originNumber: number;
+  /** The dot's sequence number minus the origin's base sequence number. */
+  readonly distanceFromBase: number;
+}
+
+/** A packed dot, or the dot's 40 canonical bytes if it has no origin. Only dots in a context can lack an origin. */
+type EncodedDot = PackedDot | Buffer;
+
+/** A range of a context, which consists of `length` consecutive dots that end with `lastDot`. */
+interface PackedRange {
+  readonly length: number;
+  readonly lastDot: EncodedDot;
+}
+
+/** All fields of a packed record that come before its value. The offsets refer to the buffer with the packed record. */
+interface PackedMetadata {
+  readonly keyOffset: number;
+  readonly keyLength: number;
+  readonly serial: number;
+  readonly flags: number;
+  readonly packedDot: PackedDot;
+  readonly encodedWallTime: number;
+  readonly counter: number;
+  readonly expiresAt: number | undefined;
+  readonly ranges: readonly PackedRange[];
+  readonly valueOffset: number;
+}
+
+/**
+ * Returns the maximum number of bytes that `packRecord` writes for a valid record with this canonical length. In the
+ * worst case, packing adds the serial number, the seal's trailer, and one byte for each range of the context.
+ */
+export function packedBytesMax(canonicalLength: number): number {
+  const maxRangeCount = Math.ceil(canonicalLength / CANONICAL_DOT_BYTES);
+  return canonicalLength + maxRangeCount + MAX_VARINT_BYTES + SEAL_TRAILER_BYTES;
+}
+
+/**
+ * Writes the packed form of a record to the start of `target`.
+ *
+ * @param target Must have room for the number of bytes that `computeMaxPackedBytes` returns.
+ * @returns The number of bytes written.
+ */
+export function pack(serial: number, record: Packable, dependencies: Shared, target: Buffer): number {
+  const { bytes: canonical, from: recordStart, id } = record;
+  const { origins, seals } = dependencies;
+
+  // Locate the fields of variable length in the canonical encoding.
+  const keyLength = canonical.readUInt16BE(recordStart + CANONICAL_KEY_LENGTH_OFFSET);
+  const keyStart = recordStart + CANONICAL_KEY_OFFSET;
+  const keyEnd = keyStart + keyLength;
+  const rangeCount = canonical.readUInt16BE(keyEnd);
+  const rangesStart = keyEnd + RANGE_COUNT_BYTES;
+  const rangesEnd = rangesStart + rangeCount * RANGE_BYTES;
+  const bodyLength = bodyBytesOf(canonical, recordStart);
+  const bodyEnd = recordStart + bodyLength;
+
+  let offset = writeVarint(target, 0, keyLength);
+  offset += canonical.copy(target, offset, keyStart, keyEnd);
+  offset = writeVarint(target, offset, serial);
+
+  const flags = canonical.readUInt8(recordStart + FLAGS_AT) + (id === null ? 0 : BODY_ON_DISK_FLAG);
+  offset = writeVarint(target, offset, combineRangeCountAndFlags(rangeCount, flags));
+  offset = packDot(canonical, recordStart + AUTHOR_AT, origins, target, offset);
+  offset = packTimestamp(canonical, recordStart, target, offset);
+
+  const hasExpiry = (flags & EXPIRES) !== 0;
+  if (hasExpiry) {
+    const expiresAt = canonical.readUIntBE(bodyEnd - EXPIRY_BYTES, EXPIRY_BYTES);
+    offset = writeVarint(target, offset, expiresAt);
+  }
+
+  for (let rangeOffset = rangesStart; rangeOffset < rangesEnd; rangeOffset += RANGE_BYTES) {
+    offset = packContextRange(canonical, rangeOffset, origins, target, offset);
+  }
+
+  // A large record ends with a reference to its body on disk.
+  if (id !== null) {
+    offset += id.copy(target, offset);
+    target.writeUInt32LE(bodyLength, offset);
+    return offset + BODY_LENGTH_BYTES;
+  }
+
+  const valueLength = canonical.readUInt32BE(rangesEnd);
+  const valueStart = rangesEnd + VALUE_LENGTH_BYTES;
+  offset += canonical.copy(target, offset, valueStart, valueStart + valueLength);
+
+  const packedEnd = offset + SEAL_TRAILER_BYTES;
+  const hasSeal = bodyEnd !== canonical.length;
+  if (hasSeal) packSeal(canonical, bodyEnd, seals, target, packedEnd);
+  else writeSealTrailer(target, packedEnd, 0, NO_SEAL_LINK);
+  return packedEnd;
+}
+
+/**
+ * Adds a record's seal to the seal store, and links the packed record to it. This is also used for a record that was
+ * packed before it was signed.
+ *
+ * @param canonical Contains the seal, from `sealOffset` to the end.
+ * @param packedEnd The offset in `packed` at which the packed record ends.
+ */
+export function packSeal(
+  canonical: Buffer,
+  sealOffset: number,
+  seals: Seals,
+  packed: Buffer,
+  packedEnd: number,
+): void {
+  const indexInCommit = canonical.readUInt16BE(sealOffset + SEAL_INDEX_OFFSET);
+  const link = seals.add(canonical, sealOffset);
+  writeSealTrailer(packed, packedEnd, indexInCommit, link);
+}
+
+/**
+ * Unpacks the record that lies between `start` and `end`. If it is a large record whose body is lost, the result has
+ * empty bytes and an empty value (see `isBodyAvailable`).
+ */
+export function unpack(packed: Buffer, start: number, end: number, dependencies: Shared): StoredRecord {
+  const metadata = readPackedMetadata(packed, start);
+  const isBodyOnDisk = (metadata.flags & BODY_ON_DISK_FLAG) !== 0;
+  const record = isBodyOnDisk
+    ? unpackLargeRecord(packed, end, metadata, dependencies)
+    : unpackSmallRecord(packed, end, metadata, dependencies);
+  return { serial: metadata.serial, record };
+}
+
+/**
+ * Returns a copy of a large record with the given body.
+ *
+ * @param body The record's canonical bytes, or null to create a copy without bytes (see `isBodyAvailable`).
+ */
+export function withBody(record: SignedRecord, body: Uint8Array | null): SignedRecord {
+  const { key, expiresAt, dot, context, stamp, id } = record;
+  const bytes = body ?? NO_BYTES;
+  const value = readCanonicalValue(bytes, Buffer.byteLength(key), context.length);
+  return { key, value, expiresAt, dot, context, stamp, id, bytes };
+}
+
+/**
+ * Returns whether the packed record between `start` and `end` is identical to the given valid record, including the
+ * seal. The record is not unpacked. A large record, whose body is on disk, is compared only by its id.
+ */
+export function isPacked(
+  record: SignedRecord,
+  packed: Buffer,
+  start: number,
+  end: number,
+  dependencies: Shared,
+): boolean {
+  const { bytes: canonical, context } = record;
+  const reader = new PackedFieldReader(packed, start);
+  const keyLength = reader.readVarint();
+  const keyOffset = reader.skipBytes(keyLength);
+  reader.skipSerial();
+
+  const rangeCountAndFlags = reader.readVarint();
+  const isBodyOnDisk = (rangeCountAndFlags & BODY_ON_DISK_FLAG) !== 0;
+  if (isBodyOnDisk) return readLargeRecordId(packed, end) === record.id;
+  if (rangeCountAndFlags !== combineRangeCountAndFlags(context.length, flagsOf(record))) return false;
+  if (!matchesFieldsAfterFlags(record, reader, dependencies.origins)) return false;
+
+  // The reader has now reached the value. The key, the value and the seal are compared with the canonical bytes.
+  const valueLength = end - SEAL_TRAILER_BYTES - reader.offset;
+  const canonicalValueOffset = computeValueLengthOffset(keyLength, context.length) + VALUE_LENGTH_BYTES;
+  const expiryLength = record.expiresAt === undefined ? 0 : EXPIRY_BYTES;
+  const bodyLength = bodyBytesOf(canonical);
+  if (bodyLength !== canonicalValueOffset + valueLength + expiryLength) return false;
+  if (!haveSameBytes(packed, keyOffset, canonical, CANONICAL_KEY_OFFSET, keyLength)) return false;
+  if (!haveSameBytes(packed, reader.offset, canonical, canonicalValueOffset, valueLength)) return false;
+
+  const seal = readSeal(packed, end, dependencies.seals);
+  const hasSameSealLength = canonical.length - bodyLength === seal.length;
+  return hasSameSealLength && haveSameBytes(seal, 0, canonical, bodyLength, seal.length);
+}
+
+/** Reads the serial number, the dot and the timestamp of the record that is packed at `start`. */
 export function unpackHead(packed: Buffer, start: number, origins: OriginTable): PackedHead {
-  const reader = new Reader(packed, start);
-  reader.skip(reader.varint());
-  const serial = reader.varint();
-  reader.varint();
-  const dot = dotOf(reader.dot(), origins);
-  return { serial, dot, stamp: { wallMs: wallMsOf(dot, reader.varint()), counter: reader.varint() } };
+  const reader = new PackedFieldReader(packed, start);
+  reader.skipKey();
+  const serial = reader.readVarint();
+  reader.skipFlags();
+  const dot = decodeDot(reader.readDot(), origins);
+  const wallMs = decodeWallTime(reader.readVarint(), dot.sequence);
+  const counter = reader.readVarint();
+  return { serial, dot, stamp: { wallMs, counter } };
 }
 
 export function unpackDot(packed: Buffer, start: number, origins: OriginTable): Dot {
-  const reader = new Reader(packed, start);
-  reader.skip(reader.varint());
-  reader.varint();
-  reader.varint();
-  return dotOf(reader.dot(), origins);
+  const reader = new PackedFieldReader(packed, start);
+  reader.skipKey();
+  reader.skipSerial();
+  reader.skipFlags();
+  return decodeDot(reader.readDot(), origins);
 }
 
-/** The id of a record that has only its head here, and how long it is; null: all of it is here. */
+/** Returns the id and the body length of a large record, or null if the whole record is packed. */
 export function packedElsewhere(packed: Buffer, start: number, end: number): BodyOnDisk | null {
-  const reader = new Reader(packed, start);
-  reader.skip(reader.varint());
-  reader.varint();
-  if ((reader.varint() & ELSEWHERE) === 0) return null;
-  return { id: packedId(packed, end), bytes: packed.readUInt32LE(end - LENGTH_BYTES) };
+  const isBodyOnDisk = hasPackedFlag(packed, start, BODY_ON_DISK_FLAG);
+  if (!isBodyOnDisk) return null;
+
+  return { id: readLargeRecordId(packed, end), bytes: packed.readUInt32LE(end - BODY_LENGTH_BYTES) };
 }
 
+/** Returns whether the record that is packed at `start` is a tombstone, which is the record of a delete. */
 export function isPackedTombstone(packed: Buffer, start: number): boolean {
-  const reader = new Reader(packed, start);
-  reader.skip(reader.varint());
-  reader.varint();
-  return (reader.varint() & TOMBSTONE) !== 0;
+  return hasPackedFlag(packed, start, TOMBSTONE);
 }
 
-/** The serial of a record packed at `start`. */
 export function packedSerial(packed: Buffer, start: number): number {
-  const reader = new Reader(packed, start);
-  reader.skip(reader.varint());
-  return reader.varint();
+  const reader = new PackedFieldReader(packed, start);
+  reader.skipKey();
+  return reader.readVarint();
 }
 
-/** Where the key of a record packed at `start` begins. It ends `packedKeyBytes` later. */
+/** Returns the link to a record's seal, or null if the record is not signed yet. The record must not be large. */
+export function packedSealLink(packed: Buffer, end: number): SealLink | null {
+  const link = packed.readUInt32LE(end - SEAL_LINK_BYTES);
+  return link === NO_SEAL_LINK ? null : link;
+}
+
+/** Returns the offset of the key of the record that is packed at `start`. */
 export function packedKeyStart(packed: Buffer, start: number): number {
-  return start + ((packed[start] ?? 0) < 0x80 ? 1 : 2);
+  const firstByte = packed[start] ?? 0;
+  const lengthFieldBytes = firstByte < VARINT_BASE ? 1 : 2;
+  return start + lengthFieldBytes;
 }
 
-/** A key of at most 16383 bytes. */
+/**
+ * Returns the length of the key in bytes. A key has at most 16,383 bytes, so its length is a varint of one or two
+ * bytes.
+ */
 export function packedKeyBytes(packed: Buffer, start: number): number {
-  const first = packed[start] ?? 0;
-  return first < 0x80 ? first : (first & 0x7f) + 0x80 * (packed[start + 1] ?? 0);
+  const firstByte = packed[start] ?? 0;
+  if (firstByte < VARINT_BASE) return firstByte;
+
+  const secondByte = packed[start + 1] ?? 0;
+  return (firstByte & VARINT_DIGIT_MASK) + VARINT_BASE * secondByte;
 }
 
-/** A dot by the number of its origin; `more` is the offset from the origin's sequence. */
-interface PackedDot {
-  readonly origin: number;
-  readonly more: number;
-}
+// The following functions write single fields of the packed form. Those that return a number return the offset in
+// `target` at which the next field begins.
 
-interface PackedRange {
-  readonly length: number;
-  readonly last: PackedEntry;
-}
-
-/** The last dot of a range: packed, or its canonical bytes if the table has no origin for it. */
-type PackedEntry = PackedDot | Buffer;
-
-function packEntry(
+function packDot(
   canonical: Buffer,
-  from: number,
+  dotOffset: number,
   origins: OriginTable,
   target: Buffer,
-  to: number,
+  targetOffset: number,
 ): number {
-  const sequence = sequenceAt(canonical, from);
-  const origin = origins.numberInContext(canonical, from, sequence);
-  const length = sequence - readU64(canonical, from + DOT_BYTES);
-  const at = writeVarint(target, writeVarint(target, to, length), origin === null ? 0 : origin + 1);
-  if (origin === null) return at + canonical.copy(target, at, from, from + DOT_BYTES);
-  return writeVarint(target, at, sequence - origins.originOf(origin).sequence);
+  const sequence = readCanonicalSequence(canonical, dotOffset);
+  const originNumber = origins.numberOf(canonical, dotOffset, sequence);
+  const distanceFromBase = sequence - origins.originOf(originNumber).sequence;
+
+  const offset = writeVarint(target, targetOffset, originNumber);
+  return writeVarint(target, offset, distanceFromBase);
 }
 
-function packDot(canonical: Buffer, from: number, origins: OriginTable, target: Buffer, to: number): number {
-  const sequence = sequenceAt(canonical, from);
-  const origin = origins.numberOf(canonical, from, sequence);
-  return writeVarint(target, writeVarint(target, to, origin), sequence - origins.originOf(origin).sequence);
+function packTimestamp(canonical: Buffer, recordStart: number, target: Buffer, targetOffset: number): number {
+  const sequence = readCanonicalSequence(canonical, recordStart + AUTHOR_AT);
+  const wallMs = canonical.readUIntBE(recordStart + STAMP_AT, WALL_MS_BYTES);
+  const counter = canonical.readUInt16BE(recordStart + CANONICAL_COUNTER_OFFSET);
+
+  const offset = writeVarint(target, targetOffset, encodeWallTime(wallMs, sequence));
+  return writeVarint(target, offset, counter);
 }
 
-/** @param at where the dot is in the canonical form */
-function sequenceAt(canonical: Buffer, at: number): number {
-  return readU64(canonical, at + PUBLIC_KEY_BYTES);
+/**
+ * Packs one range of a context as its length, followed by its last dot. That dot is normally packed with its origin's
+ * number plus one. If the dot has no origin, a 0 is written instead, followed by the dot's 40 canonical bytes.
+ */
+function packContextRange(
+  canonical: Buffer,
+  rangeOffset: number,
+  origins: OriginTable,
+  target: Buffer,
+  targetOffset: number,
+): number {
+  // A canonical range consists of its last dot, followed by the sequence number just before its first dot.
+  const dotEnd = rangeOffset + CANONICAL_DOT_BYTES;
+  const lastSequence = readCanonicalSequence(canonical, rangeOffset);
+  const originNumber = origins.numberInContext(canonical, rangeOffset, lastSequence);
+  const sequenceBeforeRange = readUint64(canonical, dotEnd);
+  let offset = writeVarint(target, targetOffset, lastSequence - sequenceBeforeRange);
+
+  if (originNumber === null) {
+    offset = writeVarint(target, offset, NO_ORIGIN_MARKER);
+    offset += canonical.copy(target, offset, rangeOffset, dotEnd);
+    return offset;
+  }
+
+  const distanceFromBase = lastSequence - origins.originOf(originNumber).sequence;
+  offset = writeVarint(target, offset, originNumber + 1);
+  return writeVarint(target, offset, distanceFromBase);
 }
 
-function readU64(canonical: Buffer, from: number): number {
-  return canonical.readUInt32BE(from) * 2 ** 32 + canonical.readUInt32BE(from + 4);
+function writeSealTrailer(packed: Buffer, packedEnd: number, indexInCommit: number, link: SealLink): void {
+  packed.writeUInt16LE(indexInCommit, packedEnd - SEAL_TRAILER_BYTES);
+  packed.writeUInt32LE(link, packedEnd - SEAL_LINK_BYTES);
 }
 
-function dotOf(packed: PackedEntry, origins: OriginTable): Dot {
-  if (packed instanceof Uint8Array)
-    return { author: nodeIdOf(packed.subarray(0, PUBLIC_KEY_BYTES)), sequence: sequenceAt(packed, 0) };
-  const { author, sequence } = origins.originOf(packed.origin);
-  return { author, sequence: sequence + packed.more };
+function writeVarint(target: Buffer, targetOffset: number, value: number): number {
+  let offset = targetOffset;
+  let remainingValue = value;
+
+  // Division is used instead of shifts, because the value may have more than 32 bits.
+  while (remainingValue >= VARINT_BASE) {
+    target[offset] = (remainingValue % VARINT_BASE) | VARINT_BASE;
+    offset += 1;
+    remainingValue = Math.floor(remainingValue / VARINT_BASE);
+  }
+  target[offset] = remainingValue;
+  return offset + 1;
 }
 
-function isDot({ author, sequence }: Dot, packed: PackedEntry, origins: OriginTable): boolean {
-  const dot = dotOf(packed, origins);
-  return dot.author === author && dot.sequence === sequence;
+function combineRangeCountAndFlags(rangeCount: number, flags: number): number {
+  return (rangeCount << FLAG_BITS) + flags;
 }
 
-function writeDot(packed: PackedEntry, origins: OriginTable, target: Buffer, to: number): Dot {
-  const dot = dotOf(packed, origins);
-  if (packed instanceof Uint8Array) packed.copy(target, to);
-  else origins.writeKey(packed.origin, target, to);
-  writeU64(target, to + PUBLIC_KEY_BYTES, dot.sequence);
+/**
+ * Encodes the wall-clock time of a record's timestamp as a small number.
+ *
+ * When a node starts, its sequence numbers continue from the current time in microseconds (own-sequence.ts). A sequence
+ * number divided by 1,000 is therefore close to the record's time in milliseconds, and only the difference is stored.
+ * The difference may be negative, so it is zigzag-encoded, which maps 0, -1, 1, -2, 2 to 0, 1, 2, 3, 4.
+ */
+function encodeWallTime(wallMs: number, sequence: number): number {
+  const differenceMs = wallMs - estimateWallMs(sequence);
+  return differenceMs < 0 ? -2 * differenceMs - 1 : 2 * differenceMs;
+}
+
+/** Reverses `encodeWallTime`, and returns the time in ms since the epoch. */
+function decodeWallTime(encodedWallTime: number, sequence: number): number {
+  const isNegative = encodedWallTime % 2 !== 0;
+  const differenceMs = isNegative ? -(encodedWallTime + 1) / 2 : encodedWallTime / 2;
+  return estimateWallMs(sequence) + differenceMs;
+}
+
+function estimateWallMs(sequence: number): number {
+  return Math.floor(sequence / MICROSECONDS_PER_MS);
+}
+
+// The following functions read the packed form.
+
+function readPackedMetadata(packed: Buffer, start: number): PackedMetadata {
+  const reader = new PackedFieldReader(packed, start);
+  const keyLength = reader.readVarint();
+  const keyOffset = reader.skipBytes(keyLength);
+  const serial = reader.readVarint();
+
+  const rangeCountAndFlags = reader.readVarint();
+  const rangeCount = rangeCountAndFlags >>> FLAG_BITS;
+  const flags = rangeCountAndFlags - (rangeCount << FLAG_BITS);
+
+  const packedDot = reader.readDot();
+  const encodedWallTime = reader.readVarint();
+  const counter = reader.readVarint();
+  const hasExpiry = (flags & EXPIRES) !== 0;
+  const expiresAt = hasExpiry ? reader.readVarint() : undefined;
+
+  const ranges: PackedRange[] = [];
+  for (let i = 0; i < rangeCount; i++) ranges.push(reader.readRange());
+
+  const valueOffset = reader.offset;
+  return {
+    keyOffset,
+    keyLength,
+    serial,
+    flags,
+    packedDot,
+    encodedWallTime,
+    counter,
+    expiresAt,
+    ranges,
+    valueOffset,
+  };
+}
+
+/** Builds a record from its packed metadata and from its body on disk. */
+function unpackLargeRecord(
+  packed: Buffer,
+  end: number,
+  metadata: PackedMetadata,
+  dependencies: Shared,
+): SignedRecord {
+  const { keyOffset, keyLength, expiresAt, ranges } = metadata;
+  const key = packed.toString('utf8', keyOffset, keyOffset + keyLength);
+  const dot = decodeDot(metadata.packedDot, dependencies.origins);
+  const stamp = { wallMs: decodeWallTime(metadata.encodedWallTime, dot.sequence), counter: metadata.counter };
+
+  const context = ranges.map((range) => {
+    const lastDot = decodeDot(range.lastDot, dependencies.origins);
+    return dotRange(lastDot, lastDot.sequence - range.length);
+  });
+
+  const id = readLargeRecordId(packed, end);
+  const bytes = dependencies.bodyOf(metadata.serial, id) ?? NO_BYTES;
+  const value = readCanonicalValue(bytes, keyLength, ranges.length);
+  return { key, value, expiresAt, dot, context, stamp, id, bytes };
+}
+
+/** Builds a record that is packed completely. Its canonical bytes are restored, and its id is computed from them. */
+function unpackSmallRecord(
+  packed: Buffer,
+  end: number,
+  metadata: PackedMetadata,
+  dependencies: Shared,
+): SignedRecord {
+  const { keyOffset, keyLength, flags, counter, expiresAt, ranges, valueOffset } = metadata;
+  const { origins, seals } = dependencies;
+  const keyEnd = keyOffset + keyLength;
+  const valueEnd = end - SEAL_TRAILER_BYTES;
+  const valueLength = valueEnd - valueOffset;
+  const seal = readSeal(packed, end, seals);
+
+  // Allocate the canonical bytes. `canonical` is a view of the same memory that has the methods of a Buffer.
+  const valueLengthOffset = computeValueLengthOffset(keyLength, ranges.length);
+  const canonicalValueOffset = valueLengthOffset + VALUE_LENGTH_BYTES;
+  const expiryLength = expiresAt === undefined ? 0 : EXPIRY_BYTES;
+  const bodyLength = canonicalValueOffset + valueLength + expiryLength;
+  const bytes = new Uint8Array(bodyLength + seal.length);
+  const canonical = Buffer.from(bytes.buffer);
+
+  // Write the fields of fixed size.
+  canonical[0] = RECORD_VERSION;
+  canonical[FLAGS_AT] = flags & (TOMBSTONE | EXPIRES);
+  const dot = restoreCanonicalDot(metadata.packedDot, origins, canonical, AUTHOR_AT);
+  const wallMs = decodeWallTime(metadata.encodedWallTime, dot.sequence);
+  canonical.writeUIntBE(wallMs, STAMP_AT, WALL_MS_BYTES);
+  canonical.writeUInt16BE(counter, CANONICAL_COUNTER_OFFSET);
+
+  // Write the key and the context.
+  canonical.writeUInt16BE(keyLength, CANONICAL_KEY_LENGTH_OFFSET);
+  packed.copy(canonical, CANONICAL_KEY_OFFSET, keyOffset, keyEnd);
+  const rangeCountOffset = CANONICAL_KEY_OFFSET + keyLength;
+  canonical.writeUInt16BE(ranges.length, rangeCountOffset);
+  const rangesStart = rangeCountOffset + RANGE_COUNT_BYTES;
+  const context = ranges.map((range, index) =>
+    restoreCanonicalRange(range, origins, canonical, rangesStart + index * RANGE_BYTES),
+  );
+
+  // Write the value, the expiry time and the seal.
+  canonical.writeUInt32BE(valueLength, valueLengthOffset);
+  packed.copy(canonical, canonicalValueOffset, valueOffset, valueEnd);
+  if (expiresAt !== undefined) canonical.writeUIntBE(expiresAt, bodyLength - EXPIRY_BYTES, EXPIRY_BYTES);
+  seal.copy(canonical, bodyLength);
+
+  const key = packed.toString('utf8', keyOffset, keyEnd);
+  const isTombstone = (flags & TOMBSTONE) !== 0;
+  const value = isTombstone ? null : packed.toString('utf8', valueOffset, valueEnd);
+  const id = idOf(canonical, bodyLength);
+  return { key, value, expiresAt, dot, context, stamp: { wallMs, counter }, id, bytes };
+}
+
+/**
+ * Reads the packed dot, timestamp, expiry time and context, and returns whether they match the record. The caller must
+ * have checked that the flags and the number of context ranges match.
+ */
+function matchesFieldsAfterFlags(
+  record: SignedRecord,
+  reader: PackedFieldReader,
+  origins: OriginTable,
+): boolean {
+  const { dot, stamp, expiresAt, context } = record;
+  if (!isSameDot(dot, reader.readDot(), origins)) return false;
+
+  const wallMs = decodeWallTime(reader.readVarint(), dot.sequence);
+  if (wallMs !== stamp.wallMs) return false;
+
+  const counter = reader.readVarint();
+  if (counter !== stamp.counter) return false;
+
+  const packedExpiresAt = expiresAt === undefined ? undefined : reader.readVarint();
+  if (packedExpiresAt !== expiresAt) return false;
+
+  for (const range of context) {
+    const packedRange = reader.readRange();
+    const rangeLength = range.sequence - (range.after ?? 0);
+    if (packedRange.length !== rangeLength) return false;
+    if (!isSameDot(range, packedRange.lastDot, origins)) return false;
+  }
+  return true;
+}
+
+function hasPackedFlag(packed: Buffer, start: number, flag: number): boolean {
+  const reader = new PackedFieldReader(packed, start);
+  reader.skipKey();
+  reader.skipSerial();
+  const rangeCountAndFlags = reader.readVarint();
+  return (rangeCountAndFlags & flag) !== 0;
+}
+
+/**
+ * Returns a packed record's seal, which is empty if the record is not signed yet. The next call overwrites the result.
+ */
+function readSeal(packed: Buffer, end: number, seals: Seals): Buffer {
+  const link = packedSealLink(packed, end);
+  if (link === null) return packed.subarray(0, 0);
+
+  const indexInCommit = packed.readUInt16LE(end - SEAL_TRAILER_BYTES);
+  return seals.read(link, indexInCommit);
+}
+
+function readLargeRecordId(packed: Buffer, end: number): RecordId {
+  return packed.toString('hex', end - BODY_REFERENCE_TRAILER_BYTES, end - BODY_LENGTH_BYTES) as RecordId;
+}
+
+function decodeDot(encodedDot: EncodedDot, origins: OriginTable): Dot {
+  if (encodedDot instanceof Uint8Array) {
+    const author = nodeIdOf(encodedDot.subarray(0, PUBLIC_KEY_BYTES));
+    return { author, sequence: readCanonicalSequence(encodedDot, 0) };
+  }
+
+  const origin = origins.originOf(encodedDot.originNumber);
+  return { author: origin.author, sequence: origin.sequence + encodedDot.distanceFromBase };
+}
+
+function isSameDot(dot: Dot, encodedDot: EncodedDot, origins: OriginTable): boolean {
+  const decodedDot = decodeDot(encodedDot, origins);
+  return decodedDot.author === dot.author && decodedDot.sequence === dot.sequence;
+}
+
+function haveSameBytes(
+  a: Buffer,
+  offsetA: number,
+  b: Uint8Array,
+  offsetB: number,
+  byteCount: number,
+): boolean {
+  if (byteCount <= MAX_LOOP_COMPARISON_BYTES) return areEqual(a, offsetA, b, offsetB, byteCount);
+  return a.compare(b, offsetB, offsetB + byteCount, offsetA, offsetA + byteCount) === 0;
+}
+
+// The following functions read and write the canonical encoding.
+
+/** Returns the offset of the field that holds the length of the value. */
+function computeValueLengthOffset(keyLength: number, rangeCount: number): number {
+  return CANONICAL_KEY_OFFSET + keyLength + RANGE_COUNT_BYTES + rangeCount * RANGE_BYTES;
+}
+
+/** Returns the value of a record that is not a tombstone, or the empty string if `canonical` is empty. */
+function readCanonicalValue(canonical: Uint8Array, keyLength: number, rangeCount: number): string {
+  if (canonical.length === 0) return '';
+
+  const buffer = bufferOf(canonical);
+  const valueLengthOffset = computeValueLengthOffset(keyLength, rangeCount);
+  const valueLength = buffer.readUInt32BE(valueLengthOffset);
+  const valueStart = valueLengthOffset + VALUE_LENGTH_BYTES;
+  return buffer.toString('utf8', valueStart, valueStart + valueLength);
+}
+
+function readCanonicalSequence(canonical: Buffer, dotOffset: number): number {
+  return readUint64(canonical, dotOffset + PUBLIC_KEY_BYTES);
+}
+
+/** Writes the canonical encoding of a dot into `target`, and returns the decoded dot. */
+function restoreCanonicalDot(
+  encodedDot: EncodedDot,
+  origins: OriginTable,
+  target: Buffer,
+  offset: number,
+): Dot {
+  const dot = decodeDot(encodedDot, origins);
+  if (encodedDot instanceof Uint8Array) encodedDot.copy(target, offset);
+  else origins.writeKey(encodedDot.originNumber, target, offset);
+
+  writeUint64(target, offset + PUBLIC_KEY_BYTES, dot.sequence);
   return dot;
 }
 
-function rangeOf({ length, last }: PackedRange, origins: OriginTable): DotRange {
-  const dot = dotOf(last, origins);
-  return dotRange(dot, dot.sequence - length);
-}
-
-function writeRange(
-  { length, last }: PackedRange,
+/** Writes the canonical encoding of a context range into `target`, and returns the decoded range. */
+function restoreCanonicalRange(
+  range: PackedRange,
   origins: OriginTable,
   target: Buffer,
-  to: number,
+  offset: number,
 ): DotRange {
-  const dot = writeDot(last, origins, target, to);
-  writeU64(target, to + DOT_BYTES, dot.sequence - length);
-  return dotRange(dot, dot.sequence - length);
+  const lastDot = restoreCanonicalDot(range.lastDot, origins, target, offset);
+  const sequenceBeforeRange = lastDot.sequence - range.length;
+  writeUint64(target, offset + CANONICAL_DOT_BYTES, sequenceBeforeRange);
+  return dotRange(lastDot, sequenceBeforeRange);
 }
 
-function writeU64(target: Buffer, to: number, value: number): void {
-  target.writeUInt32BE(value % 2 ** 32, target.writeUInt32BE(Math.floor(value / 2 ** 32), to));
+function readUint64(source: Buffer, offset: number): number {
+  const highHalf = source.readUInt32BE(offset);
+  const lowHalf = source.readUInt32BE(offset + 4);
+  return highHalf * 2 ** 32 + lowHalf;
 }
 
-/** The start time, in ms, of a process whose first sequence is this one. */
-function msOf(sequence: number): number {
-  return Math.floor(sequence / 1_000);
+function writeUint64(target: Buffer, offset: number, value: number): void {
+  const highHalf = Math.floor(value / 2 ** 32);
+  const lowHalf = value % 2 ** 32;
+  target.writeUInt32BE(highHalf, offset);
+  target.writeUInt32BE(lowHalf, offset + 4);
 }
 
-function wallMsOf({ sequence }: Dot, late: number): number {
-  return msOf(sequence) + (late % 2 === 0 ? late / 2 : -(late + 1) / 2);
-}
-
-/** @returns where it ends */
-function writeVarint(target: Buffer, at: number, value: number): number {
-  let end = at;
-  let rest = value;
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) target[end++] = (rest % 0x80) | 0x80;
-  target[end++] = rest;
-  return end;
-}
-
-class Reader {
+/** Reads the fields of a packed record one after another. */
+class PackedFieldReader {
   readonly #bytes: Buffer;
-  at: number;
+  /** The offset of the next field. */
+  offset: number;
 
-  constructor(bytes: Buffer, at: number) {
+  constructor(bytes: Buffer, offset: number) {
     this.#bytes = bytes;
-    this.at = at;
+    this.offset = offset;
   }
 
-  varint(): number {
+  readVarint(): number {
     let value = 0;
-    for (let unit = 1; ; unit *= 0x80) {
-      const byte = this.#bytes[this.at++] ?? 0;
-      value += (byte & 0x7f) * unit;
-      if (byte < 0x80) return value;
+    let digitWeight = 1;
+    for (;;) {
+      const byte = this.#bytes[this.offset] ?? 0;
+      this.offset += 1;
+      value += (byte & VARINT_DIGIT_MASK) * digitWeight;
+
+      const isLastByte = byte < VARINT_BASE;
+      if (isLastByte) return value;
+      digitWeight *= VARINT_BASE;
     }
   }
 
-  dot(): PackedDot {
-    return { origin: this.varint(), more: this.varint() };
+  readDot(): PackedDot {
+    const originNumber = this.readVarint();
+    const distanceFromBase = this.readVarint();
+    return { originNumber, distanceFromBase };
   }
 
-  range(): PackedRange {
-    return { length: this.varint(), last: this.#entry() };
+  /** Reads a range that `packContextRange` has written. */
+  readRange(): PackedRange {
+    const length = this.readVarint();
+    const originMarker = this.readVarint();
+    if (originMarker === NO_ORIGIN_MARKER) {
+      const dotOffset = this.skipBytes(CANONICAL_DOT_BYTES);
+      return { length, lastDot: this.#bytes.subarray(dotOffset, this.offset) };
+    }
+
+    const distanceFromBase = this.readVarint();
+    return { length, lastDot: { originNumber: originMarker - 1, distanceFromBase } };
   }
 
-  #entry(): PackedEntry {
-    const number = this.varint();
-    if (number > 0) return { origin: number - 1, more: this.varint() };
-    return this.#bytes.subarray(this.skip(DOT_BYTES), this.at);
+  /** Skips this many bytes, and returns the offset at which they begin. */
+  skipBytes(byteCount: number): number {
+    const startOffset = this.offset;
+    this.offset += byteCount;
+    return startOffset;
   }
 
-  /** @returns where the skipped bytes begin */
-  skip(count: number): number {
-    this.at += count;
-    return this.at - count;
+  skipKey(): void {
+    const keyLength = this.readVarint();
+    this.skipBytes(keyLength);
+  }
+
+  skipSerial(): void {
+    this.readVarint();
+  }
+
+  skipFlags(): void {
+    this.readVarint();
   }
 }

@@ -1,4 +1,11 @@
-/** The packed records, each in a block of memory. A record becomes an object when somebody reads it. */
+/**
+ * Holds the records of a `RecordStore` in their compact, packed form (packed-record.ts), and keeps track of how much
+ * space they take. Each record occupies one block of the allocator (block-allocator.ts), and is addressed by the
+ * position of that block. A record becomes an object only when it is read.
+ *
+ * Two parts of a record are kept separately. Its seal, which is its signature and proof, is in seal-store.ts. The body
+ * of a large record stays on disk (record-bodies.ts), so that only its metadata is packed.
+ */
 import { Blocks, type Position } from './blocks.ts';
 import { isWhole, type Bodies } from './bodies.ts';
 import { OriginTable } from './origin-table.ts';
@@ -28,193 +35,251 @@ import { isReserved } from '../reserved.ts';
 import { Seals } from './seals.ts';
 import type { StoredRecord } from '../write.ts';
 
-/** @returns the record with that dot if it already exists as an object, or null */
+/**
+ * Returns an existing object for the record with this dot (author and sequence number), or null if there is none. The
+ * simulator supplies this function, so that its many nodes can share one object for each record.
+ */
 export type FindShared = (dot: Dot) => SignedRecord | null;
 
-/** The location of a key's UTF-8 bytes. */
+/** The location of a key's UTF-8 bytes, which lie in `buffer` from `start` up to but excluding `end`. */
 export interface KeyBytes {
   readonly memory: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-/** One step of a walk over all keys. */
+/** Identifies a record whose body is on disk. */
+export interface LargeRecordReference extends BodyOnDisk {
+  /** The record's position in the store on disk. */
+  readonly serial: number;
+}
+
+/** The result of one step of `RecordStore.scanLargeRecords`. */
 export interface LargeStep {
-  /** the records of this step whose bodies are in the store; often none */
-  readonly large: readonly (BodyOnDisk & { readonly serial: number })[];
-  /** where the walk goes on */
+  /** The large records that this step found. The list is often empty. */
+  readonly large: readonly LargeRecordReference[];
+  /** The cursor to pass to the next step. */
   readonly next: number;
 }
 
 export interface MemoryUse {
+  /** The number of records. */
   readonly records: number;
-  /** slabs, waste included */
+  /** The memory that is allocated for records and seals, including unused space. */
   readonly heldBytes: number;
-  /** packed records in their frames */
+  /** The part of `heldBytes` that is in use. */
   readonly liveBytes: number;
-  /** tables and cells */
+  /** The memory of the lookup tables. */
   readonly indexBytes: number;
 }
 
-/** Packed size, without the key, of a record whose body is in the store. */
-const HEAD_BYTES = 64;
-const CONTEXT_ENTRY_BYTES = 7;
-/** The seal of a record that was written alone, less what packing saves. */
-const SEAL_SHARE_BYTES = 64;
-/** The longest seal and the indexes of one record, rounded up. */
-const OVERHEAD_BYTES_MAX = 600;
+/** An estimate of the space that tombstones (the records of deletes) take. */
+export interface TombstoneUsage {
+  readonly memory: number;
+  readonly store: number;
+}
 
-/** Packs records into blocks, and unpacks them by position. */
+/** The typical packed size of a large record, without its key and its context. */
+const ESTIMATED_METADATA_BYTES = 64;
+const ESTIMATED_CONTEXT_RANGE_BYTES = 7;
+/** The size of the seal of a record that was signed on its own, minus the bytes that packing the record saves. */
+const ESTIMATED_NET_SEAL_BYTES = 64;
+/** An upper bound for the seal and the index entries of one record. */
+const MAX_OVERHEAD_BYTES = 600;
+
 export class PackedRecords {
   readonly #blocks: Blocks;
   readonly #origins = new OriginTable();
   readonly #seals = new Seals();
-  readonly #shared: Shared = {
+  readonly #packingDependencies: Shared = {
     origins: this.#origins,
     seals: this.#seals,
     bodyOf: (serial, id) => this.#bodies.read(serial, id),
   };
-  readonly #sharedByStubs: Shared = { ...this.#shared, bodyOf: () => null };
-  readonly #sharedRecords: FindShared | null;
+  /** With these dependencies, a large record is unpacked without reading its body. */
+  readonly #stubDependencies: Shared = { ...this.#packingDependencies, bodyOf: () => null };
+  readonly #findSharedRecord: FindShared | null;
   readonly #bodies: Bodies;
-  /** of the records whose bodies are in the store, without the keys: their heads count those */
-  #elsewhereBytes = 0;
-  readonly #tombstones = { count: 0, bytes: 0 };
-  #reservedBytes = 0;
-  #scratch = Buffer.alloc(0);
+  /**
+   * The total length of the bodies on disk. Their keys are left out, because the packed metadata already counts them.
+   */
+  #largeBodyBytes = 0;
+  readonly #tombstoneTotals = { count: 0, packedBytes: 0 };
+  #reservedKeyBytes = 0;
+  #scratchBuffer = Buffer.alloc(0);
 
   /**
-   * @param moved a record is now at `to`; called by `release`
-   * @param sharedRecords records that exist as objects anyway: one that equals the packed bytes is returned instead of
-   *   a new object
+   * @param onRecordMoved Is called during `release` for each record that the allocator moves.
+   * @param findSharedRecord If this function finds an object that is identical to a packed record, `read` returns that
+   *   object instead of creating another. Pass null to always create objects.
    */
   constructor(
-    moved: (to: Position, from: Position, dot: Dot) => void,
-    sharedRecords: FindShared | null,
+    onRecordMoved: (newPosition: Position, oldPosition: Position, dot: Dot) => void,
+    findSharedRecord: FindShared | null,
     bodies: Bodies,
   ) {
     this.#bodies = bodies;
-    this.#blocks = new Blocks((to, from) => moved(to, from, this.dotAt(to)));
-    this.#sharedRecords = sharedRecords;
+    this.#findSharedRecord = findSharedRecord;
+    this.#blocks = new Blocks((newPosition, oldPosition) => {
+      const dot = this.dotAt(newPosition);
+      onRecordMoved(newPosition, oldPosition, dot);
+    });
   }
 
-  /** Memory held, waste included. */
+  /** The memory that is allocated for records and seals, including unused space. */
   get heldBytes(): number {
     return this.#blocks.heldBytes + this.#seals.heldBytes;
   }
 
+  /** The part of `heldBytes` that is in use. */
   get liveBytes(): number {
     return this.#blocks.liveBytes + this.#seals.liveBytes;
   }
 
-  /** About what the records take in the store. */
+  /** An estimate of the space that the records take on disk. */
   get storeBytes(): number {
-    return this.liveBytes + this.#elsewhereBytes;
+    return this.liveBytes + this.#largeBodyBytes;
   }
 
   /**
-   * About what the tombstones take. Seals are divided evenly among all records.
+   * Estimates the space that the tombstones take. Every record is assumed to have an equal share of the seals.
    *
-   * @param records how many there are in all
-   * @param indexBytes what each takes in memory besides
+   * @param totalRecordCount The number of all records, including those that are not tombstones.
+   * @param indexBytesPerRecord The memory that each record takes in addition to its packed form.
    */
-  tombstoneBytes(records: number, indexBytes: number): { readonly memory: number; readonly store: number } {
-    const { count, bytes } = this.#tombstones;
-    const store = count === 0 ? 0 : bytes + (this.#seals.liveBytes * count) / records;
-    return { memory: store + count * indexBytes, store };
+  tombstoneBytes(totalRecordCount: number, indexBytesPerRecord: number): TombstoneUsage {
+    const { count, packedBytes } = this.#tombstoneTotals;
+    if (count === 0) return { memory: 0, store: 0 };
+
+    const sealShareBytes = (this.#seals.liveBytes * count) / totalRecordCount;
+    const diskBytes = packedBytes + sealShareBytes;
+    return { memory: diskBytes + count * indexBytesPerRecord, store: diskBytes };
   }
 
-  /** The most that the records of reserved keys take, in memory or in the store. */
+  /**
+   * An upper bound for the space that the records of reserved keys take, both in memory and on disk. Reserved keys hold
+   * the cluster's own data (reserved.ts).
+   */
   get reservedBytes(): number {
-    return this.#reservedBytes;
+    return this.#reservedKeyBytes;
   }
 
-  /** Whether the body of any record is in the store. */
+  /** Whether the body of at least one record is kept on disk. */
   get hasLarge(): boolean {
-    return this.#elsewhereBytes > 0;
+    return this.#largeBodyBytes > 0;
   }
 
-  /** About how many bytes a record takes here. It must not depend on the seal, which a draft lacks. */
+  /**
+   * Estimates the memory that a record would take here. The result must be the same before and after the record is
+   * signed, so it does not depend on the actual seal.
+   */
   sizeOf({ key, context, bytes }: SignedRecord): number {
-    if (isWhole({ bytes }) && !this.#bodies.belongsOnDisk(bytes, 0))
-      return bodyBytesOf(bytes) + SEAL_SHARE_BYTES;
-    return HEAD_BYTES + Buffer.byteLength(key) + context.length * CONTEXT_ENTRY_BYTES;
+    const isPackedCompletely = isWhole({ bytes }) && !this.#bodies.belongsOnDisk(bytes, 0);
+    if (isPackedCompletely) return bodyBytesOf(bytes) + ESTIMATED_NET_SEAL_BYTES;
+
+    return ESTIMATED_METADATA_BYTES + Buffer.byteLength(key) + context.length * ESTIMATED_CONTEXT_RANGE_BYTES;
   }
 
-  /** Adds a record that the store does not have yet. */
+  /** Adds a record that is not on disk yet, and returns its position. */
   add(serial: number, record: SignedRecord): Position {
-    const [bytes, from] = record.kept === undefined ? [bufferOf(record.bytes), 0] : [record.kept, RECORD_AT];
-    if (!this.#bodies.belongsOnDisk(bytes, from)) return this.#add(serial, { bytes, from, id: null });
-    this.#bodies.add(serial, record);
-    return this.#add(serial, { bytes, from, id: Buffer.from(record.id, 'hex') });
+    // A record that arrived in a message already has a Buffer with its stored form, which ends with its canonical
+    // bytes.
+    const bytes = record.kept ?? bufferOf(record.bytes);
+    const offset = record.kept === undefined ? 0 : RECORD_AT;
+
+    const isLarge = this.#bodies.belongsOnDisk(bytes, offset);
+    if (isLarge) this.#bodies.add(serial, record);
+
+    const id = isLarge ? Buffer.from(record.id, 'hex') : null;
+    return this.#packIntoNewBlock(serial, { bytes, from: offset, id });
   }
 
-  /** Adds a record that the store has. */
-  load(serial: number, { bytes }: KeptRecord): Position {
-    const id = this.#bodies.belongsOnDisk(bytes, RECORD_AT) ? bytes.subarray(ID_AT, RECORD_AT) : null;
-    return this.#add(serial, { bytes, from: RECORD_AT, id });
+  /** Adds a record that was read from disk, and returns its position. */
+  load(serial: number, storedForm: KeptRecord): Position {
+    const { bytes } = storedForm;
+    const isLarge = this.#bodies.belongsOnDisk(bytes, RECORD_AT);
+    const id = isLarge ? bytes.subarray(ID_AT, RECORD_AT) : null;
+    return this.#packIntoNewBlock(serial, { bytes, from: RECORD_AT, id });
   }
 
-  /** Adds the seal to a record that was a draft. @param bytes of the record, canonical */
-  seal(position: Position, bytes: Uint8Array): void {
-    if (this.elsewhere(position) !== null) return this.#bodies.seal(this.serialOf(position), bytes);
-    const canonical = bufferOf(bytes);
-    packSeal(
-      canonical,
-      bodyBytesOf(bytes),
-      this.#seals,
-      this.#blocks.bytesOf(position),
-      this.#endOf(position),
-    );
-  }
-
-  /** Frees a record. Other records may move. */
-  release(position: Position): void {
-    const elsewhere = this.elsewhere(position);
-    if (elsewhere !== null) {
-      this.#bodies.remove(this.serialOf(position));
-      this.#elsewhereBytes -= elsewhere.bytes - this.#keyBytesOf(position);
-    } else {
-      const link = packedSealLink(this.#blocks.bytesOf(position), this.#endOf(position));
-      if (link !== null) this.#seals.remove(link);
+  /**
+   * Stores the seal of a record that was added before it was signed.
+   *
+   * @param sealedBytes The record's canonical bytes, which now end with its seal.
+   */
+  seal(position: Position, sealedBytes: Uint8Array): void {
+    const isLarge = this.elsewhere(position) !== null;
+    if (isLarge) {
+      this.#bodies.seal(this.serialOf(position), sealedBytes);
+      return;
     }
-    this.#countTombstone(position, -1);
-    this.#countReserved(position, -1);
+
+    const sealOffset = bodyBytesOf(sealedBytes);
+    const buffer = this.#blocks.bytesOf(position);
+    packSeal(bufferOf(sealedBytes), sealOffset, this.#seals, buffer, this.#getEndOffset(position));
+  }
+
+  /** Removes a record and frees its memory. This may move other records. */
+  release(position: Position): void {
+    const bodyReference = this.elsewhere(position);
+    if (bodyReference === null) {
+      const sealLink = packedSealLink(this.#blocks.bytesOf(position), this.#getEndOffset(position));
+      if (sealLink !== null) this.#seals.remove(sealLink);
+    } else {
+      this.#bodies.remove(this.serialOf(position));
+      this.#largeBodyBytes -= bodyReference.bytes - this.#readKeyLength(position);
+    }
+
+    this.#updateTombstoneTotals(position, -1);
+    this.#updateReservedKeyBytes(position, -1);
     this.#blocks.release(position);
   }
 
+  /** Unpacks a record. If the record is large, this reads its body from disk. */
   read(position: Position): StoredRecord {
+    const buffer = this.#blocks.bytesOf(position);
     const start = this.#blocks.startOf(position);
-    const end = start + this.#blocks.lengthOf(position);
-    const memory = this.#blocks.bytesOf(position);
-    if (this.#sharedRecords !== null) {
-      const { serial, dot } = unpackHead(memory, start, this.#origins);
-      const record = this.#sharedRecords(dot);
-      if (record !== null && isPacked(record, memory, start, end, this.#shared)) return { serial, record };
+    const end = this.#getEndOffset(position);
+
+    if (this.#findSharedRecord !== null) {
+      const { serial, dot } = unpackHead(buffer, start, this.#origins);
+      const record = this.#findSharedRecord(dot);
+      const isIdentical = record !== null && isPacked(record, buffer, start, end, this.#packingDependencies);
+      if (isIdentical) return { serial, record };
     }
-    return unpack(memory, start, end, this.#shared);
+    return unpack(buffer, start, end, this.#packingDependencies);
   }
 
-  /** A large record without its body; null: the record is small. */
+  /**
+   * Returns a stub for a large record, or null if the record is not large. A stub has all fields except the body, and a
+   * function that reads the body later.
+   */
   stub(position: Position): FormerRecord | null {
-    const elsewhere = this.hasLarge ? this.elsewhere(position) : null;
-    if (elsewhere === null) return null;
-    const [memory, start] = [this.#blocks.bytesOf(position), this.#blocks.startOf(position)];
-    const { serial, record } = unpack(memory, start, this.#endOf(position), this.#sharedByStubs);
-    return { ...record, body: this.#bodies.readerOf(serial, record.id), bodyBytes: elsewhere.bytes };
+    if (!this.hasLarge) return null;
+
+    const bodyReference = this.elsewhere(position);
+    if (bodyReference === null) return null;
+
+    const buffer = this.#blocks.bytesOf(position);
+    const start = this.#blocks.startOf(position);
+    const { serial, record } = unpack(buffer, start, this.#getEndOffset(position), this.#stubDependencies);
+    return { ...record, body: this.#bodies.readerOf(serial, record.id), bodyBytes: bodyReference.bytes };
   }
 
-  /** Id and length of a record whose body is in the store; null: it is packed, and its id must be hashed. */
+  /**
+   * Returns the id and the body length of a large record. Returns null for any other record, whose id is not stored and
+   * can only be computed by unpacking the record.
+   */
   elsewhere(position: Position): BodyOnDisk | null {
     const start = this.#blocks.startOf(position);
-    return packedElsewhere(this.#blocks.bytesOf(position), start, start + this.#blocks.lengthOf(position));
+    return packedElsewhere(this.#blocks.bytesOf(position), start, this.#getEndOffset(position));
   }
 
-  /** Whether the record at this position is this one, byte by byte. */
+  /** Returns whether the record at this position is identical to the given record, without unpacking it. */
   equals(position: Position, record: SignedRecord): boolean {
     const start = this.#blocks.startOf(position);
-    const end = start + this.#blocks.lengthOf(position);
-    return isPacked(record, this.#blocks.bytesOf(position), start, end, this.#shared);
+    const end = this.#getEndOffset(position);
+    return isPacked(record, this.#blocks.bytesOf(position), start, end, this.#packingDependencies);
   }
 
   headOf(position: Position): PackedHead {
@@ -223,6 +288,10 @@ export class PackedRecords {
 
   isTombstone(position: Position): boolean {
     return isPackedTombstone(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
+  }
+
+  dotAt(position: Position): Dot {
+    return unpackDot(this.#blocks.bytesOf(position), this.#blocks.startOf(position), this.#origins);
   }
 
   nameOf(position: Position): Pick<SignedRecord, 'key' | 'dot'> {
@@ -234,54 +303,62 @@ export class PackedRecords {
     return packedSerial(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
   }
 
+  /** Returns the location of the record's key, without copying the key. It is valid until the next `release`. */
   keyOf(position: Position): KeyBytes {
-    const memory = this.#blocks.bytesOf(position);
-    const at = this.#blocks.startOf(position);
-    const start = packedKeyStart(memory, at);
-    return { memory, start, end: start + packedKeyBytes(memory, at) };
+    const buffer = this.#blocks.bytesOf(position);
+    const recordStart = this.#blocks.startOf(position);
+    const keyStart = packedKeyStart(buffer, recordStart);
+    return { memory: buffer, start: keyStart, end: keyStart + packedKeyBytes(buffer, recordStart) };
   }
 
-  /** Memory that is valid until the next call. */
-  scratch(length: number): Buffer {
-    if (length > this.#scratch.length) this.#scratch = Buffer.alloc(length);
-    return this.#scratch;
+  /** Returns a temporary buffer of at least this length. The next call, or adding a record, may overwrite it. */
+  scratch(minLength: number): Buffer {
+    if (minLength > this.#scratchBuffer.length) this.#scratchBuffer = Buffer.alloc(minLength);
+    return this.#scratchBuffer;
   }
 
-  #add(serial: number, record: Packable): Position {
+  #packIntoNewBlock(serial: number, record: Packable): Position {
     if (!Number.isSafeInteger(serial) || serial < 0) throw new RangeError(`serial ${serial}`);
-    const packed = this.scratch(packedBytesMax(record.bytes.length - record.from));
-    const length = pack(serial, record, this.#shared, packed);
-    const position = this.#blocks.allocate(length);
-    if (record.id !== null)
-      this.#elsewhereBytes += bodyBytesOf(record.bytes, record.from) - packedKeyBytes(packed, 0);
-    packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, length);
-    this.#countTombstone(position, 1);
-    this.#countReserved(position, 1);
+
+    // The exact length is known only after packing, so the record is packed into a temporary buffer first.
+    const canonicalLength = record.bytes.length - record.from;
+    const packed = this.scratch(packedBytesMax(canonicalLength));
+    const packedLength = pack(serial, record, this.#packingDependencies, packed);
+    const position = this.#blocks.allocate(packedLength);
+    packed.copy(this.#blocks.bytesOf(position), this.#blocks.startOf(position), 0, packedLength);
+
+    const isLarge = record.id !== null;
+    if (isLarge) this.#largeBodyBytes += bodyBytesOf(record.bytes, record.from) - packedKeyBytes(packed, 0);
+    this.#updateTombstoneTotals(position, 1);
+    this.#updateReservedKeyBytes(position, 1);
     return position;
   }
 
-  #countTombstone(position: Position, change: 1 | -1): void {
+  /** @param sign Is 1 if the record is being added, and -1 if it is being removed. */
+  #updateTombstoneTotals(position: Position, sign: 1 | -1): void {
     if (!this.isTombstone(position)) return;
-    this.#tombstones.count += change;
-    this.#tombstones.bytes += change * this.#blocks.lengthOf(position);
+
+    this.#tombstoneTotals.count += sign;
+    this.#tombstoneTotals.packedBytes += sign * this.#blocks.lengthOf(position);
   }
 
-  #countReserved(position: Position, change: 1 | -1): void {
+  /** @param sign Is 1 if the record is being added, and -1 if it is being removed. */
+  #updateReservedKeyBytes(position: Position, sign: 1 | -1): void {
     const { memory, start, end } = this.keyOf(position);
-    if (memory[start] !== 0 || !isReserved(memory.toString('utf8', start, end))) return;
-    const bytes = this.#blocks.lengthOf(position) + (this.elsewhere(position)?.bytes ?? 0);
-    this.#reservedBytes += change * (bytes + OVERHEAD_BYTES_MAX);
+    // Every reserved key begins with a zero byte, so almost no other key has to be decoded.
+    const isReservedKey = memory[start] === 0 && isReserved(memory.toString('utf8', start, end));
+    if (!isReservedKey) return;
+
+    const packedLength = this.#blocks.lengthOf(position);
+    const lengthOnDisk = this.elsewhere(position)?.bytes ?? 0;
+    this.#reservedKeyBytes += sign * (packedLength + lengthOnDisk + MAX_OVERHEAD_BYTES);
   }
 
-  #keyBytesOf(position: Position): number {
+  #readKeyLength(position: Position): number {
     return packedKeyBytes(this.#blocks.bytesOf(position), this.#blocks.startOf(position));
   }
 
-  #endOf(position: Position): number {
+  #getEndOffset(position: Position): number {
     return this.#blocks.startOf(position) + this.#blocks.lengthOf(position);
-  }
-
-  dotAt(position: Position): Dot {
-    return unpackDot(this.#blocks.bytesOf(position), this.#blocks.startOf(position), this.#origins);
   }
 }

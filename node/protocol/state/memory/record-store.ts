@@ -1,9 +1,23 @@
 /**
- * The live records, packed: about 130 bytes for a record with a key of 20 bytes, beyond its value, where objects take
- * ten times that.
+ * Holds a node's live records in memory, and finds them by key, by id or by dot. A record is live until another record
+ * replaces it, and its dot is its author and sequence number. A key usually has one live record, but it has several
+ * after conflicting writes. This class does not decide which records replace which. Its caller, live-records.ts, does
+ * that.
  *
- * Each key has a cell (`key-cells.ts`), which leads to its records. Three tables of fingerprints lead to cells
- * (`record-index.ts`). Some records are also cached as objects (`live-cache.ts`).
+ * This folder exists to keep millions of records in little memory, mostly outside the JavaScript heap. A record with a
+ * key of 20 bytes takes about 130 bytes in addition to its value. As objects, it would take ten times as much.
+ *
+ * A lookup passes through these parts:
+ *
+ * - record-index.ts maps a fingerprint (a 32-bit hash) of a key, an id or a dot to a cell.
+ * - key-cells.ts has one cell for each key, which lists the positions of the key's records.
+ * - packed-records.ts holds the records at those positions in a compact encoding, and unpacks them into objects.
+ * - live-record-cache.ts keeps a few unpacked records for reuse.
+ *
+ * The other main file of this folder is merkle-trie.ts, which computes the Merkle root of the records.
+ *
+ * A few more terms are used below. A record's serial number is its position in the store on disk. A large record keeps
+ * its body on disk (record-bodies.ts), and a stub is an object for a large record whose body has not been read.
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
@@ -19,6 +33,7 @@ import type { Dot, SignedRecord } from '../record.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
 import type { Position } from './blocks.ts';
 import { Bodies, isWhole } from './bodies.ts';
+import { NO_CURSOR } from './fingerprint-map.ts';
 import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
 import { LiveCache } from './live-cache.ts';
@@ -28,69 +43,78 @@ import {
   PackedRecords,
   type FindShared,
   type KeyBytes,
+  type LargeRecordReference,
   type LargeStep,
   type MemoryUse,
+  type TombstoneUsage,
 } from './packed-records.ts';
 import { RecordIndex } from './record-index.ts';
 import { UnsealedRecords } from './unsealed-records.ts';
 
-/** No cell. */
-const NONE = 0;
-/** Overhead per record: tables and cells, its trie entry, and V8's share. Measured. */
-const INDEX_BYTES = 134;
+/** No cell has this number. */
+const NO_CELL = 0;
+/** The measured memory that a record takes for its index entries, its cell, its Merkle trie entry and V8's overhead. */
+const INDEX_BYTES_PER_RECORD = 134;
+/** One UTF-16 code unit of a string takes at most this many bytes in UTF-8. */
+const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
 
-/** What the indexes need of a record. */
-type Indexed = Pick<SignedRecord, 'key' | 'id' | 'dot'>;
+/** The fields of a record that are needed to remove it from the indexes. */
+type IndexedFields = Pick<SignedRecord, 'key' | 'id' | 'dot'>;
 
-interface Found {
+/** The result of a search by id. */
+interface RecordLocation {
   readonly cell: number;
   readonly position: Position;
-  /** null: its body is in the store and was not read */
+  /** The unpacked record, or null if it is a large record that the search did not have to unpack. */
   readonly record: SignedRecord | null;
 }
 
-/** How a key is found. */
+/** The intermediate results of looking up a key. */
 interface KeyLookup {
   readonly key: string;
+  /** The hash of the key, in hex. */
   readonly path: string;
-  readonly print: number;
-  /** `NONE` until a search has found it */
+  readonly pathFingerprint: number;
+  /** The key's cell, or `NO_CELL` if no search has found it yet. */
   cell: number;
 }
 
-/** Holds records outside the heap, and finds them by key, id or dot. It applies no merge rules. */
 export class RecordStore {
-  readonly #packed: PackedRecords;
+  readonly #packedRecords: PackedRecords;
   readonly #index: RecordIndex;
   readonly #cells = new KeyCells();
-  readonly #order: KeyOrder;
-  readonly #unsealed = new UnsealedRecords();
+  readonly #keyOrder: KeyOrder;
+  readonly #unsealedRecords = new UnsealedRecords();
   readonly #cache = new LiveCache();
-  /** the record that was put or unpacked last, which is often asked for again at once */
-  #latest: (StoredRecord & { readonly position: Position }) | null = null;
-  /** of the last key whose path was asked for */
-  #lookup: KeyLookup | null = null;
+  /** Caches the record that was added or unpacked last, because it is often needed again immediately. */
+  #lastRecord: (StoredRecord & { readonly position: Position }) | null = null;
+  /** Caches the lookup of the last key, because several consecutive calls often concern the same key. */
+  #lastKeyLookup: KeyLookup | null = null;
 
   /**
-   * @param secret known only to this node; see `Fingerprinter`
-   * @param sharedRecords see `PackedRecords`
-   * @param bodies of large records; by default all are packed
+   * @param secret Makes the fingerprints unpredictable, and must be known only to this node. See `Fingerprinter`.
+   * @param findSharedRecord Lets the simulator share record objects between nodes. See `PackedRecords`.
+   * @param bodies Provides the bodies of large records. By default, all records are held completely in memory.
    */
   constructor(
     secret: Uint8Array,
-    sharedRecords: FindShared | null = null,
+    findSharedRecord: FindShared | null = null,
     bodies: Bodies = new Bodies(null),
   ) {
-    this.#packed = new PackedRecords((to, from, dot) => this.#moved(to, from, dot), sharedRecords, bodies);
+    this.#packedRecords = new PackedRecords(
+      (newPosition, oldPosition, dot) => this.#handleRecordMoved(newPosition, oldPosition, dot),
+      findSharedRecord,
+      bodies,
+    );
     this.#index = new RecordIndex(secret);
-    this.#order = new KeyOrder({
+    this.#keyOrder = new KeyOrder({
       cells: () => this.#index.byPath.numbers(),
-      keyOf: (cell) => this.#keyOf(cell),
+      keyOf: (cell) => this.#getKeyBytes(cell),
       released: (cell) => this.#cells.free(cell),
     });
   }
 
-  /** Number of records, siblings included. */
+  /** The number of records. A key with a conflict counts once for each of its records. */
   get count(): number {
     return this.#index.byId.size;
   }
@@ -99,369 +123,545 @@ export class RecordStore {
     return this.#index.byPath.size;
   }
 
-  /** About what a record takes in memory, tables included. */
+  /** Estimates the memory that a record would take, including its index entries. */
   costOf(record: SignedRecord): number {
-    return this.#packed.sizeOf(record) + INDEX_BYTES;
+    return this.#packedRecords.sizeOf(record) + INDEX_BYTES_PER_RECORD;
   }
 
-  /** About what all records take in memory, tables included. Bodies in the store do not count. */
+  /** An estimate of the memory that all records take, including the indexes. Bodies on disk do not count. */
   get bytes(): number {
-    return this.#packed.liveBytes + this.count * INDEX_BYTES;
+    return this.#packedRecords.liveBytes + this.count * INDEX_BYTES_PER_RECORD;
   }
 
-  /** About what they take in the store. */
+  /** An estimate of the space that all records take on disk. */
   get storeBytes(): number {
-    return this.#packed.storeBytes;
+    return this.#packedRecords.storeBytes;
   }
 
-  /** The most that reserved keys take of `bytes`, and of `storeBytes`. */
+  /** An upper bound for how much the cluster's own keys (reserved.ts) contribute to each of the two estimates above. */
   get reservedBytes(): number {
-    return this.#packed.reservedBytes;
+    return this.#packedRecords.reservedBytes;
   }
 
-  /** About how much of `bytes` and `storeBytes` the tombstones take. */
-  get tombstoneBytes(): { readonly memory: number; readonly store: number } {
-    return this.#packed.tombstoneBytes(this.count, INDEX_BYTES);
+  /** An estimate of the memory and the disk space that tombstones (the records of deletes) take. */
+  get tombstoneBytes(): TombstoneUsage {
+    return this.#packedRecords.tombstoneBytes(this.count, INDEX_BYTES_PER_RECORD);
   }
 
+  /** Returns the actual sizes of the store's buffers. */
   memory(): MemoryUse {
-    const { heldBytes, liveBytes } = this.#packed;
-    return { records: this.count, heldBytes, liveBytes, indexBytes: this.#index.bytes + this.#cells.bytes };
+    const { heldBytes, liveBytes } = this.#packedRecords;
+    const indexBytes = this.#index.bytes + this.#cells.bytes;
+    return { records: this.count, heldBytes, liveBytes, indexBytes };
+  }
+
+  /** Adds a record that the store does not have yet. Any other records of its key remain. */
+  put(serial: number, record: SignedRecord): void {
+    const { key } = record;
+    const cachedRecords = this.#cache.ofLast(key);
+    const lookup = this.#getKeyLookup(key);
+    // If the cache already shows that the key has no records, the search for its cell is skipped.
+    const isNewKey = cachedRecords?.length === 0 || this.#findCell(key) === NO_CELL;
+
+    const position = this.#packedRecords.add(serial, record);
+    if (isNewKey) {
+      lookup.cell = this.#cells.add(position);
+      this.#index.byPath.add(lookup.pathFingerprint, lookup.cell);
+      this.#keyOrder.add(lookup.cell);
+    } else {
+      const existingPositions = this.#cells.all(lookup.cell);
+      this.#cells.set(lookup.cell, [...existingPositions, position]);
+    }
+    this.#index.add(record, lookup.cell);
+    this.#lastRecord = { position, serial, record };
+
+    // The key's new list of records is cached only if it is known without unpacking anything.
+    let updatedRecords: SignedRecord[] | null = null;
+    if (isNewKey) updatedRecords = [record];
+    else if (cachedRecords !== null) updatedRecords = [record, ...cachedRecords].sort(greatestFirst);
+    this.#cache.changed(key, updatedRecords);
   }
 
   /**
-   * Adds a record alongside the live records of its key.
+   * Quickly checks that a key has no records. A result of false proves nothing, because another key may have the same
+   * fingerprint.
    *
-   * @param serial its number in the store
-   * @param record not here yet
+   * @param bytes Contains the 32 bytes of the key's path (its hash) at `pathOffset`.
    */
-  put(serial: number, record: SignedRecord): void {
-    const { key } = record;
-    const before = this.#cache.ofLast(key);
-    const lookup = this.#lookupOf(key);
-    const isFirst = before?.length === 0 || this.#cellOfKey(key) === NONE;
-    const position = this.#packed.add(serial, record);
-    if (isFirst) {
-      lookup.cell = this.#cells.add(position);
-      this.#index.byPath.add(lookup.print, lookup.cell);
-      this.#order.add(lookup.cell);
-    } else this.#cells.set(lookup.cell, [...this.#cells.all(lookup.cell), position]);
-    this.#index.add(record, lookup.cell);
-    this.#latest = { position, serial, record };
-    this.#cache.changed(key, isFirst ? [record] : before && [record, ...before].sort(greatestFirst));
+  lacks(bytes: Buffer, pathOffset: number): boolean {
+    const pathFingerprint = this.#index.ofDigestIn(bytes, pathOffset);
+    return this.#index.byPath.first(pathFingerprint) === NO_CURSOR;
   }
 
-  /** Whether this key certainly has no record here. @param path its 32 bytes, at `at` */
-  lacks(path: Buffer, at: number): boolean {
-    return this.#index.byPath.first(this.#index.ofDigestIn(path, at)) < 0;
-  }
-
-  /** Like `put`, for a record whose key passed `lacks`: nothing is looked up. */
+  /**
+   * A faster form of `put` that performs no lookups. Use it only if `isKeyCertainlyAbsent` is true for the record's
+   * key.
+   */
   putFirst(serial: number, record: ReceivedRecord): void {
-    const cell = this.#cells.add(this.#packed.add(serial, record));
-    this.#index.byPath.add(this.#index.ofDigestIn(record.kept, PATH_AT), cell);
-    this.#index.byId.add(this.#index.ofDigestIn(record.kept, ID_AT), cell);
+    const position = this.#packedRecords.add(serial, record);
+    const cell = this.#cells.add(position);
+
+    const pathFingerprint = this.#index.ofDigestIn(record.kept, PATH_AT);
+    const idFingerprint = this.#index.ofDigestIn(record.kept, ID_AT);
+    this.#index.byPath.add(pathFingerprint, cell);
+    this.#index.byId.add(idFingerprint, cell);
     this.#index.addDot(record.dot, cell);
-    this.#order.add(cell);
+
+    this.#keyOrder.add(cell);
     this.#cache.keep(record.key, [record]);
   }
 
-  /** Like `put` and `remove`, for the usual overwrite. @param former the key's only record. @returns its serial */
-  replace(former: SignedRecord, { serial, record }: StoredRecord): number {
-    const cell = this.#cellOfKey(record.key);
-    const formerAt = this.#cells.first(cell);
-    const formerSerial = this.#packed.serialOf(formerAt);
-    const position = this.#packed.add(serial, record);
-    this.#cells.replace(cell, formerAt, position);
-    this.#index.add(record, cell);
-    this.#index.remove(former, cell);
-    this.#unsealed.remove(formerSerial);
-    this.#latest = { position, serial, record };
-    this.#packed.release(formerAt);
-    this.#cache.changed(record.key, [record]);
-    return formerSerial;
-  }
-
-  /** Says that a record here has no seal yet. `live` and others return this very object until `sealed`. */
-  markDraft({ serial, record }: StoredDraft): void {
-    this.#unsealed.add({ serial, record, cell: this.#cellOfKey(record.key) });
-  }
-
   /**
-   * Adds a record from the local store, twice as fast as `put`. Call it before any `put`. Lookups find the record only
-   * after `loaded`.
-   */
-  load(serial: number, kept: KeptRecord): void {
-    const cell = this.#cells.add(this.#packed.load(serial, kept));
-    this.#index.load(kept, cell);
-  }
-
-  /**
-   * Makes everything that was loaded findable, in pieces.
+   * Overwrites the only record of a key. This is faster than calling `put` and `remove`.
    *
-   * @returns records beyond the first of their key, oldest first. Each is read and removed only when the walk reaches
-   *   it, because all of them may not fit in memory. The store is sound only after that walk
+   * @returns The serial number of the old record.
+   */
+  replace(oldRecord: SignedRecord, replacement: StoredRecord): number {
+    const { serial, record } = replacement;
+    const cell = this.#findCell(record.key);
+    const oldPosition = this.#cells.first(cell);
+    const oldSerial = this.#packedRecords.serialOf(oldPosition);
+
+    const position = this.#packedRecords.add(serial, record);
+    this.#cells.replace(cell, oldPosition, position);
+    this.#index.add(record, cell);
+    this.#index.remove(oldRecord, cell);
+    this.#unsealedRecords.remove(oldSerial);
+    this.#lastRecord = { position, serial, record };
+
+    // Releasing may move other records, which requires the cells and the indexes to be up to date.
+    this.#packedRecords.release(oldPosition);
+    this.#cache.changed(record.key, [record]);
+    return oldSerial;
+  }
+
+  /**
+   * Notes that a record in the store is a draft, which means that this node wrote it and has not signed it yet. Until
+   * `onDraftsSealed` is called, all lookups return the given object, so that their callers later see its signature.
+   */
+  markDraft({ serial, record }: StoredDraft): void {
+    this.#unsealedRecords.add({ serial, record, cell: this.#findCell(record.key) });
+  }
+
+  /** Stores the seals (signatures and proofs) of all drafts. Call this after all drafts have been signed. */
+  sealed(): void {
+    for (const { serial, cell, record } of this.#unsealedRecords.drain()) {
+      for (const position of this.#cells.all(cell)) {
+        const isDraftPosition = this.#packedRecords.serialOf(position) === serial;
+        if (isDraftPosition) this.#packedRecords.seal(position, record.bytes);
+      }
+    }
+  }
+
+  /**
+   * Adds a record from disk at startup, before any call of `put`. This is twice as fast as `put`, because it gives
+   * every record a cell of its own without looking up the key. Lookups find the record only after `finishLoading`.
+   */
+  load(serial: number, storedForm: KeptRecord): void {
+    const position = this.#packedRecords.load(serial, storedForm);
+    const cell = this.#cells.add(position);
+    this.#index.load(storedForm, cell);
+  }
+
+  /**
+   * Builds the indexes for the records that were added with `load`, and regularly lets other work run.
+   *
+   * @returns The records that have the same key as an earlier record, oldest first. The caller must iterate over all of
+   *   them and add back those that are still live, because the store is inconsistent until then. Each record is
+   *   unpacked and removed only when the iteration reaches it, since there may be too many to hold as objects.
    */
   *loaded(): CooperativeTask<Iterable<StoredRecord>> {
-    const left: number[] = [];
-    for (const cell of yield* this.#index.loaded()) {
-      const { print } = this.#lookupOf(this.#packed.nameOf(this.#cells.first(cell)).key);
-      // Equal fingerprints are in the order of their cells, so the first cell of a key is found first.
-      if (this.#cellOf(this.#index.byPath.first(print), this.#keyOf(cell)) === cell) continue;
-      if (left.push(cell) % LOADED_PIECE_RECORDS === 0) yield;
+    const possibleDuplicateCells = yield* this.#index.loaded();
+
+    const duplicateCells: number[] = [];
+    for (const cell of possibleDuplicateCells) {
+      if (this.#isFirstCellOfKey(cell)) continue;
+
+      duplicateCells.push(cell);
+      if (duplicateCells.length % LOADED_PIECE_RECORDS === 0) yield;
     }
-    const serialOf = (cell: number): number => this.#packed.serialOf(this.#cells.first(cell));
-    return this.#extract(left.sort((a, b) => serialOf(a) - serialOf(b)));
+
+    const readCellSerial = (cell: number): number => this.#packedRecords.serialOf(this.#cells.first(cell));
+    duplicateCells.sort((cellA, cellB) => readCellSerial(cellA) - readCellSerial(cellB));
+    return this.#extractRecords(duplicateCells);
   }
 
-  *#extract(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
+  /** Returns whether no earlier cell has the same key. Only loading can create several cells for one key. */
+  #isFirstCellOfKey(cell: number): boolean {
+    const { key } = this.#packedRecords.nameOf(this.#cells.first(cell));
+    const { pathFingerprint } = this.#getKeyLookup(key);
+
+    // After loading, entries with equal fingerprints are sorted by cell, so the search finds the key's first cell.
+    const firstCursor = this.#index.byPath.first(pathFingerprint);
+    return this.#findCellWithKey(firstCursor, this.#getKeyBytes(cell)) === cell;
+  }
+
+  /** Removes the single record of each of these cells, and yields it. */
+  *#extractRecords(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
     for (const cell of cells) {
-      const stored = this.#read(this.#cells.first(cell));
-      this.#drop(cell, this.#cells.first(cell), stored.record);
-      this.#cache.changed(stored.record.key, null);
-      yield stored;
+      const position = this.#cells.first(cell);
+      const storedRecord = this.#readRecord(position);
+      this.#removeAt(cell, position, storedRecord.record);
+      this.#cache.changed(storedRecord.record.key, null);
+      yield storedRecord;
     }
   }
 
-  /** All drafts have their seals now. */
-  sealed(): void {
-    for (const { serial, cell, record } of this.#unsealed.drain())
-      for (const position of this.#cells.all(cell))
-        if (this.#packed.serialOf(position) === serial) this.#packed.seal(position, record.bytes);
-  }
-
-  /** @returns the record's serial, or null when it is not here */
+  /** Removes a record and returns its serial number. Returns null if the store has no record with this id. */
   remove(id: RecordId): number | null {
-    const found = this.#find(id);
-    if (found === null) return null;
-    const { cell, position, record } = found;
-    const serial = this.#packed.serialOf(position);
-    this.#unsealed.remove(serial);
-    this.#drop(cell, position, record ?? { id, ...this.#packed.nameOf(position) });
+    const location = this.#locate(id);
+    if (location === null) return null;
+
+    const { cell, position } = location;
+    const serial = this.#packedRecords.serialOf(position);
+    this.#unsealedRecords.remove(serial);
+
+    const indexedFields = location.record ?? { id, ...this.#packedRecords.nameOf(position) };
+    this.#removeAt(cell, position, indexedFields);
     return serial;
   }
 
-  /** The records of a key, greatest first. */
+  /** Returns the records of a key, sorted by precedence with the winning record first. */
   live(key: string): readonly SignedRecord[] {
-    return this.#cache.ofLast(key) ?? this.#unpackKey(key, 'whole');
+    return this.#cache.ofLast(key) ?? this.#readKeyRecords(key, 'whole');
   }
 
-  /** Like `live`, but may return stubs. @param kept a stored form with the key's path */
-  beforeChange(key: string, kept?: Buffer): readonly SignedRecord[] {
-    if (kept !== undefined) this.#lookupOf(key, kept.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES));
-    return this.#cache.ofLast(key) ?? this.#unpackKey(key, 'stub');
+  /**
+   * Works like `getLiveRecords`, but may return stubs for large records, so that their bodies need not be read.
+   *
+   * @param storedForm The stored form (stored-form.ts) of any record of this key. It contains the key's hash, which
+   *   then does not have to be computed.
+   */
+  beforeChange(key: string, storedForm?: Buffer): readonly SignedRecord[] {
+    if (storedForm !== undefined) {
+      // This call puts the path into the lookup cache, where the search below finds it.
+      const path = storedForm.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES);
+      this.#getKeyLookup(key, path);
+    }
+    return this.#cache.ofLast(key) ?? this.#readKeyRecords(key, 'stub');
   }
 
-  /** Like `pathOf`, but caches the last hash, because several callers in a row ask for the same key. */
+  /** Returns the key's path in the Merkle trie, which is its hash. The result for the last key is cached. */
   path(key: string): string {
-    return this.#lookupOf(key).path;
+    return this.#getKeyLookup(key).path;
   }
 
+  /** Returns whether the key has any record, even if that record is a tombstone. */
   hasKey(key: string): boolean {
-    return this.#cellOfKey(key) !== NONE;
+    return this.#findCell(key) !== NO_CELL;
   }
 
-  /** Whether the winner is a value. Unpacks nothing if the key has only one record. */
+  /**
+   * Returns whether the key's winning record is a value and not a tombstone. A single record is not unpacked for this.
+   */
   hasValue(key: string): boolean {
-    const cell = this.#cellOfKey(key);
-    if (cell === NONE) return false;
-    if (this.#cells.all(cell).length > 1) return hasValue(this.beforeChange(key));
-    return !this.#packed.isTombstone(this.#cells.first(cell));
+    const cell = this.#findCell(key);
+    if (cell === NO_CELL) return false;
+
+    const hasConflict = this.#cells.all(cell).length > 1;
+    if (hasConflict) return hasValue(this.beforeChange(key));
+    return !this.#packedRecords.isTombstone(this.#cells.first(cell));
   }
 
-  /** Null also when its bytes are lost. */
+  /** Returns the record with this id, or null if there is no such record or if its body on disk is lost. */
   record(id: RecordId): SignedRecord | null {
     const record = this.recordOrStub(id, 'whole');
-    return record !== null && isWhole(record) ? record : null;
+    if (record === null || !isWhole(record)) return null;
+    return record;
   }
 
-  /** Like `record`, but also returns one whose bytes are lost. */
+  /**
+   * Works like `findRecord`, but also returns a record whose body is lost.
+   *
+   * @param form Selects whether a large record is returned with its body or as a stub.
+   */
   recordOrStub(id: RecordId, form: Form): SignedRecord | null {
-    const found = this.#find(id);
-    return found === null ? null : (found.record ?? this.#readAs(form, found.position));
+    const location = this.#locate(id);
+    if (location === null) return null;
+    return location.record ?? this.#readRecordAs(form, location.position);
   }
 
   has(id: RecordId): boolean {
-    return this.#find(id) !== null;
+    return this.#locate(id) !== null;
   }
 
-  /** Like `has(record.id)`, but faster if these very bytes are here. */
+  /** Returns the same result as `has(record.id)`, but is faster if the store has exactly these bytes. */
   holds(record: SignedRecord): boolean {
     const { byId } = this.#index;
-    const print = this.#index.ofId(record.id);
-    for (let at = byId.first(print); at >= 0; at = byId.next(at))
-      for (const position of this.#cells.all(byId.at(at)))
-        if (this.#packed.equals(position, record)) return true;
-    // The same fact may be here with another seal, or as a draft.
+    const idFingerprint = this.#index.ofId(record.id);
+    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.next(cursor)) {
+      for (const position of this.#cells.all(byId.at(cursor))) {
+        if (this.#packedRecords.equals(position, record)) return true;
+      }
+    }
+
+    // The id does not cover the seal, so the store may have the same record with another seal, or without a seal.
     return this.has(record.id);
   }
 
-  /** The records of this dot: several only when their author signed it twice. */
+  /**
+   * Returns the records with this dot. There are several only if their author has signed conflicting records with the
+   * same sequence number.
+   *
+   * @param form Selects whether large records are returned with their bodies or as stubs.
+   */
   ofDot(dot: Dot, form: Form = 'whole'): readonly SignedRecord[] {
-    const { byDot } = this.#index;
-    const cells: number[] = [];
-    for (let at = byDot.first(this.#index.ofDot(dot)); at >= 0; at = byDot.next(at))
-      if (!cells.includes(byDot.at(at))) cells.push(byDot.at(at));
     const records: SignedRecord[] = [];
-    for (const cell of cells) {
+    for (const cell of this.#listCandidateCellsForDot(dot)) {
       for (const position of this.#cells.all(cell)) {
-        // Making a record takes longer than looking at its dot, and a key may have many.
-        const { author, sequence } = this.#packed.dotAt(position);
-        if (author === dot.author && sequence === dot.sequence) records.push(this.#readAs(form, position));
+        // A key may have many records, and reading only the dot is faster than unpacking a record.
+        const { author, sequence } = this.#packedRecords.dotAt(position);
+        const hasSameDot = author === dot.author && sequence === dot.sequence;
+        if (hasSameDot) records.push(this.#readRecordAs(form, position));
       }
     }
     return records;
   }
 
-  /** See `LiveDots`. */
+  /** Lists, without duplicates, the cells that the index has for the fingerprint of this dot. */
+  #listCandidateCellsForDot(dot: Dot): readonly number[] {
+    const { byDot } = this.#index;
+    const dotFingerprint = this.#index.ofDot(dot);
+
+    const cells: number[] = [];
+    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.next(cursor)) {
+      const cell = byDot.at(cursor);
+      if (!cells.includes(cell)) cells.push(cell);
+    }
+    return cells;
+  }
+
+  /** A read-only view of the dots of all records. */
   get dots(): Pick<LiveDots, 'among' | 'countOf' | 'first'> {
     return this.#index.dots;
   }
 
+  /** Returns the serial number of the record with this id, or null if there is no such record. */
   serialOf(id: RecordId): number | null {
-    const found = this.#find(id);
-    return found === null ? null : this.#packed.serialOf(found.position);
-  }
-
-  /** All records, in no particular order. A change ends a walk under way. */
-  *heads(): Generator<PackedHead & { readonly read: () => SignedRecord }, void, undefined> {
-    for (const cell of this.#index.byPath.numbers())
-      for (const position of this.#cells.all(cell))
-        yield Object.assign(this.#packed.headOf(position), { read: () => this.#read(position).record });
-  }
-
-  get hasLarge(): boolean {
-    return this.#packed.hasLarge;
+    const location = this.#locate(id);
+    return location === null ? null : this.#packedRecords.serialOf(location.position);
   }
 
   /**
-   * Looks at the next key, in the order of their fingerprints. The store may change between two steps: a walk still
-   * meets each key that stays, once.
-   *
-   * @param from 0, then `next` of the step before. @returns null after the last key
+   * Yields a summary of every record, in no particular order. The `read` function of a summary unpacks the whole
+   * record. The iteration must not be continued after the store has changed.
    */
-  largeFrom(from: number): LargeStep | null {
-    const { byPath } = this.#index;
-    const print = byPath.ceiling(from);
-    if (print === null) return null;
-    const large: LargeStep['large'][number][] = [];
-    for (let at = byPath.first(print); at >= 0; at = byPath.next(at)) {
-      for (const position of this.#cells.all(byPath.at(at))) {
-        const elsewhere = this.#packed.elsewhere(position);
-        if (elsewhere !== null) large.push({ ...elsewhere, serial: this.#packed.serialOf(position) });
+  *heads(): Generator<PackedHead & { readonly read: () => SignedRecord }, void, undefined> {
+    for (const cell of this.#index.byPath.numbers()) {
+      for (const position of this.#cells.all(cell)) {
+        const summary = this.#packedRecords.headOf(position);
+        yield Object.assign(summary, { read: () => this.#readRecord(position).record });
       }
     }
-    return { large, next: print + 1 };
   }
 
-  /** Keys in the order of their UTF-8 bytes, or in the opposite one. A change ends a walk under way. */
-  *keysIn(range: KeyRange = ALL_KEYS, isReverse = false, skipsDeleted = false): Iterable<string> {
-    for (const cell of this.#order.within(range, isReverse)) {
-      if (skipsDeleted && this.#cells.all(cell).every((at) => this.#packed.isTombstone(at))) continue;
-      const { memory, start, end } = this.#keyOf(cell);
+  /** Whether the body of at least one record is kept on disk. */
+  get hasLarge(): boolean {
+    return this.#packedRecords.hasLarge;
+  }
+
+  /**
+   * Performs one step of a scan over all keys, and returns the large records that the step finds. The scan visits the
+   * keys in the order of their fingerprints, one fingerprint in each step. The store may change between steps. The scan
+   * still visits every key that exists throughout the scan exactly once.
+   *
+   * @param scanCursor Pass 0 to start a scan, and then the `nextCursor` of the previous step.
+   * @returns null if the scan is complete.
+   */
+  largeFrom(scanCursor: number): LargeStep | null {
+    const { byPath } = this.#index;
+    const pathFingerprint = byPath.ceiling(scanCursor);
+    if (pathFingerprint === null) return null;
+
+    const largeRecords: LargeRecordReference[] = [];
+    for (let cursor = byPath.first(pathFingerprint); cursor !== NO_CURSOR; cursor = byPath.next(cursor)) {
+      for (const position of this.#cells.all(byPath.at(cursor))) {
+        const bodyReference = this.#packedRecords.elsewhere(position);
+        if (bodyReference === null) continue;
+        largeRecords.push({ ...bodyReference, serial: this.#packedRecords.serialOf(position) });
+      }
+    }
+    return { large: largeRecords, next: pathFingerprint + 1 };
+  }
+
+  /**
+   * Yields the keys in the range, in the order of their UTF-8 bytes. The iteration must not be continued after the
+   * store has changed.
+   *
+   * @param isReverse Whether to begin with the last key.
+   * @param shouldSkipDeleted Whether to leave out the keys that have only tombstones.
+   */
+  *keysIn(range: KeyRange = ALL_KEYS, isReverse = false, shouldSkipDeleted = false): Iterable<string> {
+    for (const cell of this.#keyOrder.within(range, isReverse)) {
+      if (shouldSkipDeleted && this.#hasOnlyTombstones(cell)) continue;
+
+      const { memory, start, end } = this.#getKeyBytes(cell);
       yield memory.toString('utf8', start, end);
     }
   }
 
-  #unpackKey(key: string, form: Form): readonly SignedRecord[] {
-    const cell = this.#cellOfKey(key);
-    if (cell === NONE) return this.#cache.keep(key, []);
+  #hasOnlyTombstones(cell: number): boolean {
+    return this.#cells.all(cell).every((position) => this.#packedRecords.isTombstone(position));
+  }
+
+  /** Returns the records of a key that is not the cache's last key, with the winning record first, and caches them. */
+  #readKeyRecords(key: string, form: Form): readonly SignedRecord[] {
+    const cell = this.#findCell(key);
+    if (cell === NO_CELL) return this.#cache.keep(key, []);
+
     const positions = this.#cells.all(cell);
-    const known = positions.length > 1 ? this.#cache.ofConflict(key) : null;
-    if (known !== null) return this.#cache.keep(key, known);
-    const live = positions.map((position) => this.#readAs(form, position));
-    if (live.length > 1) live.sort(greatestFirst);
-    // Lost bytes may come back.
-    if (live.every(isWhole)) this.#cache.keep(key, live);
-    return live;
+    const hasConflict = positions.length > 1;
+    const cachedConflict = hasConflict ? this.#cache.ofConflict(key) : null;
+    if (cachedConflict !== null) return this.#cache.keep(key, cachedConflict);
+
+    const records = positions.map((position) => this.#readRecordAs(form, position));
+    if (hasConflict) records.sort(greatestFirst);
+
+    // A record without its body is not cached, because the body may be available on the next read.
+    if (records.every(isWhole)) this.#cache.keep(key, records);
+    return records;
   }
 
-  #drop(cell: number, position: Position, record: Indexed): void {
+  /** Removes the record at this position, and also removes its key if the key has no other record. */
+  #removeAt(cell: number, position: Position, record: IndexedFields): void {
     this.#index.remove(record, cell);
-    const left = this.#cells.all(cell).filter((other) => other !== position);
-    this.#cells.set(cell, left);
-    if (this.#latest?.position === position) this.#latest = null;
-    this.#packed.release(position);
-    if (left.length === 0) {
-      const lookup = this.#lookupOf(record.key);
-      lookup.cell = NONE;
-      this.#index.byPath.remove(lookup.print, cell);
-      this.#order.remove(cell);
+    const remainingPositions = this.#cells.all(cell).filter((otherPosition) => otherPosition !== position);
+    this.#cells.set(cell, remainingPositions);
+    if (this.#lastRecord?.position === position) this.#lastRecord = null;
+    this.#packedRecords.release(position);
+
+    if (remainingPositions.length === 0) {
+      const lookup = this.#getKeyLookup(record.key);
+      lookup.cell = NO_CELL;
+      this.#index.byPath.remove(lookup.pathFingerprint, cell);
+      // `KeyOrder` frees the cell, either now or later.
+      this.#keyOrder.remove(cell);
     }
-    const before = this.#cache.ofLast(record.key);
-    this.#cache.changed(record.key, before?.filter(({ id }) => id !== record.id) ?? null);
+
+    const cachedRecords = this.#cache.ofLast(record.key);
+    const remainingRecords = cachedRecords?.filter(({ id }) => id !== record.id) ?? null;
+    this.#cache.changed(record.key, remainingRecords);
   }
 
-  #find(id: RecordId): Found | null {
+  /** Finds the record with this id, and returns null if there is none. */
+  #locate(id: RecordId): RecordLocation | null {
     const { byId } = this.#index;
-    const asked = this.#cache.last.find((record) => record.id === id);
-    for (let at = byId.first(this.#index.ofId(id)); at >= 0; at = byId.next(at)) {
-      const cell = byId.at(at);
-      const positions = this.#cells.all(cell);
-      // Among many siblings, comparing bytes is faster than making records of them.
-      if (asked !== undefined && positions.length > 1)
-        for (const position of positions)
-          if (this.#packed.equals(position, asked)) return { cell, position, record: asked };
+    const cachedRecord = this.#cache.last.find((record) => record.id === id);
+    const idFingerprint = this.#index.ofId(id);
+
+    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.next(cursor)) {
+      const location = this.#locateInCell(byId.at(cursor), id, cachedRecord);
+      if (location !== null) return location;
+    }
+    return null;
+  }
+
+  /** @param cachedRecord The record with this id if the cache has it, and otherwise undefined. */
+  #locateInCell(cell: number, id: RecordId, cachedRecord: SignedRecord | undefined): RecordLocation | null {
+    const positions = this.#cells.all(cell);
+
+    // If the key has several records, comparing their bytes with the cached record is faster than unpacking them all.
+    if (cachedRecord !== undefined && positions.length > 1) {
       for (const position of positions) {
-        const elsewhere = this.#packed.elsewhere(position);
-        const record = elsewhere === null ? this.#read(position).record : null;
-        if ((record?.id ?? elsewhere?.id) === id) return { cell, position, record };
+        if (this.#packedRecords.equals(position, cachedRecord))
+          return { cell, position, record: cachedRecord };
+      }
+    }
+
+    // Only a large record stores its id. Any other record has to be unpacked, which computes the id.
+    for (const position of positions) {
+      const bodyReference = this.#packedRecords.elsewhere(position);
+      if (bodyReference === null) {
+        const { record } = this.#readRecord(position);
+        if (record.id === id) return { cell, position, record };
+      } else if (bodyReference.id === id) {
+        return { cell, position, record: null };
       }
     }
     return null;
   }
 
-  #readAs(form: Form, position: Position): SignedRecord {
-    return (form === 'stub' ? this.#packed.stub(position) : null) ?? this.#read(position).record;
+  /** Returns a stub if that form is requested and the record is large, and otherwise the complete record. */
+  #readRecordAs(form: Form, position: Position): SignedRecord {
+    const stub = form === 'stub' ? this.#packedRecords.stub(position) : null;
+    return stub ?? this.#readRecord(position).record;
   }
 
-  #read(position: Position): StoredRecord {
-    if (this.#latest?.position === position) return this.#latest;
-    const draft = this.#unsealed.isEmpty ? undefined : this.#unsealed.find(this.#packed.serialOf(position));
-    const stored = draft ?? this.#packed.read(position);
-    if (isWhole(stored.record)) this.#latest = { position, serial: stored.serial, record: stored.record };
-    return stored;
+  #readRecord(position: Position): StoredRecord {
+    if (this.#lastRecord?.position === position) return this.#lastRecord;
+
+    const storedRecord = this.#findDraft(position) ?? this.#packedRecords.read(position);
+    const { serial, record } = storedRecord;
+    if (isWhole(record)) this.#lastRecord = { position, serial, record };
+    return storedRecord;
   }
 
-  #lookupOf(key: string, knownPath?: string): KeyLookup {
-    if (this.#lookup?.key === key) return this.#lookup;
+  /** Returns the original object of the record at this position if the record is not signed yet. */
+  #findDraft(position: Position): StoredDraft | undefined {
+    if (this.#unsealedRecords.isEmpty) return undefined;
+    return this.#unsealedRecords.find(this.#packedRecords.serialOf(position));
+  }
+
+  /** @param knownPath The key's hash, if the caller already has it. */
+  #getKeyLookup(key: string, knownPath?: string): KeyLookup {
+    if (this.#lastKeyLookup?.key === key) return this.#lastKeyLookup;
+
     const path = knownPath ?? pathOf(key);
-    this.#lookup = { key, path, print: this.#index.ofPath(path), cell: NONE };
-    return this.#lookup;
+    this.#lastKeyLookup = { key, path, pathFingerprint: this.#index.ofPath(path), cell: NO_CELL };
+    return this.#lastKeyLookup;
   }
 
-  #cellOfKey(key: string): number {
-    const lookup = this.#lookupOf(key);
-    // A lone surrogate would be encoded as another character, and find that one's key.
-    if (lookup.cell !== NONE || !key.isWellFormed()) return lookup.cell;
-    const first = this.#index.byPath.first(lookup.print);
-    if (first < 0) return NONE;
-    const memory = this.#packed.scratch(key.length * 3);
-    lookup.cell = this.#cellOf(first, { memory, start: 0, end: memory.write(key, 0, 'utf8') });
+  /** Returns the cell of a key, or `NO_CELL` if the key has no records. */
+  #findCell(key: string): number {
+    const lookup = this.#getKeyLookup(key);
+    if (lookup.cell !== NO_CELL) return lookup.cell;
+
+    // UTF-8 encodes a lone surrogate as the replacement character, so such a string could match a different key.
+    if (!key.isWellFormed()) return NO_CELL;
+
+    const firstCursor = this.#index.byPath.first(lookup.pathFingerprint);
+    if (firstCursor === NO_CURSOR) return NO_CELL;
+
+    const keyBuffer = this.#packedRecords.scratch(key.length * MAX_UTF8_BYTES_PER_CODE_UNIT);
+    const keyLength = keyBuffer.write(key, 0, 'utf8');
+    lookup.cell = this.#findCellWithKey(firstCursor, { memory: keyBuffer, start: 0, end: keyLength });
     return lookup.cell;
   }
 
-  /** @param first the first entry of `byPath` with the key's fingerprint */
-  #cellOf(first: number, { memory, start, end }: KeyBytes): number {
+  /**
+   * Searches the cells that have the key's fingerprint, and returns the first that has exactly this key, or `NO_CELL`.
+   *
+   * @param firstCursor Points to the first entry of `byPath` that has the key's fingerprint.
+   */
+  #findCellWithKey(firstCursor: number, key: KeyBytes): number {
     const { byPath } = this.#index;
-    for (let at = first; at >= 0; at = byPath.next(at)) {
-      const cell = byPath.at(at);
-      const found = this.#keyOf(cell);
-      if (found.memory.compare(memory, start, end, found.start, found.end) === 0) return cell;
+    for (let cursor = firstCursor; cursor !== NO_CURSOR; cursor = byPath.next(cursor)) {
+      const cell = byPath.at(cursor);
+      const cellKey = this.#getKeyBytes(cell);
+      const isSameKey =
+        cellKey.memory.compare(key.memory, key.start, key.end, cellKey.start, cellKey.end) === 0;
+      if (isSameKey) return cell;
     }
-    return NONE;
+    return NO_CELL;
   }
 
-  #keyOf(cell: number): KeyBytes {
-    return this.#packed.keyOf(this.#cells.first(cell));
+  #getKeyBytes(cell: number): KeyBytes {
+    return this.#packedRecords.keyOf(this.#cells.first(cell));
   }
 
-  /** A record has moved. A block does not name its cell, so the cell is found by the record's dot. */
-  #moved(to: Position, from: Position, dot: Dot): void {
-    this.#latest = null;
+  /**
+   * Updates a record's cell after the allocator has moved the record. A packed record does not contain the number of
+   * its cell, so the cell is found through the record's dot.
+   */
+  #handleRecordMoved(newPosition: Position, oldPosition: Position, dot: Dot): void {
+    this.#lastRecord = null;
+
     const { byDot } = this.#index;
-    for (let at = byDot.first(this.#index.ofDot(dot)); at >= 0; at = byDot.next(at))
-      if (this.#cells.replace(byDot.at(at), from, to)) return;
-    throw new Error(`no record lies at ${to}`);
+    const dotFingerprint = this.#index.ofDot(dot);
+    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.next(cursor)) {
+      const wasUpdated = this.#cells.replace(byDot.at(cursor), oldPosition, newPosition);
+      if (wasUpdated) return;
+    }
+    throw new Error(`no record lies at ${newPosition}`);
   }
 }

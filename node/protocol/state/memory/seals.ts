@@ -1,167 +1,293 @@
 /**
- * The seals of live records in memory. Records of one commit share its head and the hashes of its tree, so a seal takes
- * about as much as one signature: 68 bytes and a part of the head.
+ * Stores the seals of the records in memory, in a way that lets records share their common parts.
  *
- *     head   32 previous, 64 signature, u32 leaves
- *     pair   two hashes of siblings, u32 link to what is above; its top bits say which sides are in use
- *     link   4 × number, + 1 from the right side, + 2 when what is above is the head
+ * An author signs records in groups called commits. A record's seal consists of the commit's signature and of the path
+ * from the record to the root of the commit's Merkle tree (../log/commit.ts). The seals of one commit therefore have
+ * the same header, and their paths overlap. This file stores the tree instead of the separate paths. A record then
+ * needs 68 bytes and its share of the header, which is about the size of one signature.
  *
- * A record has the link of its leaf. In a pair, one side's hash is valid only while the other side is in use. Pairs
- * that no record needs any more are freed, so a commit shrinks to what its live records need.
+ * There are two kinds of items:
  *
- * A record shares these with records of the same commit that were added just before it. Usually they arrive together. A
- * record that arrives alone gets its own pairs and head.
+ *     header   the hash of the previous commit (32 bytes), the signature (64 bytes), the number of records (u32)
+ *     pair     the hashes of two sibling nodes (32 bytes each), a state word (u32)
+ *
+ * A link is a number that points to a header or to one side of a pair. Each record holds a link to its own leaf. A
+ * pair's state word holds the link to its parent node, or to the header if the parent is the root. A seal is read by
+ * following these links upwards, and collecting the hash on the opposite side of each pair.
+ *
+ * The top two bits of the state word show which sides of the pair are in use, which means that a record's path passes
+ * through them. The hash on one side is valid only while the other side is in use. A pair is freed when neither side is
+ * in use, so a commit shrinks to what its remaining records need.
+ *
+ * Items are shared only among records of the same commit that are added directly after each other. Such records usually
+ * arrive together. A record that arrives on its own gets its own pairs and header.
  */
-import { HASH_BYTES, LEAVES_MAX } from '../log/commit-tree.ts';
-import { SEAL_BYTES_MAX, SEAL_HEAD_BYTES } from '../log/commit.ts';
-import { areEqual, copyDigest } from './hash-words.ts';
+import {
+  getParentIndex,
+  getParentLevelWidth,
+  HASH_BYTES,
+  hasSibling,
+  LEAVES_MAX,
+} from '../log/commit-tree.ts';
+import {
+  SEAL_BYTES_MAX,
+  SEAL_HEAD_BYTES,
+  SEAL_INDEX_OFFSET,
+  SEAL_PREVIOUS_HASH_OFFSET,
+} from '../log/commit.ts';
+import { areEqual, copyDigest, WORD_BYTES } from './hash-words.ts';
 import { Slab } from './slab.ts';
 
-/** At least 4. */
+/**
+ * Points to a header or to one side of a pair. Bit 0 is the side, which is 0 for left and 1 for right. Bit 1 is set if
+ * the item is a header. The remaining bits are the item's number. Numbers start at 1, so a link is never less than 4.
+ */
 export type SealLink = number;
 
-const HEAD_FROM = 4;
-const HEAD_BYTES = SEAL_HEAD_BYTES - HEAD_FROM;
-const PAIR_BYTES = 2 * HASH_BYTES;
-const TO_HEAD = 2;
-const SIDES_SHIFT = 30;
-const LINK_MASK = 2 ** SIDES_SHIFT - 1;
-/** Half a MiB, and a little more. */
-const CHUNK_SHIFT = 13;
+const LINK_SIDE_MASK = 1;
+const LINK_HEADER_FLAG = 2;
+const LINK_ITEM_SHIFT = 2;
+const NO_LINK = 0;
+const NO_PAIR = 0;
 
-/** Stores the seals of records, and shares the parts that one commit has in common. */
+/** The length of the previous hash and the signature together. They are adjacent in a seal and in a header item. */
+const HASH_AND_SIGNATURE_BYTES = SEAL_HEAD_BYTES - SEAL_PREVIOUS_HASH_OFFSET;
+const HEADER_LEAF_COUNT_WORD = HASH_AND_SIGNATURE_BYTES / WORD_BYTES;
+const HEADER_ITEM_BYTES = HASH_AND_SIGNATURE_BYTES + WORD_BYTES;
+
+const PAIR_STATE_WORD = (2 * HASH_BYTES) / WORD_BYTES;
+const PAIR_ITEM_BYTES = 2 * HASH_BYTES + WORD_BYTES;
+/** In a state word, this bit is set if the left side is in use. The next bit is set if the right side is in use. */
+const LEFT_IN_USE_BIT = 30;
+const PARENT_LINK_MASK = 2 ** LEFT_IN_USE_BIT - 1;
+
+/** Items are allocated in chunks of 2^13, which take between 0.5 and 0.8 MiB. */
+const ITEMS_PER_CHUNK_LOG2 = 13;
+
 export class Seals {
-  readonly #heads = new Slab(HEAD_BYTES + 4, CHUNK_SHIFT);
-  readonly #pairs = new Slab(PAIR_BYTES + 4, CHUNK_SHIFT);
-  #live = 0;
-  /** the commit of the record that came last: its head, and its pairs level by level; 0: not there */
-  readonly #last = Buffer.alloc(HEAD_BYTES);
-  #leaves = 0;
-  readonly #places = new Uint32Array(LEAVES_MAX);
-  readonly #scratch = Buffer.alloc(SEAL_BYTES_MAX);
+  readonly #headers = new Slab(HEADER_ITEM_BYTES, ITEMS_PER_CHUNK_LOG2);
+  readonly #pairs = new Slab(PAIR_ITEM_BYTES, ITEMS_PER_CHUNK_LOG2);
+  #liveBytes = 0;
 
-  /** Memory held, waste included. */
+  // The current commit is the commit of the seal that was added last. These two fields identify it.
+  readonly #currentHashAndSignature = Buffer.alloc(HASH_AND_SIGNATURE_BYTES);
+  #currentLeafCount = 0;
+  /**
+   * The pairs of the current commit by their position in its tree, or `NO_PAIR` where there is none. The positions are
+   * numbered level by level, starting at the leaves.
+   */
+  readonly #currentPairsByTreePosition = new Uint32Array(LEAVES_MAX);
+
+  /** The reused buffer in which `read` builds its result. */
+  readonly #resultBuffer = Buffer.alloc(SEAL_BYTES_MAX);
+
+  /** The memory that is allocated, including unused space. */
   get heldBytes(): number {
-    return this.#heads.bytes + this.#pairs.bytes;
+    return this.#headers.bytes + this.#pairs.bytes;
   }
 
+  /** The part of `heldBytes` that is in use. */
   get liveBytes(): number {
-    return this.#live;
+    return this.#liveBytes;
   }
 
-  /** @param bytes with a seal of a genuine record from `from` to their end */
-  add(bytes: Buffer, from: number): SealLink {
-    const leaves = bytes.readUInt16BE(from);
-    const index = bytes.readUInt16BE(from + 2);
-    this.#begin(leaves, bytes, from + HEAD_FROM);
-    let link = 0;
-    let below = 0;
-    let pathAt = from + SEAL_HEAD_BYTES;
-    let place = 0;
-    for (
-      let width = leaves, node = index;
-      width > 1;
-      place += width >> 1, width = (width + 1) >> 1, node >>= 1
-    ) {
-      if ((node ^ 1) >= width) continue;
-      const side = node & 1;
-      const shared = this.#shared(place + (node >> 1), side);
-      const pair = shared === 0 ? this.#newPair(place + (node >> 1)) : shared;
-      const { bytes: memory, words } = this.#pairs.chunk(pair);
-      const word = this.#pairs.word(pair);
-      copyDigest(bytes, pathAt, memory, word * 4 + (1 - side) * HASH_BYTES);
-      pathAt += HASH_BYTES;
-      words[word + PAIR_BYTES / 4] =
-        ((words[word + PAIR_BYTES / 4] ?? 0) | (1 << (SIDES_SHIFT + side))) >>> 0;
-      if (below === 0) link = 4 * pair + side;
-      else this.#tie(below, 4 * pair + side);
-      if (shared !== 0) return link;
-      below = pair;
+  /**
+   * Stores a seal, and returns the link with which it can be read or removed.
+   *
+   * @param bytes Contains the seal of a verified record, from `sealOffset` to the end.
+   */
+  add(bytes: Buffer, sealOffset: number): SealLink {
+    const leafCount = bytes.readUInt16BE(sealOffset);
+    let indexInLevel = bytes.readUInt16BE(sealOffset + SEAL_INDEX_OFFSET);
+    this.#selectCommit(leafCount, bytes, sealOffset + SEAL_PREVIOUS_HASH_OFFSET);
+
+    let leafLink = NO_LINK;
+    let childPair = NO_PAIR;
+    let siblingHashOffset = sealOffset + SEAL_HEAD_BYTES;
+    let levelStartPosition = 0;
+
+    // Walk from the leaf to the root, and store each hash of the path in a pair.
+    for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+      if (hasSibling(indexInLevel, levelWidth)) {
+        const side = indexInLevel & 1;
+        const treePosition = levelStartPosition + getParentIndex(indexInLevel);
+        const sharedPair = this.#findShareablePair(treePosition, side);
+        const pair = sharedPair === NO_PAIR ? this.#createPair(treePosition) : sharedPair;
+        this.#occupySide(pair, side, bytes, siblingHashOffset);
+        siblingHashOffset += HASH_BYTES;
+
+        const link = createPairLink(pair, side);
+        if (childPair === NO_PAIR) leafLink = link;
+        else this.#setParentLink(childPair, link);
+
+        // A shared pair is already linked to the rest of the path and to the header.
+        if (sharedPair !== NO_PAIR) return leafLink;
+        childPair = pair;
+      }
+
+      const pairsInLevel = levelWidth >> 1;
+      levelStartPosition += pairsInLevel;
+      indexInLevel = getParentIndex(indexInLevel);
     }
-    const head = 4 * this.#newHead(leaves) + TO_HEAD;
-    if (below === 0) return head;
-    this.#tie(below, head);
-    return link;
+
+    const headerLink = createHeaderLink(this.#createHeader(leafCount));
+    // The only record of a commit has an empty path, so it links directly to the header.
+    if (childPair === NO_PAIR) return headerLink;
+
+    this.#setParentLink(childPair, headerLink);
+    return leafLink;
   }
 
-  remove(link: SealLink): void {
-    let up = link;
-    while ((up & TO_HEAD) === 0) {
-      const pair = up >>> 2;
-      const { words } = this.#pairs.chunk(pair);
-      const at = this.#pairs.word(pair) + PAIR_BYTES / 4;
-      const left = ((words[at] ?? 0) & ~(1 << (SIDES_SHIFT + (up & 1)))) >>> 0;
-      words[at] = left;
-      if (left > LINK_MASK) return;
-      const place = this.#places.lastIndexOf(pair, this.#leaves);
-      if (place >= 0) this.#places[place] = 0;
-      this.#pairs.free(pair);
-      this.#live -= PAIR_BYTES + 4;
-      up = left;
+  /** Removes a seal, and frees the items that no other seal uses. */
+  remove(leafLink: SealLink): void {
+    let link = leafLink;
+    while (!isHeaderLink(link)) {
+      const pair = getLinkedItem(link);
+      const oldState = this.#pairs.readWord(pair, PAIR_STATE_WORD);
+      const newState = (oldState & ~getInUseFlag(getLinkedSide(link))) >>> 0;
+      this.#pairs.writeWord(pair, PAIR_STATE_WORD, newState);
+
+      const isOtherSideInUse = (newState & ~PARENT_LINK_MASK) !== 0;
+      if (isOtherSideInUse) return;
+
+      this.#freePair(pair);
+      link = newState & PARENT_LINK_MASK;
     }
-    this.#heads.free(up >>> 2);
-    this.#live -= HEAD_BYTES + 4;
+
+    this.#headers.free(getLinkedItem(link));
+    this.#liveBytes -= HEADER_ITEM_BYTES;
   }
 
-  /** @param index of the record in its commit. @returns its seal, valid until the next call */
-  read(link: SealLink, index: number): Buffer {
-    const seal = this.#scratch;
-    let end = SEAL_HEAD_BYTES;
-    let up = link;
-    while ((up & TO_HEAD) === 0) {
-      const pair = up >>> 2;
-      const { bytes, words } = this.#pairs.chunk(pair);
-      const word = this.#pairs.word(pair);
-      const from = word * 4 + (1 - (up & 1)) * HASH_BYTES;
-      copyDigest(bytes, from, seal, end);
-      end += HASH_BYTES;
-      up = (words[word + PAIR_BYTES / 4] ?? 0) & LINK_MASK;
+  /**
+   * Rebuilds the bytes of a seal. The next call overwrites the result.
+   *
+   * @param indexInCommit The record's position in its commit, which is part of the seal but is not stored here.
+   */
+  read(leafLink: SealLink, indexInCommit: number): Buffer {
+    const seal = this.#resultBuffer;
+    let sealLength = SEAL_HEAD_BYTES;
+
+    // Append the path.
+    let link = leafLink;
+    while (!isHeaderLink(link)) {
+      const pair = getLinkedItem(link);
+      const siblingHashOffset = this.#getSiblingHashOffset(pair, getLinkedSide(link));
+      copyDigest(this.#pairs.chunk(pair).bytes, siblingHashOffset, seal, sealLength);
+      sealLength += HASH_BYTES;
+      link = this.#pairs.readWord(pair, PAIR_STATE_WORD) & PARENT_LINK_MASK;
     }
-    const { bytes, words } = this.#heads.chunk(up >>> 2);
-    const word = this.#heads.word(up >>> 2);
-    bytes.copy(seal, HEAD_FROM, word * 4, word * 4 + HEAD_BYTES);
-    seal.writeUInt16BE(words[word + HEAD_BYTES / 4] ?? 0, 0);
-    seal.writeUInt16BE(index, 2);
-    return seal.subarray(0, end);
+
+    // Fill in the fields before the path.
+    const header = getLinkedItem(link);
+    const headerBytes = this.#headers.chunk(header).bytes;
+    const headerOffset = this.#headers.getByteOffset(header);
+    headerBytes.copy(seal, SEAL_PREVIOUS_HASH_OFFSET, headerOffset, headerOffset + HASH_AND_SIGNATURE_BYTES);
+    seal.writeUInt16BE(this.#headers.readWord(header, HEADER_LEAF_COUNT_WORD), 0);
+    seal.writeUInt16BE(indexInCommit, SEAL_INDEX_OFFSET);
+    return seal.subarray(0, sealLength);
   }
 
-  /** Forgets the last commit unless this is its head. */
-  #begin(leaves: number, bytes: Buffer, headAt: number): void {
-    if (leaves === this.#leaves && areEqual(this.#last, 0, bytes, headAt, HEAD_BYTES)) return;
-    this.#leaves = leaves;
-    bytes.copy(this.#last, 0, headAt, headAt + HEAD_BYTES);
-    this.#places.fill(0);
+  /**
+   * Makes a commit the current commit. If it differs from the previous commit, the pairs of the previous commit can no
+   * longer be shared.
+   *
+   * @param bytes Contains the commit's previous hash and signature at `offset`.
+   */
+  #selectCommit(leafCount: number, bytes: Buffer, offset: number): void {
+    const isCurrentCommit =
+      leafCount === this.#currentLeafCount &&
+      areEqual(this.#currentHashAndSignature, 0, bytes, offset, HASH_AND_SIGNATURE_BYTES);
+    if (isCurrentCommit) return;
+
+    this.#currentLeafCount = leafCount;
+    bytes.copy(this.#currentHashAndSignature, 0, offset, offset + HASH_AND_SIGNATURE_BYTES);
+    this.#currentPairsByTreePosition.fill(NO_PAIR);
   }
 
-  /** The pair at this place if its side is free; else 0: the same seal is here already. */
-  #shared(place: number, side: number): number {
-    const pair = this.#places[place] ?? 0;
-    if (pair === 0) return 0;
-    const word = this.#pairs.chunk(pair).words[this.#pairs.word(pair) + PAIR_BYTES / 4] ?? 0;
-    return ((word >>> (SIDES_SHIFT + side)) & 1) === 0 ? pair : 0;
+  /**
+   * Returns the current commit's pair at this position if the given side is free, and otherwise `NO_PAIR`. The side can
+   * only be in use if the same seal has been added before.
+   */
+  #findShareablePair(treePosition: number, side: number): number {
+    const pair = this.#currentPairsByTreePosition[treePosition] ?? NO_PAIR;
+    if (pair === NO_PAIR) return NO_PAIR;
+
+    const state = this.#pairs.readWord(pair, PAIR_STATE_WORD);
+    const isSideFree = (state & getInUseFlag(side)) === 0;
+    return isSideFree ? pair : NO_PAIR;
   }
 
-  #newPair(place: number): number {
+  /** Marks one side of a pair as in use, and copies the hash for the opposite side from `source`. */
+  #occupySide(pair: number, side: number, source: Buffer, sourceOffset: number): void {
+    copyDigest(source, sourceOffset, this.#pairs.chunk(pair).bytes, this.#getSiblingHashOffset(pair, side));
+
+    const state = this.#pairs.readWord(pair, PAIR_STATE_WORD);
+    this.#pairs.writeWord(pair, PAIR_STATE_WORD, (state | getInUseFlag(side)) >>> 0);
+  }
+
+  /** Returns the offset in the pair's chunk of the hash that is opposite to this side. */
+  #getSiblingHashOffset(pair: number, side: number): number {
+    const oppositeSide = 1 - side;
+    return this.#pairs.getByteOffset(pair) + oppositeSide * HASH_BYTES;
+  }
+
+  #setParentLink(pair: number, parentLink: SealLink): void {
+    const inUseFlags = this.#pairs.readWord(pair, PAIR_STATE_WORD) & ~PARENT_LINK_MASK;
+    this.#pairs.writeWord(pair, PAIR_STATE_WORD, (inUseFlags | parentLink) >>> 0);
+  }
+
+  #createPair(treePosition: number): number {
     const pair = this.#pairs.allocate();
-    this.#pairs.chunk(pair).words[this.#pairs.word(pair) + PAIR_BYTES / 4] = 0;
-    this.#places[place] = pair;
-    this.#live += PAIR_BYTES + 4;
+    this.#pairs.writeWord(pair, PAIR_STATE_WORD, 0);
+    this.#currentPairsByTreePosition[treePosition] = pair;
+    this.#liveBytes += PAIR_ITEM_BYTES;
     return pair;
   }
 
-  #newHead(leaves: number): number {
-    const head = this.#heads.allocate();
-    const { bytes, words } = this.#heads.chunk(head);
-    this.#last.copy(bytes, this.#heads.word(head) * 4);
-    words[this.#heads.word(head) + HEAD_BYTES / 4] = leaves;
-    this.#live += HEAD_BYTES + 4;
-    return head;
+  #freePair(pair: number): void {
+    // If the pair belongs to the current commit, later seals must not share it. A tree has fewer pairs than leaves, so
+    // the search can begin at the leaf count.
+    const treePosition = this.#currentPairsByTreePosition.lastIndexOf(pair, this.#currentLeafCount);
+    if (treePosition >= 0) this.#currentPairsByTreePosition[treePosition] = NO_PAIR;
+
+    this.#pairs.free(pair);
+    this.#liveBytes -= PAIR_ITEM_BYTES;
   }
 
-  /** Sets the link of a pair that is in use. */
-  #tie(pair: number, link: SealLink): void {
-    const { words } = this.#pairs.chunk(pair);
-    const at = this.#pairs.word(pair) + PAIR_BYTES / 4;
-    words[at] = (((words[at] ?? 0) & ~LINK_MASK) | link) >>> 0;
+  /** Creates a header item for the current commit. */
+  #createHeader(leafCount: number): number {
+    const header = this.#headers.allocate();
+    this.#currentHashAndSignature.copy(
+      this.#headers.chunk(header).bytes,
+      this.#headers.getByteOffset(header),
+    );
+    this.#headers.writeWord(header, HEADER_LEAF_COUNT_WORD, leafCount);
+    this.#liveBytes += HEADER_ITEM_BYTES;
+    return header;
   }
+}
+
+function createPairLink(pair: number, side: number): SealLink {
+  return (pair << LINK_ITEM_SHIFT) + side;
+}
+
+function createHeaderLink(header: number): SealLink {
+  return (header << LINK_ITEM_SHIFT) + LINK_HEADER_FLAG;
+}
+
+function isHeaderLink(link: SealLink): boolean {
+  return (link & LINK_HEADER_FLAG) !== 0;
+}
+
+function getLinkedItem(link: SealLink): number {
+  return link >>> LINK_ITEM_SHIFT;
+}
+
+function getLinkedSide(link: SealLink): number {
+  return link & LINK_SIDE_MASK;
+}
+
+/** Returns the bit of a state word that shows that this side is in use. */
+function getInUseFlag(side: number): number {
+  return 1 << (LEFT_IN_USE_BIT + side);
 }

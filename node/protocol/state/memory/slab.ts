@@ -1,100 +1,141 @@
 /**
- * Numbered items of one size in few large pieces of memory, which the garbage collector does not walk.
+ * A slab allocator, which keeps many items of the same size in a few large chunks of memory. The garbage collector does
+ * not have to scan these chunks. A million small objects would need a million object headers and would slow down every
+ * collection, whereas items in a slab take only their own bytes.
  *
- * A million small objects need a million headers and slow down every collection; in a slab they take only their bytes.
- * A slab grows by whole chunks, so growing copies almost nothing and at most one chunk is unused. The first chunk
- * starts small. Freed items are reused before the slab grows.
+ * Items are identified by numbers that start at 1, so that callers can use 0 to mean "no item". Freed items are reused
+ * before the slab grows. The first chunk starts small, and doubles until it has the full size. After that, the slab
+ * grows by whole chunks, so growing copies almost nothing and at most one chunk is unused.
  */
+import { WORD_BYTES } from './hash-words.ts';
+
+/** A piece of memory. The two fields are views of the same bytes. */
 export interface Chunk {
   readonly bytes: Buffer;
-  /** the same memory */
   readonly words: Uint32Array;
 }
 
-const FIRST_ITEMS = 8;
+const NO_ITEM = 0;
+const INITIAL_CAPACITY = 8;
+/** The freed items form a linked list. This word of a freed item holds the number of the next freed item. */
+const NEXT_FREE_ITEM_WORD = 0;
 
-/** A pool of fixed-size items outside the heap, addressed by number. */
 export class Slab {
   readonly #wordsPerItem: number;
-  readonly #shift: number;
-  readonly #mask: number;
+  readonly #itemsPerChunkLog2: number;
+  /** Extracts an item's index within its chunk from the item's number. */
+  readonly #indexInChunkMask: number;
   readonly #chunks: Chunk[] = [];
-  /** number of items that fit, and of items ever allocated; number 0 stands for none */
+  /** The number of items that fit into the existing chunks. */
   #capacity = 0;
-  #used = 1;
-  /** the last freed item; its first word is the number of the one freed before it */
-  #freed = 0;
+  /** The lowest item number that has never been allocated. */
+  #nextUnusedItem = 1;
+  #firstFreeItem = NO_ITEM;
 
-  /** @param chunkShift a chunk holds 2^chunkShift items */
-  constructor(itemBytes: number, chunkShift: number) {
-    this.#wordsPerItem = itemBytes / 4;
-    this.#shift = chunkShift;
-    this.#mask = (1 << chunkShift) - 1;
+  /**
+   * @param itemBytes The size of an item, which must be a multiple of 4.
+   * @param itemsPerChunkLog2 A full chunk holds 2 to the power of this many items.
+   */
+  constructor(itemBytes: number, itemsPerChunkLog2: number) {
+    this.#wordsPerItem = itemBytes / WORD_BYTES;
+    this.#itemsPerChunkLog2 = itemsPerChunkLog2;
+    this.#indexInChunkMask = (1 << itemsPerChunkLog2) - 1;
     if (!Number.isInteger(this.#wordsPerItem)) throw new RangeError(`items of ${itemBytes} bytes`);
   }
 
-  /** Memory held, items in use or not. */
+  /** The memory that the chunks take, including the items that are not in use. */
   get bytes(): number {
-    return this.#capacity * this.#wordsPerItem * 4;
+    return this.#capacity * this.#wordsPerItem * WORD_BYTES;
   }
 
-  /** An item with undefined content. Chunks that were read before may be stale afterwards. */
+  /**
+   * Allocates an item and returns its number. The item's content is not initialised. This may replace the first chunk,
+   * so a chunk that `getChunk` returned earlier must not be used afterwards.
+   */
   allocate(): number {
-    const freed = this.#freed;
-    if (freed !== 0) {
-      this.#freed = this.chunk(freed).words[this.word(freed)] ?? 0;
-      return freed;
+    const freeItem = this.#firstFreeItem;
+    if (freeItem !== NO_ITEM) {
+      this.#firstFreeItem = this.readWord(freeItem, NEXT_FREE_ITEM_WORD);
+      return freeItem;
     }
-    if (this.#used >= this.#capacity) this.#grow();
-    this.#used += 1;
-    return this.#used - 1;
+
+    const newItem = this.#nextUnusedItem;
+    if (newItem >= this.#capacity) this.#grow();
+    this.#nextUnusedItem += 1;
+    return newItem;
   }
 
   free(item: number): void {
-    this.chunk(item).words[this.word(item)] = this.#freed;
-    this.#freed = item;
+    this.writeWord(item, NEXT_FREE_ITEM_WORD, this.#firstFreeItem);
+    this.#firstFreeItem = item;
   }
 
-  /** The chunk that holds the item. */
+  /** Returns the chunk that contains the item. */
   chunk(item: number): Chunk {
-    const chunk = this.#chunks[item >>> this.#shift];
+    const chunk = this.#chunks[item >>> this.#itemsPerChunkLog2];
     if (chunk === undefined) throw new RangeError(`no item ${item}`);
     return chunk;
   }
 
-  /** Index in `words` of the item's first word; its first byte is at four times that. */
+  /** Returns the index at which the item begins in the `words` of its chunk. */
   word(item: number): number {
-    return (item & this.#mask) * this.#wordsPerItem;
+    const indexInChunk = item & this.#indexInChunkMask;
+    return indexInChunk * this.#wordsPerItem;
+  }
+
+  /** Returns the index at which the item begins in the `bytes` of its chunk. */
+  getByteOffset(item: number): number {
+    return this.word(item) * WORD_BYTES;
+  }
+
+  /** Reads one 32-bit word of an item. */
+  readWord(item: number, wordInItem: number): number {
+    const { words } = this.chunk(item);
+    return words[this.word(item) + wordInItem] ?? 0;
+  }
+
+  /** Writes one 32-bit word of an item. */
+  writeWord(item: number, wordInItem: number, value: number): void {
+    const { words } = this.chunk(item);
+    words[this.word(item) + wordInItem] = value;
   }
 
   #grow(): void {
-    const chunkItems = this.#mask + 1;
-    const last = this.#chunks.length - 1;
-    if (last > 0 || this.#capacity >= chunkItems) {
-      this.#chunks.push(this.#newChunk(chunkItems));
-      this.#capacity += chunkItems;
+    const itemsPerChunk = 1 << this.#itemsPerChunkLog2;
+    const hasFullSizeChunk = this.#capacity >= itemsPerChunk;
+    if (hasFullSizeChunk) {
+      this.#chunks.push(this.#createChunk(itemsPerChunk));
+      this.#capacity += itemsPerChunk;
       return;
     }
-    const items = Math.min(chunkItems, Math.max(FIRST_ITEMS, this.#capacity * 2));
-    const first = this.#newChunk(items);
-    const before = this.#chunks[0];
-    if (before !== undefined) first.words.set(before.words);
-    this.#chunks[0] = first;
-    this.#capacity = items;
+
+    // The first chunk is replaced by a larger copy.
+    const doubledCapacity = Math.max(INITIAL_CAPACITY, this.#capacity * 2);
+    const newCapacity = Math.min(itemsPerChunk, doubledCapacity);
+    const largerChunk = this.#createChunk(newCapacity);
+    const oldChunk = this.#chunks[0];
+    if (oldChunk !== undefined) largerChunk.words.set(oldChunk.words);
+    this.#chunks[0] = largerChunk;
+    this.#capacity = newCapacity;
   }
 
-  #newChunk(items: number): Chunk {
-    return newChunk(items * this.#wordsPerItem * 4);
+  #createChunk(itemCount: number): Chunk {
+    return newChunk(itemCount * this.#wordsPerItem * WORD_BYTES);
   }
 }
 
-/** Zeros. */
-export function newChunk(bytes: number): Chunk {
-  const memory = new ArrayBuffer(bytes);
+/** Creates a chunk that is filled with zeros. */
+export function newChunk(byteLength: number): Chunk {
+  const memory = new ArrayBuffer(byteLength);
   return { bytes: Buffer.from(memory), words: new Uint32Array(memory) };
 }
 
-/** Frees the memory now, not at the next garbage collection. Views of the same memory may be freed twice. */
-export function freeNow({ buffer }: Uint32Array<ArrayBuffer> | Buffer): void {
+/**
+ * Frees the memory behind a view immediately, instead of at the next garbage collection. All views of that memory
+ * become empty. Calling this again for the same memory does nothing.
+ */
+export function freeNow(view: Uint32Array<ArrayBuffer> | Buffer): void {
+  const { buffer } = view;
+  // Transferring the content to a new buffer of length 0 detaches the old buffer and releases its memory.
   if (buffer instanceof ArrayBuffer && !buffer.detached) buffer.transfer(0);
 }

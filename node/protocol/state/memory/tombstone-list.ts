@@ -1,115 +1,164 @@
 /**
- * The serials, stamps and ids of tombstones, sorted by serial. An entry takes 48 bytes outside V8's heap. The size
- * matters because no quota counts this list, and a full node may delete all its keys at once.
+ * A compact list of tombstones, which are the records of deletes. The node uses it to find the oldest tombstones when
+ * it removes them. The list is sorted by serial number, which is the order in which this node stored the records.
  *
- * A removed entry leaves a hole. Holes go when the list grows or is trimmed.
+ * An entry takes 48 bytes in a buffer outside the JavaScript heap. The size matters because no memory quota includes
+ * this list, and a node that is full may delete all of its keys at once. An entry has these fields:
+ *
+ *     float64    the serial number
+ *     float64    the wall-clock time of the tombstone's timestamp, in ms since the epoch
+ *     32 bytes   the tombstone's id
+ *
+ * Removing an entry only marks it as a hole. Holes disappear when the list is rebuilt, in order to grow or to shrink.
  */
 import type { RecordId } from '../../ids.ts';
 import { firstIndex } from '../binary-search.ts';
 
-const WALL_MS_AT = 8;
-const ID_AT = 16;
+const WALL_MS_OFFSET = 8;
+const ID_OFFSET = 16;
 const ENTRY_BYTES = 48;
-/** In place of a stamp. */
-const HOLE = -1;
-/** Capacity after a rebuild, as a multiple of the count. */
-const GROWTH = 1.25;
-const SPARE_ENTRIES = 16;
-/** `trim` rebuilds the list when its capacity is this many times too large. */
-const OVERSIZE = 4;
+/**
+ * This value replaces the time of a removed entry. The hole keeps its serial number, so a binary search still works.
+ */
+const HOLE_MARKER = -1;
 
-/** A packed list of tombstones in the order in which they were stored. */
+// After a rebuild, the capacity is the number of entries times this factor, plus the spare entries.
+const GROWTH_FACTOR = 1.25;
+const SPARE_ENTRIES = 16;
+/** `trim` rebuilds the list if its capacity is more than this many times the capacity that a rebuild would give it. */
+const SHRINK_THRESHOLD_FACTOR = 4;
+
 export class TombstoneList {
-  #bytes = Buffer.alloc(0);
-  #start = 0;
-  #end = 0;
+  #buffer = Buffer.alloc(0);
+  /** There are only holes before this offset. */
+  #startOffset = 0;
+  /** The offset after the last entry or hole. */
+  #endOffset = 0;
   #count = 0;
 
+  /** The number of entries, without the holes. */
   get count(): number {
     return this.#count;
   }
 
+  /** The memory that the list takes, including unused space. */
   get heldBytes(): number {
-    return this.#bytes.length;
+    return this.#buffer.length;
   }
 
-  /** Cheap for the greatest serial, and for one whose hole still exists. Any other moves the entries behind it. */
+  /**
+   * Adds a tombstone. This is cheap if its serial number is the highest, or if its hole still exists. Otherwise all
+   * later entries have to be moved.
+   */
   add(serial: number, wallMs: number, id: RecordId): void {
-    const at = this.#placeOf(serial);
-    const isNew = at === this.#end || this.serialAt(at) !== serial;
-    if (isNew && this.#end === this.#bytes.length) {
+    const offset = this.#findLowerBound(serial);
+    const needsNewSlot = !this.#hasSerialAt(offset, serial);
+
+    const isBufferFull = this.#endOffset === this.#buffer.length;
+    if (needsNewSlot && isBufferFull) {
+      // Rebuilding changes the offsets, so the insertion starts again.
       this.#rebuild();
-      return this.add(serial, wallMs, id);
+      this.add(serial, wallMs, id);
+      return;
     }
-    if (isNew) {
-      this.#bytes.copyWithin(at + ENTRY_BYTES, at, this.#end);
-      this.#end += ENTRY_BYTES;
+
+    if (needsNewSlot) {
+      this.#buffer.copyWithin(offset + ENTRY_BYTES, offset, this.#endOffset);
+      this.#endOffset += ENTRY_BYTES;
     }
-    if (isNew || this.wallMsAt(at) === HOLE) this.#count += 1;
-    this.#start = Math.min(this.#start, at);
-    this.#bytes.writeDoubleLE(serial, at);
-    this.#bytes.writeDoubleLE(wallMs, at + WALL_MS_AT);
-    this.#bytes.write(id, at + ID_AT, 'hex');
+    if (needsNewSlot || this.#isHole(offset)) this.#count += 1;
+    this.#startOffset = Math.min(this.#startOffset, offset);
+
+    this.#buffer.writeDoubleLE(serial, offset);
+    this.#buffer.writeDoubleLE(wallMs, offset + WALL_MS_OFFSET);
+    this.#buffer.write(id, offset + ID_OFFSET, 'hex');
   }
 
-  /** Does nothing for a serial that is not here. */
+  /** Removes the tombstone with this serial number, if the list has it. */
   remove(serial: number): void {
-    const at = this.#placeOf(serial);
-    if (at === this.#end || this.serialAt(at) !== serial || this.wallMsAt(at) === HOLE) return;
-    this.#bytes.writeDoubleLE(HOLE, at + WALL_MS_AT);
+    const offset = this.#findLowerBound(serial);
+    const isPresent = this.#hasSerialAt(offset, serial) && !this.#isHole(offset);
+    if (!isPresent) return;
+
+    this.#buffer.writeDoubleLE(HOLE_MARKER, offset + WALL_MS_OFFSET);
     this.#count -= 1;
     if (this.#count === 0) this.trim();
   }
 
-  /** Frees memory if most of it is unused. */
+  /** Shrinks the buffer if most of it is unused. */
   trim(): void {
-    if (this.#bytes.length > OVERSIZE * this.#wantedBytes) this.#rebuild();
+    const isOversized = this.#buffer.length > SHRINK_THRESHOLD_FACTOR * this.#computeTargetCapacityBytes();
+    if (isOversized) this.#rebuild();
   }
 
-  /** The places of all entries, lowest serial first. During the walk, entries may be removed but not added. */
+  /**
+   * Yields the offset of each entry, starting with the lowest serial number. Pass an offset to `getSerial`, `getWallMs`
+   * or `getId` to read the entry. During the iteration, entries may be removed, but they must not be added.
+   */
   *places(): Generator<number, void, undefined> {
-    for (let at = this.#start; at < this.#end; at += ENTRY_BYTES) {
-      if (this.wallMsAt(at) !== HOLE) yield at;
-      // The next walk skips the holes at the front.
-      else if (at === this.#start) this.#start += ENTRY_BYTES;
+    for (let offset = this.#startOffset; offset < this.#endOffset; offset += ENTRY_BYTES) {
+      if (!this.#isHole(offset)) {
+        yield offset;
+      } else if (offset === this.#startOffset) {
+        // This lets the next iteration skip the holes at the front of the list.
+        this.#startOffset += ENTRY_BYTES;
+      }
     }
   }
 
-  serialAt(at: number): number {
-    return this.#bytes.readDoubleLE(at);
+  serialAt(offset: number): number {
+    return this.#buffer.readDoubleLE(offset);
   }
 
-  wallMsAt(at: number): number {
-    return this.#bytes.readDoubleLE(at + WALL_MS_AT);
+  wallMsAt(offset: number): number {
+    return this.#buffer.readDoubleLE(offset + WALL_MS_OFFSET);
   }
 
-  idAt(at: number): RecordId {
-    return this.#bytes.toString('hex', at + ID_AT, at + ENTRY_BYTES) as RecordId;
+  idAt(offset: number): RecordId {
+    return this.#buffer.toString('hex', offset + ID_OFFSET, offset + ENTRY_BYTES) as RecordId;
   }
 
-  get #wantedBytes(): number {
-    return (Math.ceil(GROWTH * this.#count) + SPARE_ENTRIES) * ENTRY_BYTES;
+  #isHole(offset: number): boolean {
+    return this.wallMsAt(offset) === HOLE_MARKER;
   }
 
-  /** The first entry or hole whose serial is not lower. */
-  #placeOf(serial: number): number {
-    if (this.#end === 0 || this.serialAt(this.#end - ENTRY_BYTES) < serial) return this.#end;
-    return (
-      ENTRY_BYTES * firstIndex(0, this.#end / ENTRY_BYTES, (i) => this.serialAt(i * ENTRY_BYTES) >= serial)
-    );
+  /** Returns whether there is an entry or a hole with this serial number at the offset. */
+  #hasSerialAt(offset: number, serial: number): boolean {
+    return offset !== this.#endOffset && this.serialAt(offset) === serial;
   }
 
+  #computeTargetCapacityBytes(): number {
+    const targetEntryCount = Math.ceil(GROWTH_FACTOR * this.#count) + SPARE_ENTRIES;
+    return targetEntryCount * ENTRY_BYTES;
+  }
+
+  /** Returns the offset of the first entry or hole with at least this serial number, or the end of the list. */
+  #findLowerBound(serial: number): number {
+    const belongsAtEnd = this.#endOffset === 0 || this.serialAt(this.#endOffset - ENTRY_BYTES) < serial;
+    if (belongsAtEnd) return this.#endOffset;
+
+    const slotCount = this.#endOffset / ENTRY_BYTES;
+    const slotIndex = firstIndex(0, slotCount, (index) => this.serialAt(index * ENTRY_BYTES) >= serial);
+    return slotIndex * ENTRY_BYTES;
+  }
+
+  /** Copies the entries into a new buffer of the target capacity, and leaves out the holes. */
   #rebuild(): void {
-    const bytes = Buffer.alloc(this.#wantedBytes);
-    let end = 0;
-    let from = this.#start;
-    for (let at = from; at <= this.#end; at += ENTRY_BYTES) {
-      if (at < this.#end && this.wallMsAt(at) !== HOLE) continue;
-      if (from < at) end += this.#bytes.copy(bytes, end, from, at);
-      from = at + ENTRY_BYTES;
+    const newBuffer = Buffer.alloc(this.#computeTargetCapacityBytes());
+    let copiedBytes = 0;
+
+    // Each run of consecutive entries is copied at once. A run ends at a hole or at the end of the list.
+    let runStart = this.#startOffset;
+    for (let offset = runStart; offset <= this.#endOffset; offset += ENTRY_BYTES) {
+      const isEndOfRun = offset === this.#endOffset || this.#isHole(offset);
+      if (!isEndOfRun) continue;
+
+      if (runStart < offset) copiedBytes += this.#buffer.copy(newBuffer, copiedBytes, runStart, offset);
+      runStart = offset + ENTRY_BYTES;
     }
-    this.#bytes = bytes;
-    this.#start = 0;
-    this.#end = end;
+
+    this.#buffer = newBuffer;
+    this.#startOffset = 0;
+    this.#endOffset = copiedBytes;
   }
 }

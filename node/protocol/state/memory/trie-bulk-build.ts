@@ -1,105 +1,152 @@
 /**
- * Builds a trie from the bottom up. No place is searched, no bucket is split, the entries of a bucket are contiguous,
- * and every digest is computed once.
+ * Builds a Merkle trie (merkle-trie.ts) from entries that are already sorted. This is used when a node loads its
+ * records at startup.
+ *
+ * The trie consists of inner nodes with 16 children, and of buckets, which are leaves with up to 16 entries. Building
+ * it from the bottom up is faster than inserting the entries one by one. No insertion point has to be searched, no
+ * bucket has to be split, the entries of a bucket end up next to each other in memory, and every digest is computed
+ * only once.
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';
 import { putInBucket } from './bucket-hash.ts';
-import { bigEndian, PAIR_WORDS } from './hash-words.ts';
+import { bigEndian, DIGITS_PER_WORD, PAIR_WORDS } from './hash-words.ts';
 import type { TrieDigests } from './trie-digests.ts';
-import { PATH_WORD, type Subtree, type TrieNodes } from './trie-nodes.ts';
+import { NEXT_ENTRY_WORD, NO_ENTRY, PATH_WORD, type Subtree, type TrieNodes } from './trie-nodes.ts';
 
-/** digits in a word */
-const WORD_DIGITS = 8;
-/** A subtree of this many entries takes a millisecond or a few: the caller may do something else after it. */
-const PIECE_ENTRIES = 256;
+const BITS_PER_DIGIT = 4;
+const DIGIT_MASK = 0xf;
+/**
+ * A subtree with up to this many entries is built without a pause, which takes one or a few milliseconds. After each
+ * larger subtree, the build lets other work run.
+ */
+const MAX_SMALL_SUBTREE_ENTRIES = 256;
 
-/** Entries of one id each, in path order, every path once. A rank is a number below `count`. */
+/** Receives the result of `prefetchEntries`. If that result were unused, the compiler would remove the reads. */
+const prefetchSink = new Int32Array(1);
+
+/**
+ * A list of entries that is sorted by path, and in which no path occurs twice. Each entry consists of a path (the hash
+ * of a key), followed by one record id. An entry's rank is its index in the sorted order, from 0 to `count - 1`.
+ */
 export interface SortedEntries {
   readonly count: number;
-  /** The entry is in `words(rank)`, from `word(rank)` on: path and id, in the processor's byte order. */
+  /** Returns the array that contains the entry. Its words are in the processor's byte order. */
   words(rank: number): Uint32Array;
+  /** Returns the index at which the entry begins in the array that `getWords` returns. */
   word(rank: number): number;
-  /** the first eight digits of the path, as a number */
+  /** Returns the first eight hex digits of the entry's path, as a number. */
   head(rank: number): number;
 }
 
-/** Builds the nodes for all entries. @returns the top of the new tree */
+/** Builds the nodes for all entries, and returns the root node of the new trie. */
 export function* bulkBuilding(
   nodes: TrieNodes,
   digests: TrieDigests,
   entries: SortedEntries,
 ): CooperativeTask<Subtree> {
   const { count } = entries;
-  return count > BUCKET_MAX
-    ? yield* plantInner(nodes, digests, entries, 0, count, 0)
-    : plantBucket(nodes, entries, 0, count);
+  if (count <= BUCKET_MAX) return buildBucket(nodes, entries, 0, count);
+  return yield* buildInnerNode(nodes, digests, entries, 0, count, 0);
 }
 
-/** An inner node over the entries from rank `from` up to `to`, which share the first `depth` digits. */
-function* plantInner(
+/**
+ * Builds an inner node and everything below it, for the entries from `startRank` up to but excluding `endRank`.
+ *
+ * @param depth The number of leading hex digits that the paths of these entries have in common.
+ */
+function* buildInnerNode(
   nodes: TrieNodes,
   digests: TrieDigests,
   entries: SortedEntries,
-  from: number,
-  to: number,
+  startRank: number,
+  endRank: number,
   depth: number,
 ): CooperativeTask<Subtree> {
-  const tree = nodes.newInner(false);
-  nodes.setCount(tree, to - from);
-  let end = from;
+  const entryCount = endRank - startRank;
+  const isLargeSubtree = entryCount > MAX_SMALL_SUBTREE_ENTRIES;
+  const innerNode = nodes.newInner(false);
+  nodes.setCount(innerNode, entryCount);
+
+  let childStart = startRank;
   for (let digit = 0; digit < WIDTH; digit++) {
-    const start = end;
-    while (end < to && digitOf(entries, end, depth) === digit) end += 1;
-    if (to - from > PIECE_ENTRIES && end - start <= PIECE_ENTRIES) prefetch(entries, start, end);
-    const child =
-      end - start > BUCKET_MAX
-        ? yield* plantInner(nodes, digests, entries, start, end, depth + 1)
-        : plantBucket(nodes, entries, start, end);
-    nodes.setChild(tree, digit, child);
-    digests.install(tree, digit, child, end - start);
+    let childEnd = childStart;
+    while (childEnd < endRank && getPathDigit(entries, childEnd, depth) === digit) childEnd += 1;
+    const childEntryCount = childEnd - childStart;
+
+    // Each entry is prefetched once, when the build descends from a large subtree into a small subtree.
+    const isSmallChild = childEntryCount <= MAX_SMALL_SUBTREE_ENTRIES;
+    if (isLargeSubtree && isSmallChild) prefetchEntries(entries, childStart, childEnd);
+
+    let child: Subtree;
+    if (childEntryCount <= BUCKET_MAX) child = buildBucket(nodes, entries, childStart, childEnd);
+    else child = yield* buildInnerNode(nodes, digests, entries, childStart, childEnd, depth + 1);
+
+    nodes.setChild(innerNode, digit, child);
+    digests.install(innerNode, digit, child, childEntryCount);
+    childStart = childEnd;
   }
-  if (to - from > PIECE_ENTRIES) yield;
-  return tree;
+
+  if (isLargeSubtree) yield;
+  return innerNode;
 }
 
-/** The entries lie all over the memory. In a loop that does nothing else, the processor waits for many at once. */
-function prefetch(entries: SortedEntries, from: number, to: number): void {
-  let read = 0;
-  for (let rank = from; rank < to; rank++) {
+/**
+ * Loads entries into the processor's cache by reading their first and last words. The entries are scattered in memory.
+ * In a loop that does nothing else, the processor can wait for many of these reads at the same time.
+ */
+function prefetchEntries(entries: SortedEntries, startRank: number, endRank: number): void {
+  let combinedWords = 0;
+  for (let rank = startRank; rank < endRank; rank++) {
     const words = entries.words(rank);
-    const start = entries.word(rank);
-    read ^= (words[start] ?? 0) ^ (words[start + PAIR_WORDS - 1] ?? 0);
+    const wordOffset = entries.word(rank);
+    const firstWord = words[wordOffset] ?? 0;
+    const lastWord = words[wordOffset + PAIR_WORDS - 1] ?? 0;
+    combinedWords ^= firstWord ^ lastWord;
   }
-  prefetched[0] = read;
+  prefetchSink[0] = combinedWords;
 }
 
-/** Without a use for their result, the compiler would remove the reads. */
-const prefetched = new Int32Array(1);
+/**
+ * Builds a bucket as a linked list of entries, and returns its first entry. The entries are also written to the shared
+ * buffer of bucket-hash.ts, from which `TrieDigests.storeNewChildDigest` then hashes the bucket.
+ */
+function buildBucket(nodes: TrieNodes, entries: SortedEntries, startRank: number, endRank: number): Subtree {
+  let firstEntry = NO_ENTRY;
+  let previousEntry = NO_ENTRY;
 
-/** Builds a bucket, and leaves its preimage in bucket-hash.ts. */
-function plantBucket(nodes: TrieNodes, entries: SortedEntries, from: number, to: number): Subtree {
-  let first = 0;
-  let previous = 0;
-  for (let rank = from; rank < to; rank++) {
-    const source = entries.words(rank);
-    const start = entries.word(rank);
+  for (let rank = startRank; rank < endRank; rank++) {
+    const sourceWords = entries.words(rank);
+    const sourceOffset = entries.word(rank);
+
     const entry = nodes.entries.allocate();
-    const { words } = nodes.entries.chunk(entry);
-    const at = nodes.entries.word(entry);
-    words[at] = 0;
-    for (let i = 0; i < PAIR_WORDS; i++) words[at + PATH_WORD + i] = source[start + i] ?? 0;
-    putInBucket(rank - from, source, start);
-    if (previous === 0) first = entry;
-    else nodes.setNext(previous, entry);
-    previous = entry;
+    const targetWords = nodes.entries.chunk(entry).words;
+    const targetOffset = nodes.entries.word(entry);
+    targetWords[targetOffset + NEXT_ENTRY_WORD] = NO_ENTRY;
+    for (let i = 0; i < PAIR_WORDS; i++) {
+      targetWords[targetOffset + PATH_WORD + i] = sourceWords[sourceOffset + i] ?? 0;
+    }
+    putInBucket(rank - startRank, sourceWords, sourceOffset);
+
+    if (previousEntry === NO_ENTRY) firstEntry = entry;
+    else nodes.setNext(previousEntry, entry);
+    previousEntry = entry;
   }
-  return first;
+  return firstEntry;
 }
 
-/** One hex digit of an entry's path. @param depth 0 is the first digit */
-function digitOf(entries: SortedEntries, rank: number, depth: number): number {
-  if (depth < WORD_DIGITS) return (entries.head(rank) >>> (4 * (WORD_DIGITS - 1 - depth))) & 0xf;
-  const word = entries.words(rank)[entries.word(rank) + Math.floor(depth / WORD_DIGITS)] ?? 0;
-  return (bigEndian(word) >>> (4 * (WORD_DIGITS - 1 - (depth % WORD_DIGITS)))) & 0xf;
+/** Returns one hex digit of an entry's path. The first digit has the depth 0. */
+function getPathDigit(entries: SortedEntries, rank: number, depth: number): number {
+  // The first word is available without touching the entry's memory.
+  if (depth < DIGITS_PER_WORD) return getDigitInWord(entries.head(rank), depth);
+
+  const wordOffset = entries.word(rank) + Math.floor(depth / DIGITS_PER_WORD);
+  const word = entries.words(rank)[wordOffset] ?? 0;
+  return getDigitInWord(bigEndian(word), depth % DIGITS_PER_WORD);
+}
+
+/** Returns one hex digit of a 32-bit number. The most significant digit has the index 0. */
+function getDigitInWord(word: number, digitIndex: number): number {
+  const followingDigitCount = DIGITS_PER_WORD - 1 - digitIndex;
+  return (word >>> (BITS_PER_DIGIT * followingDigitCount)) & DIGIT_MASK;
 }

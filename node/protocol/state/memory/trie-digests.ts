@@ -1,6 +1,9 @@
 /**
- * The digests of the trie, computed lazily: a change marks the digests on its way down as stale, and the next query
- * recomputes the marked ones.
+ * Computes the digests of the Merkle trie (merkle-trie.ts). A subtree of the trie is either an inner node with 16
+ * children, or a bucket, which is a leaf with up to 16 entries.
+ *
+ * Every inner node caches the digests of its children. A change to the trie only marks the cached digests on the way
+ * from the root to the changed bucket as stale. They are computed again when a digest is next requested.
  */
 import { hash } from 'node:crypto';
 import type { Digest } from '../../ids.ts';
@@ -9,18 +12,21 @@ import { hashBucket, putInBucket } from './bucket-hash.ts';
 import { HASH_BYTES, sha256, writeDigest } from './hash-words.ts';
 import {
   CHILD_WORD,
+  EMPTY_BUCKET,
   innerOf,
   isInner,
   MANY,
   MARKS_WORD,
+  NEXT_ENTRY_WORD,
+  NO_ENTRY,
   PATH_WORD,
   type Subtree,
   type TrieNodes,
 } from './trie-nodes.ts';
 
-const EMPTY_DIGEST = Buffer.from(hash('sha256', Buffer.of(0), 'hex'), 'hex');
+/** The input of a bucket's hash is a zero byte followed by the entries, so an empty bucket hashes only that byte. */
+const EMPTY_BUCKET_DIGEST = Buffer.from(hash('sha256', Buffer.of(0), 'hex'), 'hex');
 
-/** Computes and caches the digests of subtrees. */
 export class TrieDigests {
   readonly #nodes: TrieNodes;
 
@@ -28,70 +34,111 @@ export class TrieDigests {
     this.#nodes = nodes;
   }
 
-  of(tree: Subtree): Digest {
-    if (!isInner(tree)) return hashLeaf(this.#nodes.read(tree, ''));
-    return hash('sha256', this.#hashed(tree), 'hex') as Digest;
+  /** Returns the digest of a subtree, in hex. */
+  of(subtree: Subtree): Digest {
+    if (!isInner(subtree)) return this.#hashAnyBucket(subtree);
+    return hash('sha256', this.#getFreshHashInput(subtree), 'hex') as Digest;
   }
 
-  /** Of the sixteen children of an inner node. */
-  ofChildren(tree: Subtree): readonly Digest[] {
-    this.#refresh(tree);
-    const { bytes } = this.#nodes.inners.chunk(innerOf(tree));
-    const from = this.#nodes.digestsAt(tree);
+  /** Returns the digests of the 16 children of an inner node, in hex. */
+  ofChildren(innerNode: Subtree): readonly Digest[] {
+    this.#refreshStaleDigests(innerNode);
+
+    const { bytes } = this.#nodes.inners.chunk(innerOf(innerNode));
+    const digestsOffset = this.#nodes.digestsAt(innerNode);
     return Array.from({ length: WIDTH }, (_, digit) => {
-      const start = from + digit * HASH_BYTES;
-      return bytes.toString('hex', start, start + HASH_BYTES) as Digest;
+      const digestOffset = digestsOffset + digit * HASH_BYTES;
+      return bytes.toString('hex', digestOffset, digestOffset + HASH_BYTES) as Digest;
     });
   }
 
   /**
-   * Stores the digest of a new child in its inner node. @param count if the child is a bucket, the number of entries in
-   * its prepared preimage; see bucket-hash.ts
+   * Computes the digest of a child that trie-bulk-build.ts has just built, and caches it in the inner node. If the
+   * child is a bucket, its entries must still be in the shared buffer of bucket-hash.ts.
+   *
+   * @param digit The child's index in the inner node.
    */
-  install(tree: Subtree, digit: number, child: Subtree, count: number): void {
-    const { bytes } = this.#nodes.inners.chunk(innerOf(tree));
-    const at = this.#nodes.digestsAt(tree) + digit * HASH_BYTES;
-    if (child === 0) bytes.set(EMPTY_DIGEST, at);
-    else writeDigest(isInner(child) ? sha256(this.#hashed(child)) : hashBucket(count), bytes, at);
-  }
-
-  #hashed(tree: Subtree): Uint8Array {
-    this.#refresh(tree);
-    return this.#nodes.hashed(tree);
-  }
-
-  /** Computes the marked digests of an inner node. */
-  #refresh(tree: Subtree): void {
-    const inner = innerOf(tree);
-    const { words, bytes } = this.#nodes.inners.chunk(inner);
-    const at = this.#nodes.inners.word(inner);
-    const from = this.#nodes.digestsAt(tree);
-    let marks = words[at + MARKS_WORD] ?? 0;
-    while (marks !== 0) {
-      const digit = 31 - Math.clz32(marks);
-      marks ^= 1 << digit;
-      this.#write(words[at + CHILD_WORD + digit] ?? 0, bytes, from + digit * HASH_BYTES);
+  install(innerNode: Subtree, digit: number, child: Subtree, childEntryCount: number): void {
+    const { bytes } = this.#nodes.inners.chunk(innerOf(innerNode));
+    const digestOffset = this.#nodes.digestsAt(innerNode) + digit * HASH_BYTES;
+    if (child === EMPTY_BUCKET) {
+      bytes.set(EMPTY_BUCKET_DIGEST, digestOffset);
+      return;
     }
-    words[at + MARKS_WORD] = 0;
+
+    const digest = isInner(child) ? sha256(this.#getFreshHashInput(child)) : hashBucket(childEntryCount);
+    writeDigest(digest, bytes, digestOffset);
   }
 
-  #write(tree: Subtree, target: Buffer, at: number): void {
-    if (tree === 0) target.set(EMPTY_DIGEST, at);
-    else writeDigest(isInner(tree) ? sha256(this.#hashed(tree)) : this.#ofBucket(tree), target, at);
+  /** Brings the cached digests of an inner node up to date, and returns the bytes whose hash is the node's digest. */
+  #getFreshHashInput(innerNode: Subtree): Uint8Array {
+    this.#refreshStaleDigests(innerNode);
+    return this.#nodes.hashed(innerNode);
   }
 
-  #ofBucket(bucket: Subtree): string {
+  /** Recomputes the cached digests of those children of an inner node that have changed. */
+  #refreshStaleDigests(innerNode: Subtree): void {
+    const nodeNumber = innerOf(innerNode);
+    const { words, bytes } = this.#nodes.inners.chunk(nodeNumber);
+    const nodeOffset = this.#nodes.inners.word(nodeNumber);
+    const digestsOffset = this.#nodes.digestsAt(innerNode);
+
+    let staleMask = words[nodeOffset + MARKS_WORD] ?? 0;
+    while (staleMask !== 0) {
+      // Take the highest set bit out of the mask. Its index is the digit of a child with a stale digest.
+      const digit = 31 - Math.clz32(staleMask);
+      staleMask ^= 1 << digit;
+
+      const child = words[nodeOffset + CHILD_WORD + digit] ?? EMPTY_BUCKET;
+      this.#writeSubtreeDigest(child, bytes, digestsOffset + digit * HASH_BYTES);
+    }
+    words[nodeOffset + MARKS_WORD] = 0;
+  }
+
+  #writeSubtreeDigest(subtree: Subtree, target: Buffer, offset: number): void {
+    if (subtree === EMPTY_BUCKET) {
+      target.set(EMPTY_BUCKET_DIGEST, offset);
+      return;
+    }
+
+    const digest = isInner(subtree)
+      ? sha256(this.#getFreshHashInput(subtree))
+      : this.#hashBucketQuickly(subtree);
+    writeDigest(digest, target, offset);
+  }
+
+  /**
+   * Hashes a bucket directly from its bytes, unless one of its keys has several records.
+   *
+   * @returns The digest as a string with one character for each byte.
+   */
+  #hashBucketQuickly(bucket: Subtree): string {
     const { entries } = this.#nodes;
-    let count = 0;
-    for (let entry = bucket; entry !== 0; count++) {
+    let entryCount = 0;
+    let entry = bucket;
+
+    while (entry !== NO_ENTRY) {
       const { words } = entries.chunk(entry);
-      const at = entries.word(entry);
-      const next = words[at] ?? 0;
-      if ((next & MANY) !== 0)
-        return Buffer.from(hashLeaf(this.#nodes.read(bucket, '')), 'hex').toString('binary');
-      putInBucket(count, words, at + PATH_WORD);
-      entry = next;
+      const entryOffset = entries.word(entry);
+      const nextEntryAndFlag = words[entryOffset + NEXT_ENTRY_WORD] ?? 0;
+
+      const hasConflict = (nextEntryAndFlag & MANY) !== 0;
+      if (hasConflict) {
+        const hexDigest = this.#hashAnyBucket(bucket);
+        return Buffer.from(hexDigest, 'hex').toString('binary');
+      }
+
+      putInBucket(entryCount, words, entryOffset + PATH_WORD);
+      entryCount += 1;
+      // The flag is not set, so the word is just the number of the next entry.
+      entry = nextEntryAndFlag;
     }
-    return hashBucket(count);
+    return hashBucket(entryCount);
+  }
+
+  /** Hashes a bucket with the slower, general implementation in merkle.ts, and returns the digest in hex. */
+  #hashAnyBucket(bucket: Subtree): Digest {
+    const allEntries = this.#nodes.read(bucket, '');
+    return hashLeaf(allEntries);
   }
 }

@@ -1,7 +1,10 @@
 /**
- * Fills a trie with many entries at once. Entries set one by one touch memory at random, and each recomputes
- * digests that the one before computed. So all of them are collected here, 64 bytes each, and sorted by path before any
- * goes in.
+ * Fills a Merkle trie (merkle-trie.ts) with many entries at once, when a node loads its records at startup. An entry
+ * consists of a path (the hash of a key) and a record id.
+ *
+ * Setting the entries one by one would access memory at random, and would compute the same digests again and again. The
+ * loader therefore first collects all entries, which take 64 bytes each, and sorts them by path. Call `add` or `addKey`
+ * for every entry, and then run `finish`.
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
@@ -11,63 +14,74 @@ import { HASH_BYTES, PAIR_BYTES, writeHex } from './hash-words.ts';
 import type { MerkleTrie } from './merkle-trie.ts';
 import { freeNow } from './slab.ts';
 
-/** Most loads are small: the first chunk takes 512 KiB. */
-const FIRST_ENTRIES = 8_192;
+/** Most loads are small, so the loader begins with a chunk for only this many entries, which takes 512 KiB. */
+const INITIAL_CAPACITY = 8_192;
 
-/** A bulk load: `add` all entries, then run `finishing`. */
 export class TrieLoad {
   readonly #trie: MerkleTrie;
   readonly #chunks: EntryChunk[] = [];
+  /** The number of entries that fit into the existing chunks. */
   #capacity = 0;
-  #count = 0;
+  #entryCount = 0;
 
   constructor(trie: MerkleTrie) {
     this.#trie = trie;
   }
 
-  /** Of two entries with one path the later counts. @param bytes with a path at `from`, and the id behind it */
-  add(bytes: Buffer, from: number): void {
-    const { bytes: target } = this.#chunkForNext();
-    bytes.copy(target, startOf(this.#count), from, from + PAIR_BYTES);
-    this.#count += 1;
+  /**
+   * Collects an entry. If several entries have the same path, the trie gets the last of them.
+   *
+   * @param source Contains the 32 bytes of the path at `offset`, followed by the 32 bytes of the id.
+   */
+  add(source: Buffer, offset: number): void {
+    const chunk = this.#getChunkForNextEntry();
+    source.copy(chunk.bytes, startOf(this.#entryCount), offset, offset + PAIR_BYTES);
+    this.#entryCount += 1;
   }
 
-  /** As `add`, for a caller that has the key. */
+  /** Works like `add`, but computes the path from the key. */
   addKey(key: string, id: RecordId): void {
-    const { bytes } = this.#chunkForNext();
-    const at = startOf(this.#count);
-    writePath(key, bytes, at);
-    writeHex(id, bytes, at + HASH_BYTES);
-    this.#count += 1;
+    const chunk = this.#getChunkForNextEntry();
+    const entryOffset = startOf(this.#entryCount);
+    writePath(key, chunk.bytes, entryOffset);
+    writeHex(id, chunk.bytes, entryOffset + HASH_BYTES);
+    this.#entryCount += 1;
   }
 
-  /** Puts everything that was added into the trie, in pieces. */
+  /** Puts the collected entries into the trie, and then frees the loader's memory. It regularly lets other work run. */
   *finishing(): CooperativeTask<void> {
-    if (this.#count === 0) return;
-    const entries = yield* sorting(this.#chunks, this.#count);
-    yield* this.#trie.filling(entries);
-    for (const { bytes } of this.#chunks) freeNow(bytes);
-    freeNow(entries.order);
+    if (this.#entryCount === 0) return;
+
+    const sortedEntries = yield* sorting(this.#chunks, this.#entryCount);
+    yield* this.#trie.filling(sortedEntries);
+
+    for (const chunk of this.#chunks) freeNow(chunk.bytes);
+    freeNow(sortedEntries.items);
     this.#chunks.length = 0;
     this.#capacity = 0;
-    this.#count = 0;
+    this.#entryCount = 0;
   }
 
-  #chunkForNext(): EntryChunk {
-    if (this.#count === this.#capacity) this.#grow();
-    return entryIn(this.#chunks, this.#count);
+  #getChunkForNextEntry(): EntryChunk {
+    if (this.#entryCount === this.#capacity) this.#grow();
+    return entryIn(this.#chunks, this.#entryCount);
   }
 
   #grow(): void {
-    const [first] = this.#chunks;
-    const chunk = newEntries(first === undefined ? FIRST_ENTRIES : CHUNK_ENTRIES);
-    if (this.#capacity === FIRST_ENTRIES && first !== undefined) {
-      first.bytes.copy(chunk.bytes);
-      freeNow(first.bytes);
+    const [firstChunk] = this.#chunks;
+    const newChunkCapacity = firstChunk === undefined ? INITIAL_CAPACITY : CHUNK_ENTRIES;
+    const newChunk = newEntries(newChunkCapacity);
+
+    // If there are several chunks, all must have the full size. The small initial chunk is therefore replaced.
+    const hasOnlyInitialChunk = firstChunk !== undefined && this.#capacity === INITIAL_CAPACITY;
+    if (hasOnlyInitialChunk) {
+      firstChunk.bytes.copy(newChunk.bytes);
+      freeNow(firstChunk.bytes);
       this.#chunks.length = 0;
       this.#capacity = 0;
     }
-    this.#chunks.push(chunk);
-    this.#capacity += chunk.bytes.length / PAIR_BYTES;
+
+    this.#chunks.push(newChunk);
+    this.#capacity += newChunkCapacity;
   }
 }

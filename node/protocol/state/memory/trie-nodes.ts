@@ -1,149 +1,201 @@
 /**
- * The memory of the Merkle trie: entries and inner nodes, each kind in a slab of its own and known by number.
+ * Defines how the Merkle trie (merkle-trie.ts) is laid out in memory, and provides access to its fields.
  *
- *     entry        68 bytes   u32 next entry of the bucket, path (32), id (32)
- *     inner node  588 bytes   u32 count of entries, u32 marks, 16 × u32 child, 0x01, 16 × digest of a child, padding
+ * The trie has one entry for each key. An entry holds the key's path (the hash of the key) and the id of the key's
+ * record. A bucket is a leaf of the trie, and is a linked list of up to 16 entries that is sorted by path. An inner
+ * node has 16 children, one for each value of the next hex digit of the path. Entries and inner nodes are kept in two
+ * slabs (slab.ts), and are identified by their numbers there.
  *
- * A bucket is a list of up to 16 entries in path order. The end of an inner node, from 0x01 on, is what is hashed for
- * it; a mark says that the digest of that child is stale. There is at most one inner node per 23 entries, so an entry
- * costs less than 100 bytes. A key in conflict has several ids; conflicts are so rare that their ids live outside the
- * slabs.
+ * An entry takes 68 bytes:
+ *
+ *     u32             the number of the next entry in the bucket, combined with `CONFLICT_FLAG`
+ *     32 bytes        the path
+ *     32 bytes        the record id
+ *
+ * An inner node takes 588 bytes:
+ *
+ *     u32             the number of entries below the node
+ *     u32             a mask with one bit for each child whose cached digest is stale
+ *     16 × u32        the children
+ *     1 byte          the constant 0x01
+ *     16 × 32 bytes   the cached digests of the children
+ *     3 bytes         padding
+ *
+ * The byte 0x01 and the digests are exactly the input of the inner node's hash, so they can be hashed in place.
+ *
+ * There is at most one inner node for every 23 entries, so the trie takes less than 100 bytes for each entry. A key
+ * with conflicting records has several ids. Conflicts are rare, so their ids are kept in an ordinary map.
  */
 import type { RecordId } from '../../ids.ts';
 import { WIDTH, type TrieEntry } from '../merkle.ts';
-import { HASH_BYTES, HASH_WORDS, PAIR_BYTES } from './hash-words.ts';
+import { HASH_BYTES, HASH_WORDS, PAIR_BYTES, WORD_BYTES } from './hash-words.ts';
 import { Slab } from './slab.ts';
 
-/** An inner node (see `isInner`); or a bucket, by its first entry; or 0, which is an empty bucket. */
+/**
+ * Refers to a subtree, and has one of three forms:
+ *
+ * - For an inner node, it is the node's number combined with `INNER_NODE_FLAG`.
+ * - For a bucket, it is the number of the bucket's first entry.
+ * - For an empty bucket, it is `EMPTY_BUCKET`.
+ */
 export type Subtree = number;
 
-/** Set in a `Subtree` that is an inner node. */
-const INNER = 0x4000_0000;
-/** Set in an entry's first word, beside the next entry, when its ids are in `conflicts`. */
+/** Marks the end of a bucket's linked list. */
+export const NO_ENTRY = 0;
+export const EMPTY_BUCKET: Subtree = NO_ENTRY;
+const INNER_NODE_FLAG = 0x4000_0000;
+/** This bit of an entry's first word is set if the key has several ids, which are then in `conflictIdsByEntry`. */
 export const MANY = 0x4000_0000;
 
-const ENTRY_BYTES = 4 + PAIR_BYTES;
+// The constants that end in `_WORD` are the positions of fields within an entry or an inner node, counted in 32-bit
+// words.
+export const NEXT_ENTRY_WORD = 0;
 export const PATH_WORD = 1;
 export const ID_WORD = PATH_WORD + HASH_WORDS;
+const ENTRY_BYTES = WORD_BYTES + PAIR_BYTES;
 
-const INNER_BYTES = 588;
+const ENTRY_COUNT_WORD = 0;
 export const MARKS_WORD = 1;
 export const CHILD_WORD = 2;
-const HASHED_BYTE = 4 * (CHILD_WORD + WIDTH);
-const HASHED_BYTES = 1 + WIDTH * HASH_BYTES;
-const ALL_MARKS = (1 << WIDTH) - 1;
+const HASH_INPUT_WORD = CHILD_WORD + WIDTH;
+const HASH_PREFIX = 0x01;
+const HASH_PREFIX_BYTES = 1;
+const HASH_INPUT_BYTES = HASH_PREFIX_BYTES + WIDTH * HASH_BYTES;
+const INNER_NODE_BYTES = 588;
+const ALL_STALE_MASK = (1 << WIDTH) - 1;
 
-/** A chunk of either slab is about 140 KiB. */
-const ENTRY_SHIFT = 11;
-const INNER_SHIFT = 8;
+// With these numbers of items, a chunk of either slab takes about 140 KiB.
+const ENTRIES_PER_CHUNK_LOG2 = 11;
+const INNER_NODES_PER_CHUNK_LOG2 = 8;
 
-/** Allocates and accesses the entries and inner nodes of one trie. */
+/** Holds the entries and the inner nodes of one trie. */
 export class TrieNodes {
-  readonly entries = new Slab(ENTRY_BYTES, ENTRY_SHIFT);
-  readonly inners = new Slab(INNER_BYTES, INNER_SHIFT);
-  /** by entry: the sorted ids of a key in conflict */
+  readonly entries = new Slab(ENTRY_BYTES, ENTRIES_PER_CHUNK_LOG2);
+  readonly inners = new Slab(INNER_NODE_BYTES, INNER_NODES_PER_CHUNK_LOG2);
+  /** The sorted record ids of each entry that has more than one id. */
   readonly conflicts = new Map<number, readonly RecordId[]>();
 
-  /** Memory held, without the ids of conflicts. */
+  /** The memory that the two slabs take. The ids of conflicts are not included. */
   get bytes(): number {
     return this.entries.bytes + this.inners.bytes;
   }
 
-  /** The entry that follows in the bucket, or 0. */
+  /** Returns the entry that follows in the same bucket, or `NO_ENTRY`. */
   next(entry: number): number {
-    return (this.entries.chunk(entry).words[this.entries.word(entry)] ?? 0) & ~MANY;
+    return this.entries.readWord(entry, NEXT_ENTRY_WORD) & ~MANY;
   }
 
-  setNext(entry: number, next: number): void {
-    const { words } = this.entries.chunk(entry);
-    const at = this.entries.word(entry);
-    words[at] = ((words[at] ?? 0) & MANY) | next;
+  setNext(entry: number, nextEntry: number): void {
+    const conflictBit = this.entries.readWord(entry, NEXT_ENTRY_WORD) & MANY;
+    this.entries.writeWord(entry, NEXT_ENTRY_WORD, conflictBit | nextEntry);
   }
 
-  /** Number of entries in a bucket; 0 for an inner node. */
-  bucketLength(tree: Subtree): number {
-    let length = 0;
-    if (!isInner(tree)) for (let entry = tree; entry !== 0; entry = this.next(entry)) length += 1;
-    return length;
+  /** Returns the number of entries in a bucket, or 0 if the subtree is an inner node. */
+  bucketLength(subtree: Subtree): number {
+    if (isInner(subtree)) return 0;
+
+    let entryCount = 0;
+    for (let entry = subtree; entry !== NO_ENTRY; entry = this.next(entry)) entryCount += 1;
+    return entryCount;
   }
 
-  /** The entries of a bucket whose paths begin with the prefix. */
-  read(bucket: Subtree, prefix: string): readonly TrieEntry[] {
-    const found: TrieEntry[] = [];
-    for (let entry = bucket; entry !== 0; entry = this.next(entry)) {
+  /** Returns those entries of a bucket whose paths begin with the given hex digits. */
+  read(bucket: Subtree, pathPrefix: string): readonly TrieEntry[] {
+    const matchingEntries: TrieEntry[] = [];
+    for (let entry = bucket; entry !== NO_ENTRY; entry = this.next(entry)) {
       const { bytes } = this.entries.chunk(entry);
-      const at = 4 * (this.entries.word(entry) + PATH_WORD);
-      const path = bytes.toString('hex', at, at + HASH_BYTES);
-      if (!path.startsWith(prefix)) continue;
-      const id = bytes.toString('hex', at + HASH_BYTES, at + 2 * HASH_BYTES) as RecordId;
-      found.push({ path, ids: this.conflicts.get(entry) ?? [id] });
+      const pathOffset = this.entries.getByteOffset(entry) + PATH_WORD * WORD_BYTES;
+      const idOffset = pathOffset + HASH_BYTES;
+
+      const path = bytes.toString('hex', pathOffset, idOffset);
+      if (!path.startsWith(pathPrefix)) continue;
+
+      const id = bytes.toString('hex', idOffset, idOffset + HASH_BYTES) as RecordId;
+      matchingEntries.push({ path, ids: this.conflicts.get(entry) ?? [id] });
     }
-    return found;
+    return matchingEntries;
   }
 
-  /** An inner node without entries and children. @param isMarked whether all its digests are stale */
-  newInner(isMarked: boolean): Subtree {
-    const inner = this.inners.allocate();
-    const { words, bytes } = this.inners.chunk(inner);
-    const at = this.inners.word(inner);
-    words.fill(0, at, at + CHILD_WORD + WIDTH);
-    if (isMarked) words[at + MARKS_WORD] = ALL_MARKS;
-    bytes[4 * at + HASHED_BYTE] = 1;
-    return inner | INNER;
+  /**
+   * Creates an inner node whose children are all empty.
+   *
+   * @param areDigestsStale Whether to mark all cached digests as stale. If not, the caller must write all of them.
+   */
+  newInner(areDigestsStale: boolean): Subtree {
+    const nodeNumber = this.inners.allocate();
+    const { words, bytes } = this.inners.chunk(nodeNumber);
+    const nodeOffset = this.inners.word(nodeNumber);
+
+    words.fill(0, nodeOffset, nodeOffset + HASH_INPUT_WORD);
+    if (areDigestsStale) words[nodeOffset + MARKS_WORD] = ALL_STALE_MASK;
+    bytes[this.#getHashInputOffset(nodeNumber)] = HASH_PREFIX;
+    return nodeNumber | INNER_NODE_FLAG;
   }
 
-  freeInner(tree: Subtree): void {
-    this.inners.free(innerOf(tree));
+  freeInner(innerNode: Subtree): void {
+    this.inners.free(innerOf(innerNode));
   }
 
-  /** Number of entries below an inner node. */
-  count(tree: Subtree): number {
-    const inner = innerOf(tree);
-    return this.inners.chunk(inner).words[this.inners.word(inner)] ?? 0;
+  /** Returns the number of entries below an inner node. */
+  count(innerNode: Subtree): number {
+    return this.inners.readWord(innerOf(innerNode), ENTRY_COUNT_WORD);
   }
 
-  setCount(tree: Subtree, count: number): void {
-    const inner = innerOf(tree);
-    this.inners.chunk(inner).words[this.inners.word(inner)] = count;
+  setCount(innerNode: Subtree, entryCount: number): void {
+    this.inners.writeWord(innerOf(innerNode), ENTRY_COUNT_WORD, entryCount);
   }
 
-  child(tree: Subtree, digit: number): Subtree {
-    const inner = innerOf(tree);
-    return this.inners.chunk(inner).words[this.inners.word(inner) + CHILD_WORD + digit] ?? 0;
+  child(innerNode: Subtree, digit: number): Subtree {
+    return this.inners.readWord(innerOf(innerNode), CHILD_WORD + digit);
   }
 
-  setChild(tree: Subtree, digit: number, child: Subtree): void {
-    const inner = innerOf(tree);
-    this.inners.chunk(inner).words[this.inners.word(inner) + CHILD_WORD + digit] = child;
+  setChild(innerNode: Subtree, digit: number, child: Subtree): void {
+    this.inners.writeWord(innerOf(innerNode), CHILD_WORD + digit, child);
   }
 
-  /** Counts entries that came or went below a child of this inner node, and marks its digest as stale. */
-  changed(tree: Subtree, digit: number, growth: number): void {
-    const inner = innerOf(tree);
-    const { words } = this.inners.chunk(inner);
-    const at = this.inners.word(inner);
-    words[at] = (words[at] ?? 0) + growth;
-    words[at + MARKS_WORD] = (words[at + MARKS_WORD] ?? 0) | (1 << digit);
+  /**
+   * Marks the cached digest of a child as stale, and updates the inner node's number of entries.
+   *
+   * @param entryCountChange Is 1 if an entry was added below the child, -1 if one was removed, and 0 if one was
+   *   updated.
+   */
+  changed(innerNode: Subtree, digit: number, entryCountChange: number): void {
+    const nodeNumber = innerOf(innerNode);
+    const { words } = this.inners.chunk(nodeNumber);
+    const nodeOffset = this.inners.word(nodeNumber);
+
+    const entryCount = words[nodeOffset + ENTRY_COUNT_WORD] ?? 0;
+    words[nodeOffset + ENTRY_COUNT_WORD] = entryCount + entryCountChange;
+
+    const staleMask = words[nodeOffset + MARKS_WORD] ?? 0;
+    words[nodeOffset + MARKS_WORD] = staleMask | (1 << digit);
   }
 
-  /** What is hashed for an inner node. A view, which is faster to make than a copy. */
-  hashed(tree: Subtree): Uint8Array {
-    const inner = innerOf(tree);
-    const { words } = this.inners.chunk(inner);
-    return new Uint8Array(words.buffer, 4 * this.inners.word(inner) + HASHED_BYTE, HASHED_BYTES);
+  /**
+   * Returns the bytes whose hash is an inner node's digest. The result is a view, which is faster to create than a
+   * copy.
+   */
+  hashed(innerNode: Subtree): Uint8Array {
+    const nodeNumber = innerOf(innerNode);
+    const { words } = this.inners.chunk(nodeNumber);
+    return new Uint8Array(words.buffer, this.#getHashInputOffset(nodeNumber), HASH_INPUT_BYTES);
   }
 
-  /** Where in the bytes of an inner node's chunk the digests of its children begin. */
-  digestsAt(tree: Subtree): number {
-    return 4 * this.inners.word(innerOf(tree)) + HASHED_BYTE + 1;
+  /** Returns the byte offset, within the inner node's chunk, at which the cached digests of its children begin. */
+  digestsAt(innerNode: Subtree): number {
+    return this.#getHashInputOffset(innerOf(innerNode)) + HASH_PREFIX_BYTES;
+  }
+
+  #getHashInputOffset(nodeNumber: number): number {
+    return this.inners.getByteOffset(nodeNumber) + HASH_INPUT_WORD * WORD_BYTES;
   }
 }
 
-export function isInner(tree: Subtree): boolean {
-  return (tree & INNER) !== 0;
+export function isInner(subtree: Subtree): boolean {
+  return (subtree & INNER_NODE_FLAG) !== 0;
 }
 
-/** The number of an inner node in its slab. */
-export function innerOf(tree: Subtree): number {
-  return tree & ~INNER;
+/** Returns the number of an inner node in its slab. */
+export function innerOf(innerNode: Subtree): number {
+  return innerNode & ~INNER_NODE_FLAG;
 }

@@ -1,24 +1,52 @@
 /**
- * The structure of the trie: inserts and removes entries, and keeps the shape that the specification asks for. A bucket
- * that grows above 16 entries becomes an inner node; an inner node that shrinks to 16 becomes a bucket again.
+ * Inserts and removes the entries of the Merkle trie (merkle-trie.ts), and keeps the shape that merkle.ts specifies.
+ *
+ * An entry belongs to one key, and is found by its path, which is the hash of the key. Each inner node selects one of
+ * its 16 children by the next hex digit of the path. The leaves are buckets, which are linked lists of entries that are
+ * sorted by path. A bucket that grows beyond 16 entries is split into an inner node. An inner node that shrinks to 16
+ * entries is collapsed into a bucket again. trie-nodes.ts defines the layout in memory.
  */
 import { always, sometimes } from '../../assertions.ts';
 import type { RecordId } from '../../ids.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';
-import { comparePaths, HASH_BYTES, HASH_WORDS, nibble } from './hash-words.ts';
+import { comparePaths, DIGITS_PER_WORD, HASH_WORDS, nibble } from './hash-words.ts';
 import type { Chunk } from './slab.ts';
-import { ID_WORD, isInner, MANY, PATH_WORD, type Subtree, type TrieNodes } from './trie-nodes.ts';
+import {
+  EMPTY_BUCKET,
+  ID_WORD,
+  isInner,
+  MANY,
+  NEXT_ENTRY_WORD,
+  NO_ENTRY,
+  PATH_WORD,
+  type Subtree,
+  type TrieNodes,
+} from './trie-nodes.ts';
 
-/** Scratch memory of the call under way: nothing here outlives it. */
-const trail = new Int32Array(2 * HASH_BYTES + 1);
-const tails = new Int32Array(WIDTH);
-/** What `#seek` found: the path's entry or 0, the entries before and after its place, and the length of the bucket. */
-const place = { found: 0, previous: 0, next: 0, length: 0 };
+/** The trie has at most one level of inner nodes for each hex digit of a path. */
+const MAX_DEPTH = HASH_WORDS * DIGITS_PER_WORD;
 
-/** Inserts and removes entries, and splits and joins buckets. */
+// To avoid allocations, all tries share the following three variables. They are valid only during one `put` or
+// `remove`.
+
+/** The subtrees that `#descend` visited. The root is at depth 0, and the last subtree is a bucket. */
+const visitedSubtreesByDepth = new Int32Array(MAX_DEPTH + 1);
+/** The last entry of each of the new buckets that `#splitBucket` is filling. */
+const lastEntryByDigit = new Int32Array(WIDTH);
+/** The result of `#searchBucket`. Each of the three entries is `NO_ENTRY` if it does not exist. */
+const searchResult = {
+  /** The entry that has the path. */
+  matchingEntry: NO_ENTRY,
+  /** The last entry with a smaller path. */
+  previousEntry: NO_ENTRY,
+  /** The first entry with a greater path. */
+  nextEntry: NO_ENTRY,
+  bucketSize: 0,
+};
+
 export class TrieTree {
   readonly #nodes: TrieNodes;
-  #top: Subtree = 0;
+  #rootNode: Subtree = EMPTY_BUCKET;
   #size = 0;
 
   constructor(nodes: TrieNodes) {
@@ -26,207 +54,302 @@ export class TrieTree {
   }
 
   get top(): Subtree {
-    return this.#top;
+    return this.#rootNode;
   }
 
-  /** Number of entries. */
+  /** The number of entries. */
   get size(): number {
     return this.#size;
   }
 
-  /** Installs a complete tree. The trie must be empty. */
-  install(top: Subtree, size: number): void {
-    this.#top = top;
-    this.#size = size;
-  }
-
-  /** The subtree of the prefix, or the bucket in which the prefix ends. @param prefix hex digits */
-  find(prefix: string): Subtree {
-    let tree = this.#top;
-    for (let depth = 0; depth < prefix.length && isInner(tree); depth++)
-      tree = this.#nodes.child(tree, Number.parseInt(prefix.charAt(depth), 16));
-    return tree;
+  /** Takes over a complete tree that trie-bulk-build.ts has built. The trie must be empty. */
+  install(rootNode: Subtree, entryCount: number): void {
+    this.#rootNode = rootNode;
+    this.#size = entryCount;
   }
 
   /**
-   * Stores an entry.
-   *
-   * @param pair has the path at word `from`, and the id behind it
-   * @param ids of a key in conflict, sorted; null: the one id of the pair
-   * @returns whether anything changed
+   * Follows the hex digits of a prefix from the root, and returns the subtree at which they end. If they reach a bucket
+   * before their end, returns that bucket.
    */
-  put(pair: Chunk, from: number, ids: readonly RecordId[] | null): boolean {
-    const depth = this.#descend(pair.bytes, 8 * from);
-    const head = trail[depth] ?? 0;
-    this.#seek(head, pair.words, from);
-    const { found, previous, next, length } = place;
-    always(length <= BUCKET_MAX, 'a bucket of the trie has at most 16 entries');
-    if (found !== 0) {
-      const isChanged = this.#fill(found, pair.words, from, ids);
-      if (isChanged) this.#changed(pair.bytes, 8 * from, depth, 0);
-      return isChanged;
+  find(prefix: string): Subtree {
+    let subtree = this.#rootNode;
+    for (let depth = 0; depth < prefix.length && isInner(subtree); depth++) {
+      const digit = Number.parseInt(prefix.charAt(depth), 16);
+      subtree = this.#nodes.child(subtree, digit);
     }
-    const entry = this.#nodes.entries.allocate();
-    const { words } = this.#nodes.entries.chunk(entry);
-    const at = this.#nodes.entries.word(entry);
-    words[at] = next;
-    for (let i = 0; i < HASH_WORDS; i++) words[at + PATH_WORD + i] = pair.words[from + i] ?? 0;
-    this.#fill(entry, pair.words, from, ids);
-    if (previous !== 0) this.#nodes.setNext(previous, entry);
-    const first = previous === 0 ? entry : head;
-    const tree = length === BUCKET_MAX ? this.#split(first, depth) : first;
-    if (tree !== head) this.#replace(pair.bytes, 8 * from, depth, tree);
-    this.#changed(pair.bytes, 8 * from, depth, 1);
+    return subtree;
+  }
+
+  /**
+   * Inserts an entry, or updates the ids of the entry with the same path.
+   *
+   * @param source Contains the path at `wordOffset`, followed by a record id.
+   * @param conflictIds The sorted ids if the key has several records, or null to use the single id in `source`.
+   * @returns Whether the trie has changed.
+   */
+  put(source: Chunk, wordOffset: number, conflictIds: readonly RecordId[] | null): boolean {
+    const depth = this.#descend(source, wordOffset);
+    const bucket = getVisitedSubtree(depth);
+    this.#searchBucket(bucket, source.words, wordOffset);
+    const { matchingEntry, previousEntry, nextEntry, bucketSize } = searchResult;
+    always(bucketSize <= BUCKET_MAX, 'a bucket of the trie has at most 16 entries');
+
+    if (matchingEntry !== NO_ENTRY) {
+      const haveIdsChanged = this.#setEntryIds(matchingEntry, source.words, wordOffset, conflictIds);
+      if (haveIdsChanged) this.#updateAncestors(source, wordOffset, depth, 0);
+      return haveIdsChanged;
+    }
+
+    const newEntry = this.#createEntry(source.words, wordOffset, nextEntry);
+    this.#setEntryIds(newEntry, source.words, wordOffset, conflictIds);
+    if (previousEntry !== NO_ENTRY) this.#nodes.setNext(previousEntry, newEntry);
+
+    // A bucket is identified by its first entry. Its parent must be updated if that entry changes or the bucket is
+    // split.
+    const firstEntry = previousEntry === NO_ENTRY ? newEntry : bucket;
+    const wasBucketFull = bucketSize === BUCKET_MAX;
+    const newSubtree = wasBucketFull ? this.#splitBucket(firstEntry, depth) : firstEntry;
+    if (newSubtree !== bucket) this.#replaceSubtree(source, wordOffset, depth, newSubtree);
+
+    this.#updateAncestors(source, wordOffset, depth, 1);
     return true;
   }
 
-  /** Removes the entry of a path. @param pair has the path at word `from` @returns whether there was one */
-  remove(pair: Chunk, from: number): boolean {
-    const depth = this.#descend(pair.bytes, 8 * from);
-    this.#seek(trail[depth] ?? 0, pair.words, from);
-    const { found, previous, next } = place;
-    if (found === 0) return false;
-    if (previous === 0) this.#replace(pair.bytes, 8 * from, depth, next);
-    else this.#nodes.setNext(previous, next);
-    this.#nodes.conflicts.delete(found);
-    this.#nodes.entries.free(found);
-    this.#changed(pair.bytes, 8 * from, depth, -1);
-    for (let level = 0; level < depth; level++) {
-      const tree = trail[level] ?? 0;
-      if (this.#nodes.count(tree) > BUCKET_MAX) continue;
-      sometimes(true, 'a subtree of the trie shrinks to a bucket');
-      this.#replace(pair.bytes, 8 * from, level, this.#gather(tree, 0));
-      break;
-    }
+  /**
+   * Removes the entry with a path, and returns whether there was such an entry.
+   *
+   * @param source Contains the path at `wordOffset`.
+   */
+  remove(source: Chunk, wordOffset: number): boolean {
+    const depth = this.#descend(source, wordOffset);
+    this.#searchBucket(getVisitedSubtree(depth), source.words, wordOffset);
+    const { matchingEntry, previousEntry, nextEntry } = searchResult;
+    if (matchingEntry === NO_ENTRY) return false;
+
+    // If the entry is the first of its bucket, the bucket now begins with the next entry.
+    if (previousEntry === NO_ENTRY) this.#replaceSubtree(source, wordOffset, depth, nextEntry);
+    else this.#nodes.setNext(previousEntry, nextEntry);
+    this.#nodes.conflicts.delete(matchingEntry);
+    this.#nodes.entries.free(matchingEntry);
+
+    this.#updateAncestors(source, wordOffset, depth, -1);
+    this.#collapseSmallAncestor(source, wordOffset, depth);
     return true;
   }
 
-  /** Stores the route to a path in `trail`: inner nodes, then the bucket. @returns the depth of the bucket */
-  #descend(path: Buffer, from: number): number {
-    let tree = this.#top;
+  /**
+   * Follows a path from the root to its bucket, and fills `visitedSubtreesByDepth`. Returns the depth of the bucket.
+   */
+  #descend(source: Chunk, wordOffset: number): number {
+    let subtree = this.#rootNode;
     let depth = 0;
-    while (isInner(tree)) {
-      trail[depth] = tree;
-      tree = this.#nodes.child(tree, nibble(path, from + depth));
+    while (isInner(subtree)) {
+      visitedSubtreesByDepth[depth] = subtree;
+      subtree = this.#nodes.child(subtree, readPathDigit(source, wordOffset, depth));
       depth += 1;
     }
-    trail[depth] = tree;
+    visitedSubtreesByDepth[depth] = subtree;
     return depth;
   }
 
-  /** Stores in `place` where a path is in a bucket, or would be. */
-  #seek(head: Subtree, path: Uint32Array, from: number): void {
+  /** Finds where a path is in a bucket, or where it would be inserted, and stores the result in `searchResult`. */
+  #searchBucket(bucket: Subtree, sourceWords: Uint32Array, wordOffset: number): void {
     const { entries } = this.#nodes;
-    let previous = 0;
-    let found = 0;
-    let length = 0;
-    let entry = head;
-    while (entry !== 0) {
+    let previousEntry = NO_ENTRY;
+    let matchingEntry = NO_ENTRY;
+    let nextEntry = bucket;
+    let visitedCount = 0;
+
+    while (nextEntry !== NO_ENTRY) {
+      const entry = nextEntry;
       const { words } = entries.chunk(entry);
-      const at = entries.word(entry);
-      const order = comparePaths(words, at + PATH_WORD, path, from);
+      const entryOffset = entries.word(entry);
+      const comparison = comparePaths(words, entryOffset + PATH_WORD, sourceWords, wordOffset);
       // mutation point: order-bucket
-      if (order > 0) break;
-      length += 1;
-      const current = entry;
-      entry = (words[at] ?? 0) & ~MANY;
-      if (order === 0) {
-        found = current;
+      if (comparison > 0) break;
+
+      visitedCount += 1;
+      const nextEntryAndFlag = words[entryOffset + NEXT_ENTRY_WORD] ?? 0;
+      nextEntry = nextEntryAndFlag & ~MANY;
+      if (comparison === 0) {
+        matchingEntry = entry;
         break;
       }
-      previous = current;
+      previousEntry = entry;
     }
-    place.found = found;
-    place.previous = previous;
-    place.next = entry;
-    place.length = length + this.#nodes.bucketLength(entry);
+
+    // The entries from `nextEntry` on form a list of their own, which can be counted like a bucket.
+    const unvisitedCount = this.#nodes.bucketLength(nextEntry);
+    searchResult.matchingEntry = matchingEntry;
+    searchResult.previousEntry = previousEntry;
+    searchResult.nextEntry = nextEntry;
+    searchResult.bucketSize = visitedCount + unvisitedCount;
   }
 
-  /** Gives the entry its ids. @returns whether that changed anything */
-  #fill(entry: number, pair: Uint32Array, from: number, ids: readonly RecordId[] | null): boolean {
-    const { conflicts } = this.#nodes;
+  /** Creates an entry with the path from `sourceWords`. The caller must set its ids. */
+  #createEntry(sourceWords: Uint32Array, wordOffset: number, nextEntry: number): number {
+    const entry = this.#nodes.entries.allocate();
     const { words } = this.#nodes.entries.chunk(entry);
-    const at = this.#nodes.entries.word(entry);
-    const next = words[at] ?? 0;
-    if (ids !== null) {
-      const before = conflicts.get(entry);
-      words[at] = next | MANY;
-      conflicts.set(entry, ids);
-      return before === undefined || before.join() !== ids.join();
-    }
-    let isChanged = (next & MANY) !== 0;
-    if (isChanged) {
-      conflicts.delete(entry);
-      words[at] = next & ~MANY;
-    }
-    for (let i = 0; i < HASH_WORDS; i++) {
-      const word = pair[from + HASH_WORDS + i] ?? 0;
-      if (words[at + ID_WORD + i] === word) continue;
-      words[at + ID_WORD + i] = word;
-      isChanged = true;
-    }
-    return isChanged;
-  }
+    const entryOffset = this.#nodes.entries.word(entry);
 
-  /** Puts another tree at this depth of the trail. */
-  #replace(path: Buffer, from: number, depth: number, tree: Subtree): void {
-    if (depth === 0) this.#top = tree;
-    else this.#nodes.setChild(trail[depth - 1] ?? 0, nibble(path, from + depth - 1), tree);
-  }
-
-  /** Counts an entry that came or went, and marks the digests on the way down to its bucket as stale. */
-  #changed(path: Buffer, from: number, depth: number, growth: number): void {
-    for (let level = 0; level < depth; level++)
-      this.#nodes.changed(trail[level] ?? 0, nibble(path, from + level), growth);
-    this.#size += growth;
-    always(
-      !isInner(this.#top) || this.#nodes.count(this.#top) === this.#size,
-      'the top of the trie counts all entries',
-    );
-  }
-
-  /** Splits an overlong bucket into an inner node. */
-  #split(head: Subtree, depth: number): Subtree {
-    const { entries } = this.#nodes;
-    const tree = this.#nodes.newInner(true);
-    tails.fill(0);
-    let count = 0;
-    for (let entry = head; entry !== 0; count++) {
-      const next = this.#nodes.next(entry);
-      this.#nodes.setNext(entry, 0);
-      const digit = nibble(entries.chunk(entry).bytes, depth + 8 * (entries.word(entry) + PATH_WORD));
-      const tail = tails[digit] ?? 0;
-      if (tail === 0) this.#nodes.setChild(tree, digit, entry);
-      else this.#nodes.setNext(tail, entry);
-      tails[digit] = entry;
-      entry = next;
-    }
-    this.#nodes.setCount(tree, count);
-    always(count === BUCKET_MAX + 1, 'a bucket splits as soon as it overflows');
-    for (let digit = 0; digit < WIDTH; digit++) {
-      const child = this.#nodes.child(tree, digit);
-      if (this.#nodes.bucketLength(child) > BUCKET_MAX)
-        this.#nodes.setChild(tree, digit, this.#split(child, depth + 1));
-    }
-    return tree;
+    words[entryOffset + NEXT_ENTRY_WORD] = nextEntry;
+    for (let i = 0; i < HASH_WORDS; i++)
+      words[entryOffset + PATH_WORD + i] = sourceWords[wordOffset + i] ?? 0;
+    return entry;
   }
 
   /**
-   * Collapses a tree into one bucket and frees its inner nodes. @param after the entries that follow @returns the first
-   * entry
+   * Gives an entry either the ids of a conflict or the single id in `sourceWords`. Returns whether its ids have
+   * changed.
    */
-  #gather(tree: Subtree, after: number): Subtree {
-    if (!isInner(tree)) {
-      if (tree === 0) return after;
-      let last = tree;
-      for (let next = this.#nodes.next(last); next !== 0; next = this.#nodes.next(last)) last = next;
-      this.#nodes.setNext(last, after);
-      return tree;
+  #setEntryIds(
+    entry: number,
+    sourceWords: Uint32Array,
+    wordOffset: number,
+    conflictIds: readonly RecordId[] | null,
+  ): boolean {
+    const { conflicts, entries } = this.#nodes;
+    const { words } = entries.chunk(entry);
+    const entryOffset = entries.word(entry);
+    const nextEntryAndFlag = words[entryOffset + NEXT_ENTRY_WORD] ?? 0;
+
+    if (conflictIds !== null) {
+      const previousIds = conflicts.get(entry);
+      words[entryOffset + NEXT_ENTRY_WORD] = nextEntryAndFlag | MANY;
+      conflicts.set(entry, conflictIds);
+      return previousIds === undefined || previousIds.join() !== conflictIds.join();
     }
-    let first = after;
-    for (let digit = WIDTH - 1; digit >= 0; digit--)
-      first = this.#gather(this.#nodes.child(tree, digit), first);
-    this.#nodes.freeInner(tree);
-    return first;
+
+    const hadConflict = (nextEntryAndFlag & MANY) !== 0;
+    if (hadConflict) {
+      conflicts.delete(entry);
+      words[entryOffset + NEXT_ENTRY_WORD] = nextEntryAndFlag & ~MANY;
+    }
+
+    const sourceIdOffset = wordOffset + HASH_WORDS;
+    const targetIdOffset = entryOffset + ID_WORD;
+    let hasIdChanged = false;
+    for (let i = 0; i < HASH_WORDS; i++) {
+      const newWord = sourceWords[sourceIdOffset + i] ?? 0;
+      if (words[targetIdOffset + i] === newWord) continue;
+      words[targetIdOffset + i] = newWord;
+      hasIdChanged = true;
+    }
+    return hadConflict || hasIdChanged;
   }
+
+  /** Replaces the subtree that `#descend` visited at this depth, by updating the reference in its parent. */
+  #replaceSubtree(source: Chunk, wordOffset: number, depth: number, newSubtree: Subtree): void {
+    if (depth === 0) {
+      this.#rootNode = newSubtree;
+      return;
+    }
+
+    const parentDepth = depth - 1;
+    const digit = readPathDigit(source, wordOffset, parentDepth);
+    this.#nodes.setChild(getVisitedSubtree(parentDepth), digit, newSubtree);
+  }
+
+  /**
+   * Updates the inner nodes above a bucket that has changed. Their cached digests on the way to the bucket become
+   * stale, and their numbers of entries change by `entryCountChange`.
+   */
+  #updateAncestors(source: Chunk, wordOffset: number, bucketDepth: number, entryCountChange: number): void {
+    for (let depth = 0; depth < bucketDepth; depth++) {
+      const digit = readPathDigit(source, wordOffset, depth);
+      this.#nodes.changed(getVisitedSubtree(depth), digit, entryCountChange);
+    }
+    this.#size += entryCountChange;
+
+    const isRootCountCorrect = !isInner(this.#rootNode) || this.#nodes.count(this.#rootNode) === this.#size;
+    always(isRootCountCorrect, 'the top of the trie counts all entries');
+  }
+
+  /**
+   * After a removal, finds the highest inner node above the bucket whose entries fit into one bucket, and collapses it.
+   */
+  #collapseSmallAncestor(source: Chunk, wordOffset: number, bucketDepth: number): void {
+    for (let depth = 0; depth < bucketDepth; depth++) {
+      const ancestor = getVisitedSubtree(depth);
+      if (this.#nodes.count(ancestor) > BUCKET_MAX) continue;
+
+      sometimes(true, 'a subtree of the trie shrinks to a bucket');
+      const bucket = this.#flattenSubtree(ancestor, NO_ENTRY);
+      this.#replaceSubtree(source, wordOffset, depth, bucket);
+      return;
+    }
+  }
+
+  /** Distributes the entries of an overfull bucket among the children of a new inner node, and returns that node. */
+  #splitBucket(bucket: Subtree, depth: number): Subtree {
+    const { entries } = this.#nodes;
+    const innerNode = this.#nodes.newInner(true);
+    lastEntryByDigit.fill(NO_ENTRY);
+
+    let entryCount = 0;
+    let entry = bucket;
+    while (entry !== NO_ENTRY) {
+      const nextEntry = this.#nodes.next(entry);
+      this.#nodes.setNext(entry, NO_ENTRY);
+
+      // Appending the entries in their original order keeps the new buckets sorted.
+      const digit = readPathDigit(entries.chunk(entry), entries.word(entry) + PATH_WORD, depth);
+      const lastEntry = lastEntryByDigit[digit] ?? NO_ENTRY;
+      if (lastEntry === NO_ENTRY) this.#nodes.setChild(innerNode, digit, entry);
+      else this.#nodes.setNext(lastEntry, entry);
+      lastEntryByDigit[digit] = entry;
+
+      entryCount += 1;
+      entry = nextEntry;
+    }
+    this.#nodes.setCount(innerNode, entryCount);
+    always(entryCount === BUCKET_MAX + 1, 'a bucket splits as soon as it overflows');
+
+    // If all entries have the same digit at this depth, their new bucket is still overfull.
+    for (let digit = 0; digit < WIDTH; digit++) {
+      const child = this.#nodes.child(innerNode, digit);
+      const isOverfull = this.#nodes.bucketLength(child) > BUCKET_MAX;
+      if (isOverfull) this.#nodes.setChild(innerNode, digit, this.#splitBucket(child, depth + 1));
+    }
+    return innerNode;
+  }
+
+  /**
+   * Links all entries of a subtree into one sorted list, and frees the subtree's inner nodes.
+   *
+   * @param followingEntry The entry that is to follow the subtree's last entry, or `NO_ENTRY`.
+   * @returns The first entry of the list.
+   */
+  #flattenSubtree(subtree: Subtree, followingEntry: number): Subtree {
+    if (subtree === EMPTY_BUCKET) return followingEntry;
+    if (!isInner(subtree)) {
+      this.#nodes.setNext(this.#findLastEntry(subtree), followingEntry);
+      return subtree;
+    }
+
+    // The list is built from back to front, so that each child can be linked to the entries that follow it.
+    let firstEntry = followingEntry;
+    for (let digit = WIDTH - 1; digit >= 0; digit--) {
+      firstEntry = this.#flattenSubtree(this.#nodes.child(subtree, digit), firstEntry);
+    }
+    this.#nodes.freeInner(subtree);
+    return firstEntry;
+  }
+
+  /** Returns the last entry of a bucket that is not empty. */
+  #findLastEntry(bucket: Subtree): number {
+    let lastEntry = bucket;
+    for (let entry = bucket; entry !== NO_ENTRY; entry = this.#nodes.next(entry)) lastEntry = entry;
+    return lastEntry;
+  }
+}
+
+function getVisitedSubtree(depth: number): Subtree {
+  return visitedSubtreesByDepth[depth] ?? EMPTY_BUCKET;
+}
+
+/** Returns the hex digit at this depth of the path that begins at `wordOffset` of the chunk. */
+function readPathDigit(chunk: Chunk, wordOffset: number, depth: number): number {
+  return nibble(chunk.bytes, wordOffset * DIGITS_PER_WORD + depth);
 }

@@ -1,40 +1,47 @@
 /**
- * Records written in the current step, whose packed form has no seal yet. Until it has, readers get the draft object
- * itself, which will be sealed in place.
+ * Keeps track of the drafts in a `RecordStore`. A draft is a record that this node has written in the current step of
+ * the protocol core. It gets its seal (its signature and proof) only at the end of that step.
+ *
+ * The seal is then added to the original draft object. Until that happens, the store must return that object to its
+ * readers, because a copy that was unpacked from memory would never get the seal.
  */
 import { firstIndex } from '../binary-search.ts';
 import type { StoredDraft } from '../write.ts';
 
 export interface UnsealedRecord extends StoredDraft {
-  /** the cell of its key */
+  /** The number of the cell that lists the records of the draft's key (key-cells.ts). */
   readonly cell: number;
 }
 
-/** The drafts of the current step. */
 export class UnsealedRecords {
-  /** in the order of their serials */
+  /** The drafts are sorted by serial number, which is a record's position in the store on disk. */
   #drafts: UnsealedRecord[] = [];
 
   get isEmpty(): boolean {
     return this.#drafts.length === 0;
   }
 
+  /** Adds a draft, whose serial number must be higher than those of all other drafts. */
   add(draft: UnsealedRecord): void {
     this.#drafts.push(draft);
   }
 
+  /** Removes the draft with this serial number, if there is such a draft. */
   remove(serial: number): void {
-    if (this.find(serial) !== undefined)
-      this.#drafts = this.#drafts.filter((draft) => draft.serial !== serial);
+    if (this.find(serial) === undefined) return;
+    this.#drafts = this.#drafts.filter((draft) => draft.serial !== serial);
   }
 
   find(serial: number): UnsealedRecord | undefined {
     const drafts = this.#drafts;
-    const draft = drafts[firstIndex(0, drafts.length, (i) => (drafts[i]?.serial ?? 0) >= serial)];
-    return draft?.serial === serial ? draft : undefined;
+    const isAtOrAfterSerial = (index: number): boolean => (drafts[index]?.serial ?? 0) >= serial;
+    const candidateIndex = firstIndex(0, drafts.length, isAtOrAfterSerial);
+
+    const candidate = drafts[candidateIndex];
+    return candidate?.serial === serial ? candidate : undefined;
   }
 
-  /** Removes all, because they have their seals now. */
+  /** Removes and returns all drafts. The store calls this after the drafts have been sealed. */
   drain(): readonly UnsealedRecord[] {
     const drafts = this.#drafts;
     this.#drafts = [];
