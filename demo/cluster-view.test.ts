@@ -1,5 +1,5 @@
 import type { Digest } from '../node/protocol/ids.ts';
-import type { DatedEvent, LatticeEvent } from '../node/protocol/events.ts';
+import type { TimestampedEvent, LatticeEvent } from '../node/protocol/events.ts';
 import { createEmptyClusterView, reduceClusterView, listDistinctRoots } from './cluster-view.ts';
 import type { ClusterView, NodeView, StatusSnapshot, ViewEvent } from './cluster-view.ts';
 
@@ -141,6 +141,6 @@ function status(name: string, change: Partial<StatusSnapshot>): ViewEvent {
 }
 
 function lattice(name: string, id: number, event: LatticeEvent): ViewEvent {
-  const dated: DatedEvent = { id, at: 100 + id, event };
+  const dated: TimestampedEvent = { id, at: 100 + id, event };
   return { type: 'lattice', at: 2, node: name, dated };
 }

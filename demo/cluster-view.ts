@@ -10,7 +10,13 @@
  * - A node's mode names the lung that currently carries its data.
  * - A node's root is the Merkle root of its records. Nodes with equal roots hold the same records.
  */
-import type { Cause, DatedEvent, LatticeEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
+import type {
+  RecordOrigin,
+  TimestampedEvent,
+  LatticeEvent,
+  LinkState,
+  SyncMode,
+} from '../node/protocol/events.ts';
 
 /**
  * The part of the response to `GET /api/lattice/p2p/status` that the view uses. The full response is assignable to this
@@ -51,7 +57,7 @@ export interface NodeView {
   /** The node's recent roots, oldest first and ending with the current root. There are at most `MAX_RECENT_ROOTS`. */
   readonly roots: readonly ObservedRoot[];
   /** How often records have arrived at the node since it was first observed, counted by the cause of their arrival. */
-  readonly arrivals: Readonly<Record<Cause, number>>;
+  readonly arrivals: Readonly<Record<RecordOrigin, number>>;
   readonly writes: WriteCount;
   /** The sequence number of the newest event from the node's current process, or null if there is none yet. */
   readonly lastEventId: number | null;
@@ -129,7 +135,7 @@ export type ViewEvent = { readonly at: number } &
         readonly beginsStream?: boolean;
       }
     /** The node has sent an event on its stream. `dated` is that event with its sequence number and time. */
-    | { readonly type: 'lattice'; readonly node: string; readonly dated: DatedEvent }
+    | { readonly type: 'lattice'; readonly node: string; readonly dated: TimestampedEvent }
     /** The node has become reachable or unreachable. */
     | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
     /** A client's write has ended. */
@@ -294,7 +300,7 @@ function markUnreachable(node: NodeView): NodeView {
  * Applies an event from the node's stream. A stream may repeat events after a reconnect, so an event is ignored unless
  * it is newer than the last applied event.
  */
-function applyNodeEvent(previousNode: NodeView, datedEvent: DatedEvent): NodeView {
+function applyNodeEvent(previousNode: NodeView, datedEvent: TimestampedEvent): NodeView {
   const isOutdated = previousNode.lastEventId !== null && datedEvent.id <= previousNode.lastEventId;
   if (isOutdated) return previousNode;
 

@@ -12,7 +12,7 @@ import {
   LungNameSchema,
   SyncModeSchema,
 } from '../node/http/schemas.ts';
-import type { DatedEvent, LatticeEvent } from '../node/protocol/events.ts';
+import type { TimestampedEvent, LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { StatusSnapshot } from './cluster-view.ts';
 
@@ -22,7 +22,7 @@ import type { StatusSnapshot } from './cluster-view.ts';
  * @param text The JSON data of one server-sent event.
  * @returns The event, or null if it is invalid or has an unknown type.
  */
-export function parseDatedEvent(text: string): DatedEvent | null {
+export function parseDatedEvent(text: string): TimestampedEvent | null {
   const envelope = EventEnvelope.safeParse(parseJsonOrNull(text));
   if (!envelope.success) return null;
 

@@ -10,14 +10,14 @@ import { getNamedNodes } from 'aethel-chaos/plugin';
 import type { ScheduledAction, FaultHold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
 import { type GateContext, getOrCreateContext } from './context.ts';
 import { tryWaitUntil } from './best-effort-wait.ts';
-import { whyNotOwn } from './faults/own-cluster.ts';
-import { intrude } from './lungs/probes/intruder.ts';
-import { settle } from './lungs/settle.ts';
+import { explainUnmanagedCluster } from './faults/managed-cluster.ts';
+import { probeAsIntruder } from './lungs/probes/intruder.ts';
+import { waitForNodesToReact } from './lungs/reaction-wait.ts';
 import { measureTraffic } from './lungs/traffic.ts';
 import type { Member } from './member.ts';
 import { LATTICE_EVENTS } from './observations.ts';
-import { revokeToken } from './requests/revoked-token.ts';
-import { rollBack } from './store/rollback.ts';
+import { testTokenRevocation } from './requests/token-revocation.ts';
+import { testRollback } from './store/rollback.ts';
 
 /** The implementation of one kind of action step. */
 interface ActionDefinition {
@@ -64,7 +64,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
 
       try {
         await hold();
-        await settle(context);
+        await waitForNodesToReact(context);
         await measureTraffic(context, member);
       } finally {
         await client.forceMode(null);
@@ -91,22 +91,22 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
     findUnsupportedReason: findMissingPortsReason,
     perform: (context, member) => {
       context.reportProgress(`trying to connect to ${member.node.name} as a non-member`);
-      return intrude(context, member);
+      return probeAsIntruder(context, member);
     },
   },
 
   /** An operator downloads a backup from the node, and rolls the cluster back to that backup. */
   'roll-back': {
     fields: {},
-    findUnsupportedReason: (cluster) => whyNotOwn({ kind: 'roll-back' }, cluster),
-    perform: rollBack,
+    findUnsupportedReason: (cluster) => explainUnmanagedCluster({ kind: 'roll-back' }, cluster),
+    perform: testRollback,
   },
 
   /** An operator revokes an API token while a client with that token has open streams to the node. */
   'revoke-token': {
     fields: {},
     findUnsupportedReason: (cluster) => {
-      const reason = whyNotOwn({ kind: 'revoke-token' }, cluster);
+      const reason = explainUnmanagedCluster({ kind: 'revoke-token' }, cluster);
       if (reason !== null) return reason;
 
       // Only the hardened set-up (./cluster/bank.ts) has tokens that can be revoked.
@@ -114,7 +114,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
         ? null
         : "revoking a token requires nodes that use API tokens; add `setup: bank` to the scenario's settings";
     },
-    perform: revokeToken,
+    perform: testTokenRevocation,
   },
 };
 

@@ -4,7 +4,7 @@
  */
 import PQueue from 'p-queue';
 import type { RunContext, Schedule } from 'aethel-chaos/plugin';
-import { smallLimitsOf } from '../node/protocol/small-limits.ts';
+import { generateSmallLimits } from '../node/protocol/small-limits.ts';
 import { HttpNodeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { type LocalProcess, startCpuSampling } from './cpu-sampler.ts';
@@ -14,10 +14,10 @@ import type { Member, OtherCaller } from './member.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import { StatusObserver } from './observer.ts';
 import { Pacer } from './pacer.ts';
-import { callersOf } from './requests/callers.ts';
+import { listCallers } from './requests/callers.ts';
 import { ScenarioSettings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
-import { Recorder } from './store/recorder.ts';
+import { CallRecorder } from './store/recorder.ts';
 
 /** The lab's own context of a run, extended by everything that is specific to our key-value nodes. */
 export interface GateContext extends RunContext {
@@ -27,7 +27,7 @@ export interface GateContext extends RunContext {
   /** Clients with other credentials, one for each combination of node and token. Simulated clusters have none. */
   readonly otherCallers: readonly OtherCaller[];
   /** Performs reads and writes, and records them in the run's history. */
-  readonly recorder: Recorder;
+  readonly recorder: CallRecorder;
   /** Has the latest status of each node. */
   readonly observer: StatusObserver;
   /** Computes which nodes can reach each other under the active faults. */
@@ -74,7 +74,7 @@ function createContext(lab: RunContext, schedule: Schedule): GateContext {
   const settings = ScenarioSettings.parse(schedule.settings);
 
   // Checkers see only the history, so the settings that affect them are recorded there.
-  const { stoppedMs, absenceMs } = smallLimitsOf(schedule.seed);
+  const { stoppedMs, absenceMs } = generateSmallLimits(schedule.seed);
   if (settings.limits === 'small') history.add(LATTICE_EVENTS.limits.createOp({ stoppedMs, absenceMs }));
   const timeLimitFactor = settings['time-limit-factor'];
   if (timeLimitFactor !== 1) history.add(LATTICE_EVENTS.timeLimitFactor.createOp(timeLimitFactor));
@@ -100,7 +100,7 @@ function createContext(lab: RunContext, schedule: Schedule): GateContext {
   history.addListener((op) => pacer.add(op));
 
   const sampledProcesses = new Set<LocalProcess>();
-  const recorder = new Recorder(history);
+  const recorder = new CallRecorder(history);
   const clientDependencies = { ...lab, cluster, members, otherCallers, pacer, recorder };
   return {
     ...clientDependencies,
@@ -116,7 +116,7 @@ function createContext(lab: RunContext, schedule: Schedule): GateContext {
 
 function createOtherCallers(cluster: OpenedCluster): readonly OtherCaller[] {
   // Callers that need extra HTTP headers are left out, because the public client library cannot send such headers.
-  const callers = callersOf(cluster).filter(
+  const callers = listCallers(cluster).filter(
     ({ token, headers }) => token !== cluster.apiToken && headers === undefined,
   );
   return callers.flatMap((caller) =>

@@ -4,7 +4,7 @@
  */
 import type { GateContext } from './context.ts';
 import { getExclusions, listKnownMembers } from './faults/exclusions.ts';
-import { ask } from './lungs/probes/probe.ts';
+import { sendProbeRequest } from './lungs/probes/probe.ts';
 import type { Member } from './member.ts';
 
 /**
@@ -49,5 +49,5 @@ async function sendForgetRequest(
   }
 
   const body = JSON.stringify({ word: 'forget', members: departedIds });
-  await ask(context, member, '/api/lattice/members', { method: 'POST', body });
+  await sendProbeRequest(context, member, '/api/lattice/members', { method: 'POST', body });
 }

@@ -2,14 +2,14 @@
 import type { History, Time } from 'aethel-chaos/plugin';
 import type { Member, OtherCaller } from './member.ts';
 import type { Pacer } from './pacer.ts';
-import type { Recorder } from './store/recorder.ts';
+import type { CallRecorder } from './store/recorder.ts';
 
 /** The parts of a run's context (./context.ts) that the test clients use. */
 export interface ClientDependencies {
   readonly members: readonly Member[];
   readonly otherCallers: readonly OtherCaller[];
   readonly history: History;
-  readonly recorder: Recorder;
+  readonly recorder: CallRecorder;
   readonly pacer: Pacer;
   readonly time: Time;
   /** Returns a number from 0 (inclusive) to 1 (exclusive). The run's seed determines the sequence. */

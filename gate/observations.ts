@@ -9,7 +9,7 @@
 import { z } from 'zod';
 import { defineEvent, defineNodeEvent } from 'aethel-chaos/plugin';
 import { LongText, ShortText } from './history-fields.ts';
-import { Found, key, label, listOf } from './store/calls.ts';
+import { ReadResult, StoreKey, ValueLabel, createListSchema } from './store/calls.ts';
 
 const NonNegativeInt = z.int().min(0);
 const MerkleRoot = z.string().max(64);
@@ -18,15 +18,17 @@ const LungName = z.enum(['P2P', 'HTTP']);
 
 /** The state of one key on one node at the end of a run. */
 const FinalEntry = z.strictObject({
-  key,
+  key: StoreKey,
   /**
    * The key's current records. Concurrent writes leave several, and the winner of that conflict comes first. `expiry`
    * marks a value with a time-to-live, or the tombstone of an expired value.
    */
-  records: listOf(z.strictObject({ id: RecordVersion, value: label, expiry: z.literal(true).optional() })),
+  records: createListSchema(
+    z.strictObject({ id: RecordVersion, value: ValueLabel, expiry: z.literal(true).optional() }),
+  ),
   /** The entries for this key in the node's listing. A second entry means that the listing wrongly repeated the key. */
   listed: z
-    .array(Found.extend({ version: RecordVersion }))
+    .array(ReadResult.extend({ version: RecordVersion }))
     .max(2)
     .readonly(),
 });
@@ -39,7 +41,7 @@ const Probe = z.strictObject({
   /** A description of the request, for reports. */
   what: LongText,
   /** The results that count as correct. */
-  wanted: z.array(key).max(10).readonly(),
+  wanted: z.array(StoreKey).max(10).readonly(),
   /** The actual result, or null if the node did not respond. */
   found: LongText.nullable(),
   /** Whether this is a control probe, which only shows that the checker's other probes were able to work. */
@@ -59,7 +61,7 @@ const TrafficCapture = z.strictObject({
       /** The number of bytes sent over HTTP. */
       http: NonNegativeInt,
       /** The secrets that appeared unencrypted in the traffic. */
-      readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: key })).max(100),
+      readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: StoreKey })).max(100),
       /** Whether the node encrypted two HTTP messages with the same keystream. */
       repeatsKeystream: z.boolean().optional(),
     })
@@ -101,7 +103,7 @@ export const LATTICE_EVENTS = {
   timeLimitFactor: defineEvent('lattice', 'time-limit-factor', z.int().min(1).max(5)),
 
   /** This key was readable on the node for the first time. */
-  seen: definePerNodeEvent('seen', key),
+  seen: definePerNodeEvent('seen', StoreKey),
 
   /** The node's status has changed. */
   status: definePerNodeEvent(
@@ -166,7 +168,7 @@ export const LATTICE_EVENTS = {
   traffic: definePerNodeEvent('traffic', TrafficCapture),
 
   /** One page of the node's final state. The event `final` follows the last page. */
-  entries: definePerNodeEvent('entries', listOf(FinalEntry)),
+  entries: definePerNodeEvent('entries', createListSchema(FinalEntry)),
 
   /** The summary of the node's final state. */
   final: definePerNodeEvent(

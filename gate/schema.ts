@@ -6,7 +6,7 @@ import type { TargetSchema, TargetWorkload } from 'aethel-chaos/plugin';
 import { actionsWorkload, findForceOverlapProblem } from './actions.ts';
 import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
-import { ledgerWorkload } from './ledger/workload.ts';
+import { createLedgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import { requestsWorkload } from './requests/workload.ts';
@@ -50,7 +50,7 @@ export function createLatticeWorkloads(ledgerProgram?: string): readonly TargetW
     lungsWorkload,
     auditWorkload,
     actionsWorkload,
-    ledgerWorkload(ledgerProgram),
+    createLedgerWorkload(ledgerProgram),
     swarmWorkload,
   ];
 }

@@ -12,7 +12,7 @@ import { LAB_EVENTS, LimitExceededError, NotSteadyError } from 'aethel-chaos/plu
 import { hasAllP2pLinks } from './cluster/p2p-links.ts';
 import { poll } from './util/poll.ts';
 import { TOO_STARVED_ADVICE, TOO_STARVED_MESSAGE } from './unstarved-clock.ts';
-import { readFinal, untilExpired } from './store/final-reads.ts';
+import { recordFinalState, waitForShortLivedValuesToExpire } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import type { Member } from './member.ts';
@@ -46,7 +46,7 @@ export async function readStatesAfterEarlyEnd(context: GateContext): Promise<voi
   });
 
   for (const member of context.members) {
-    if (member.node.state === 'running') await readFinal(context, member);
+    if (member.node.state === 'running') await recordFinalState(context, member);
   }
 }
 
@@ -91,18 +91,18 @@ export async function waitForSteadyState(context: GateContext): Promise<void> {
 export async function waitForMoreWrites(context: GateContext, writers: readonly Member[]): Promise<void> {
   const { facts } = context;
   const goals = writers.map(({ node }) => {
-    const initialCount = facts.factsOf(node.name).length;
+    const initialCount = facts.getFactsByWriter(node.name).length;
     return { nodeName: node.name, initialCount, targetCount: initialCount + STEADY_WRITE_COUNT };
   });
   await waitUntilOrThrow(context, 'the nodes to acknowledge new client writes', WRITE_LIMIT_MS, () =>
-    goals.every(({ nodeName, targetCount }) => facts.factsOf(nodeName).length >= targetCount),
+    goals.every(({ nodeName, targetCount }) => facts.getFactsByWriter(nodeName).length >= targetCount),
   );
 
   const newFacts = goals.flatMap(({ nodeName, initialCount, targetCount }) =>
-    facts.factsOf(nodeName).slice(initialCount, targetCount),
+    facts.getFactsByWriter(nodeName).slice(initialCount, targetCount),
   );
   await waitUntilOrThrow(context, 'the acknowledged writes to replicate to every node', WRITE_LIMIT_MS, () =>
-    facts.areSeen(newFacts),
+    facts.areReadableOnAllNodes(newFacts),
   );
 }
 
@@ -111,7 +111,7 @@ export function writeNewFacts(context: GateContext, writers: readonly Member[]):
   const timing = { everyMs: WRITE_RETRY_INTERVAL_MS, budgetMs: WRITE_LIMIT_MS };
   const writes = writers.map((writer) => {
     const description = `${writer.node.name} to acknowledge a write`;
-    return pollOrThrow(context, description, timing, () => context.facts.writeOne(writer));
+    return pollOrThrow(context, description, timing, () => context.facts.writeFact(writer));
   });
   return Promise.all(writes);
 }
@@ -123,7 +123,7 @@ export function writeNewFacts(context: GateContext, writers: readonly Member[]):
  */
 export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fact[]): Promise<number> {
   return waitUntilOrThrow(context, 'the latest writes to replicate to every node', CONVERGENCE_LIMIT_MS, () =>
-    context.facts.areSeen(facts),
+    context.facts.areReadableOnAllNodes(facts),
   );
 }
 
@@ -132,7 +132,7 @@ export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fac
  * steady writes the roots are never equal for long.
  */
 export async function pauseUntilRootsAreEqual(context: GateContext): Promise<void> {
-  const root = await context.recorder.pausedFor(waitForEqualRoots(context));
+  const root = await context.recorder.pauseDuring(waitForEqualRoots(context));
   context.history.add(LATTICE_EVENTS.rootsMet.createOp(root));
 }
 
@@ -141,19 +141,19 @@ export async function readAllFinalStates(context: GateContext): Promise<void> {
   const { facts, members } = context;
   context.reportProgress('reading the final state of every node');
 
-  const newestFacts = members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1));
+  const newestFacts = members.flatMap(({ node }) => facts.getFactsByWriter(node.name).slice(-1));
   await waitForFactsOnAllNodes(context, newestFacts);
   await waitForEqualRoots(context);
 
   // The expiry of a value changes the roots, so the nodes must converge once more afterwards.
-  await untilExpired(context);
+  await waitForShortLivedValuesToExpire(context);
   await waitForConvergence(context, CONVERGENCE_LIMIT_MS);
 
   const timing = { everyMs: FINAL_READ_RETRY_INTERVAL_MS, budgetMs: CONVERGENCE_LIMIT_MS };
   for (const member of members) {
     const description = `${member.node.name} to return a backup and a key listing of its final state`;
     await pollOrThrow(context, description, timing, async () => {
-      const hasResponded = await readFinal(context, member);
+      const hasResponded = await recordFinalState(context, member);
       return hasResponded ? true : null;
     });
   }

@@ -14,8 +14,8 @@ import type {
   ScheduledAction,
   TargetWorkload,
 } from 'aethel-chaos/plugin';
-import { NO_WISHES } from '../sim/draw.ts';
-import { swarm } from '../sim/swarm.ts';
+import { DEFAULT_GENERATOR_OPTIONS } from '../sim/schedule-generator.ts';
+import { runSwarm } from '../sim/swarm.ts';
 import { VirtualTime } from './cluster/simulated/time.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import { OptInClaim } from './settings.ts';
@@ -77,19 +77,19 @@ async function runSimulations(
     from: runSeed * seedCount,
     seeds: seedCount,
     jobs: Math.min(availableParallelism(), MAX_WORKER_THREADS),
-    wishes: NO_WISHES,
-    failuresMax: 1,
+    generatorOptions: DEFAULT_GENERATOR_OPTIONS,
+    maxFailures: 1,
     signal,
   };
-  const simulations = swarm(options, (_result, finishedCount) => {
+  const simulations = runSwarm(options, (_result, finishedCount) => {
     if (finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0)
       reportProgress(`finished ${finishedCount} of ${seedCount} simulations`);
   });
 
   // The worker threads need real time, so the run's own virtual clock must stand still meanwhile.
-  const report = await (time as VirtualTime).pausedFor(simulations);
+  const report = await (time as VirtualTime).pauseDuring(simulations);
 
-  const failures = report.failed.map(({ seed, promise, text }) => ({
+  const failures = report.failedResults.map(({ seed, promise, text }) => ({
     seed,
     promise,
     text: (text ?? '').slice(0, MAX_FAILURE_TEXT_LENGTH),

@@ -13,13 +13,13 @@ import { CHECKOUT, getNodeImageName } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';
-import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
+import { budgetsChecker, MIN_STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
 import { LATTICE_SCHEMA, createLatticeWorkloads } from './schema.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
 import { ScenarioSettings } from './settings.ts';
-import { latticePreparationFor } from './faults/index.ts';
+import { computeLatticePreparation } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
-import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
+import { GATE, readUserScenario, SCENARIOS } from './scenarios/index.ts';
 
 /** Options that apply to every cluster of the target. Tests use them to run a modified node program, for example. */
 export type LatticeTargetOptions = Partial<OpenOptions> & {
@@ -55,7 +55,7 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     formatBuilder: formatLabBuilderCode,
     builderImports: { lattice: 'aethel-gate' },
     translations: TRANSLATIONS,
-    parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
+    parse: (source, { file, nodes }) => readUserScenario(file, nodes, source),
     open: (runOptions) => openTarget(runOptions, clusterOptions),
   };
 }
@@ -70,8 +70,8 @@ export const LATTICE = createLatticeTarget();
 function countStrictRounds(scenario: Scenario, backend: LabBackend): number {
   if (backend === 'simulated') return 1;
 
-  const checksBudgets = listCheckers(LATTICE_SCHEMA, scenario).includes(budgets);
-  return checksBudgets ? STRICT_SAMPLES : 1;
+  const checksBudgets = listCheckers(LATTICE_SCHEMA, scenario).includes(budgetsChecker);
+  return checksBudgets ? MIN_STRICT_SAMPLES : 1;
 }
 
 /** Returns the code that sets up this target in a generated test, or null for the simulator, which tests cannot use. */
@@ -89,7 +89,7 @@ async function openTarget(
   clusterOptions: Partial<OpenOptions>,
 ): ReturnType<Target['open']> {
   const { backend, nodes: requestedNodeCount, schedule, preparation, ...otherRunOptions } = runOptions;
-  const latticePreparation = latticePreparationFor(preparation.faults);
+  const latticePreparation = computeLatticePreparation(preparation.faults);
   const nodeCount = LATTICE_SCHEMA.createLayout(requestedNodeCount).nodes.length;
   const { seed } = schedule;
   const { setup, limits } = ScenarioSettings.parse(schedule.settings);

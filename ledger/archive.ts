@@ -15,9 +15,9 @@ import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync, gzip } from 'node:zlib';
-import type { Kept } from './core/book.ts';
+import type { RetainedEntry } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
-import { jsonIn, type Keys } from './keys.ts';
+import { tryParseJson, type LedgerSigner } from './signer.ts';
 
 /** The limit for the decompressed size of a file from an untrusted source. The largest segment has about 25 MB. */
 const MAX_DECOMPRESSED_BYTES = 64 * 2 ** 20;
@@ -33,19 +33,26 @@ export interface ArchiveFile {
   readonly content: Buffer;
 }
 
-export function getArchiveFileName(site: string, segment: readonly Kept[]): string {
+export function getArchiveFileName(site: string, segment: readonly RetainedEntry[]): string {
   const firstSequence = String(segment[0]?.sequence).padStart(12, '0');
   const shortLastHash = segment.at(-1)?.hash.slice(0, 16);
   return `${site}-${firstSequence}-${shortLastHash}.jsonl.gz`;
 }
 
-export async function createArchiveFile(site: string, segment: readonly Kept[]): Promise<ArchiveFile> {
-  const content = await gzipAsync(segment.map(lineOf).join(''));
+export async function createArchiveFile(
+  site: string,
+  segment: readonly RetainedEntry[],
+): Promise<ArchiveFile> {
+  const content = await gzipAsync(segment.map(formatEntryLine).join(''));
   return { name: getArchiveFileName(site, segment), content };
 }
 
 /** Returns whether the file holds an unbroken chain of validly signed entries that matches the file's name. */
-export async function isGenuineArchiveFile(signer: Keys, site: string, file: ArchiveFile): Promise<boolean> {
+export async function isGenuineArchiveFile(
+  signer: LedgerSigner,
+  site: string,
+  file: ArchiveFile,
+): Promise<boolean> {
   // A file that cannot be decompressed is treated as one empty line, which fails the verification below.
   const content = await gunzipAsync(file.content, { maxOutputLength: MAX_DECOMPRESSED_BYTES }).catch(
     () => '',
@@ -54,7 +61,7 @@ export async function isGenuineArchiveFile(signer: Keys, site: string, file: Arc
 
   const entries: Entry[] = [];
   for (const line of lines) {
-    const entry = signer.openEntry(jsonIn(line), site);
+    const entry = signer.verifyEntry(tryParseJson(line), site);
     if (entry === null) return false;
 
     const previousEntry = entries.at(-1);
@@ -90,7 +97,7 @@ export async function writeArchiveFile(directory: string, file: ArchiveFile): Pr
 }
 
 /** Returns an entry in its signed form as one line of JSON, which is the format of archives and exports. */
-export function lineOf(entry: Kept): string {
+export function formatEntryLine(entry: RetainedEntry): string {
   return `${JSON.stringify(entry.sealed)}\n`;
 }
 
@@ -100,7 +107,7 @@ export function lineOf(entry: Kept): string {
  * @param minFirstSequence Files that begin before the entry with this sequence number are skipped.
  * @throws If a file is damaged.
  */
-export function* archivedLines(
+export function* readArchivedLines(
   directories: readonly string[],
   site: string,
   minFirstSequence = 0,

@@ -1,14 +1,14 @@
 import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../chaos/test/support/directory.ts';
-import { archivedLines, lineOf, writeArchiveFile, type ArchiveFile } from './archive.ts';
+import { readArchivedLines, formatEntryLine, writeArchiveFile, type ArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
-import type { Kept } from './core/book.ts';
+import type { RetainedEntry } from './core/book.ts';
 
 const [FIRST, SECOND, THIRD] = [1, 2, 3].map((sequence) => createSegment(sequence, 'a')) as [
-  Kept[],
-  Kept[],
-  Kept[],
+  RetainedEntry[],
+  RetainedEntry[],
+  RetainedEntry[],
 ];
 
 it('keeps the segments of two branches that begin with the same sequence', async () => {
@@ -94,15 +94,15 @@ function createArchiver(writeTimeoutMs = 20_000) {
     },
   };
   const archiver = new Archiver(modules, { site: 'north', writeTimeoutMs });
-  const readLines = () => [...archivedLines([directory], 'north')].filter((line) => line !== '');
+  const readLines = () => [...readArchivedLines([directory], 'north')].filter((line) => line !== '');
   return { archiver, directory, disk, backlog, errors, readLines };
 }
 
-function createSegment(sequence: number, branch: string): Kept[] {
+function createSegment(sequence: number, branch: string): RetainedEntry[] {
   const sealed = { header: `entry ${sequence} of branch ${branch}`, signature: '', operations: [] };
   return [{ sequence, hash: branch.repeat(64), time: 1, sealed }];
 }
 
-function toLines(...segments: readonly Kept[][]): readonly string[] {
-  return segments.flat().map((entry) => lineOf(entry).trim());
+function toLines(...segments: readonly RetainedEntry[][]): readonly string[] {
+  return segments.flat().map((entry) => formatEntryLine(entry).trim());
 }

@@ -8,9 +8,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createArchiveFile, getArchiveFileName, type ArchiveFile } from './archive.ts';
 import type { Backlog } from './backlog.ts';
-import type { Kept } from './core/book.ts';
+import type { RetainedEntry } from './core/book.ts';
 
-export interface ArchiverModules {
+export interface ArchiverDependencies {
   /** Resolves when the file is durable in the archive, and otherwise throws the error of the file system. */
   readonly writeFile: (file: ArchiveFile) => Promise<void>;
   readonly backlog: Pick<Backlog, 'add' | 'readFiles' | 'remove'>;
@@ -29,12 +29,12 @@ export interface ArchiverOptions {
 const DEFAULT_WRITE_TIMEOUT_MS = 10_000;
 
 interface StoredSegment {
-  readonly entries: readonly Kept[];
+  readonly entries: readonly RetainedEntry[];
   readonly location: 'disk' | 'backlog';
 }
 
 export class Archiver {
-  readonly #dependencies: ArchiverModules;
+  readonly #dependencies: ArchiverDependencies;
   readonly #options: ArchiverOptions;
   /** The stored segments that the site still keeps in memory, by the name of their file. */
   readonly #segmentsByFileName = new Map<string, StoredSegment>();
@@ -43,7 +43,7 @@ export class Archiver {
   /** Whether a write has timed out and is still running. Further writes would only block more of Node's I/O threads. */
   #isDiskHanging = false;
 
-  constructor(dependencies: ArchiverModules, options: ArchiverOptions) {
+  constructor(dependencies: ArchiverDependencies, options: ArchiverOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -54,8 +54,8 @@ export class Archiver {
 
     const { code } = this.#lastFailure;
     return (
-      `The archive cannot be written (${code}). Payments go on, and older entries wait on the nodes. ` +
-      'Repair the disk or make room before the nodes fill up.'
+      `The archive cannot be written (${code}). Payments continue, and older entries stay on the nodes. ` +
+      'Repair the disk or free some space before the nodes fill up.'
     );
   }
 
@@ -67,7 +67,7 @@ export class Archiver {
    * @param minCopies The number of nodes that must store a file that goes to the backlog.
    * @throws LatticeError if both the disk and the nodes fail.
    */
-  async store(segments: readonly (readonly Kept[])[], minCopies: number): Promise<void> {
+  async store(segments: readonly (readonly RetainedEntry[])[], minCopies: number): Promise<void> {
     const { site } = this.#options;
     const currentSegments = new Map(segments.map((entries) => [getArchiveFileName(site, entries), entries]));
 
@@ -114,7 +114,10 @@ export class Archiver {
     logger.info('the archive has caught up');
   }
 
-  async #storeSegment(entries: readonly Kept[], minCopies: number): Promise<StoredSegment['location']> {
+  async #storeSegment(
+    entries: readonly RetainedEntry[],
+    minCopies: number,
+  ): Promise<StoredSegment['location']> {
     const file = await createArchiveFile(this.#options.site, entries);
     const isWritten = await this.#tryWrite(file);
     if (isWritten) return 'disk';
@@ -159,5 +162,5 @@ export class Archiver {
 }
 
 function createTimeoutError(): Error {
-  return Object.assign(new Error('The disk does not respond.'), { code: 'ETIMEDOUT' });
+  return Object.assign(new Error('A write to the archive timed out. Check the disk that holds the archive.'), { code: 'ETIMEDOUT' });
 }

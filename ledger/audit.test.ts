@@ -1,21 +1,26 @@
 import { createArchiveFile, isGenuineArchiveFile } from './archive.ts';
-import { audit } from './audit.ts';
+import { auditLedger } from './audit.ts';
 import type { Entry, Operation } from './core/schema.ts';
-import { newKey } from './directory.ts';
-import { Keys, publicKeyOf, type Receipt } from './keys.ts';
-import { pathOf, treeOf } from './merkle.ts';
+import { generatePrivateKey } from './config-directory.ts';
+import { LedgerSigner, derivePublicKey, type Receipt } from './signer.ts';
+import { getInclusionPath, buildMerkleTree } from './merkle.ts';
 
 type SiteName = 'north' | 'south';
 
 const TIME = 1_800_000_000_000;
-const PRIVATE = { north: newKey(), south: newKey(), operator: newKey(), stranger: newKey() };
-const keys = new Keys({
+const PRIVATE = {
+  north: generatePrivateKey(),
+  south: generatePrivateKey(),
+  operator: generatePrivateKey(),
+  stranger: generatePrivateKey(),
+};
+const keys = new LedgerSigner({
   version: 2,
-  operator_key: publicKeyOf(PRIVATE.operator),
+  operator_key: derivePublicKey(PRIVATE.operator),
   checkpoint_every: 1_000,
   sites: (['north', 'south'] as const).map((name) => ({
     name,
-    public_key: publicKeyOf(PRIVATE[name]),
+    public_key: derivePublicKey(PRIVATE[name]),
     witnesses: ['a', 'b', 'c'],
   })),
   accounts: ['ana', 'bia'].map((name) => ({ name, shares: [100, 100] })),
@@ -54,14 +59,14 @@ it('finds whole chains sound, also if an archive repeats some entries, and gives
 
 it.each<[string, readonly (readonly Operation[])[]]>([
   ['overdraws ana', [[paid('1', 60)], [paid('2', 41)]]],
-  ['was decided before', [[paid('1', 1)], [paid('1', 1)]]],
-  ['was decided before', [[paid('1', 1), paid('1', 1)]]],
+  ['already has an outcome', [[paid('1', 1)], [paid('1', 1)]]],
+  ['already has an outcome', [[paid('1', 1), paid('1', 1)]]],
   ['belongs to another site', [[paid('', 1, 'south.1800000030.1')]]],
-  ['is accepted after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
-  ['answers no request', [[exchange('credit', 'south', 50)]]],
-  ['differs from its credit', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
-  ['is no signed entry', [[issue('north')]]],
-  ['the next order has the number 2', [[issue('operator')], [issue('operator')]]],
+  ['was accepted after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
+  ['matches no open request for money', [[exchange('credit', 'south', 50)]]],
+  ['differs in account or amount from what the receiving site credited', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
+  ['is not a validly signed entry', [[issue('north')]]],
+  ['the next order must have the number 2', [[issue('operator')], [issue('operator')]]],
 ])('says that an entry %s', (violation, entries) => {
   expect(audited([...chain('north', entries), ...SOUTH]).violations).toEqual([
     expect.stringContaining(violation),
@@ -69,7 +74,7 @@ it.each<[string, readonly (readonly Operation[])[]]>([
 });
 
 it('never accepts a credit without its grant, and asks for a newer export if that may have it', () => {
-  expect(audited(NORTH).violations).toEqual(['grant 1 of south to north was credited, but never made']);
+  expect(audited(NORTH).violations).toEqual(['grant 1 of south to north was credited, but the sending site has no record of sending the money']);
   expect(audited(NORTH, { time: TIME })).toMatchObject({ violations: [], outdated: ['south'] });
   expect(audited([...NORTH, ...SOUTH], { time: TIME }).outdated).toEqual([]);
 });
@@ -77,8 +82,8 @@ it('never accepts a credit without its grant, and asks for a newer export if tha
 it.each<[string, readonly Entry[]]>([
   ['ends at entry 2, but the site has signed for entry 3', NORTH.slice(0, 2)],
   ['entry 1 is missing', NORTH.slice(1)],
-  ['two different entries 1', [...chain('north', [[paid('2', 1)]]), ...NORTH]],
-  ['lacks the signature of its site', chain('north', [[paid('2', 1)]], 'stranger')],
+  ['two different entries with the number 1', [...chain('north', [[paid('2', 1)]]), ...NORTH]],
+  ['is not signed with the current key of its site', chain('north', [[paid('2', 1)]], 'stranger')],
 ])('says of an export that %s', (violation, entries) => {
   expect(audited([...entries, ...SOUTH], { whole: [...NORTH, ...SOUTH] }).violations).toEqual([
     expect.stringContaining(violation),
@@ -88,9 +93,9 @@ it.each<[string, readonly Entry[]]>([
 describe('a chain that was recovered after its first entry', () => {
   const lost = chain('north', [[paid('1', 1)], [paid('2', 2)], [paid('3', 4)]]);
   const [first] = lost as [Entry];
-  const key = publicKeyOf(PRIVATE.stranger);
+  const key = derivePublicKey(PRIVATE.stranger);
   const append = ({ sequence, hash }: Entry, operation: Operation, time = TIME): Entry =>
-    keys.seal(
+    keys.sealEntry(
       { site: 'north', sequence: sequence + 1, previous: hash, time, key, operations: [operation] },
       PRIVATE.stranger,
     );
@@ -114,16 +119,16 @@ describe('a chain that was recovered after its first entry', () => {
   });
 
   it('is contradicted by a receipt from the abandoned branch', () => {
-    const receipts = lost.flatMap((entry) => keys.openReceipt(receiptOf(entry, 'north')) ?? []);
+    const receipts = lost.flatMap((entry) => keys.verifyReceipt(receiptOf(entry, 'north')) ?? []);
     expect(audited([...lost, ...whole], { whole, receipts }).violations).toEqual([
-      expect.stringContaining('two different entries 2'),
+      expect.stringContaining('two different entries with the number 2'),
     ]);
   });
 
   it('does not excuse two branches under the new key', () => {
     const rival = append(first, createOrder(first.hash), TIME + 1);
     expect(audited([first, rival, ...whole], { whole }).violations).toEqual([
-      expect.stringContaining('two different entries 2'),
+      expect.stringContaining('two different entries with the number 2'),
     ]);
   });
 });
@@ -144,9 +149,9 @@ it('takes an archive file only if it holds the entries that its name promises', 
 });
 
 it('needs a signed head of every site, and compares receipts', () => {
-  expect(audit(keys, { heads: [], linesOf: () => [], receipts: [] }).violations).toHaveLength(2);
+  expect(auditLedger(keys, { heads: [], readLines: () => [], receipts: [] }).violations).toHaveLength(2);
   const other = chain('north', [[paid('2', 1)]]).flatMap(
-    (entry) => keys.openReceipt(receiptOf(entry, 'north')) ?? [],
+    (entry) => keys.verifyReceipt(receiptOf(entry, 'north')) ?? [],
   );
   expect(audited([...NORTH, ...SOUTH], { receipts: other }).violations).toEqual([
     expect.stringContaining('two different'),
@@ -163,14 +168,14 @@ it('takes a receipt only from the site that decides its id, and not a proposal f
     type: 'configure',
     site: 'north',
     number: 1,
-    public_key: publicKeyOf(PRIVATE.stranger),
+    public_key: derivePublicKey(PRIVATE.stranger),
     witnesses: ['a', 'b', 'c'],
   };
   const byNewKey = (by: 'operator' | 'stranger', site = 'north'): Receipt => ({
     ...receiptOf(own, 'stranger'),
     authority: keys.signOrder({ ...configure, site }, PRIVATE[by]),
   });
-  expect([good, byNewKey('operator')].map((one) => keys.openReceipt(one)?.time)).toEqual([TIME, TIME]);
+  expect([good, byNewKey('operator')].map((one) => keys.verifyReceipt(one)?.time)).toEqual([TIME, TIME]);
   const forged = [
     receiptOf(own, 'south'),
     receiptOf(foreign, 'south'),
@@ -179,12 +184,15 @@ it('takes a receipt only from the site that decides its id, and not a proposal f
     { ...good, signature: own.sealed.signature },
     { ...good, operation: JSON.stringify(paid('1', 9)) },
   ];
-  expect(forged.map((one) => keys.openReceipt(one))).toEqual(forged.map(() => null));
+  expect(forged.map((one) => keys.verifyReceipt(one))).toEqual(forged.map(() => null));
 });
 
 it('takes no checkpoint from a key that it knows to be replaced', () => {
   const order = { type: 'configure', site: 'north', number: 1, witnesses: ['a', 'b', 'c'] };
-  const authority = keys.signOrder({ ...order, public_key: publicKeyOf(PRIVATE.stranger) }, PRIVATE.operator);
+  const authority = keys.signOrder(
+    { ...order, public_key: derivePublicKey(PRIVATE.stranger) },
+    PRIVATE.operator,
+  );
   const byOld = { payload: '"old"', signature: keys.sign('checkpoint', '"old"', PRIVATE.north) };
   const byNew = {
     payload: '"new"',
@@ -192,10 +200,10 @@ it('takes no checkpoint from a key that it knows to be replaced', () => {
     authority,
   };
   expect([
-    keys.openCheckpoint([byOld], { site: 'north', authority: null }),
-    keys.openCheckpoint([byOld], { site: 'north', authority }),
-    keys.openCheckpoint([{ ...byOld, authority }], { site: 'north', authority }),
-    keys.openCheckpoint([byNew, byOld], { site: 'north', authority: null }),
+    keys.findLatestCheckpoint([byOld], { site: 'north', authority: null }),
+    keys.findLatestCheckpoint([byOld], { site: 'north', authority }),
+    keys.findLatestCheckpoint([{ ...byOld, authority }], { site: 'north', authority }),
+    keys.findLatestCheckpoint([byNew, byOld], { site: 'north', authority: null }),
   ]).toEqual(['old', null, null, 'new']);
 });
 
@@ -211,10 +219,10 @@ function chain(
       sequence: i + 1,
       previous,
       time: TIME,
-      key: publicKeyOf(PRIVATE[signer]),
+      key: derivePublicKey(PRIVATE[signer]),
       operations,
     };
-    const entry = keys.seal(body, PRIVATE[signer]);
+    const entry = keys.sealEntry(body, PRIVATE[signer]);
     previous = entry.hash;
     return entry;
   });
@@ -227,21 +235,21 @@ function receiptOf({ sealed: { header, operations } }: Entry, signer: keyof type
     signature,
     operation: operations[0] ?? '',
     index: 0,
-    path: pathOf(treeOf(operations), 0),
+    path: getInclusionPath(buildMerkleTree(operations), 0),
   };
 }
 
 /** @param options.whole the entries that the heads name */
 function audited(
   entries: readonly Entry[],
-  options: { whole?: readonly Entry[]; time?: number } & Partial<Parameters<typeof audit>[1]> = {},
+  options: { whole?: readonly Entry[]; time?: number } & Partial<Parameters<typeof auditLedger>[1]> = {},
 ) {
   const { whole = entries, time = TIME + 60_000, receipts = [] } = options;
   const heads = ['north', 'south'].map((site) => {
     const { sequence = 0, hash = '' } = whole.findLast((one) => one.site === site) ?? {};
     return { site, sequence, hash, time };
   });
-  const linesOf = (site: string) =>
+  const readLines = (site: string) =>
     entries.filter((one) => one.site === site).map(({ sealed }) => JSON.stringify(sealed));
-  return audit(keys, { heads, linesOf, receipts });
+  return auditLedger(keys, { heads, readLines, receipts });
 }

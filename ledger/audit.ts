@@ -6,25 +6,25 @@
  * and the receiving site then records a *credit*. Every credit must have a matching grant.
  */
 import { BranchFilter } from './branches.ts';
-import { accountsOf, type Account } from './core/balances.ts';
-import { beginnings, Book } from './core/book.ts';
+import { computeAccounts, type Account } from './core/balances.ts';
+import { createInitialSnapshots, Book } from './core/book.ts';
 import type { Entry, Exchange } from './core/schema.ts';
-import { jsonIn, type Head, type Keys, type Proven } from './keys.ts';
+import { tryParseJson, type ChainHead, type LedgerSigner, type ProvenDecision } from './signer.ts';
 
-export interface Sources {
+export interface AuditSources {
   /** The signed statements of where each chain ends. A site's export begins with such a head. */
-  readonly heads: readonly Head[];
+  readonly heads: readonly ChainHead[];
   /**
    * Returns the stored entries of a site as lines of JSON, oldest first. An entry may occur more than once. The
    * function is called twice for each site.
    */
-  readonly linesOf: (site: string) => Iterable<string>;
+  readonly readLines: (site: string) => Iterable<string>;
   /** Verified receipts of payers. The chains must contain the entry of each receipt. */
-  readonly receipts: readonly Proven[];
+  readonly receipts: readonly ProvenDecision[];
 }
 
 /** The ledger is sound if both `violations` and `outdated` are empty. */
-export interface Audit {
+export interface AuditResult {
   /** The number of entries that were replayed. */
   readonly entries: number;
   /** The number of settled transfers. */
@@ -47,7 +47,11 @@ export interface Audit {
 const MAX_PROCESS_LAG_MS = 5_000;
 
 /** @param onEntry Called with each entry that follows the rules. */
-export function audit(signer: Keys, sources: Sources, onEntry: (entry: Entry) => void = () => {}): Audit {
+export function auditLedger(
+  signer: LedgerSigner,
+  sources: AuditSources,
+  onEntry: (entry: Entry) => void = () => {},
+): AuditResult {
   const { genesis, genesisHash } = signer;
   const violations: string[] = [];
   const counts = { entries: 0, settled: 0, rejected: 0, abandoned: 0 };
@@ -69,7 +73,7 @@ export function audit(signer: Keys, sources: Sources, onEntry: (entry: Entry) =>
   const books: Book[] = [];
   while (true) {
     // The list of sites is computed again each time, because the first site's chain may add sites.
-    const initialSnapshots = beginnings(genesis, genesisHash, books[0]?.state);
+    const initialSnapshots = createInitialSnapshots(genesis, genesisHash, books[0]?.state);
     const initialSnapshot = initialSnapshots[books.length];
     if (initialSnapshot === undefined) break;
 
@@ -78,7 +82,7 @@ export function audit(signer: Keys, sources: Sources, onEntry: (entry: Entry) =>
     const book = new Book(genesis, initialSnapshot, keepsTransferIds);
     books.push(book);
 
-    const branchFilter = new BranchFilter(signer, site, sources.linesOf(site));
+    const branchFilter = new BranchFilter(signer, site, sources.readLines(site));
     const problem = replayChain(signer, book, sources, branchFilter, handleEntry);
     counts.abandoned += branchFilter.abandonedCount;
     if (problem !== null) violations.push(`${book.state.site}: ${problem}`);
@@ -86,7 +90,7 @@ export function audit(signer: Keys, sources: Sources, onEntry: (entry: Entry) =>
 
   // A replay stops at its first violation. Grants may then be missing only because they were not replayed.
   const outdatedSites = violations.length === 0 ? grantMatcher.checkUnmatchedCredits(sources.heads) : [];
-  return { ...counts, accounts: accountsOf(books), violations, outdated: outdatedSites };
+  return { ...counts, accounts: computeAccounts(books), violations, outdated: outdatedSites };
 }
 
 /** Matches each credit with its grant. The two may be added in either order. */
@@ -115,7 +119,7 @@ class GrantMatcher {
 
     this.#unmatched.delete(grantName);
     const isMatch = counterpart.account === exchange.account && counterpart.amount === exchange.amount;
-    if (!isMatch) this.#violations.push(`${grantName} differs from its credit`);
+    if (!isMatch) this.#violations.push(`${grantName} differs in account or amount from what the receiving site credited`);
   }
 
   /**
@@ -124,15 +128,15 @@ class GrantMatcher {
    *
    * @returns The sites whose exports may predate such a grant.
    */
-  checkUnmatchedCredits(heads: readonly Head[]): readonly string[] {
+  checkUnmatchedCredits(heads: readonly ChainHead[]): readonly string[] {
     const outdatedSites = new Set<string>();
     for (const [grantName, { type, peer: givingSite, time: creditedAt }] of this.#unmatched) {
       if (type !== 'credit') continue;
 
       const giverHeads = heads.filter(({ site }) => site === givingSite);
-      const mayPredateGrant = (head: Head): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
+      const mayPredateGrant = (head: ChainHead): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
       if (giverHeads.length > 0 && giverHeads.every(mayPredateGrant)) outdatedSites.add(givingSite);
-      else this.#violations.push(`${grantName} was credited, but never made`);
+      else this.#violations.push(`${grantName} was credited, but the sending site has no record of sending the money`);
     }
     return [...outdatedSites];
   }
@@ -145,39 +149,39 @@ class GrantMatcher {
  * @returns The first problem in the chain, or null if there is none.
  */
 function replayChain(
-  signer: Keys,
+  signer: LedgerSigner,
   book: Book,
-  sources: Sources,
+  sources: AuditSources,
   branchFilter: BranchFilter,
   onEntry: (entry: Entry) => void,
 ): string | null {
   const { site } = book.state;
   const heads = sources.heads.filter((head) => head.site === site);
-  if (heads.length === 0) return 'there is no export with a signed head, so entries may be missing';
+  if (heads.length === 0) return 'no export of this site was given, so entries may be missing. Add the output of its GET /export';
 
   // Both heads and receipts are signed statements that the chain has an entry with a given sequence number and hash.
   const receipts = sources.receipts.filter((receipt) => receipt.site === site);
   const attestedEntries = [...heads, ...receipts];
   const endSequence = Math.max(...heads.map(({ sequence }) => sequence));
 
-  for (const line of sources.linesOf(site)) {
+  for (const line of sources.readLines(site)) {
     const expectedSequence = book.state.head.sequence + 1;
     if (expectedSequence > endSequence) break;
     if (line.trim() === '') continue;
 
-    const entry = signer.openEntry(jsonIn(line), site);
-    if (entry === null) return `a line after entry ${expectedSequence - 1} is no signed entry`;
+    const entry = signer.verifyEntry(tryParseJson(line), site);
+    if (entry === null) return `a line after entry ${expectedSequence - 1} is not a validly signed entry. ` + 'The export or archive is damaged or was modified';
     if (branchFilter.isAbandoned(entry)) continue;
 
     const { sequence, hash } = entry;
     if (sequence > expectedSequence) {
-      return `entry ${expectedSequence} is missing; is it in an archive that you have not named?`;
+      return `entry ${expectedSequence} is missing. If it was archived, add the site's archive directory`;
     }
 
     const isAlreadyApplied = sequence < expectedSequence;
     const knownEntries = isAlreadyApplied ? [...attestedEntries, ...book.entries] : attestedEntries;
     const isContradicted = knownEntries.some((other) => other.sequence === sequence && other.hash !== hash);
-    if (isContradicted) return `it has signed two different entries ${sequence}`;
+    if (isContradicted) return `the site has signed two different entries with the number ${sequence}`;
     if (isAlreadyApplied) continue;
 
     const problem = book.apply(entry);
@@ -188,5 +192,5 @@ function replayChain(
   const lastReplayedSequence = book.state.head.sequence;
   const lastAttestedSequence = Math.max(...attestedEntries.map(({ sequence }) => sequence));
   if (lastReplayedSequence >= lastAttestedSequence) return null;
-  return `the chain ends at entry ${lastReplayedSequence}, but the site has signed for entry ${lastAttestedSequence}`;
+  return `the exported data ends at entry ${lastReplayedSequence}, but the site has signed for entry ` + `${lastAttestedSequence}. Repeat the audit with a new export and all archives`;
 }

@@ -8,8 +8,8 @@
 import { hash } from 'node:crypto';
 import type { LatticeClient } from '../client/index.ts';
 import { isGenuineArchiveFile, type ArchiveFile } from './archive.ts';
-import type { Keys } from './keys.ts';
-import type { Nodes } from './nodes.ts';
+import type { LedgerSigner } from './signer.ts';
+import type { NodeClients } from './node-clients.ts';
 
 /** A value may have at most 64 KiB, and base64 makes a part a third larger. */
 const PART_SIZE_BYTES = 45_000;
@@ -23,12 +23,12 @@ interface BacklogOptions {
 }
 
 export class Backlog {
-  readonly #signer: Keys;
-  readonly #nodes: Nodes;
+  readonly #signer: LedgerSigner;
+  readonly #nodes: NodeClients;
   readonly #site: string;
   readonly #prefix: string;
 
-  constructor(signer: Keys, nodes: Nodes, { site, prefix }: BacklogOptions) {
+  constructor(signer: LedgerSigner, nodes: NodeClients, { site, prefix }: BacklogOptions) {
     this.#signer = signer;
     this.#nodes = nodes;
     this.#site = site;
@@ -50,7 +50,7 @@ export class Backlog {
 
   /** Yields the complete files, oldest first. A file that is still being stored or replicated is left out. */
   async *readFiles(): AsyncGenerator<ArchiveFile> {
-    const partKeys = await this.#nodes.any((client) => listKeys(client, this.#prefix));
+    const partKeys = await this.#nodes.sendToAnyNode((client) => listKeys(client, this.#prefix));
     const seenFilePrefixes = new Set<string>();
 
     for (const partKey of partKeys) {
@@ -63,7 +63,7 @@ export class Backlog {
       if (seenFilePrefixes.has(filePrefix)) continue;
       seenFilePrefixes.add(filePrefix);
 
-      const content = await this.#nodes.any((client) => readAndJoinParts(client, filePrefix));
+      const content = await this.#nodes.sendToAnyNode((client) => readAndJoinParts(client, filePrefix));
       const isComplete = hash('sha256', content) === contentHash;
       if (!isComplete) continue;
 
@@ -76,7 +76,7 @@ export class Backlog {
 
   async remove(file: ArchiveFile): Promise<void> {
     const filePrefix = this.#formatFilePrefix(file.name, hash('sha256', file.content));
-    await this.#nodes.any((client) => client.deletePrefix(filePrefix));
+    await this.#nodes.sendToAnyNode((client) => client.deletePrefix(filePrefix));
   }
 
   /** Returns the common prefix of the keys of a file's parts. */

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { RequestListener, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { createBackoffFetch, RECONNECT_DELAY_MS } from './backoff-fetch.ts';
-import { Nodes } from './nodes.ts';
+import { NodeClients } from './node-clients.ts';
 
 const servers: Server[] = [];
 
@@ -51,9 +51,9 @@ it('sends one request for an identity, however many votes look for a missing wit
     requestCount += 1;
     response.end(JSON.stringify({ peer_id: 'another' }));
   });
-  const nodes = new Nodes({ urls: [url] });
+  const nodes = new NodeClients({ urls: [url] });
 
-  const results = await Promise.allSettled(Array.from({ length: 50 }, () => nodes.named('missing')));
+  const results = await Promise.allSettled(Array.from({ length: 50 }, () => nodes.resolveClient('missing')));
   expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['rejected']));
   expect(requestCount).toBe(1);
 });

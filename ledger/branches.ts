@@ -7,9 +7,9 @@
  * both.
  */
 import { existsSync } from 'node:fs';
-import { archivedLines } from './archive.ts';
+import { readArchivedLines } from './archive.ts';
 import type { Entry } from './core/schema.ts';
-import { jsonIn, type Keys } from './keys.ts';
+import { tryParseJson, type LedgerSigner } from './signer.ts';
 
 /** The position in a chain at which reading is to continue. */
 export interface ChainPosition {
@@ -37,12 +37,12 @@ export class BranchFilter {
   readonly #abandonedHashes = new Set<string>();
 
   /** @param lines All stored entries of the site, as lines of JSON. The filter searches them for recoveries. */
-  constructor(signer: Keys, site: string, lines: Iterable<string>) {
+  constructor(signer: LedgerSigner, site: string, lines: Iterable<string>) {
     for (const line of lines) {
       // This cheap test avoids verifying the signature of every entry.
       if (!line.includes(RECOVERY_MARKER)) continue;
 
-      const entry = signer.openEntry(jsonIn(line), site);
+      const entry = signer.verifyEntry(tryParseJson(line), site);
       if (entry === null || !isAuthorisedRecovery(entry)) continue;
 
       // A recovered site can be lost again before anybody has seen its recovery. The later recovery then counts.
@@ -81,7 +81,7 @@ export class BranchFilter {
  * @throws If a file is damaged.
  */
 export function* readArchivedContinuation(
-  signer: Keys,
+  signer: LedgerSigner,
   directory: string,
   position: ChainPosition,
 ): Generator<Entry> {
@@ -91,13 +91,13 @@ export function* readArchivedContinuation(
   const { site } = position;
   const maxEntriesPerFile = Math.ceil(signer.genesis.checkpoint_every / MIN_ENTRY_WEIGHT);
   const minFirstSequence = position.sequence - maxEntriesPerFile;
-  const readLines = () => archivedLines([directory], site, minFirstSequence);
+  const readLines = () => readArchivedLines([directory], site, minFirstSequence);
   const branchFilter = new BranchFilter(signer, site, readLines());
 
   let nextSequence = position.sequence;
   let previousHash = position.previous;
   for (const line of readLines()) {
-    const entry = signer.openEntry(jsonIn(line), site);
+    const entry = signer.verifyEntry(tryParseJson(line), site);
     if (entry === null || branchFilter.isAbandoned(entry)) continue;
 
     const followsPreviousEntry = previousHash === null || entry.previous === previousHash;

@@ -19,13 +19,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { program, type Command } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
-import { ledgerServer } from './app.ts';
-import { archivedLines } from './archive.ts';
-import { audit, type Audit } from './audit.ts';
-import { deadlineOf, homeOf, type Entry } from './core/schema.ts';
-import { Directory, newKey } from './directory.ts';
-import { jsonIn, Keys, publicKeyOf, type Proven } from './keys.ts';
-import { fetchIdentity, Nodes, type NodeIdentity } from './nodes.ts';
+import { createLedgerServer } from './server.ts';
+import { readArchivedLines } from './archive.ts';
+import { auditLedger, type AuditResult } from './audit.ts';
+import { parseDeadlineMs, parseDecidingSite, type Entry } from './core/schema.ts';
+import { ConfigDirectory, generatePrivateKey } from './config-directory.ts';
+import { tryParseJson, LedgerSigner, derivePublicKey, type ProvenDecision } from './signer.ts';
+import { fetchIdentity, NodeClients, type NodeIdentity } from './node-clients.ts';
 import { Service } from './service.ts';
 
 /** `usage` also stands for other errors, and for an audit that cannot reach a verdict. */
@@ -87,43 +87,43 @@ const SitesResponse = z.object({
 const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
 
 // Several commands share these flags. Each constant holds a flag and its help text.
-const TOKEN_FILE_FLAG = ['--lattice-token-file <file>', 'the API token of the nodes'] as const;
-const WITNESSES_FLAG = ['--witnesses <nodes...>', 'all of them, each by its URL or peer id'] as const;
-const KEY_FLAG = ['--key <public key>', 'from keygen'] as const;
+const TOKEN_FILE_FLAG = ['--lattice-token-file <file>', 'the file that contains the API token for the nodes'] as const;
+const WITNESSES_FLAG = ['--witnesses <nodes...>', 'all nodes that vote on the payments of the site, each as a URL or peer id'] as const;
+const KEY_FLAG = ['--key <public key>', 'the public key that keygen printed'] as const;
 const SOURCES_ARGUMENT = [
   '<sources...>',
-  "each site's export, and the directories of their archives",
+  "each site's export file (from GET /export), and the sites' archive directories",
 ] as const;
 
 program
   .name('npm run ledger --')
   .addHelpText(
     'afterAll',
-    '\nExit: 0 done or valid, 1 a violation or an invalid receipt, 2 wrong usage, an error, or undecided.',
+    '\nExit codes:\n  0  success\n  1  the audit found a violation, or a receipt is invalid\n' + '  2  wrong usage, an error, or an audit that needs a newer export',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.usage));
 
 addCommand(
   'init',
-  'writes a directory for each site and the operator; keeps a ledger that exists',
-  'their parent',
+  'creates a ledger, with a directory for each site and for the operator; leaves an existing ledger unchanged',
+  'the directory in which to create these directories',
 )
-  .requiredOption('--sites <sites...>', 'NAME=NODE,NODE,NODE: the witnesses, each by its URL or peer id')
-  .option('--accounts <accounts...>', 'NAME=CENTAVOS; the sites get equal shares', [])
-  .option('--checkpoint-every <operations>', 'an entry counts as 20 more', '20000')
+  .requiredOption('--sites <sites...>', 'NAME=NODE,NODE,NODE: a site and its witnesses (the nodes that vote on its payments), each as a URL or peer id')
+  .option('--accounts <accounts...>', 'NAME=CENTAVOS: an account and its opening balance, which is divided equally among the sites', [])
+  .option('--checkpoint-every <operations>', 'the number of operations between checkpoints; each entry counts as 20 additional operations', '20000')
   .option(...TOKEN_FILE_FLAG)
   .action(createLedger);
 
 addCommand('serve', 'runs one process of a site', "the site's directory")
   .requiredOption('--site <name>')
-  .requiredOption('--nodes <urls...>', 'where its witnesses answer')
+  .requiredOption('--nodes <urls...>', 'the URLs of the nodes that vote on the payments of the site')
   .option(...TOKEN_FILE_FLAG)
-  .option('--archive <directory>', 'for older entries; default: archive in --dir')
-  .option('--host <address>', 'where to listen', '127.0.0.1')
-  .option('--port <port>', '0: any free port', '8100')
+  .option('--archive <directory>', 'where to store older entries (default: the directory "archive" in --dir)')
+  .option('--host <address>', 'the address to listen on', '127.0.0.1')
+  .option('--port <port>', 'the port to listen on; 0 picks a free port', '8100')
   .action(serve);
 
-addCommand('keygen', 'adds a private key, and prints its public key', "the site's directory").action(
+addCommand('keygen', 'creates a private key in --dir, and prints its public key', "the site's directory").action(
   generateSiteKey,
 );
 
@@ -139,7 +139,7 @@ addOrderCommand('issue', "adds new money to this site's share of an account")
     sendOrder(options, () => ({ type: 'issue', account, amount: Number(amount) })),
   );
 
-addOrderCommand('add-site', 'adds a site without money; --at must be the first site')
+addOrderCommand('add-site', 'adds a site without money; --at must be a process of the first site in genesis.json')
   .argument('<name>')
   .requiredOption(...KEY_FLAG)
   .requiredOption(...WITNESSES_FLAG)
@@ -158,8 +158,8 @@ addOrderCommand('configure', 'replaces the key or the witnesses of the site')
     sendOrder(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
   );
 
-addOrderCommand('recover', 'continues a lost site on new witnesses; its old processes must be off for good')
-  .requiredOption('--after <hash>', 'of the last entry that stays, from GET /sites')
+addOrderCommand('recover', 'continues a lost site on new witness nodes; first shut down its old processes permanently')
+  .requiredOption('--after <hash>', 'the hash of the last entry to keep, as shown by GET /sites')
   .requiredOption(...KEY_FLAG)
   .requiredOption(...WITNESSES_FLAG)
   .option(...TOKEN_FILE_FLAG)
@@ -168,33 +168,33 @@ addOrderCommand('recover', 'continues a lost site on new witnesses; its old proc
   );
 
 addCommand('receipt', 'checks a receipt')
-  .argument('<file>', 'a receipt, or an answer with receipts; - for standard input')
+  .argument('<file>', 'a receipt, or an API response that contains receipts; - reads standard input')
   .action(printReceipts);
 
-addCommand('audit', 'replays all chains up to their signed heads, and prints the balances')
+addCommand('audit', 'replays and verifies the exported entries of all sites, and prints the balances')
   .argument(...SOURCES_ARGUMENT)
-  .option('--receipts <files...>', 'the chains must agree with them', [])
+  .option('--receipts <files...>', 'receipts that the exported entries must match', [])
   .action(printAudit);
 
 addCommand(
   'find',
-  'audits, and prints outcomes as JSON lines; `none`: it never settles; `unknown`: it still may',
+  'audits the ledger, and prints the outcomes of transfers as JSON lines; ' + '`none` means that the transfer will never settle, and `unknown` that it may still settle',
 )
   .argument(...SOURCES_ARGUMENT)
-  .option('--ids <ids...>', 'default: all')
+  .option('--ids <ids...>', 'the ids of the transfers to look up (default: all transfers)')
   .action(printOutcomes);
 
 await program.parseAsync().catch(exitWithError);
 
 /** Adds a command with the flag `--dir`, which every command needs. */
-function addCommand(name: string, description: string, directoryHelp = 'holds genesis.json'): Command {
+function addCommand(name: string, description: string, directoryHelp = 'the directory that contains genesis.json'): Command {
   return program.command(name).description(description).requiredOption('--dir <directory>', directoryHelp);
 }
 
 function addOrderCommand(name: string, description: string): Command {
-  return addCommand(name, `order: ${description}`, "the operator's directory")
-    .requiredOption('--at <url>', 'a process of the site')
-    .option('--number <number>', 'repeats an order whose outcome is unknown; default: the next number');
+  return addCommand(name, `sends an operator's order that ${description}`, "the operator's directory")
+    .requiredOption('--at <url>', 'the URL of a process of the site')
+    .option('--number <number>', 'the number of an order to retry because its outcome is unknown (default: the next unused number)');
 }
 
 function exitWithError(error: unknown): never {
@@ -209,19 +209,19 @@ function exitWithError(error: unknown): never {
 async function createLedger(options: InitOptions): Promise<void> {
   const { dir } = options;
   if (existsSync(join(dir, OPERATOR_DIRECTORY_NAME, 'genesis.json'))) {
-    console.log(`${dir} has a ledger already; nothing was changed`);
+    console.log(`${dir} already contains a ledger. Nothing was changed.`);
     return;
   }
 
-  const operator = { name: OPERATOR_DIRECTORY_NAME, privateKey: newKey() };
+  const operator = { name: OPERATOR_DIRECTORY_NAME, privateKey: generatePrivateKey() };
   const sites = await Promise.all(options.sites.map((argument) => prepareSite(argument, options)));
-  const signer = new Keys({
+  const signer = new LedgerSigner({
     version: 2,
-    operator_key: publicKeyOf(operator.privateKey),
+    operator_key: derivePublicKey(operator.privateKey),
     checkpoint_every: Number(options.checkpointEvery),
     sites: sites.map(({ name, privateKey, witnessFields }) => ({
       name,
-      public_key: publicKeyOf(privateKey),
+      public_key: derivePublicKey(privateKey),
       ...witnessFields,
     })),
     accounts: options.accounts.map((argument) => parseAccount(argument, sites.length)),
@@ -233,7 +233,7 @@ async function createLedger(options: InitOptions): Promise<void> {
   const token = randomBytes(24).toString('base64url');
 
   for (const { name, privateKey } of [...sites, operator]) {
-    const directory = new Directory(join(dir, name));
+    const directory = new ConfigDirectory(join(dir, name));
     directory.writeKey(privateKey);
     directory.write('token', `${token}\n`, 0o600);
     directory.write('genesis.json', `${genesisJson}\n`, 0o644);
@@ -247,9 +247,9 @@ async function prepareSite(argument: string, options: CommonOptions) {
   const name = match?.[1];
   const nodeList = match?.[2] ?? '';
   if (name === undefined || name === OPERATOR_DIRECTORY_NAME)
-    throw new Error(`${argument} must be NAME=NODE,NODE,NODE`);
+    throw new Error(`Invalid --sites value "${argument}". Use NAME=NODE,NODE,NODE, with a NAME other than "operator".`);
 
-  const privateKey = newKey();
+  const privateKey = generatePrivateKey();
   const witnessFields = await identifyWitnesses(nodeList.split(','), options, MAX_NODE_ATTEMPTS);
   return { name, privateKey, witnessFields };
 }
@@ -258,7 +258,7 @@ async function prepareSite(argument: string, options: CommonOptions) {
 function parseAccount(argument: string, siteCount: number) {
   const match = /^(.*)=(\d+)$/.exec(argument);
   const name = match?.[1];
-  if (name === undefined) throw new Error(`${argument} must be NAME=CENTAVOS`);
+  if (name === undefined) throw new Error(`Invalid --accounts value "${argument}". Use NAME=CENTAVOS, such as ana=100000.`);
 
   const balance = Number(match?.[2]);
   const baseShare = Math.floor(balance / siteCount);
@@ -274,18 +274,18 @@ async function serve(options: ServeOptions): Promise<void> {
   const hasParentDied = process.send !== undefined && !process.connected;
   if (hasParentDied) return;
 
-  const { dir, site, host, port, archive = join(dir, 'archive') } = options;
-  const directory = new Directory(dir);
+  const { dir, site, host, port, archive: archiveDirectory = join(dir, 'archive') } = options;
+  const directory = new ConfigDirectory(dir);
   const { format } = winston;
   const logger = winston.createLogger({
     format: format.combine(format.timestamp(), format.json()),
     transports: new winston.transports.Console(),
   });
-  const nodes = new Nodes({ urls: options.nodes, token: readNodeToken(options) });
-  const signer = directory.readKeys();
-  const service = new Service({ keys: signer, nodes, directory, logger }, { site, archive });
+  const nodes = new NodeClients({ urls: options.nodes, token: readNodeToken(options) });
+  const signer = directory.loadSigner();
+  const service = new Service({ signer, nodes, directory, logger }, { site, archiveDirectory });
 
-  const server = ledgerServer(service, directory.readToken(), (error) => {
+  const server = createLedgerServer(service, directory.readToken(), (error) => {
     logger.error('a request failed', { error: String(error) });
   });
   server.listen(Number(port), host);
@@ -297,7 +297,7 @@ async function serve(options: ServeOptions): Promise<void> {
 }
 
 function generateSiteKey({ dir }: CommonOptions): void {
-  const publicKey = new Directory(dir).writeKey();
+  const publicKey = new ConfigDirectory(dir).writeKey();
   console.log(publicKey);
 }
 
@@ -311,16 +311,16 @@ async function sendOrder(
   options: OrderOptions,
   createOrderFields: (siteConfig: JsonObject) => object,
 ): Promise<void> {
-  const directory = new Directory(options.dir);
-  const signer = directory.readKeys();
-  const operatorKey = directory.privateKeyOf(signer.genesis.operator_key);
-  if (operatorKey === undefined) throw new Error(`${options.dir} lacks the operator's key`);
+  const directory = new ConfigDirectory(options.dir);
+  const signer = directory.loadSigner();
+  const operatorKey = directory.findPrivateKey(signer.genesis.operator_key);
+  if (operatorKey === undefined) throw new Error(`${options.dir} does not contain the operator's private key. ` + 'Set --dir to the directory "operator" that `init` created.');
   const token = directory.readToken();
 
   const sitesBody = await sendRequest(options.at, token, '/sites');
   const sitesResponse = SitesResponse.safeParse(sitesBody).data;
   const site = sitesResponse?.sites.find(({ name }) => name === sitesResponse.site);
-  if (site === undefined) throw new Error(`no site of a ledger answers at ${options.at}`);
+  if (site === undefined) throw new Error(`No ledger site responds at ${options.at}. Check --at, and that the process is running.`);
 
   const maxAttempts = 1;
   const witnessFields = options.witnesses
@@ -332,7 +332,7 @@ async function sendOrder(
 
   const { outcome } = await sendRequest(options.at, token, '/orders?wait_ms=30000', signedOrder);
   if (outcome !== 'done')
-    throw new Error(`The outcome is unknown. Repeat the command with --number ${orderNumber}.`);
+    throw new Error(`The site did not confirm the order, but may still carry it out. ` + `Repeat the command with --number ${orderNumber}, which cannot apply the order twice.`);
   console.log(`${site.name} has carried out order ${orderNumber}`);
 }
 
@@ -356,7 +356,7 @@ async function sendRequest(baseUrl: string, token: string, path: string, body?: 
 }
 
 function printReceipts(file: string, { dir }: CommonOptions): void {
-  const signer = new Directory(dir).readKeys();
+  const signer = new ConfigDirectory(dir).loadSigner();
   for (const { decision, site, sequence, time } of readReceiptsOrExit(file, signer)) {
     const { id, from, to, amount, outcome } = decision;
     const payment = `${amount} centavos from ${from} to ${to}`;
@@ -364,11 +364,11 @@ function printReceipts(file: string, { dir }: CommonOptions): void {
     console.log(`valid: ${id} ${result}`);
     console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
   }
-  console.log(`ledger ${signer.genesisHash}; compare this with the one that the operator has published`);
+  console.log(`ledger ${signer.genesisHash}; compare this hash with the hash that the operator has published`);
 }
 
 function printAudit(sources: readonly string[], options: CommonOptions & { receipts: string[] }): void {
-  const signer = new Directory(options.dir).readKeys();
+  const signer = new ConfigDirectory(options.dir).loadSigner();
   const receipts = options.receipts.flatMap((file) => readReceiptsOrExit(file, signer));
   const { result, heads } = runAudit(signer, sources, receipts);
   const verdict = getVerdict(result);
@@ -377,7 +377,7 @@ function printAudit(sources: readonly string[], options: CommonOptions & { recei
     for (const { name, balance } of result.accounts) console.log(`${name} ${balance}`);
   }
   for (const site of result.outdated)
-    console.log(`${site}'s export lacks a grant that was credited: export it again`);
+    console.log(`${site}'s export may be too old: it lacks money that another site has received from ${site}. ` + 'Export the site again (GET /export), and repeat the audit.');
   if (result.abandoned > 0) {
     console.log(`a recovery has abandoned ${result.abandoned} archived entries; their payments do not count`);
   }
@@ -392,7 +392,7 @@ function printAudit(sources: readonly string[], options: CommonOptions & { recei
   );
 }
 
-function getVerdict({ violations, outdated: outdatedSites }: Audit) {
+function getVerdict({ violations, outdated: outdatedSites }: AuditResult) {
   if (violations.length > 0) return 'NOT SOUND';
   if (outdatedSites.length > 0) return 'UNDECIDED';
   return 'sound';
@@ -418,15 +418,15 @@ function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions &
     }
   };
 
-  const signer = new Directory(dir).readKeys();
+  const signer = new ConfigDirectory(dir).loadSigner();
   const { result } = runAudit(signer, sources, [], printTransfers);
   if (result.violations.length > 0) return;
 
   // A transfer's id names its site and its deadline. Once that site's chain has passed the deadline, the transfer can
   // never settle.
   for (const id of unresolvedIds) {
-    const lastEntryTime = lastEntryTimeBySite.get(homeOf(id)) ?? 0;
-    const hasDeadlinePassed = lastEntryTime > deadlineOf(id);
+    const lastEntryTime = lastEntryTimeBySite.get(parseDecidingSite(id)) ?? 0;
+    const hasDeadlinePassed = lastEntryTime > parseDeadlineMs(id);
     console.log(JSON.stringify({ id, outcome: hasDeadlinePassed ? 'none' : 'unknown' }));
   }
 }
@@ -438,9 +438,9 @@ function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions &
  * @param onEntry Called with each valid entry.
  */
 function runAudit(
-  signer: Keys,
+  signer: LedgerSigner,
   sources: readonly string[],
-  receipts: readonly Proven[],
+  receipts: readonly ProvenDecision[],
   onEntry?: (entry: Entry) => void,
 ) {
   const archiveDirectories = sources.filter((path) => path !== '-' && statSync(path).isDirectory());
@@ -449,19 +449,19 @@ function runAudit(
   const heads = siteExports.map(({ head }) => head);
 
   function* readSiteLines(site: string): Generator<string> {
-    yield* archivedLines(archiveDirectories, site);
+    yield* readArchivedLines(archiveDirectories, site);
     for (const { head, entryLines } of siteExports) {
       if (head.site === site) yield* entryLines;
     }
   }
 
   let lastProgressAt = performance.now();
-  const result = audit(signer, { heads, linesOf: readSiteLines, receipts }, (entry) => {
+  const result = auditLedger(signer, { heads, readLines: readSiteLines, receipts }, (entry) => {
     onEntry?.(entry);
     if (performance.now() - lastProgressAt < AUDIT_PROGRESS_INTERVAL_MS) return;
 
     lastProgressAt = performance.now();
-    console.error(`at entry ${entry.sequence} of ${entry.site}`);
+    console.error(`auditing entry ${entry.sequence} of ${entry.site}`);
   });
 
   for (const violation of result.violations) console.log(`violation: ${violation}`);
@@ -472,11 +472,11 @@ function runAudit(
 /**
  * Reads the output of `GET /export`. Its first line, the head, is the site's signed statement of where its chain ends.
  */
-function readExport(file: string, signer: Keys) {
+function readExport(file: string, signer: LedgerSigner) {
   const [firstLine = '', ...entryLines] = readFileOrStdin(file).split('\n');
-  const head = signer.openHead(jsonIn(firstLine));
+  const head = signer.verifyHead(tryParseJson(firstLine));
   if (head === null)
-    throw new Error(`${file} is no export of this ledger: it does not begin with a signed head`);
+    throw new Error(`${file} is not an export of this ledger: its first line has no valid signature. ` + 'Pass the unmodified output of GET /export, and check that --dir belongs to the same ledger.');
 
   return { head, entryLines };
 }
@@ -485,8 +485,8 @@ function readExport(file: string, signer: Keys) {
  * Reads and verifies the receipts in a file. The file holds a bare receipt, the response to one transfer, or the
  * response to a batch. The process exits unless there is at least one receipt, and all receipts are valid.
  */
-function readReceiptsOrExit(file: string, signer: Keys): readonly Proven[] {
-  const content = toJsonObject(jsonIn(readFileOrStdin(file)));
+function readReceiptsOrExit(file: string, signer: LedgerSigner): readonly ProvenDecision[] {
+  const content = toJsonObject(tryParseJson(readFileOrStdin(file)));
   const batchResults = z.array(z.record(z.string(), z.unknown())).safeParse(content['transfers']).data;
 
   // A batch may include transfers without a receipt, such as pending transfers. A settled transfer must have a receipt.
@@ -498,7 +498,7 @@ function readReceiptsOrExit(file: string, signer: Keys): readonly Proven[] {
   if (validReceipts.length > 0 && validReceipts.length === results.length) return validReceipts;
 
   console.log(
-    `invalid: ${file} lacks a matching receipt from the site of its id, in ledger ${signer.genesisHash}`,
+    `invalid: ${file} has a receipt that is missing, is not signed by the transfer's site, or contradicts ` + `the fields next to it. Do not accept the file as proof of payment in ledger ${signer.genesisHash}.`,
   );
   process.exit(EXIT_CODES.violation);
 }
@@ -508,8 +508,8 @@ function readReceiptsOrExit(file: string, signer: Keys): readonly Proven[] {
  *
  * @param result The API's result for one transfer, or a bare receipt.
  */
-function verifyTransferResult(result: JsonObject, signer: Keys): Proven | null {
-  const receipt = signer.openReceipt(result['receipt'] ?? result);
+function verifyTransferResult(result: JsonObject, signer: LedgerSigner): ProvenDecision | null {
+  const receipt = signer.verifyReceipt(result['receipt'] ?? result);
   if (receipt === null) return null;
 
   // The API reports a rejection as the outcome `rejected` with a `reason`. In a receipt, that reason is the outcome.

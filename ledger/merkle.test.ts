@@ -1,19 +1,21 @@
 import { hash } from 'node:crypto';
-import { pathOf, rootAlong, rootOf, treeOf } from './merkle.ts';
+import { getInclusionPath, computeRootFromPath, getMerkleRoot, buildMerkleTree } from './merkle.ts';
 
 const COUNTS = Array.from({ length: 20 }, (_, i) => i + 1);
 
 it.each(COUNTS)('has the root of RFC 9162 for %i leaves, and each path proves its own leaf only', (count) => {
   const leaves = Array.from({ length: count }, (_, i) => `leaf ${i}`);
-  const tree = treeOf(leaves);
-  const root = rootOf(tree);
+  const tree = buildMerkleTree(leaves);
+  const root = getMerkleRoot(tree);
   expect(root).toBe(definedRoot(leaves).toString('hex'));
   for (const [index, leaf] of leaves.entries()) {
-    const path = pathOf(tree, index);
-    const places = [...leaves.keys(), count].filter((at) => rootAlong(leaf, at, count, path) === root);
+    const path = getInclusionPath(tree, index);
+    const places = [...leaves.keys(), count].filter(
+      (at) => computeRootFromPath(leaf, at, count, path) === root,
+    );
     expect(places).toEqual([index]);
-    expect(rootAlong('another', index, count, path)).not.toBe(root);
-    expect(rootAlong(leaf, index, count, [...path, root])).toBeNull();
+    expect(computeRootFromPath('another', index, count, path)).not.toBe(root);
+    expect(computeRootFromPath(leaf, index, count, [...path, root])).toBeNull();
   }
 });
 

@@ -7,9 +7,9 @@
 import { hash } from 'node:crypto';
 
 /** The hashes on each level of a tree, from the leaves up to the root. A node without a sibling moves up unchanged. */
-export type Tree = readonly (readonly string[])[];
+export type MerkleTree = readonly (readonly string[])[];
 
-export function treeOf(leaves: readonly string[]): Tree {
+export function buildMerkleTree(leaves: readonly string[]): MerkleTree {
   let level = leaves.map(hashLeaf);
   const levels = [level];
   while (level.length > 1) {
@@ -20,12 +20,12 @@ export function treeOf(leaves: readonly string[]): Tree {
 }
 
 /** The root of an empty tree is the hash of the empty string. */
-export function rootOf(tree: Tree): string {
+export function getMerkleRoot(tree: MerkleTree): string {
   return tree.at(-1)?.[0] ?? hash('sha256', '');
 }
 
 /** Returns the hashes that lead from a leaf to the root, which are the siblings of the leaf and of its ancestors. */
-export function pathOf(tree: Tree, leafIndex: number): readonly string[] {
+export function getInclusionPath(tree: MerkleTree, leafIndex: number): readonly string[] {
   return tree.flatMap((level, height) => {
     const ancestorIndex = leafIndex >> height;
     const siblingIndex = ancestorIndex % 2 === 0 ? ancestorIndex + 1 : ancestorIndex - 1;
@@ -35,7 +35,7 @@ export function pathOf(tree: Tree, leafIndex: number): readonly string[] {
 }
 
 /** Returns the root to which a leaf's path leads, or null if the path does not fit a tree with `leafCount` leaves. */
-export function rootAlong(
+export function computeRootFromPath(
   leaf: string,
   leafIndex: number,
   leafCount: number,

@@ -6,7 +6,7 @@ import { Counter, Gauge, Registry } from 'prom-client';
 import type { Service } from './service.ts';
 
 /** Registers the metrics, and returns a function that renders their current values in Prometheus's text format. */
-export function metricsOf(service: Service): () => Promise<string> {
+export function createMetricsRenderer(service: Service): () => Promise<string> {
   const { site, events } = service;
   const registry = new Registry();
 
@@ -20,23 +20,23 @@ export function metricsOf(service: Service): () => Promise<string> {
   });
 
   const transferCounter = new Counter(
-    about('transfers_total', 'Outcomes in entries that this process has applied.', 'outcome'),
+    about('transfers_total', 'Transfers in the entries that this process has applied, by outcome.', 'outcome'),
   );
   const repairCounter = new Counter(
-    about('repairs_total', 'Missing or overwritten values that it has written again.'),
+    about('repairs_total', 'Missing or overwritten values that this process has written to the nodes again.'),
   );
-  const ballotCounter = new Counter(about('ballots_total', 'Ballots that it has taken.'));
-  const servingGauge = new Gauge(about('serving', '1 while its status is serving.'));
+  const ballotCounter = new Counter(about('ballots_total', 'Paxos ballots that this process has started.'));
+  const servingGauge = new Gauge(about('serving', '1 while the status of this process is serving, otherwise 0.'));
   const reachableWitnessesGauge = new Gauge(
-    about('witnesses_reachable', 'Witnesses that answered their last call.'),
+    about('witnesses_reachable', 'Witness nodes that responded to the last request from this process.'),
   );
   const lostRegistersGauge = new Gauge(
-    about('registers_lost', 'Witnesses that have no vote until their register is restored.'),
+    about('registers_lost', 'Witness nodes that have lost data, and cannot vote until their votes are restored.'),
   );
-  const waitingTransfersGauge = new Gauge(about('transfers_waiting', 'Transfers without an outcome.'));
-  const sequenceGauge = new Gauge(about('sequence', 'The last entry that it has of each chain.', 'site'));
+  const waitingTransfersGauge = new Gauge(about('transfers_waiting', 'Submitted transfers that have no outcome yet.'));
+  const sequenceGauge = new Gauge(about('sequence', 'Sequence number of the last entry that this process has of each site.', 'site'));
   const archiveFailingGauge = new Gauge(
-    about('archive_failing', '1 from a failed write until the archive has caught up.'),
+    about('archive_failing', '1 from a failed write to the archive until the archive has caught up, otherwise 0.'),
   );
 
   events.on('repaired', () => repairCounter.inc());
@@ -52,13 +52,13 @@ export function metricsOf(service: Service): () => Promise<string> {
   return () => {
     // A counter has no method `set`, so this counter is reset and then increased to the current total.
     ballotCounter.reset();
-    ballotCounter.inc(site.proposer.ballots);
+    ballotCounter.inc(site.proposer.ballotCount);
 
     servingGauge.set(service.status.status === 'serving' ? 1 : 0);
-    reachableWitnessesGauge.set(site.proposer.reachable);
-    lostRegistersGauge.set(site.proposer.lost.length);
+    reachableWitnessesGauge.set(site.proposer.reachableWitnessCount);
+    lostRegistersGauge.set(site.proposer.lostRegisterNames.length);
     archiveFailingGauge.set(service.archiveAlarm === null ? 0 : 1);
-    waitingTransfersGauge.set(site.waiting);
+    waitingTransfersGauge.set(site.pendingTransferCount);
     for (const [siteName, { state }] of site.books)
       sequenceGauge.set({ site: siteName }, state.head.sequence);
 

@@ -9,8 +9,8 @@
  * entry is ever overwritten to make room. All methods throw LatticeError if the node fails.
  */
 import type { Json, LatticeClient } from '../client/index.ts';
-import { Header, Sealed, type Genesis } from './core/schema.ts';
-import { jsonIn } from './keys.ts';
+import { EntryHeader, SealedEntry, type Genesis } from './core/schema.ts';
+import { tryParseJson } from './signer.ts';
 import { freeSlots, readSlots, storeInPool, type Slot } from './slots.ts';
 
 /** The stored values, by the sequence number that each value claims to have. The values have not been verified. */
@@ -124,9 +124,9 @@ export class Ring {
 /** Returns the sequence number in the header of a stored entry, or 0 if the value has no such header. */
 function parseSequence(value: Json): number {
   // An entry stores its header as JSON text.
-  const headerText = Sealed.shape.header.safeParse(getField(value, 'header')).data ?? '';
-  const sequence = getField(jsonIn(headerText), 'sequence');
-  return Header.shape.sequence.safeParse(sequence).data ?? 0;
+  const headerText = SealedEntry.shape.header.safeParse(getField(value, 'header')).data ?? '';
+  const sequence = getField(tryParseJson(headerText), 'sequence');
+  return EntryHeader.shape.sequence.safeParse(sequence).data ?? 0;
 }
 
 /** Returns undefined if the value is not an object with this field. */

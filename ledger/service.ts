@@ -11,30 +11,30 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
 import { LatticeError, type LatticeClient } from '../client/index.ts';
-import { ArchiveImport } from './archive-import.ts';
+import { ArchiveImporter } from './archive-importer.ts';
 import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
-import { Chains, isBehindPage, PAGE } from './chains.ts';
-import type { Kept, Place } from './core/book.ts';
+import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from './chain-store.ts';
+import type { RetainedEntry, DecisionLocation } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
-import { Site, TICK_MS, type Effect, type Input, type Status } from './core/site.ts';
-import { quorumOf, type State } from './core/state.ts';
-import type { Directory } from './directory.ts';
-import type { Keys, Receipt, Statement } from './keys.ts';
-import { pathOf, treeOf, type Tree } from './merkle.ts';
-import { isNodeFull, type Nodes } from './nodes.ts';
+import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput, type SiteStatus } from './core/site.ts';
+import { getQuorumSize, type SiteState } from './core/state.ts';
+import type { ConfigDirectory } from './config-directory.ts';
+import type { LedgerSigner, Receipt, SignedStatement } from './signer.ts';
+import { getInclusionPath, buildMerkleTree, type MerkleTree } from './merkle.ts';
+import { isNodeFull, type NodeClients } from './node-clients.ts';
 
-export interface ServiceModules {
-  readonly keys: Keys;
-  readonly nodes: Nodes;
-  readonly directory: Directory;
+export interface ServiceDependencies {
+  readonly signer: LedgerSigner;
+  readonly nodes: NodeClients;
+  readonly directory: ConfigDirectory;
   readonly logger: Logger;
 }
 
 export interface ServiceOptions {
   readonly site: string;
   /** The path of the archive directory. */
-  readonly archive: string;
+  readonly archiveDirectory: string;
 }
 
 interface ServiceEvents {
@@ -53,19 +53,19 @@ interface ChainReads {
 }
 
 interface ArchivedCheckpoint {
-  readonly state: State;
-  readonly statement: Statement;
+  readonly state: SiteState;
+  readonly statement: SignedStatement;
   /** This is true until this process has stored the checkpoint in the lattice. */
   isNew: boolean;
 }
 
 /** The data that all receipts for the transfers of one entry share. */
 interface SharedReceiptData {
-  readonly statement: Statement;
-  readonly tree: Tree;
+  readonly statement: SignedStatement;
+  readonly tree: MerkleTree;
 }
 
-type CheckpointEffect = Extract<Effect, { type: 'checkpoint' }>;
+type CheckpointEffect = Extract<SiteEffect, { type: 'checkpoint' }>;
 
 /** If the read of a chain takes longer than this, the chain may be read from another node too. */
 const SLOW_READ_MS = 400;
@@ -80,12 +80,12 @@ const FULL_NODE_NOTICE_MS = 10_000;
 /** A process needs no local state in order to start, so it may be killed at any moment. */
 export class Service {
   readonly site: Site;
-  readonly keys: Keys;
+  readonly signer: LedgerSigner;
   /** Every waiting request adds a listener, so the number of listeners is unlimited. */
   readonly events = new EventEmitter<ServiceEvents>().setMaxListeners(0);
-  readonly #dependencies: ServiceModules;
-  readonly #chainStore: Chains;
-  readonly #archiveImporter: ArchiveImport;
+  readonly #dependencies: ServiceDependencies;
+  readonly #chainStore: ChainStore;
+  readonly #archiveImporter: ArchiveImporter;
   readonly #archiver: Archiver;
   readonly #chainReadsBySite = new Map<string, ChainReads>();
   /** The sites whose books are being restored from a checkpoint. */
@@ -106,18 +106,18 @@ export class Service {
   #fullNodeRefusal = { refusedAt: -Infinity, message: '' };
   #lastLoggedStatus = '';
 
-  constructor(dependencies: ServiceModules, options: ServiceOptions) {
-    const { keys: signer, nodes, directory, logger } = dependencies;
+  constructor(dependencies: ServiceDependencies, options: ServiceOptions) {
+    const { signer, nodes, directory, logger } = dependencies;
     this.#dependencies = dependencies;
-    this.keys = signer;
-    this.#chainStore = new Chains(signer, nodes, options.site);
-    this.#archiveImporter = new ArchiveImport(
-      { keys: signer, nodes, chains: this.#chainStore, logger },
-      options.archive,
+    this.signer = signer;
+    this.#chainStore = new ChainStore(signer, nodes, options.site);
+    this.#archiveImporter = new ArchiveImporter(
+      { signer, nodes, chainStore: this.#chainStore, logger },
+      options.archiveDirectory,
     );
     this.#archiver = new Archiver(
       {
-        writeFile: (file) => writeArchiveFile(options.archive, file),
+        writeFile: (file) => writeArchiveFile(options.archiveDirectory, file),
         backlog: this.#chainStore.backlog,
         logger,
       },
@@ -127,20 +127,20 @@ export class Service {
       {
         genesis: signer.genesis,
         genesisHash: signer.genesisHash,
-        hasKey: (publicKey) => directory.privateKeyOf(publicKey) !== undefined,
-        seal: (body) => signer.seal(body, this.#requirePrivateKey(body.key)),
+        hasKey: (publicKey) => directory.findPrivateKey(publicKey) !== undefined,
+        signEntry: (body) => signer.sealEntry(body, this.#requirePrivateKey(body.key)),
         random: Math.random,
       },
       options.site,
     );
   }
 
-  get status(): Status {
+  get status(): SiteStatus {
     const now = performance.now();
-    const status = this.site.statusAt(now);
+    const status = this.site.getStatus(now);
     if (status.status === 'serving' || !this.#wasNodeRecentlyFull(now)) return status;
 
-    return { ...status, reason: `${status.reason} A node is full: ${this.#fullNodeRefusal.message}` };
+    return { ...status, reason: `${status.reason} A node has run out of space: ${this.#fullNodeRefusal.message}` };
   }
 
   /** Describes what is wrong with the archive, or is null if the archive works. Payments continue in both cases. */
@@ -154,7 +154,7 @@ export class Service {
    */
   async run(): Promise<void> {
     await Promise.all([
-      repeatForever(TICK_MS, () => this.#tick()),
+      repeatForever(TICK_INTERVAL_MS, () => this.#tick()),
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#maintainChain().catch(this.#handleLatticeError)),
       repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#archiver.catchUp().catch(this.#handleLatticeError)),
       repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () => this.#importArchive().catch(this.#handleLatticeError)),
@@ -163,16 +163,16 @@ export class Service {
 
   /** Passes transfers or an operator's order to the site, and then waits as `waitUntil` does. */
   submit(
-    input: Extract<Input, { type: 'submit' | 'order' }>,
+    input: Extract<SiteInput, { type: 'submit' | 'order' }>,
     timeoutMs: number,
     isDone: () => boolean,
   ): Promise<void> {
     this.#step(input);
-    return this.until(isDone, timeoutMs);
+    return this.waitUntil(isDone, timeoutMs);
   }
 
   /** Resolves when `isDone` returns true, or after the timeout. `isDone` is called whenever our chain advances. */
-  until(isDone: () => boolean, timeoutMs: number): Promise<void> {
+  waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
         clearTimeout(timer);
@@ -191,7 +191,7 @@ export class Service {
 
   /** Returns whether this process has the private key that belongs to the public key. */
   hasKey(publicKey: string): boolean {
-    return this.#dependencies.directory.privateKeyOf(publicKey) !== undefined;
+    return this.#dependencies.directory.findPrivateKey(publicKey) !== undefined;
   }
 
   /**
@@ -203,9 +203,9 @@ export class Service {
   }
 
   /** Counts the witnesses that this process cannot find at any of its node URLs. */
-  async countUnknown(witnessIds: readonly string[]): Promise<number> {
+  async countUnreachableWitnesses(witnessIds: readonly string[]): Promise<number> {
     const lookups = await Promise.allSettled(
-      witnessIds.map((peerId) => this.#dependencies.nodes.named(peerId)),
+      witnessIds.map((peerId) => this.#dependencies.nodes.resolveClient(peerId)),
     );
     return lookups.filter(({ status }) => status === 'rejected').length;
   }
@@ -213,11 +213,11 @@ export class Service {
   /**
    * Creates the receipt for the transfer at this position of an entry. All receipts of an entry share one signature.
    */
-  receiptOf({ entry, index }: Place, state: State): Receipt {
+  createReceipt({ entry, index }: DecisionLocation, state: SiteState): Receipt {
     const { header, operations } = entry.sealed;
     const sharedData = this.#receiptDataByEntryHash.get(entry.hash) ?? {
-      statement: this.sign('receipt', header, state),
-      tree: treeOf(operations),
+      statement: this.signStatement('receipt', header, state),
+      tree: buildMerkleTree(operations),
     };
     this.#receiptDataByEntryHash.set(entry.hash, sharedData);
 
@@ -225,13 +225,13 @@ export class Service {
       ...sharedData.statement,
       operation: operations[index] ?? '',
       index,
-      path: pathOf(sharedData.tree, index),
+      path: getInclusionPath(sharedData.tree, index),
     };
   }
 
   /** Signs a payload with the key that the site has in this state. */
-  sign(kind: 'receipt' | 'head' | 'checkpoint', payload: string, state: State): Statement {
-    const signature = this.keys.sign(kind, payload, this.#requirePrivateKey(state.key));
+  signStatement(kind: 'receipt' | 'head' | 'checkpoint', payload: string, state: SiteState): SignedStatement {
+    const signature = this.signer.sign(kind, payload, this.#requirePrivateKey(state.key));
 
     // If an operator's order has assigned the key, the statement includes that order, so that anybody can verify it.
     const { authority } = state;
@@ -239,15 +239,15 @@ export class Service {
   }
 
   /** Passes one input to the state machine, and starts the resulting effects without waiting for them. */
-  #step(input: Input): void {
+  #step(input: SiteInput): void {
     const effects = this.site.step(input, performance.now(), Date.now());
     for (const effect of effects) void this.#performEffect(effect);
   }
 
-  async #performEffect(effect: Effect): Promise<void> {
+  async #performEffect(effect: SiteEffect): Promise<void> {
     switch (effect.type) {
       case 'call': {
-        const reading = await this.#chainStore.call(effect).catch(this.#handleLatticeError);
+        const reading = await this.#chainStore.accessRegister(effect).catch(this.#handleLatticeError);
         this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
         return;
       }
@@ -259,7 +259,9 @@ export class Service {
         return;
       }
       case 'publish':
-        await this.#retryUntilSuccess(TICK_MS, () => this.#chainStore.publish(effect.entry, effect.copies));
+        await this.#retryUntilSuccess(TICK_INTERVAL_MS, () =>
+          this.#chainStore.publish(effect.entry, effect.copies),
+        );
         this.#step({ type: 'published', sequence: effect.entry.sequence });
         return;
       case 'read':
@@ -298,18 +300,19 @@ export class Service {
 
     reads.pendingSinceByClient.set(client, performance.now());
     try {
-      const page = await this.#chainStore.read(client, site, headSequenceBefore + 1, isAlreadyApplied);
+      const page = await this.#chainStore.readPage(client, site, headSequenceBefore + 1, isAlreadyApplied);
       this.#step({ type: 'read', site, entries: page.entries });
 
       // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
       const state = this.site.books.get(site)?.state;
-      if (state !== undefined && isBehindPage(state, page)) await this.#restoreFromCheckpoint(client, site);
+      if (state !== undefined && isNextEntryMissing(state, page))
+        await this.#restoreFromCheckpoint(client, site);
     } catch (error) {
       this.#handleLatticeError(error);
     }
     reads.pendingSinceByClient.delete(client);
 
-    const mayHaveMoreEntries = getHeadSequence() >= headSequenceBefore + PAGE;
+    const mayHaveMoreEntries = getHeadSequence() >= headSequenceBefore + ENTRIES_PER_PAGE;
     if (mayHaveMoreEntries) await this.#readChain(site);
   }
 
@@ -333,7 +336,7 @@ export class Service {
 
     this.#restoringSites.add(site);
     const bookOrMissingSequence = await this.#chainStore
-      .restore(client, knownState)
+      .restoreFromCheckpoint(client, knownState)
       .finally(() => this.#restoringSites.delete(site));
 
     if (typeof bookOrMissingSequence !== 'number') {
@@ -352,7 +355,7 @@ export class Service {
     const { book, hasStarted, proposer } = this.site;
     if (book === undefined || hasStarted) return;
 
-    const hasQuorum = proposer.voters >= quorumOf(book.state.witnesses.length);
+    const hasQuorum = proposer.voterCount >= getQuorumSize(book.state.witnesses.length);
     if (hasQuorum) return;
 
     await this.#archiveImporter.publishMissingEntries(book.state, this.#missingSequence);
@@ -361,11 +364,11 @@ export class Service {
   /** Archives the entries up to a checkpoint, and then signs the checkpoint, which `#maintainChain` stores. */
   async #archiveCheckpoint({ snapshot, segments }: CheckpointEffect): Promise<void> {
     const { state } = snapshot;
-    const minCopies = quorumOf(state.witnesses.length);
+    const minCopies = getQuorumSize(state.witnesses.length);
     await this.#retryUntilSuccess(MAINTENANCE_INTERVAL_MS, () => this.#archiver.store(segments, minCopies));
     if (!this.hasKey(state.key)) return;
 
-    const statement = this.sign('checkpoint', JSON.stringify(snapshot), state);
+    const statement = this.signStatement('checkpoint', JSON.stringify(snapshot), state);
     this.#latestCheckpoint = { state, statement, isNew: true };
   }
 
@@ -379,7 +382,7 @@ export class Service {
     if (book === undefined || !this.site.hasStarted || this.status.status === 'forked') return;
 
     if (checkpoint !== null) {
-      const result = await this.#chainStore.keepCheckpoint(
+      const result = await this.#chainStore.ensureCheckpointStored(
         checkpoint.state,
         checkpoint.statement,
         checkpoint.isNew,
@@ -404,7 +407,7 @@ export class Service {
     // A new checkpoint may have made some of the entries obsolete during the comparison.
     const entriesToRepair = lostEntries.filter((entry) => this.site.book?.entries.includes(entry));
     for (const entry of entriesToRepair) {
-      await this.#chainStore.publish(entry, quorumOf(book.state.witnesses.length));
+      await this.#chainStore.publish(entry, getQuorumSize(book.state.witnesses.length));
       this.#reportRepair('entry', entry.sequence);
     }
   }
@@ -412,9 +415,11 @@ export class Service {
   /**
    * Returns the next page of entries to compare. After the last page, the comparison starts again with the first page.
    */
-  #takeNextScrubPage(entries: readonly Kept[]): readonly Kept[] {
-    const page = entries.filter(({ sequence }) => sequence >= this.#nextScrubSequence).slice(0, PAGE);
-    const isLastPage = page.length < PAGE;
+  #takeNextScrubPage(entries: readonly RetainedEntry[]): readonly RetainedEntry[] {
+    const page = entries
+      .filter(({ sequence }) => sequence >= this.#nextScrubSequence)
+      .slice(0, ENTRIES_PER_PAGE);
+    const isLastPage = page.length < ENTRIES_PER_PAGE;
     const lastSequence = page.at(-1)?.sequence ?? 0;
     this.#nextScrubSequence = isLastPage ? 0 : lastSequence + 1;
     return page;
@@ -427,8 +432,8 @@ export class Service {
   }
 
   #requirePrivateKey(publicKey: string) {
-    const privateKey = this.#dependencies.directory.privateKeyOf(publicKey);
-    if (privateKey === undefined) throw new Error(`no key file has ${publicKey}`);
+    const privateKey = this.#dependencies.directory.findPrivateKey(publicKey);
+    if (privateKey === undefined) throw new Error(`No key file in --dir has the private key for the public key ${publicKey}.`);
     return privateKey;
   }
 
@@ -471,10 +476,10 @@ export class Service {
     const unreachableSites = [...site.books.keys()].filter((name) => !site.isReachable(name));
     const logFields = {
       ...status,
-      witnesses: site.proposer.reachable,
-      lostRegisters: site.proposer.lost,
+      witnesses: site.proposer.reachableWitnessCount,
+      lostRegisters: site.proposer.lostRegisterNames,
       unreachable: unreachableSites,
-      troubles: [...site.troubles.values()],
+      troubles: [...site.chainProblems.values()],
     };
 
     // The reason for a wrong clock includes a number of seconds that may change constantly, so it is not compared.
@@ -497,12 +502,12 @@ async function repeatForever(intervalMs: number, task: () => unknown): Promise<n
   while (true) await Promise.all([task(), sleep(intervalMs)]);
 }
 
-function chooseLogLevel({ status }: Status, site: Site) {
-  const hasUnreadableChain = site.troubles.size > 0;
+function chooseLogLevel({ status }: SiteStatus, site: Site) {
+  const hasUnreadableChain = site.chainProblems.size > 0;
   const needsOperator =
     ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status) || hasUnreadableChain;
   if (needsOperator) return 'error';
 
-  const hasWitnessLostVotes = site.proposer.lost.length > 0;
+  const hasWitnessLostVotes = site.proposer.lostRegisterNames.length > 0;
   return status === 'paused' || hasWitnessLostVotes ? 'warn' : 'info';
 }

@@ -10,8 +10,8 @@
  * environment variables, and handles no signals. After it has stopped, a new node can use the same state directory.
  */
 import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
-import { disk } from './config/exposure.ts';
-import { assembleNode } from './app/assemble.ts';
+import { realFileSystem } from './config/exposure.ts';
+import { assembleNode } from './app/node-assembly.ts';
 import { HttpServer } from './http/server/server.ts';
 import { createLogger } from './observe/logger.ts';
 
@@ -35,9 +35,9 @@ export interface LatticeNode {
  *   the store or of the network is thrown.
  */
 export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
-  const config = loadConfig(settings, { ...disk, read: readUnlessEnvFile });
+  const config = loadConfig(settings, { ...realFileSystem, read: readUnlessEnvFile });
   const server = new HttpServer(config.http);
-  await server.secure(config.tls);
+  await server.enableTls(config.tls);
   await server.listen();
   const logger = createLogger({ ...config.log, node: config.nodeName });
 
@@ -45,12 +45,12 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
     const node = await assembleNode(config, {
       logger,
       server,
-      end: () => {
+      shutDown: () => {
         void stop();
       },
       // An embedded node never reloads its settings, so it watches no files.
-      settings: { config, failure: null, unapplied: [] },
-      secretFiles: [],
+      settings: { config, failure: null, namesNeedingRestart: [] },
+      secretPathGetters: [],
       fileVersions: new Map(),
       onSecretChange: () => undefined,
     });
@@ -74,7 +74,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
 /** Reads a file, but reports `.env` as missing, because that file belongs to the host program and not to the node. */
 function readUnlessEnvFile(path: string): Uint8Array {
   if (path === DEFAULT_ENV_FILE) throw Object.assign(new Error('not read'), { code: 'ENOENT' });
-  return disk.read(path);
+  return realFileSystem.read(path);
 }
 
 function formatBaseUrl(host: string, port: number): string {

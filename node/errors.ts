@@ -8,7 +8,7 @@
 import type { Problem } from './http/schemas.ts';
 
 /** The exit codes of the process. cli/program.ts describes them for users. */
-export const EXIT = {
+export const EXIT_CODE = {
   ok: 0,
   crash: 1,
   /** An argument or a setting is wrong. */
@@ -25,7 +25,7 @@ export const EXIT = {
   /** The node has responded with an error status. */
   refused: 6,
   /** The command has worked, but a key has no value, the node is not ready, or a check has found a problem. */
-  no: 7,
+  negativeResult: 7,
 } as const;
 
 /** An error that prevents a node from starting, or a command from running. The process then exits with `exitCode`. */
@@ -50,19 +50,19 @@ export interface ConfigProblem {
 export class ConfigError extends StartError {
   override readonly name = 'ConfigError';
   readonly code = 'config';
-  readonly exitCode = EXIT.config;
+  readonly exitCode = EXIT_CODE.config;
   readonly problems: readonly ConfigProblem[];
 
   constructor(problems: readonly ConfigProblem[]) {
     const countText = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
-    const lines = problems.map((problem) => `  ${lineOf(problem)}`);
+    const lines = problems.map((problem) => `  ${formatConfigProblem(problem)}`);
     super(`the configuration has ${countText}:\n${lines.join('\n')}`);
     this.problems = problems;
   }
 }
 
 /** Formats a problem as one line, such as `AETHEL_HTTP_PORT (.env, line 3): must be …`. */
-export function lineOf({ name, problem, at: location }: ConfigProblem): string {
+export function formatConfigProblem({ name, problem, at: location }: ConfigProblem): string {
   if (location === undefined) return `${name}: ${problem}`;
 
   const isAboutFile = name === location.file;
@@ -74,35 +74,35 @@ export function lineOf({ name, problem, at: location }: ConfigProblem): string {
 export class KeygenError extends StartError {
   override readonly name = 'KeygenError';
   readonly code = 'keygen';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
 }
 
 /** The command `token` has invalid arguments, or cannot change the file with the API's tokens. */
 export class TokenError extends StartError {
   override readonly name = 'TokenError';
   readonly code = 'token';
-  readonly exitCode = EXIT.config;
+  readonly exitCode = EXIT_CODE.config;
 }
 
 /** The command `tls` has invalid arguments, or cannot read or write its files. */
 export class CertificateError extends StartError {
   override readonly name = 'CertificateError';
   readonly code = 'certificate';
-  readonly exitCode = EXIT.config;
+  readonly exitCode = EXIT_CODE.config;
 }
 
 /** A backup cannot be restored, or an earlier restore has not finished. */
 export class BackupError extends StartError {
   override readonly name = 'BackupError';
   readonly code = 'backup';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
 }
 
 /** A command of the operator (who admits and revokes members) is invalid, or a node has refused what it signed. */
 export class OperatorError extends StartError {
   override readonly name = 'OperatorError';
   readonly code = 'operator';
-  readonly exitCode = EXIT.config;
+  readonly exitCode = EXIT_CODE.config;
 }
 
 // ---- identity and store --------------------------------------------------------------------------------------------
@@ -113,7 +113,7 @@ export class OperatorError extends StartError {
  */
 export class IdentityError extends StartError {
   override readonly name = 'IdentityError';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
   readonly code: string;
   readonly file: string;
 
@@ -133,7 +133,7 @@ export class IdentityError extends StartError {
  */
 export class StorageFailedError extends StartError {
   override readonly name = 'StorageFailedError';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
   readonly code: string;
   readonly detail: string;
 
@@ -148,16 +148,17 @@ export class StorageFailedError extends StartError {
 export class StorageCorruptError extends StartError {
   override readonly name = 'StorageCorruptError';
   readonly code = 'CORRUPT';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
   /** The damaged record's position in the store, or null if the damage is not confined to one record. */
   readonly serial: number | null;
 
   constructor(context: { readonly serial: number | null; readonly detail: string }, options?: ErrorOptions) {
     const location = context.serial === null ? '' : ` at record number ${context.serial}`;
     super(
-      `the store is corrupt${location}: ${context.detail}. ` +
-        'Run "aethel salvage" to copy the intact records to a backup, and load that backup with "aethel restore --replace". Alternatively, set AETHEL_LATTICE_NODES to ' +
-        'the URL of a member that was in contact with this node before the damage, so that the node can fetch the lost records. See docs/how-to/recover.md, which also explains how to continue without them',
+      `the store is corrupt${location}: ${context.detail}. Run "aethel salvage" to copy the intact records to a ` +
+        'backup, and load that backup with "aethel restore --replace". Alternatively, set AETHEL_LATTICE_NODES to ' +
+        'the URL of a member that was in contact with this node before the damage, so that the node can fetch the ' +
+        'lost records. See docs/how-to/recover.md, which also explains how to continue without them',
       options,
     );
     this.serial = context.serial;
@@ -168,7 +169,7 @@ export class StorageCorruptError extends StartError {
 export class StorageFormatError extends StartError {
   override readonly name = 'StorageFormatError';
   readonly code = 'FORMAT';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
 
   constructor(context: { readonly dir: string; readonly found: string; readonly known: string }) {
     super(
@@ -184,11 +185,12 @@ export class StorageFormatError extends StartError {
 export class StorageLockedError extends StartError {
   override readonly name = 'StorageLockedError';
   readonly code = 'LOCKED';
-  readonly exitCode = EXIT.store;
+  readonly exitCode = EXIT_CODE.store;
 
   constructor(context: { readonly dir: string }) {
     super(
-      `${context.dir} is in use by another process; two nodes must not share a state directory. Stop the other process, or set AETHEL_STATE_DIR to a different directory`,
+      `${context.dir} is in use by another process; two nodes must not share a state directory. Stop the other ` +
+        'process, or set AETHEL_STATE_DIR to a different directory',
     );
   }
 }
@@ -314,18 +316,18 @@ export type ProblemSlug = keyof typeof PROBLEM_TYPES;
 export const PROBLEM_SLUGS = Object.keys(PROBLEM_TYPES) as readonly ProblemSlug[];
 
 /** Returns whether this is the slug of a problem type. Inherited property names, such as `toString`, do not count. */
-export function isProblem(name: string): name is ProblemSlug {
+export function isProblemSlug(name: string): name is ProblemSlug {
   return Object.hasOwn(PROBLEM_TYPES, name);
 }
 
 /** Returns the HTTP status of a problem type. */
-export function statusOf(slug: ProblemSlug): number {
+export function getProblemStatus(slug: ProblemSlug): number {
   const [status] = PROBLEM_TYPES[slug];
   return status;
 }
 
 /** Returns the title of a problem type, which is the same in every response of that type. */
-export function titleOf(slug: ProblemSlug): string {
+export function getProblemTitle(slug: ProblemSlug): string {
   const [, title] = PROBLEM_TYPES[slug];
   return title;
 }
@@ -364,11 +366,11 @@ export class HttpProblem extends Error {
   }
 
   get status(): number {
-    return statusOf(this.slug);
+    return getProblemStatus(this.slug);
   }
 
   /** Returns a copy of this problem that has these headers in addition to its own. */
-  withHeaders(additionalHeaders: Readonly<Record<string, string>>): HttpProblem {
+  copyWithHeaders(additionalHeaders: Readonly<Record<string, string>>): HttpProblem {
     const headers = { ...this.headers, ...additionalHeaders };
     return new HttpProblem(this.slug, this.message, {
       headers,
@@ -378,11 +380,11 @@ export class HttpProblem extends Error {
   }
 
   /** Returns the response body as an object, without the fields that were given as `extraText`. */
-  body(): Problem {
+  toResponseBody(): Problem {
     return {
       success: false,
       type: `urn:aethel:problem:${this.slug}`,
-      title: titleOf(this.slug),
+      title: getProblemTitle(this.slug),
       status: this.status,
       detail: this.message,
       help: `/problems/${this.slug}`,
@@ -391,8 +393,8 @@ export class HttpProblem extends Error {
   }
 
   /** Returns the complete response body as JSON text. */
-  text(): string {
-    const json = JSON.stringify(this.body());
+  toJsonText(): string {
+    const json = JSON.stringify(this.toResponseBody());
     if (this.#serializedExtraFields === '') return json;
 
     const withoutClosingBrace = json.slice(0, -1);
@@ -407,7 +409,7 @@ export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
 
-  constructor(message: string, exitCode: number = EXIT.config, options?: ErrorOptions) {
+  constructor(message: string, exitCode: number = EXIT_CODE.config, options?: ErrorOptions) {
     super(message, options);
     this.exitCode = exitCode;
   }
@@ -418,7 +420,7 @@ export class RefusedError extends CommandError {
   readonly status: number;
 
   constructor(message: string, status: number) {
-    super(message, EXIT.refused);
+    super(message, EXIT_CODE.refused);
     this.status = status;
   }
 }
@@ -429,14 +431,14 @@ export class RefusedError extends CommandError {
  */
 export class DamagedBackupError extends CommandError {
   constructor(cause: { readonly reason: string }) {
-    super(`the backup is damaged: ${cause.reason}`, EXIT.no, { cause });
+    super(`the backup is damaged: ${cause.reason}`, EXIT_CODE.negativeResult, { cause });
   }
 }
 
 // ---- helpers for any thrown value ----------------------------------------------------------------------------------
 
 /** Returns a readable message for any thrown value. */
-export function messageOf(error: unknown): string {
+export function getErrorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
@@ -444,7 +446,7 @@ export function messageOf(error: unknown): string {
  * Returns the code of a system error, such as `ENOENT`, or else the error's name. The function inspects properties
  * instead of using `instanceof`, because the errors of Node.js itself may come from another JavaScript realm.
  */
-export function codeOf(error: unknown): string {
+export function getErrorCode(error: unknown): string {
   if (typeof error !== 'object' || error === null) return 'error';
   if ('code' in error && typeof error.code === 'string') return error.code;
   if ('name' in error && typeof error.name === 'string') return error.name;

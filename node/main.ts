@@ -19,18 +19,18 @@
  *
  * To learn how the parts of a node fit together, read app/node-assembly.ts and ports.ts next.
  */
-import { exitOnStop, handleSignals } from './app/signals.ts';
+import { exitOnStopSignal, setSignalHandlers } from './app/signals.ts';
 import { enableCompileCache } from 'node:module';
-import { afterAwakeMs } from './system/timers.ts';
+import { setRunningTimeTimeout } from './system/timers.ts';
 import { crash } from './app/crash.ts';
-import { connectionsFor, shortOfDescriptors } from './system/descriptors.ts';
+import { computeMaxClientConnections, findDescriptorShortage } from './system/descriptors.ts';
 import { endProcess } from './system/end-process.ts';
 import type { Config } from './config/config.ts';
-import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
-import { onBrokenInvariant } from './protocol/assertions.ts';
-import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './app/reload.ts';
-import { retainTickObject, setCompilerFlags, setV8Flags } from './app/v8-flags.ts';
-import type { AssembledNode, NodeHost } from './app/assemble.ts';
+import { ConfigError, EXIT_CODE, formatConfigProblem, getErrorMessage, StartError } from './errors.ts';
+import { setInvariantErrorHandler } from './protocol/assertions.ts';
+import { hasClusterKeyChange, planReload, mergeSecrets, describeReloadFailure } from './app/reload.ts';
+import { retainTickObject, setCompilerFlags, setGarbageCollectorFlags } from './app/v8-flags.ts';
+import type { AssembledNode, NodeHost } from './app/node-assembly.ts';
 import type { NodeLogger } from './observe/logger.ts';
 
 /**
@@ -58,7 +58,7 @@ interface MutableSettings {
   /** The reason why the last reload failed, or null if it did not fail. */
   failure: string | null;
   /** The names of the changed settings that take effect only after a restart. */
-  unapplied: readonly string[];
+  namesNeedingRestart: readonly string[];
 }
 
 /** The parts of the process that a reload of the settings affects. */
@@ -78,14 +78,14 @@ async function runNode(): Promise<void> {
   const { config, fileVersions, rereadConfig, prepareLogFile } = startupConfig;
 
   // The chaos lab and the demo start nodes as child processes with an IPC channel. Such a node ends with its parent.
-  const exitImmediately = (): void => endProcess(EXIT.ok);
+  const exitImmediately = (): void => endProcess(EXIT_CODE.ok);
   process.on('disconnect', exitImmediately);
 
   const { HttpServer } = await import('./http/server/server.ts');
-  const server = new HttpServer({ ...config.http, connectionsMax: connectionsFor() });
-  await server.secure(config.tls);
+  const server = new HttpServer({ ...config.http, maxConnections: computeMaxClientConnections() });
+  await server.enableTls(config.tls);
   // A failure to listen is reported below, once the logger exists.
-  const listenFailure = await server.listen().then(() => null, messageOf);
+  const listenFailure = await server.listen().then(() => null, getErrorMessage);
 
   const logger = await setUpLogging(config);
   await logStartupMessages(logger, config);
@@ -93,40 +93,41 @@ async function runNode(): Promise<void> {
     const { host, port } = config.http;
     return logFailureAndExit(
       logger,
-      EXIT.listen,
-      `cannot listen for HTTP on ${host}:${port}: ${listenFailure}. If another program uses the port, stop that program. Otherwise, change AETHEL_HTTP_HOST or AETHEL_HTTP_PORT`,
+      EXIT_CODE.listen,
+      `cannot listen for HTTP on ${host}:${port}: ${listenFailure}. If another program uses the port, stop that ` +
+        'program. Otherwise, change AETHEL_HTTP_HOST or AETHEL_HTTP_PORT',
     );
   }
 
-  const { assembleNode } = await import('./app/assemble.ts');
-  setV8Flags();
-  const settings: MutableSettings = { config, failure: null, unapplied: [] };
+  const { assembleNode } = await import('./app/node-assembly.ts');
+  setGarbageCollectorFlags();
+  const settings: MutableSettings = { config, failure: null, namesNeedingRestart: [] };
   let node: AssembledNode;
   try {
     node = await assembleNode(config, {
       logger,
       server,
-      end: () => {
+      shutDown: () => {
         setTimeout(() => requestShutdown('left the cluster'), STOP_DELAY_AFTER_LEAVING_MS);
       },
       settings,
-      secretFiles: createSecretPathGetters(settings),
+      secretPathGetters: createSecretPathGetters(settings),
       fileVersions,
       onSecretChange: () => {
-        reloadSettings(reloadDependencies, () => withSecretsOf(settings.config, rereadConfig()));
+        reloadSettings(reloadDependencies, () => mergeSecrets(settings.config, rereadConfig()));
       },
     });
   } catch (error) {
     // Any error other than a StartError is an error of the operating system about the state directory.
-    const exitCode = error instanceof StartError ? error.exitCode : EXIT.store;
-    return logFailureAndExit(logger, exitCode, messageOf(error));
+    const exitCode = error instanceof StartError ? error.exitCode : EXIT_CODE.store;
+    return logFailureAndExit(logger, exitCode, getErrorMessage(error));
   }
   setCompilerFlags();
 
   const reloadDependencies: ReloadDependencies = { node, server, logger, settings, prepareLogFile };
   let isStopping = false;
   const shutDown = async (reason: string): Promise<void> => {
-    if (isStopping) flushAndExit(logger, EXIT.interrupted);
+    if (isStopping) flushAndExit(logger, EXIT_CODE.interrupted);
     isStopping = true;
 
     logger.info(`Shutdown: ${reason}`, { tag: 'STARTUP' });
@@ -134,7 +135,7 @@ async function runNode(): Promise<void> {
     // mutation point: stop-node
     await node.stop();
     await logger.close();
-    flushAndExit(logger, EXIT.ok);
+    flushAndExit(logger, EXIT_CODE.ok);
   };
   const requestShutdown = (reason: string): void => {
     void shutDown(reason);
@@ -142,12 +143,12 @@ async function runNode(): Promise<void> {
 
   // From now on, a signal or the death of the parent leads to an orderly shutdown.
   process.off('disconnect', exitImmediately);
-  handleSignals({
-    stop: requestShutdown,
-    reload: () => {
-      settings.unapplied = reloadSettings(reloadDependencies, rereadConfig);
+  setSignalHandlers({
+    onStop: requestShutdown,
+    onReload: () => {
+      settings.namesNeedingRestart = reloadSettings(reloadDependencies, rereadConfig);
     },
-    ignored: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
+    onIgnoredSignal: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
   });
   process.on('disconnect', () => requestShutdown('the parent process has exited'));
 
@@ -156,17 +157,17 @@ async function runNode(): Promise<void> {
 
 /** Loads and checks the configuration. If the node cannot start with it, reports the problem and returns null. */
 async function loadStartupConfig(): Promise<StartupConfig | null> {
-  const descriptorProblem = shortOfDescriptors();
+  const descriptorProblem = findDescriptorShortage();
   if (descriptorProblem !== null) {
-    reportEarlyFailure(EXIT.config, descriptorProblem);
+    reportEarlyFailure(EXIT_CODE.config, descriptorProblem);
     return null;
   }
 
   const { loadConfig } = await import('./config/config.ts');
-  const { disk } = await import('./config/exposure.ts');
-  const { recordingVersions } = await import('./config/file-versions.ts');
+  const { realFileSystem } = await import('./config/exposure.ts');
+  const { trackFileVersions } = await import('./config/file-versions.ts');
   const fileVersions = new Map<string, string | null>();
-  const fileSystems = recordingVersions(disk, fileVersions);
+  const fileSystems = trackFileVersions(realFileSystem, fileVersions);
 
   let config: Config;
   try {
@@ -180,7 +181,7 @@ async function loadStartupConfig(): Promise<StartupConfig | null> {
   const { prepareLogFile } = await import('./config/log-file.ts');
   const logFileProblem = config.log.file === null ? null : prepareLogFile(config.log.file);
   if (logFileProblem !== null) {
-    reportEarlyFailure(EXIT.config, `AETHEL_LOG_FILE: ${logFileProblem}`);
+    reportEarlyFailure(EXIT_CODE.config, `AETHEL_LOG_FILE: ${logFileProblem}`);
     return null;
   }
 
@@ -197,7 +198,7 @@ async function setUpLogging(config: Config): Promise<NodeLogger> {
   process.on('exit', () => logger.flush());
   process.on('uncaughtException', (error) => crash(logger, error));
   process.on('unhandledRejection', (error) => crash(logger, error));
-  onBrokenInvariant((error) => crash(logger, error));
+  setInvariantErrorHandler((error) => crash(logger, error));
   captureConsole(logger);
   return logger;
 }
@@ -206,16 +207,16 @@ async function logStartupMessages(logger: NodeLogger, config: Config): Promise<v
   logger.info('Aethel Lattice node', { tag: 'STARTUP', node: config.nodeName, env_file: config.envFile });
   logConfigWarnings(logger, config);
 
-  const { accessOf } = await import('./config/access.ts');
+  const { describeApiAccess } = await import('./config/access.ts');
   logger.info('Who may use the HTTP API', {
     tag: 'STARTUP',
-    ...accessOf(config),
+    ...describeApiAccess(config),
     tls: config.tls.cert !== null,
   });
 }
 
 function logConfigWarnings(logger: NodeLogger, config: Config): void {
-  for (const warning of config.warnings) logger.warn(lineOf(warning), { tag: 'STARTUP' });
+  for (const warning of config.warnings) logger.warn(formatConfigProblem(warning), { tag: 'STARTUP' });
 }
 
 /** Returns a getter for the path of each file that may hold a secret. A reload can change these paths. */
@@ -239,7 +240,11 @@ function createSecretPathGetters(settings: MutableSettings): readonly (() => str
 function reloadSettings(dependencies: ReloadDependencies, readNewConfig: () => Config): readonly string[] {
   const { node, server, logger, settings, prepareLogFile } = dependencies;
   try {
-    const { config: newConfig, changed, needRestart } = planReload(settings.config, readNewConfig());
+    const {
+      config: newConfig,
+      appliedNames,
+      namesNeedingRestart,
+    } = planReload(settings.config, readNewConfig());
 
     const logFile = newConfig.log.file;
     const isNewLogFile = logFile !== null && logFile !== settings.config.log.file;
@@ -247,36 +252,41 @@ function reloadSettings(dependencies: ReloadDependencies, readNewConfig: () => C
     if (problem !== null) throw new ConfigError([{ name: 'AETHEL_LOG_FILE', problem }]);
 
     // Renewing the TLS certificates is the last step that can fail, and the first step that changes anything.
-    server.renew(newConfig.tls);
+    server.renewCertificates(newConfig.tls);
     settings.config = newConfig;
-    server.recheck();
+    server.recheckAccess();
     settings.failure = null;
     logger.reload(newConfig.log);
 
-    logger.info('Reloaded', { tag: 'STARTUP', changed });
-    if (changed.length > 0) {
-      node.audit({ action: 'reload', by: 'the settings', from: null, detail: { changed } });
+    logger.info('Reloaded', { tag: 'STARTUP', changed: appliedNames });
+    if (appliedNames.length > 0) {
+      node.recordOperatorAction({
+        action: 'reload',
+        by: 'the settings',
+        from: null,
+        detail: { changed: appliedNames },
+      });
     }
-    if (changesKeys(changed)) node.changeKeys(newConfig);
+    if (hasClusterKeyChange(appliedNames)) node.changeKeys(newConfig);
     logConfigWarnings(logger, newConfig);
-    return needRestart;
+    return namesNeedingRestart;
   } catch (error) {
-    settings.failure = wrongSettingsOf(error);
+    settings.failure = describeReloadFailure(error);
     // The log file is reopened even after a failure, so that log rotation keeps working.
     logger.reload(settings.config.log);
     logger.error(
       'Reload failed, so the old settings remain in effect. Correct the settings, and send SIGHUP to retry',
-      { tag: 'STARTUP', reason: messageOf(error) },
+      { tag: 'STARTUP', reason: getErrorMessage(error) },
     );
-    return settings.unapplied;
+    return settings.namesNeedingRestart;
   }
 }
 
 /** Starts a timer that ends the process if the shutdown takes too long. */
 function exitIfShutdownHangs(logger: NodeLogger): void {
-  afterAwakeMs(MAX_SHUTDOWN_MS, () => {
+  setRunningTimeTimeout(MAX_SHUTDOWN_MS, () => {
     logger.error('Shutdown is taking too long; exiting now', { tag: 'STARTUP' });
-    flushAndExit(logger, EXIT.crash);
+    flushAndExit(logger, EXIT_CODE.crash);
   });
 }
 
@@ -303,7 +313,7 @@ const isPlainStart = args.length === 0 || args.join(' ') === 'start';
 if (isPlainStart) {
   await runNode();
 } else {
-  exitOnStop(EXIT.interrupted);
+  exitOnStopSignal(EXIT_CODE.interrupted);
   const { runCommand } = await import('./cli/main.ts');
   await runCommand(args, runNode);
 }

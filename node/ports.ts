@@ -12,19 +12,25 @@
  * - The root is the Merkle root of all current records.
  * - The core is the protocol's state machine, in the folder protocol.
  */
-import type { Held } from './protocol/backup/format.ts';
-import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/inputs-effects.ts';
-import type { DatedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
+import type { ResumePosition } from './protocol/backup/format.ts';
+import type {
+  AckRequirement,
+  Beacon,
+  Precondition,
+  WriteEntry,
+  WriteOutcome,
+} from './protocol/inputs-effects.ts';
+import type { TimestampedEvent, LinkState, LungName, SyncMode } from './protocol/events.ts';
 import type { Digest, NodeId } from './protocol/ids.ts';
 import type { MembersReport } from './protocol/read-view.ts';
-import type { MemberVerdict } from './protocol/members/certificate.ts';
+import type { MembershipDecision } from './protocol/members/certificate.ts';
 import type { LogEnd } from './protocol/state/log/author-log.ts';
 import type { CommitLog } from './protocol/state/log/commit-log.ts';
-import type { KeyRange, Walk } from './protocol/state/key-range.ts';
+import type { KeyRange, KeyScanOptions } from './protocol/state/key-range.ts';
 import type { LogEntry } from './protocol/state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
 import type { VersionVector } from './protocol/state/version-vector.ts';
-import type { Usage } from './protocol/state/write.ts';
+import type { QuotaUsage } from './protocol/state/write.ts';
 import type { SizeFailure } from './protocol/sync/page-size.ts';
 
 // ---- lungs ---------------------------------------------------------------------------------------------------------
@@ -66,35 +72,35 @@ export interface ClusterKeys {
 }
 
 /** A member and its addresses, as one member reports them to another. */
-export interface ToldMember {
+export interface MemberAddresses {
   readonly peer: NodeId;
   /** Multiaddrs for the P2P lung, and base URLs for the HTTP lung. */
   readonly addresses: readonly string[];
 }
 
 /** The most members that one message about the members' addresses may list. */
-export const TOLD_MEMBERS_MAX = 64;
+export const MAX_SHARED_MEMBERS = 64;
 /** The most addresses that such a message may list for each member. */
-export const TOLD_ADDRESSES_MAX = 4;
+export const MAX_SHARED_ADDRESSES = 4;
 /**
  * Both lungs forget an address at which nobody has responded for this long, unless the address is added again. The
  * value is an estimate.
  */
-export const ADDRESS_FORGET_MS = 600_000;
+export const ADDRESS_EXPIRY_MS = 600_000;
 
 /** The callback to which a lung reports its events. */
 export type LungSink = (event: LungEvent) => void;
 
 /** The size limit of a gossip message. A node never sends a larger message, and refuses to receive one. */
-export const MESSAGE_BYTES_MAX = 1_048_576;
+export const MAX_GOSSIP_MESSAGE_BYTES = 1_048_576;
 
 /** An estimate of the memory that a client's pending request takes, apart from its headers, body and response. */
-export const REQUEST_BYTES = 4_096;
+export const REQUEST_OVERHEAD_BYTES = 4_096;
 /**
  * The size limit of a request or response in anti-entropy, which is the protocol that compares and repairs the states
  * of two nodes. A larger message closes the stream that carries it.
  */
-export { EXCHANGE_BYTES_MAX } from './protocol/sync/messages.ts';
+export { MAX_EXCHANGE_BYTES } from './protocol/sync/messages.ts';
 
 /** An action that the runtime instructs a lung to perform. */
 export type LungEffect =
@@ -157,12 +163,12 @@ export type LungEvent =
        * Sends the response, or refuses the request if `bytes` is null. The receiver of the event calls it once. The
        * lung calls `onSent` when it has sent the whole response.
        */
-      readonly answer: (bytes: Uint8Array | null, onSent?: () => void) => void;
+      readonly respond: (bytes: Uint8Array | null, onSent?: () => void) => void;
       /**
        * Returns whether the member is still waiting for the response. If this function is absent, the member counts as
        * waiting.
        */
-      readonly isAwaited?: () => boolean;
+      readonly isRequesterWaiting?: () => boolean;
     }
   /** The member has responded to a `send-request` effect. */
   | {
@@ -179,7 +185,7 @@ export type LungEvent =
       readonly exchange: number;
       readonly reason: string;
       /** The evidence that the size of the message has caused the failure. It is absent or null if there is none. */
-      readonly doubt?: SizeFailure;
+      readonly sizeFailure?: SizeFailure;
     }
   /**
    * A duplicate identity was detected: a second running process signs its messages with the key of `peer`, which may
@@ -215,7 +221,7 @@ export type LungEvent =
  */
 export type TrafficKind = 'beat' | 'gossip' | 'exchange' | 'poll' | 'probe';
 /** Counts traffic for the metrics. A lung calls it for each message that it sends or receives, so it must be cheap. */
-export type CountBytes = (direction: 'in' | 'out', kind: TrafficKind, bytes: number) => void;
+export type TrafficCounter = (direction: 'in' | 'out', kind: TrafficKind, bytes: number) => void;
 
 // ---- storage -------------------------------------------------------------------------------------------------------
 
@@ -239,7 +245,7 @@ export interface BatchMeta extends StoreMeta {
    * If this field is present, `metadata` is appended to the stored metadata, which must be this many bytes long. If it
    * is absent, `metadata` replaces the stored metadata.
    */
-  readonly follows?: number;
+  readonly appendOffset?: number;
 }
 
 /** The state of the core, other than its records, that is stored atomically with each batch. */
@@ -259,7 +265,7 @@ export interface StoreFault {
   /** The serial number of the damaged record, or null if records are missing altogether. */
   readonly serial: number | null;
   /** Whether the whole store was lost, and has been replaced with a new one. */
-  readonly isTotal: boolean;
+  readonly isWholeStoreLost: boolean;
   readonly detail: string;
   /** The first bytes of the damaged record, which must not be trusted. It is null if nothing is left of the record. */
   readonly bytes: Uint8Array | null;
@@ -344,11 +350,11 @@ export interface Verifier {
 /** The source of time and timers. Tests pass a clock that they advance manually. */
 export interface Clock {
   /** Returns the time in ms since the epoch. This time may jump in either direction. */
-  wallMs(): number;
+  getWallMs(): number;
   /** Returns the time in ms since an arbitrary origin. This time never goes backwards. */
-  monotonicMs(): number;
+  getMonotonicMs(): number;
   /** Calls `callback` once, after the delay. Returns a function that cancels the timer. */
-  after(delayMs: number, callback: () => void): () => void;
+  setTimer(delayMs: number, callback: () => void): () => void;
 }
 
 /** The node's log. Callers keep the message constant, and put the facts in fields. Fields with secrets are redacted. */
@@ -382,7 +388,7 @@ export interface Identity {
 export interface LinkStatus {
   readonly state: LinkState;
   /** The time since the last message from the peer, or null if there has been none. */
-  readonly lastHeardMs: number | null;
+  readonly timeSinceLastSeenMs: number | null;
   /** The round-trip time, or null if it has not been measured yet. */
   readonly rttMs: number | null;
 }
@@ -439,12 +445,12 @@ export interface NodeStatus {
   /** The number of records of deletes that have not been garbage-collected yet. */
   readonly tombstones: number;
   /** The approximate space that the records take, together with its limit. The limit is Infinity if there is none. */
-  readonly usage: { readonly memory: Usage; readonly store: Usage };
+  readonly usage: { readonly memory: QuotaUsage; readonly store: QuotaUsage };
   readonly peers: readonly PeerStatus[];
   /** The members that count towards the quorum of a write, which a client chooses with the parameter `w=`. */
   readonly members: Omit<MembersReport, 'reachable' | 'suspects'> & {
     /** The ids of the other members that count, including members with which this node has no link. */
-    readonly counting: readonly NodeId[];
+    readonly countedIds: readonly NodeId[];
   };
   /** The factor, from 1 to 9, by which the node lengthens its timeouts under load. See protocol/local-health.ts. */
   readonly localHealth: number;
@@ -487,7 +493,7 @@ export interface ReadEntry {
 }
 
 /** Selects the keys that a listing shows, and their order. */
-export type Listed = KeyRange & Walk;
+export type ListingRange = KeyRange & KeyScanOptions;
 
 /** One page of a listing of keys. */
 export interface KeyPage {
@@ -506,7 +512,7 @@ interface EntryListingPage {
 }
 
 /** An event for a client that watches keys. A new watch that is given `cursor` resumes after this event. */
-export type Watched = { readonly cursor: string } & (
+export type KeyWatchEvent = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
   | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
   /** The snapshot omits this key, because its value is damaged. */
@@ -521,14 +527,14 @@ export type Watched = { readonly cursor: string } & (
 );
 
 /** One client's subscription to the changes of a range of keys. */
-export interface Watch {
+export interface KeyWatch {
   /** The position at which a new watch would resume this one. */
   readonly cursor: string;
   /**
    * Returns the next events, with up to about `maxBytes` of keys and values. If the list is empty, the caller waits
    * until the watch's callback is called.
    */
-  next(maxBytes: number): readonly Watched[];
+  takeEvents(maxBytes: number): readonly KeyWatchEvent[];
   close(): void;
 }
 
@@ -536,7 +542,7 @@ export interface Watch {
 export type ProofDocument = object;
 
 /** The outcome of a write, together with the root of a durable state that includes the write. */
-export type WriteAnswer = WriteOutcome & { readonly root: Digest };
+export type WriteOutcomeWithRoot = WriteOutcome & { readonly root: Digest };
 
 /**
  * How far a node must have caught up with the other members since its start before it may send a response.
@@ -545,16 +551,16 @@ export type WriteAnswer = WriteOutcome & { readonly root: Digest };
  *   such a response, as it would during any network partition.
  * - `all` is for a response that relies on the node having fetched all records.
  */
-export type Need = 'absence' | 'all';
+export type CatchUpRequirement = 'absence' | 'all';
 
 /** The writes of one author whose sequence numbers are between `from` and `to`, both included. */
-export interface Span {
+export interface WriteSpan {
   readonly author: NodeId;
   /**
    * The start of the unbroken run of the author's sequence numbers to which the span belongs. Every number from this
    * one up to `to` has been used, so spans with the same start can be merged.
    */
-  readonly run: number;
+  readonly runStart: number;
   readonly from: number;
   readonly to: number;
 }
@@ -608,9 +614,9 @@ export interface LatticeApi {
   write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
-    acks: AckDemand | null,
+    acks: AckRequirement | null,
     deadlineMs?: number,
-  ): Promise<WriteAnswer>;
+  ): Promise<WriteOutcomeWithRoot>;
   /**
    * Reads a key. The result is null if the key has no entry.
    *
@@ -620,26 +626,26 @@ export interface LatticeApi {
    */
   read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
   /** Computes spans that contain these writes. A write without a dot stands for all current records of its key. */
-  spansOf(writes: readonly { readonly key: string; readonly dot?: Dot }[]): readonly Span[];
+  computeSpans(writes: readonly { readonly key: string; readonly dot?: Dot }[]): readonly WriteSpan[];
   /** Returns whether reads at this node reflect all writes of the span, or later writes that have replaced them. */
-  hasSpan(span: Span): boolean;
+  hasSpan(span: WriteSpan): boolean;
   /** Returns whether the node is part of a cluster, but reaches no other member. */
   isCutOff(): boolean;
   /** Creates a proof that the key is, or is not, part of the state at the time of the call. */
-  proof(key: string): Promise<ProofDocument>;
+  createProof(key: string): Promise<ProofDocument>;
   /**
    * Returns the log of this node's own commits that a signed checkpoint may cover, or null if there is none. The log is
    * valid only during the current turn of the event loop.
    */
-  commitLog(): CommitLog | null;
+  readCommitLog(): CommitLog | null;
   /**
    * Returns a summary of the durable state.
    *
    * @param includesVector Whether to include the version vector, which a member's poll needs.
    */
-  state(includesVector?: boolean): Promise<StateSummary>;
+  readStateSummary(includesVector?: boolean): Promise<StateSummary>;
   /** Resolves when the node's root differs from `root`, when `waitMs` has passed, or when `signal` aborts. */
-  awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void>;
+  waitForChange(root: string, waitMs: number, signal: AbortSignal): Promise<void>;
   /**
    * Lists one page of entries, sorted by the UTF-8 bytes of their keys.
    *
@@ -647,9 +653,14 @@ export interface LatticeApi {
    *   has only one entry.
    * @param isLenient If true, a damaged value does not make the call fail. Its key is listed in `unreadable` instead.
    */
-  entries(range: Listed, limit: number, maxBytes: number, isLenient?: boolean): Promise<EntryListingPage>;
+  listEntries(
+    range: ListingRange,
+    limit: number,
+    maxBytes: number,
+    isLenient?: boolean,
+  ): Promise<EntryListingPage>;
   /** Lists one page of keys, without reading their values. */
-  keys(range: Listed, limit: number): Promise<KeyPage>;
+  listKeys(range: ListingRange, limit: number): Promise<KeyPage>;
   /**
    * Subscribes to the changes of the keys that have this prefix.
    *
@@ -658,43 +669,43 @@ export interface LatticeApi {
    * @param onEventsAvailable Is called when the watch may have more events.
    * @param isLenient If true, a damaged value does not make the snapshot fail.
    */
-  watch(prefix: string, cursor: string | null, onEventsAvailable: () => void, isLenient?: boolean): Watch;
-  status(): NodeStatus;
+  watch(prefix: string, cursor: string | null, onEventsAvailable: () => void, isLenient?: boolean): KeyWatch;
+  getStatus(): NodeStatus;
   /** Forces the node to use this lung for its data. With null, the node chooses the lung itself again. */
-  force(mode: 'P2P' | 'HTTP' | null): void;
+  forceMode(mode: 'P2P' | 'HTTP' | null): void;
   /**
    * Applies membership certificates that the cluster's operator has signed. Resolves when they are durable on this
    * node, or with the reason why one of them was rejected.
    */
-  certify(certificates: readonly Uint8Array[]): Promise<MembershipChangeResult>;
+  applyCertificates(certificates: readonly Uint8Array[]): Promise<MembershipChangeResult>;
   /**
    * Admits, revokes or forgets members in a cluster that has no operator key. This node signs the decision itself.
    * Resolves when the decision is durable on this node, or with the reason why it was rejected.
    */
-  judge(decision: MemberVerdict): Promise<MembershipChangeResult>;
+  applyMembershipDecision(decision: MembershipDecision): Promise<MembershipChangeResult>;
   /**
    * Makes this node leave the cluster permanently, after which it stops. Resolves with null once most of the other
    * members have this node's data, or with the reason why the node cannot leave.
    */
-  leave(): Promise<string | null>;
+  leaveCluster(): Promise<string | null>;
   /**
    * Streams a backup of the whole state at one moment, in the file format of protocol/backup/format.ts. A caller that
    * stops reading early must call the generator's `return` method, which `for await` does automatically.
    *
    * @param resumePosition The records that the caller already has from an interrupted backup.
    */
-  backup(resumePosition: Held): AsyncGenerator<Uint8Array, void, undefined>;
+  streamBackup(resumePosition: ResumePosition): AsyncGenerator<Uint8Array, void, undefined>;
   /**
    * Waits briefly until the node has caught up with the other members since its start. `read` and `write` do this
    * themselves. The caller must do it before a listing, proof, watch or backup.
    *
    * @throws NodeCatchingUpError if the node does not catch up in time.
    */
-  caughtUp(requirement: Need): Promise<void>;
+  waitUntilCaughtUp(requirement: CatchUpRequirement): Promise<void>;
   /** Lists the problems that the node currently has. */
-  conditions(): readonly Condition[];
+  listConditions(): readonly Condition[];
   /** Subscribes to the node's events. Returns a function that unsubscribes. */
-  subscribe(listener: (event: DatedEvent) => void): () => void;
+  subscribe(listener: (event: TimestampedEvent) => void): () => void;
   /** Signs the bytes with the node's identity key. */
   sign(bytes: Uint8Array): Uint8Array;
 }

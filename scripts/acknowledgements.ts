@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { Acknowledgements } from '../node/http/schemas.ts';
 import { isNodeId, type NodeId, type RecordId } from '../node/protocol/ids.ts';
-import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
+import { isValidAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 
 /** One written record. Its version is the record's id. */
 const WrittenEntry = z.object({ version: z.string() });
@@ -31,19 +31,22 @@ export type AcknowledgementsVerdict =
  * @param json the response to a PUT, a DELETE or a batch of writes
  * @param requiredSigner a node that must be among the signers, or null to accept any signers
  */
-export function judgeAcknowledgements(json: unknown, requiredSigner: NodeId | null): AcknowledgementsVerdict {
+export function verifyAcknowledgements(
+  json: unknown,
+  requiredSigner: NodeId | null,
+): AcknowledgementsVerdict {
   const parsed = SignedWriteResponse.safeParse(json);
-  if (!parsed.success) return { ok: false, reason: 'This is not the answer to a write with signatures=1.' };
+  if (!parsed.success) return { ok: false, reason: 'The input has no signed acknowledgements. Pass the full response to a write with signatures=1.' };
   const response = parsed.data;
 
   const versionsBySigner = new Map<NodeId, Set<string>>();
   for (const { versions, signatures } of response.acknowledgements) {
     const records = versions.map((id) => ({ id: id as RecordId }));
     for (const { peer_id: signer, signature } of signatures) {
-      if (!isNodeId(signer)) return { ok: false, reason: 'A signer is not the peer id of an Ed25519 key.' };
+      if (!isNodeId(signer)) return { ok: false, reason: 'The peer_id of a signature is not a valid Ed25519 peer id.' };
 
-      const isSignatureValid = isAcknowledgement(Buffer.from(signature, 'base64'), signer, records);
-      if (!isSignatureValid) return { ok: false, reason: `A signature of ${signer} is not genuine.` };
+      const isSignatureValid = isValidAcknowledgement(Buffer.from(signature, 'base64'), signer, records);
+      if (!isSignatureValid) return { ok: false, reason: `A signature of node ${signer} is invalid. The response is damaged or forged.` };
 
       const signedVersions = versionsBySigner.get(signer) ?? new Set();
       for (const version of versions) signedVersions.add(version);
@@ -59,10 +62,10 @@ export function judgeAcknowledgements(json: unknown, requiredSigner: NodeId | nu
   if (holders.length < requiredCount)
     return {
       ok: false,
-      reason: `Only ${holders.length} of ${requiredCount} nodes signed for the whole write.`,
+      reason: `Only ${holders.length} of ${requiredCount} nodes signed that they stored the whole write.`,
     };
   if (requiredSigner !== null && !holders.includes(requiredSigner))
-    return { ok: false, reason: `${requiredSigner} did not sign for the whole write.` };
+    return { ok: false, reason: `${requiredSigner} did not sign that it stored the whole write.` };
   return { ok: true, versions: writtenVersions, holders: holders.sort() };
 }
 

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
 import { Command } from 'commander';
-import { compile, ROOT } from './packing.ts';
+import { compileTypeScript, ROOT } from './packing.ts';
 
 /** Maps the name of each report to the declaration file of its entry point. */
 const ENTRY_POINTS = {
@@ -49,7 +49,7 @@ const isCheckOnly = command.opts<{ check?: true }>().check === true;
 const temporaryDirectory = path.join(PACKAGE_DIRECTORY, 'dist');
 rmSync(temporaryDirectory, { recursive: true, force: true });
 try {
-  await compile('scripts/lab.tsconfig.json', temporaryDirectory);
+  await compileTypeScript('scripts/lab.tsconfig.json', temporaryDirectory);
   const problems = [...extractReports(temporaryDirectory), ...findAmbiguousNames()];
   if (problems.length > 0) {
     console.log(problems.join('\n'));
@@ -130,7 +130,7 @@ function findAmbiguousNames(): readonly string[] {
   );
   // A relative import in a report would hide a declaration from the checks below.
   for (const report of reports)
-    assert.doesNotMatch(report, /from '\./, 'a report only imports a declaration that it should show');
+    assert.doesNotMatch(report, /from '\./, 'An API report imports a declaration by a relative path instead of showing it.');
 
   const exportedNames = reports.flatMap(listExportedNames);
   console.log(`aethel-chaos exports ${exportedNames.length} names.`);

@@ -9,8 +9,16 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import type { BuildOptions, Plugin } from 'esbuild';
 import manifest from '../chaos/package.json' with { type: 'json' };
-import { noticeOf } from './licences.ts';
-import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
+import { createLicenceNotice } from './licences.ts';
+import {
+  compileTypeScript,
+  copyPages,
+  packNpmPackage,
+  ROOT,
+  runProgram,
+  writeJson,
+  type ReleaseJob,
+} from './packing.ts';
 
 /** Glob patterns for the documents that the package includes. */
 const DOCUMENT_PATTERNS = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
@@ -39,7 +47,7 @@ const COMMON_BUILD_OPTIONS: BuildOptions = {
 };
 
 /** Builds the package in the job's working directory, and packs it into a tarball. */
-export async function packLab(job: Job): Promise<void> {
+export async function packLab(job: ReleaseJob): Promise<void> {
   const { directory } = job;
   await buildPrograms(directory);
   await buildApi(directory);
@@ -50,7 +58,7 @@ export async function packLab(job: Job): Promise<void> {
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
 
   const bundledPackageDirectories = BUNDLED_PACKAGES.map(resolvePackageDirectory);
-  writeFileSync(path.join(directory, 'NOTICE'), noticeOf(bundledPackageDirectories));
+  writeFileSync(path.join(directory, 'NOTICE'), createLicenceNotice(bundledPackageDirectories));
   await writeSchemas(path.join(directory, 'schemas'));
 
   // In the repository, the package.json exports the TypeScript sources. As in pnpm and Yarn, its `publishConfig` holds
@@ -58,7 +66,7 @@ export async function packLab(job: Job): Promise<void> {
   const { publishConfig, ...commonFields } = manifest;
   // These fields serve only the tests. Setting them to undefined leaves them out of the written JSON.
   const omittedFields = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
-  await npmPack(job, { ...commonFields, ...omittedFields, ...publishConfig });
+  await packNpmPackage(job, { ...commonFields, ...omittedFields, ...publishConfig });
 }
 
 function resolvePackageDirectory(packageName: string): string {
@@ -69,7 +77,7 @@ function resolvePackageDirectory(packageName: string): string {
 /** Writes the JSON Schemas with which editors complete and validate the lab's target files and scenario files. */
 async function writeSchemas(directory: string): Promise<void> {
   const generateSchema = (...args: readonly string[]): Promise<string> =>
-    run(process.execPath, 'chaos/main.ts', 'target', 'schema', ...args);
+    runProgram(process.execPath, 'chaos/main.ts', 'target', 'schema', ...args);
 
   mkdirSync(directory);
   writeFileSync(path.join(directory, 'target.json'), await generateSchema());
@@ -131,7 +139,7 @@ async function buildApi(outdir: string): Promise<void> {
  */
 async function buildTypes(outdir: string): Promise<void> {
   const commonJsTypesDirectory = path.join(outdir, 'types');
-  await compile('scripts/lab.tsconfig.json', commonJsTypesDirectory);
+  await compileTypeScript('scripts/lab.tsconfig.json', commonJsTypesDirectory);
 
   const esModuleTypesDirectory = path.join(outdir, 'types-esm');
   cpSync(commonJsTypesDirectory, esModuleTypesDirectory, { recursive: true });

@@ -27,7 +27,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import type { Metafile } from 'esbuild';
-import { noticeOf } from './licences.ts';
+import { createLicenceNotice } from './licences.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const USAGE = 'usage: npm run build -- [DIRECTORY] [--library]';
@@ -64,7 +64,7 @@ for (const name of NATIVE_PACKAGES) copyPackage(name, ROOT);
 copySwaggerUi();
 
 const includedPackages = [...copiedPackages, ...metafiles.flatMap(listBundledPackages)];
-writeFileSync(path.join(outputDirectory, 'NOTICE'), noticeOf(includedPackages));
+writeFileSync(path.join(outputDirectory, 'NOTICE'), createLicenceNotice(includedPackages));
 
 const bundleFiles = readdirSync(outputDirectory).filter((name) => name.endsWith('.mjs'));
 for (const name of bundleFiles) escapeNonAsciiCharacters(path.join(outputDirectory, name));

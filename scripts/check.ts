@@ -27,7 +27,7 @@ const partsHelp = parts.map(([name, shellCommand]) => `  ${name.padEnd(8)}${shel
 const command = new Command('npm run check --')
   .description('Runs the static checks and the quick tests, and stops at the first part that fails.')
   .addArgument(new Argument('[part...]', 'default: all').choices(Object.keys(PARTS)))
-  .option('--static', 'without the part test')
+  .option('--static', 'skip the tests, and run only the static checks')
   .addHelpText('after', `\nParts:\n${partsHelp}`)
   .parse();
 const selectedParts = command.args;

@@ -8,15 +8,19 @@
 import { LogResponse } from '../node/http/schemas.ts';
 import { CodecError } from '../node/protocol/codec.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import { originOf, readCheckpoint, type Checkpoint } from '../node/protocol/state/log/checkpoint.ts';
+import {
+  formatCheckpointOrigin,
+  verifyCheckpoint,
+  type Checkpoint,
+} from '../node/protocol/state/log/checkpoint.ts';
 import { HASH_BYTES } from '../node/protocol/state/log/commit-tree.ts';
-import { hashOfStatement } from '../node/protocol/state/log/commit.ts';
-import { isConsistent, isIncluded } from '../node/protocol/state/log/log-proofs.ts';
-import { verifyDocument } from '../node/protocol/state/proof/proof-document.ts';
-import { signedOf } from '../node/protocol/state/record.ts';
-import { verifierKey } from '../node/protocol/state/proof/signed-note.ts';
-import { base64, base64Of } from '../node/protocol/state/proof/strict-json.ts';
-import type { StoriesVerdict } from './stories.ts';
+import { hashCommitStatement } from '../node/protocol/state/log/commit.ts';
+import { isValidConsistencyProof, isValidInclusionProof } from '../node/protocol/state/log/log-proofs.ts';
+import { verifyProofDocument } from '../node/protocol/state/proof/proof-document.ts';
+import { getSignedStatement } from '../node/protocol/state/record.ts';
+import { formatVerifierKey } from '../node/protocol/state/proof/signed-note.ts';
+import { toBase64, parseCanonicalBase64 } from '../node/protocol/state/proof/strict-json.ts';
+import type { ContradictionVerdict } from './contradictions.ts';
 
 /** A signed checkpoint, together with the unsigned proofs from the same response. */
 type CheckpointWithProofs = Checkpoint & Pick<LogResponse, 'consistency' | 'inclusion'>;
@@ -29,24 +33,24 @@ type CheckpointWithProofs = Checkpoint & Pick<LogResponse, 'consistency' | 'incl
  *   determines that state (the winning record).
  * @param requiredSigner the node that must have signed the checkpoints and the documents, or null to accept any node
  */
-export function judgeCheckpoints(
+export function verifyCheckpoints(
   responses: readonly unknown[],
   documents: readonly unknown[],
   requiredSigner: NodeId | null,
-): StoriesVerdict {
+): ContradictionVerdict {
   try {
     const checkpoints = responses.map((response) => parseLogResponse(response, requiredSigner));
     // The origin is the text that identifies the log to which a checkpoint belongs.
-    const origins = new Set(checkpoints.map(({ peerId, name }) => originOf(peerId, name)));
-    if (origins.size > 1) throw new CodecError(`these are different logs: ${[...origins].join(', ')}`);
+    const origins = new Set(checkpoints.map(({ peerId, name }) => formatCheckpointOrigin(peerId, name)));
+    if (origins.size > 1) throw new CodecError(`the files belong to different logs: ${[...origins].join(', ')}`);
 
     const lines = checkpoints.map(
-      ({ peerId, size, root }) => `checkpoint of ${peerId}: ${size} commits, root ${base64(root)}`,
+      ({ peerId, size, root }) => `checkpoint of ${peerId}: ${size} commits, root ${toBase64(root)}`,
     );
 
     const fork = findForkedCheckpoint(checkpoints);
     if (fork !== undefined) {
-      lines.push(`contradiction: ${fork.peerId} signed two roots for its first ${fork.size} commits`);
+      lines.push(`contradiction: ${fork.peerId} signed two different root hashes for its first ${fork.size} commits`);
       return { ok: true, lines, hasContradiction: true };
     }
 
@@ -58,7 +62,7 @@ export function judgeCheckpoints(
     return { ok: true, lines, hasContradiction: false };
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
-    return { ok: false, reason: `The log is not proven: ${error.reason}.` };
+    return { ok: false, reason: `The commit log could not be verified: ${error.reason}.` };
   }
 }
 
@@ -69,20 +73,23 @@ export function judgeCheckpoints(
  */
 function parseLogResponse(json: unknown, requiredSigner: NodeId | null): CheckpointWithProofs {
   const parsed = LogResponse.safeParse(json);
-  if (!parsed.success) throw new CodecError('a file is not an answer to GET /api/lattice/log');
+  if (!parsed.success) throw new CodecError('a file is not a response to GET /api/lattice/log');
   const response = parsed.data;
 
-  const checkpoint = readCheckpoint(response.checkpoint);
+  const checkpoint = verifyCheckpoint(response.checkpoint);
   if (requiredSigner !== null && checkpoint.peerId !== requiredSigner)
-    throw new CodecError(`it is signed by ${checkpoint.peerId}, not by ${requiredSigner}`);
+    throw new CodecError(`a checkpoint is signed by ${checkpoint.peerId}, not by ${requiredSigner}`);
 
   // The response repeats some of the checkpoint's data in unsigned fields, which anybody could have changed.
-  const expectedKey = verifierKey(originOf(checkpoint.peerId, checkpoint.name), checkpoint.peerId);
+  const expectedKey = formatVerifierKey(
+    formatCheckpointOrigin(checkpoint.peerId, checkpoint.name),
+    checkpoint.peerId,
+  );
   const matchesCheckpoint =
     response.peer_id === checkpoint.peerId &&
     response.verifier_key === expectedKey &&
     response.size === checkpoint.size;
-  if (!matchesCheckpoint) throw new CodecError('the fields of an answer differ from its checkpoint');
+  if (!matchesCheckpoint) throw new CodecError('the unsigned fields of a response differ from its checkpoint');
 
   return { ...response, ...checkpoint };
 }
@@ -108,15 +115,15 @@ function verifyConsistency(checkpoints: readonly CheckpointWithProofs[]): readon
   for (const [index, older] of checkpoints.entries()) {
     const nextSize = checkpoints[index + 1]?.size;
     if (nextSize === undefined || nextSize === older.size) continue;
-    if (nextSize < older.size) throw new CodecError(`it shrank from ${older.size} to ${nextSize} commits`);
+    if (nextSize < older.size) throw new CodecError(`the log shrank from ${older.size} to ${nextSize} commits. Check that the oldest file is listed first`);
 
     // Several responses may have the next size, and any of them may contain the proof.
     const candidates = checkpoints.filter(({ size }) => size === nextSize);
     const isProven = candidates.some((newer) => {
       const proofHashes = decodeHashes(newer.consistency?.proof ?? []);
-      return isConsistent(older, newer, proofHashes);
+      return isValidConsistencyProof(older, newer, proofHashes);
     });
-    if (!isProven) throw new CodecError(`no valid proof leads from ${older.size} to ${nextSize} commits`);
+    if (!isProven) throw new CodecError(`no valid proof shows that the log of ${nextSize} commits extends the log of ${older.size} commits. ` + `Unless the newer file was requested without ?from=${older.size}, the log may have been rewritten`);
 
     lines.push(`consistent: the ${nextSize} commits begin with the ${older.size} from before`);
   }
@@ -134,28 +141,28 @@ function verifyInclusion(
   document: unknown,
   requiredSigner: NodeId | null,
 ): string {
-  const verdict = verifyDocument(document, requiredSigner);
+  const verdict = verifyProofDocument(document, requiredSigner);
   if (!verdict.ok || verdict.winner === null)
     throw new CodecError('a file is neither a checkpoint nor a valid proof of a record');
 
   const record = verdict.winner;
   const { author, sequence } = record.dot;
-  const commitHash = hashOfStatement(signedOf(record).message);
+  const commitHash = hashCommitStatement(getSignedStatement(record).message);
 
   for (const checkpoint of checkpoints) {
     if (checkpoint.peerId !== author) continue;
 
-    // For a response without an inclusion proof, the index -1 makes `isIncluded` return false.
+    // For a response without an inclusion proof, the index -1 makes `isValidInclusionProof` return false.
     const { index = -1, proof = [] } = checkpoint.inclusion ?? {};
-    if (isIncluded(commitHash, index, decodeHashes(proof), checkpoint))
+    if (isValidInclusionProof(commitHash, index, decodeHashes(proof), checkpoint))
       return `included: the commit at index ${index} has the version ${record.id}`;
   }
-  throw new CodecError(`no valid proof shows the sequence ${sequence} of ${author}`);
+  throw new CodecError(`no valid proof shows that the log contains record ${sequence} of ${author}. ` + `Add that node's response to GET /api/lattice/log?sequence=${sequence}`);
 }
 
 function decodeHashes(base64Hashes: readonly string[]): readonly Uint8Array[] {
   return base64Hashes.map((base64Hash) => {
-    const hash = base64Of(base64Hash, 'a hash', HASH_BYTES);
+    const hash = parseCanonicalBase64(base64Hash, 'a hash', HASH_BYTES);
     if (hash.length < HASH_BYTES) throw new CodecError('a hash is too short');
     return hash;
   });

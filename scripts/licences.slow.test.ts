@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { noticeOf } from './licences.ts';
+import { createLicenceNotice } from './licences.ts';
 import { newDirectory } from '../chaos/test/support/directory.ts';
 
 const BUILD = fileURLToPath(new URL('build.ts', import.meta.url));
@@ -28,13 +28,15 @@ describe('the NOTICE beside the bundle', () => {
   });
 
   it('gives a package without a licence file the text of the licence that it declares', () => {
-    const notice = noticeOf([installed({ name: 'bare', license: 'MIT', author: 'Ada' })]);
+    const notice = createLicenceNotice([installed({ name: 'bare', license: 'MIT', author: 'Ada' })]);
     expect(notice).toMatch(/^bare@1\.0\.0\n\nMIT License\n\nCopyright \(c\) Ada\n\nPermission is hereby/m);
   });
 
   it('refuses a package whose licence nobody knows', () => {
-    expect(() => noticeOf([installed({ name: 'odd', license: 'Custom' })])).toThrow(/odd .* declares Custom/);
-    expect(() => noticeOf([installed({ name: 'none' })])).toThrow(/none .* declares no licence/);
+    expect(() => createLicenceNotice([installed({ name: 'odd', license: 'Custom' })])).toThrow(
+      /odd .* declares Custom/,
+    );
+    expect(() => createLicenceNotice([installed({ name: 'none' })])).toThrow(/none .* declares no licence/);
   });
 });
 

@@ -38,7 +38,7 @@ interface PackageManifest {
  *
  * @param packageDirectories the directories of the installed packages
  */
-export function noticeOf(packageDirectories: Iterable<string>): string {
+export function createLicenceNotice(packageDirectories: Iterable<string>): string {
   const packagesByLicenceText = new Map<string, Set<string>>();
   for (const directory of packageDirectories) {
     const manifest = JSON.parse(

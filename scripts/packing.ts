@@ -17,7 +17,7 @@ export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const CODE_OR_RELATIVE_LINK = /^```[^]*?^```|`[^`]*`|!?\[([^\]]*)\]\((?![a-z]+:)([^)#]+)(#[^)]*)?\)/gm;
 
 /** The input for building one file of a release. */
-export interface Job {
+export interface ReleaseJob {
   /** The path of the file to build. */
   readonly file: string;
   /** An empty working directory, which is removed afterwards. */
@@ -31,12 +31,12 @@ export interface Job {
  *
  * @param manifest the content of package.json, to which the project's version and licence are added
  */
-export async function npmPack(job: Job, manifest: object): Promise<void> {
+export async function packNpmPackage(job: ReleaseJob, manifest: object): Promise<void> {
   const { file, directory } = job;
   const { version, license } = project;
   writeJson(path.join(directory, 'package.json'), { ...manifest, version, license });
 
-  const tarballName = await run('npm', 'pack', directory, '--pack-destination', directory);
+  const tarballName = await runProgram('npm', 'pack', directory, '--pack-destination', directory);
   renameSync(path.join(directory, tarballName), file);
 }
 
@@ -68,8 +68,8 @@ export function copyPages(pages: readonly string[], directory: string): void {
 }
 
 /** Runs the TypeScript compiler on a project, and writes the output to `outDir`. */
-export async function compile(tsconfig: string, outDir: string): Promise<void> {
-  await run(process.execPath, 'node_modules/typescript/bin/tsc', '-p', tsconfig, '--outDir', outDir);
+export async function compileTypeScript(tsconfig: string, outDir: string): Promise<void> {
+  await runProgram(process.execPath, 'node_modules/typescript/bin/tsc', '-p', tsconfig, '--outDir', outDir);
 }
 
 /**
@@ -78,11 +78,11 @@ export async function compile(tsconfig: string, outDir: string): Promise<void> {
  * @returns the program's standard output, without trailing whitespace
  * @throws if the program fails. The error's message contains both standard error and standard output.
  */
-export function run(command: string, ...args: readonly string[]): Promise<string> {
+export function runProgram(command: string, ...args: readonly string[]): Promise<string> {
   // On Windows, npm is a batch file, which `execFile` cannot start. So Node.js runs npm's JavaScript file directly.
   const npmScript = process.env['npm_execpath'];
   if (command === 'npm' && process.platform === 'win32' && npmScript !== undefined)
-    return run(process.execPath, npmScript, ...args);
+    return runProgram(process.execPath, npmScript, ...args);
 
   return new Promise((resolve, reject) => {
     execFile(command, args, { cwd: ROOT, maxBuffer: Infinity }, (error, stdout) => {

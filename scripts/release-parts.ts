@@ -23,7 +23,15 @@ import clientManifest from '../client/package.json' with { type: 'json' };
 import nodeManifest from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
 import { packLab } from './build-lab.ts';
-import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
+import {
+  compileTypeScript,
+  copyPages,
+  packNpmPackage,
+  ROOT,
+  runProgram,
+  writeJson,
+  type ReleaseJob,
+} from './packing.ts';
 
 const { version } = project;
 const NODE_README = `# ${project.name}
@@ -37,10 +45,10 @@ interface ReleasePart {
   readonly name: string;
   /** The name of the file that the part adds to the release. */
   readonly file: string;
-  readonly build: (job: Job) => Promise<void> | void;
+  readonly build: (job: ReleaseJob) => Promise<void> | void;
 }
 
-export const PARTS: readonly ReleasePart[] = [
+export const RELEASE_PARTS: readonly ReleasePart[] = [
   { name: 'node', file: `aethel-lattice-${version}.tgz`, build: packNode },
   { name: 'client', file: `aethel-client-${version}.tgz`, build: packClient },
   { name: 'lab', file: `aethel-chaos-${version}.tgz`, build: packLab },
@@ -58,12 +66,12 @@ export const PARTS: readonly ReleasePart[] = [
  * Builds the npm package of the node. The package includes its dependencies with native code, so installing it
  * downloads nothing else, and it runs only on the platform on which it was built.
  */
-async function packNode(job: Job): Promise<void> {
+async function packNode(job: ReleaseJob): Promise<void> {
   const toPackagePath = (name: string): string => path.join(job.directory, name);
-  await run(process.execPath, 'scripts/build.ts', job.directory, '--library');
+  await runProgram(process.execPath, 'scripts/build.ts', job.directory, '--library');
 
   // The library exports one function, and create-node.d.ts contains all of its types. The other files are not needed.
-  await compile('scripts/library.tsconfig.json', toPackagePath('types'));
+  await compileTypeScript('scripts/library.tsconfig.json', toPackagePath('types'));
   renameSync(toPackagePath('types/node/create-node.d.ts'), toPackagePath('create-node.d.ts'));
   rmSync(toPackagePath('types'), { recursive: true });
 
@@ -73,7 +81,7 @@ async function packNode(job: Job): Promise<void> {
   const includedPackages = manifestFiles.map(
     (file) => JSON.parse(readFileSync(toPackagePath(file), 'utf8')) as { name: string; version: string },
   );
-  await npmPack(job, {
+  await packNpmPackage(job, {
     ...nodeManifest.publishConfig,
     // The included native code works only on the operating system and processor of this build.
     os: [process.platform],
@@ -83,15 +91,15 @@ async function packNode(job: Job): Promise<void> {
   });
 }
 
-async function packClient(job: Job): Promise<void> {
-  await compile('client', path.join(job.directory, 'dist'));
+async function packClient(job: ReleaseJob): Promise<void> {
+  await compileTypeScript('client', path.join(job.directory, 'dist'));
   copyPages(['client/README.md'], job.directory);
   // Setting `private` to undefined leaves the field out, so that the package can be published.
-  await npmPack(job, { ...clientManifest, private: undefined });
+  await packNpmPackage(job, { ...clientManifest, private: undefined });
 }
 
 /** Packs the Helm chart. A chart's archive is only a tarball of its folder, so Helm need not be installed. */
-async function packChart({ file }: Job): Promise<void> {
+async function packChart({ file }: ReleaseJob): Promise<void> {
   const chartDirectory = path.join(ROOT, 'kubernetes/chart');
   const entries = globSync('**', { cwd: chartDirectory });
   const files = entries.filter((name) => statSync(path.join(chartDirectory, name)).isFile());
@@ -115,14 +123,14 @@ interface Sbom {
  * Writes the SBOM of the node, which lists the node's dependencies. npm generates the document, and this function
  * removes or replaces the fields that would differ between two builds of the same commit.
  */
-async function writeSbom({ file }: Job): Promise<void> {
-  const sbomJson = await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--workspace', 'node');
+async function writeSbom({ file }: ReleaseJob): Promise<void> {
+  const sbomJson = await runProgram('npm', 'sbom', '--sbom-format', 'cyclonedx', '--workspace', 'node');
   const sbom = JSON.parse(sbomJson) as Sbom;
   removeUnshippedPackages(sbom);
 
   delete sbom.serialNumber;
   // The time of the last commit replaces the time of the build.
-  sbom.metadata.timestamp = await run('git', 'log', '-1', '--format=%cI');
+  sbom.metadata.timestamp = await runProgram('git', 'log', '-1', '--format=%cI');
   sbom.metadata.component.name = project.name;
   writeJson(file, sbom);
 }
@@ -160,14 +168,14 @@ function removeUnshippedPackages(sbom: Sbom): void {
  * Builds the node's Docker image, and saves it as a compressed archive. The image's tag is then removed from the Docker
  * engine, unless the tag existed before.
  */
-async function saveImage({ file, directory, signal }: Job): Promise<void> {
+async function saveImage({ file, directory, signal }: ReleaseJob): Promise<void> {
   const tag = `aethel/node:${version}`;
   const engine = await connectEngine();
   const doesTagExist = async (): Promise<boolean> => (await inspectImage(engine, tag)) !== null;
   const didTagExistBefore = await doesTagExist();
 
   const baseImage = await chooseBaseImage(engine);
-  const revision = await run('git', 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
+  const revision = await runProgram('git', 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
   const buildArguments = [`--build-arg=AETHEL_VERSION=${version}`, `--build-arg=AETHEL_REVISION=${revision}`];
   const archive = path.join(directory, 'image.tar');
 
@@ -175,10 +183,10 @@ async function saveImage({ file, directory, signal }: Job): Promise<void> {
     console.log(`      building ${tag} on ${baseImage.name}; the first build takes minutes`);
     await buildOnBaseImage(baseImage, ['--tag', tag, ...buildArguments, ROOT], signal);
     console.log('      saving it');
-    await run('docker', 'save', '--output', archive, tag);
+    await runProgram('docker', 'save', '--output', archive, tag);
   } finally {
     const wasTagAdded = !didTagExistBefore && (await doesTagExist());
-    if (wasTagAdded) await run('docker', 'rmi', tag);
+    if (wasTagAdded) await runProgram('docker', 'rmi', tag);
   }
 
   await pipeline(createReadStream(archive), createGzip(), createWriteStream(file), { signal });

@@ -21,9 +21,9 @@ import { connectEngine } from '../chaos/backends/docker/engine.ts';
 import { getErrorMessage } from '../chaos/core/util/error-message.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import project from '../package.json' with { type: 'json' };
-import { ROOT, run, writeJson } from './packing.ts';
-import { PARTS } from './release-parts.ts';
-import { versionMismatches } from './versions.ts';
+import { ROOT, runProgram, writeJson } from './packing.ts';
+import { RELEASE_PARTS } from './release-parts.ts';
+import { listVersionMismatches } from './versions.ts';
 
 const CHECKSUMS_FILE = 'SHA256SUMS';
 /** The file that records from which source, and in which environment, the release was built. */
@@ -41,7 +41,7 @@ interface ReleaseOptions {
 
 const options = parseCommandLine();
 const isFullRelease = options.only === undefined;
-const selectedParts = PARTS.filter(({ name }) => isFullRelease || options.only.includes(name));
+const selectedParts = RELEASE_PARTS.filter(({ name }) => isFullRelease || options.only.includes(name));
 const { signal, getExitCode } = listenForInterrupts();
 
 try {
@@ -56,8 +56,8 @@ try {
 }
 
 function parseCommandLine(): ReleaseOptions {
-  const partNames = PARTS.map(({ name }) => name);
-  const partsHelp = PARTS.map(({ name, file }) => `  ${name.padEnd(11)}${file}`).join('\n');
+  const partNames = RELEASE_PARTS.map(({ name }) => name);
+  const partsHelp = RELEASE_PARTS.map(({ name, file }) => `  ${name.padEnd(11)}${file}`).join('\n');
   const onlyOption = new Option(
     '--only <part...>',
     'only these parts and their checksums; allows uncommitted changes',
@@ -81,7 +81,7 @@ async function checkPreconditions(): Promise<void> {
   if (existsSync(options.out) && readdirSync(options.out).length > 0)
     throw new Error(`${options.out} is not empty. Remove it, or name another directory with --out.`);
 
-  const mismatches = versionMismatches();
+  const mismatches = listVersionMismatches();
   if (mismatches.length > 0) throw new Error(mismatches.join('\n'));
 
   if (isFullRelease) {
@@ -101,7 +101,7 @@ async function checkPreconditions(): Promise<void> {
 
 /** Returns git's list of changed files, which is empty if everything is committed. */
 function listUncommittedChanges(): Promise<string> {
-  return run('git', 'status', '--porcelain');
+  return runProgram('git', 'status', '--porcelain');
 }
 
 async function buildRelease(): Promise<void> {
@@ -153,7 +153,7 @@ async function buildParts(stagingDirectory: string): Promise<void> {
  * @param artifacts the name and the checksum of each built file
  */
 async function createProvenance(artifacts: readonly object[]): Promise<object> {
-  const gitCommit = await run('git', 'rev-parse', 'HEAD');
+  const gitCommit = await runProgram('git', 'rev-parse', 'HEAD');
   const isDraft = (await listUncommittedChanges()) !== '';
   const lockfileChecksum = hash('sha256', readFileSync(path.join(ROOT, 'package-lock.json')));
 

@@ -23,7 +23,7 @@ describe('the twin', () => {
       const { code, output } = await twin(['--once', ...args]);
       expect({ code, output }).toMatchObject({
         code: 0,
-        output: expect.stringContaining('met: both P2P, equal roots'),
+        output: expect.stringContaining('The check passed: both nodes use P2P, and have equal roots'),
       });
       for (const name of ['nodeA', 'nodeB']) {
         expect(readFileSync(path.join(directory, `${name}.log`), 'utf8')).toContain('[STARTUP]');

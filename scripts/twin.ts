@@ -19,15 +19,15 @@ import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import { createEmptyClusterView, reduceClusterView, listDistinctRoots } from '../demo/cluster-view.ts';
 import type { ClusterView } from '../demo/cluster-view.ts';
 import { IdentityResponse } from '../node/http/schemas.ts';
-import { NodeChild, NodeEndedError } from './twin/child.ts';
-import { meet } from './twin/meeting.ts';
+import { NodeProcess, NodeEndedError } from './twin/node-process.ts';
+import { checkReplication } from './twin/replication-check.ts';
 import {
-  bootstrapAddress,
+  chooseBootstrapAddress,
   parseTwinArgs,
-  readTwinSettings,
+  parseTwinSettings,
   SettingsError,
   TWIN_HELP,
-  urlOf,
+  getNodeUrl,
 } from './twin/settings.ts';
 import type { NodeSettings, TwinArgs, TwinSettings } from './twin/settings.ts';
 
@@ -63,22 +63,22 @@ async function main(args: TwinArgs): Promise<number> {
 /** Starts both nodes, and stops them again however the run ends. Returns the script's exit code. */
 async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number> {
   const interrupt = listenForInterrupts();
-  const children: NodeChild[] = [];
+  const children: NodeProcess[] = [];
 
   try {
-    const settings = readTwinSettings(readEnvFile(args.fileA), readEnvFile(args.fileB));
+    const settings = parseTwinSettings(readEnvFile(args.fileA), readEnvFile(args.fileB));
     await checkPortsAreFree([settings.a, settings.b]);
     if (settings.keyFile !== null) await ensureClusterKey(settings.keyFile);
     await startBothNodes(settings, children, interrupt.signal);
 
     if (!args.once) return await printStatusUntilInterrupted(settings, children, interrupt.signal);
 
-    const result = await meet(settings, children, interrupt.signal);
+    const result = await checkReplication(settings, children, interrupt.signal);
     if (!result.ok) {
-      console.log(`not met: ${result.reason}`);
+      console.log(`The check failed: ${result.reason}. See the logs of the nodes.`);
       return EXIT_FAILED;
     }
-    console.log(`met: both P2P, equal roots after a write (${result.root.slice(0, SHORT_ROOT_LENGTH)})`);
+    console.log(`The check passed: both nodes use P2P, and have equal roots after a write (${result.root.slice(0, SHORT_ROOT_LENGTH)})`);
     return 0;
   } catch (error) {
     if (interrupt.signal.aborted) return interrupt.getExitCode();
@@ -86,7 +86,7 @@ async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number
     return error instanceof NodeEndedError ? EXIT_FAILED : EXIT_NOT_STARTED;
   } finally {
     await Promise.all(children.map((child) => child.stop()));
-    if (children.length > 0) console.log('twin stopped');
+    if (children.length > 0) console.log('The nodes have stopped.');
   }
 }
 
@@ -95,7 +95,7 @@ function readEnvFile(name: string): { readonly file: string; readonly text: stri
   try {
     return { file, text: readFileSync(file, 'utf8') };
   } catch (error) {
-    throw new SettingsError(`${file} can't be read`, { cause: error });
+    throw new SettingsError(`${file} cannot be read. Create it, or name another file with --env-a or --env-b.`, { cause: error });
   }
 }
 
@@ -105,7 +105,7 @@ function readEnvFile(name: string): { readonly file: string; readonly text: stri
 async function ensureClusterKey(keyFile: string): Promise<void> {
   const keyDirectory = path.dirname(path.resolve(ROOT, keyFile));
   mkdirSync(keyDirectory, { recursive: true, mode: 0o700 });
-  await NodeChild.run(ROOT, ['keygen', '--out', keyFile]);
+  await NodeProcess.runCommand(ROOT, ['keygen', '--out', keyFile]);
 }
 
 /**
@@ -122,7 +122,7 @@ async function checkPortsAreFree(nodes: readonly NodeSettings[]): Promise<void> 
       } catch (error) {
         throw new SettingsError(
           `port ${port} on ${host} (${variable} in ${path.basename(file)}) is taken or not allowed; ` +
-            'stop what uses it, or name another port there',
+            'stop the program that uses the port, or set another port in that file',
           { cause: error },
         );
       }
@@ -136,14 +136,14 @@ async function checkPortsAreFree(nodes: readonly NodeSettings[]): Promise<void> 
 /** Starts node A and then node B, and adds their processes to `children`. */
 async function startBothNodes(
   settings: TwinSettings,
-  children: NodeChild[],
+  children: NodeProcess[],
   signal: AbortSignal,
 ): Promise<void> {
   const { a: nodeA, b: nodeB } = settings;
   await startNode(nodeA, {}, children, signal);
 
   const addressOfNodeA = await waitForP2pAddress(nodeA, signal);
-  const addressText = addressOfNodeA ?? `nothing: the P2P lung of ${nodeA.name} does not run`;
+  const addressText = addressOfNodeA ?? `no address, because P2P is not running on ${nodeA.name}`;
   console.log(`${nodeB.name} dials ${nodeA.name} at ${addressText}`);
 
   const envOverrides: Record<string, string> =
@@ -161,9 +161,9 @@ async function waitForP2pAddress(node: NodeSettings, signal: AbortSignal): Promi
 
   // `poll` retries while this function returns null, so "there will be no address" is returned as `{ address: null }`.
   const fetchAddress = async (): Promise<{ readonly address: string | null } | null> => {
-    const response = await fetch(`${urlOf(node)}/api/lattice/p2p/identity`, { signal });
+    const response = await fetch(`${getNodeUrl(node)}/api/lattice/p2p/identity`, { signal });
     const identity = IdentityResponse.parse(await response.json());
-    const address = bootstrapAddress(identity.peer_id, identity.listen_addrs);
+    const address = chooseBootstrapAddress(identity.peer_id, identity.listen_addrs);
     if (address !== null) return { address };
 
     const status = await client.fetchStatus();
@@ -191,11 +191,11 @@ async function waitForP2pAddress(node: NodeSettings, signal: AbortSignal): Promi
 async function startNode(
   node: NodeSettings,
   envOverrides: Readonly<Record<string, string>>,
-  children: NodeChild[],
+  children: NodeProcess[],
   signal: AbortSignal,
 ): Promise<void> {
   const recentLogLines: string[] = [];
-  const child = new NodeChild({
+  const child = new NodeProcess({
     root: ROOT,
     envFile: node.file,
     env: envOverrides,
@@ -206,12 +206,14 @@ async function startNode(
     },
   });
   children.push(child);
-  console.log(`${node.name} starts: process ${child.pid}, ${urlOf(node)}, log ${node.logFile ?? 'not kept'}`);
+  console.log(
+    `${node.name} starts: process ${child.pid}, ${getNodeUrl(node)}, log ${node.logFile ?? 'not kept'}`,
+  );
 
   const client = createClient(node);
   // `poll` retries while this function returns null.
   const checkServingOrExited = async (): Promise<true | null> => {
-    if (child.isGone) return true;
+    if (child.hasExited) return true;
     const status = await client.fetchStatusIfServing();
     return status === null ? null : true;
   };
@@ -222,18 +224,18 @@ async function startNode(
   });
   client.close();
 
-  if (child.isGone) {
-    const exitDescription = await child.ended;
-    throw new NodeEndedError(`${node.name} ended with ${exitDescription}:\n${recentLogLines.join('\n')}`);
+  if (child.hasExited) {
+    const exitDescription = await child.exited;
+    throw new NodeEndedError(`${node.name} exited with ${exitDescription}:\n${recentLogLines.join('\n')}`);
   }
   if (pollResult === null)
-    throw new NodeEndedError(`${node.name} does not answer after ${START_TIMEOUT_MS} ms`);
+    throw new NodeEndedError(`${node.name} did not respond within ${START_TIMEOUT_MS} ms; see ${node.logFile ?? 'its log'}`);
 }
 
 /** Prints a status line at regular intervals. Throws when the signal is aborted, or when a node exits. */
 async function printStatusUntilInterrupted(
   settings: TwinSettings,
-  children: readonly NodeChild[],
+  children: readonly NodeProcess[],
   signal: AbortSignal,
 ): Promise<never> {
   const nodes = [settings.a, settings.b];
@@ -242,17 +244,17 @@ async function printStatusUntilInterrupted(
   // The view collects what is known about the nodes. `reduceClusterView` applies one event to it.
   let view = createEmptyClusterView(Date.now());
   for (const node of nodes)
-    view = reduceClusterView(view, { type: 'node', at: Date.now(), node: node.name, url: urlOf(node) });
+    view = reduceClusterView(view, { type: 'node', at: Date.now(), node: node.name, url: getNodeUrl(node) });
 
   while (true) {
     signal.throwIfAborted();
 
     for (const [index, node] of nodes.entries()) {
       const child = children[index];
-      if (child?.isGone === true) {
-        const exitDescription = await child.ended;
+      if (child?.hasExited === true) {
+        const exitDescription = await child.exited;
         throw new NodeEndedError(
-          `${node.name} ended with ${exitDescription}; see ${node.logFile ?? 'its log'}`,
+          `${node.name} exited with ${exitDescription}; see ${node.logFile ?? 'its log'}`,
         );
       }
 
@@ -286,7 +288,7 @@ function formatStatusLine(view: ClusterView): string {
 
 function createClient(node: NodeSettings): HttpNodeClient {
   const apiToken = null;
-  return new HttpNodeClient(() => urlOf(node), apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
+  return new HttpNodeClient(() => getNodeUrl(node), apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 process.exitCode = await main(parseTwinArgs(process.argv.slice(2)));

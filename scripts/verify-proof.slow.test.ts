@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { ackStatement } from '../node/protocol/state/acknowledgement.ts';
-import { hashOfStatement, statementOf } from '../node/protocol/state/log/commit.ts';
-import { publicKeyOf, type RecordId } from '../node/protocol/ids.ts';
+import { encodeAckStatement } from '../node/protocol/state/acknowledgement.ts';
+import { hashCommitStatement, encodeCommitStatement } from '../node/protocol/state/log/commit.ts';
+import { toPublicKey, type RecordId } from '../node/protocol/ids.ts';
 import { testIdentity } from '../test/support/records.ts';
-import { judgeAcknowledgements } from './acknowledgements.ts';
-import { judgeStories } from './stories.ts';
+import { verifyAcknowledgements } from './acknowledgements.ts';
+import { checkForContradictions } from './contradictions.ts';
 
 const SCRIPT = new URL('verify-proof.ts', import.meta.url);
 const VECTORS = new URL('../node/test/vectors/proof-v1.json', import.meta.url);
@@ -36,7 +36,7 @@ describe('verify-proof', () => {
     expect(value).toContain('conflict: no');
     expect(conflict).toMatch(/has the value "bob"[^]*conflict: yes, "ada" by 12D3/);
     expect(tombstone).toMatch(/^valid: the key "deleted" was deleted\n/);
-    expect(absent).toMatch(/^valid: nothing is known of the key "nowhere"\n/);
+    expect(absent).toMatch(/^valid: the node has no record of the key "nowhere"\n/);
   });
 
   it('finds what is invalid invalid and says why', async () => {
@@ -93,7 +93,7 @@ describe('verify-proof', () => {
     expect(outputs.map(({ code }) => code)).toEqual([0, 0, 0, 3, 1, 1]);
     expect(outputs[2]?.stdout).toContain('no contradiction');
     expect(outputs[3]?.stdout).toMatch(
-      /contradiction: 12D3KooW\w+ signed two commits with the sequence 7\n$/,
+      /contradiction: 12D3KooW\w+ signed two commits with the sequence number 7\n$/,
     );
   });
 
@@ -158,16 +158,16 @@ describe('the acknowledgements of a write', () => {
     ],
     ['with a short signature', false, [{ ...whole, signatures: [{ peer_id: STRANGER, signature: 'AA==' }] }]],
   ])('%s count as two: %s', (_how, ok, acknowledgements) => {
-    expect(judgeAcknowledgements({ entries, acks: 2, acknowledgements }, null)).toMatchObject({ ok });
+    expect(verifyAcknowledgements({ entries, acks: 2, acknowledgements }, null)).toMatchObject({ ok });
   });
 });
 
 describe('the chain of an author', () => {
   const author = testIdentity(1);
   const commit = (first: number, previous: Uint8Array): Uint8Array =>
-    statementOf(publicKeyOf(author.id), first, 2, previous, new Uint8Array(32));
+    encodeCommitStatement(toPublicKey(author.id), first, 2, previous, new Uint8Array(32));
   const start = commit(10, new Uint8Array(32));
-  const after = (first: number): Uint8Array => commit(first, hashOfStatement(start));
+  const after = (first: number): Uint8Array => commit(first, hashCommitStatement(start));
 
   it.each([
     ['goes on', false, [start, after(12)]],
@@ -176,7 +176,7 @@ describe('the chain of an author', () => {
     ['goes back, shown in the other order', true, [after(3), start]],
   ])('that %s is a contradiction: %s', (_how, hasContradiction, statements) => {
     const texts = statements.map((one) => Buffer.concat([one, author.sign(one)]).toString('hex'));
-    expect(judgeStories(texts, author.id)).toMatchObject({ ok: true, hasContradiction });
+    expect(checkForContradictions(texts, author.id)).toMatchObject({ ok: true, hasContradiction });
   });
 });
 
@@ -185,7 +185,7 @@ function acknowledged(versions: readonly RecordId[], ...seeds: readonly number[]
   const records = versions.map((id) => ({ id }));
   const signatures = seeds.map(testIdentity).map((member) => ({
     peer_id: member.id,
-    signature: Buffer.from(member.sign(ackStatement(member.id, records))).toString('base64'),
+    signature: Buffer.from(member.sign(encodeAckStatement(member.id, records))).toString('base64'),
   }));
   return { versions, signatures };
 }

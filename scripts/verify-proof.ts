@@ -12,41 +12,44 @@
  */
 import { createReadStream } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { isNodeId, nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
-import { isExpiry } from '../node/protocol/state/expiry.ts';
-import { contenders } from '../node/protocol/state/key-view.ts';
-import { verifyDocument, type DocumentVerdict } from '../node/protocol/state/proof/proof-document.ts';
-import { judgeAcknowledgements } from './acknowledgements.ts';
-import { judgeCheckpoints } from './checkpoints.ts';
-import { judgeStories, type StoriesVerdict } from './stories.ts';
+import { isNodeId, toNodeId, type NodeId } from '../node/protocol/ids.ts';
+import { isExpiryTombstone } from '../node/protocol/state/expiry.ts';
+import { listCompetingRecords } from '../node/protocol/state/key-view.ts';
+import {
+  verifyProofDocument,
+  type DocumentVerificationResult,
+} from '../node/protocol/state/proof/proof-document.ts';
+import { verifyAcknowledgements } from './acknowledgements.ts';
+import { verifyCheckpoints } from './checkpoints.ts';
+import { checkForContradictions, type ContradictionVerdict } from './contradictions.ts';
 import { UsageError } from '../chaos/core/util/usage-error.ts';
 
 const HELP = `Usage: node scripts/verify-proof.ts [options] [FILE...]
 
-Checks offline what a node's signed root says about one key: the node's signature
+Verifies the state of one key without contacting a node. It checks the node's signature
 over the root, the Merkle path from the root to the key, every record's id and its
 author's signature, and which record wins.
 
-FILE holds a proof document, or the API's answer to a read with proof=1, of which
-only the document in its field "proof" is judged. "-" or nothing reads standard input.
+FILE holds a proof document, or the API's response to a read with proof=1, of which
+only the document in its field "proof" is checked. "-" or nothing reads standard input.
 
-FILE may also hold a signed note, or the API's answer to GET /api/lattice/state?note=1.
-With several notes, it says whether two of them prove that their node contradicted
+FILE may also hold a signed note, or the API's response to GET /api/lattice/state?note=1.
+With several notes, the script reports whether their node has contradicted
 itself. You can mix notes with evidence in hex from the event "equivocation".
 
-FILEs may also hold answers to GET /api/lattice/log of one node, the oldest first.
+FILEs may also hold responses to GET /api/lattice/log of one node, the oldest first.
 Each must prove that it continues the one before (from=). With proof documents among
-them, an answer must also prove that the log has each winning record (sequence=).
+them, a response must also prove that the log has each winning record (sequence=).
 
-FILE may also hold the API's answer to a write with signatures=1. It then lists the
+FILE may also hold the API's response to a write with signatures=1. The script lists the
 nodes that signed that they have the write on disk.
 
   --peer-id ID      the node that must have signed (12D3KooW…)
-  --public-key HEX  the same as its Ed25519 public key, 64 hex digits
+  --public-key HEX  that node's Ed25519 public key as 64 hex digits, instead of --peer-id
   --author ID       the node that must have written the winning record
   --help            this text
 
-Without --peer-id or --public-key the document says who signed it; make sure that you
+Without --peer-id or --public-key, any signer is accepted and printed; make sure that you
 trust that node.
 
 Exit status: 0 valid, 1 invalid, 2 wrong usage or nothing to read, 3 contradiction.`;
@@ -62,9 +65,9 @@ const EXIT_CONTRADICTION = 3;
 const MAX_INPUT_BYTES = 134_217_728;
 
 /** The warning that follows the signer's id if the user has not named an expected signer. */
-const UNCHECKED_SIGNER_WARNING = ' (nobody was expected: make sure that you trust this node)';
+const UNCHECKED_SIGNER_WARNING = ' (no --peer-id was given: make sure that you trust this node)';
 
-type ValidDocumentVerdict = Extract<DocumentVerdict, { ok: true }>;
+type ValidDocumentVerdict = Extract<DocumentVerificationResult, { ok: true }>;
 
 /** The nodes that the user expects. Null means that any node is accepted. */
 interface ExpectedNodes {
@@ -116,7 +119,7 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
   // Only one kind of data is checked in each file. With two kinds, a valid part would hide a forged part.
   const hasMixedFile = inputs.some(({ kinds }) => kinds.length > 1);
   if (hasMixedFile)
-    return reportInvalid('A file must hold only one of a proof, a note and acknowledgements.');
+    return reportInvalid('A file mixes several kinds of signed data. ' + 'Put each proof, note, checkpoint or write response in a file of its own.');
 
   if (inputs.some(hasCheckpoint)) {
     if (expected.author !== null) throw new UsageError('--author cannot be used with checkpoints');
@@ -125,7 +128,7 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
     const documents = inputs
       .filter((input) => !hasCheckpoint(input))
       .map(({ json }) => extractProofDocument(json));
-    return reportContradictionVerdict(judgeCheckpoints(logResponses, documents, expected.signer));
+    return reportContradictionVerdict(verifyCheckpoints(logResponses, documents, expected.signer));
   }
 
   const [firstInput] = inputs;
@@ -133,12 +136,12 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
   const hasEvidence = evidenceTexts.length > 0;
   const isWriteResponse = firstInput?.kinds[0] === 'acks';
   if (expected.author !== null && (hasEvidence || isWriteResponse))
-    throw new UsageError('--author needs a proof');
+    throw new UsageError('--author can be used only with a proof document');
 
   if (hasEvidence || inputs.length > 1) {
     if (evidenceTexts.length < inputs.length)
-      throw new UsageError('several files must all be notes or records');
-    return reportContradictionVerdict(judgeStories(evidenceTexts, expected.signer));
+      throw new UsageError('proofs and write responses must be verified one at a time; only notes and records can be compared');
+    return reportContradictionVerdict(checkForContradictions(evidenceTexts, expected.signer));
   }
 
   if (isWriteResponse) return reportAcknowledgements(firstInput.json, expected.signer);
@@ -206,7 +209,7 @@ function reportInvalid(reason: string): number {
 
 /** Verifies the response to a write, prints the nodes that have stored the write, and returns the exit code. */
 function reportAcknowledgements(json: unknown, expectedSigner: NodeId | null): number {
-  const verdict = judgeAcknowledgements(json, expectedSigner);
+  const verdict = verifyAcknowledgements(json, expectedSigner);
   if (!verdict.ok) return reportInvalid(verdict.reason);
 
   console.log('valid: these nodes signed that they have the write on disk (make sure that they are members)');
@@ -216,7 +219,7 @@ function reportAcknowledgements(json: unknown, expectedSigner: NodeId | null): n
 }
 
 /** Prints the result of a check of notes, records or checkpoints, and returns the exit code. */
-function reportContradictionVerdict(verdict: StoriesVerdict): number {
+function reportContradictionVerdict(verdict: ContradictionVerdict): number {
   if (!verdict.ok) return reportInvalid(verdict.reason);
   console.log(verdict.lines.join('\n'));
   return verdict.hasContradiction ? EXIT_CONTRADICTION : EXIT_VALID;
@@ -248,12 +251,12 @@ function parseExpectedSigner(peerId: string | undefined, publicKey: string | und
   if (peerId !== undefined) return parseNodeId(peerId, '--peer-id');
   if (publicKey === undefined) return null;
 
-  if (!/^[0-9a-f]{64}$/i.test(publicKey)) throw new UsageError('--public-key is not 64 hex digits');
-  return nodeIdOf(Buffer.from(publicKey, 'hex'));
+  if (!/^[0-9a-f]{64}$/i.test(publicKey)) throw new UsageError('--public-key must be 64 hex digits');
+  return toNodeId(Buffer.from(publicKey, 'hex'));
 }
 
 function parseNodeId(text: string, option: string): NodeId {
-  if (!isNodeId(text)) throw new UsageError(`${option} is not the peer id of an Ed25519 key`);
+  if (!isNodeId(text)) throw new UsageError(`${option} must be the peer id of an Ed25519 key (12D3KooW…)`);
   return text;
 }
 
@@ -268,28 +271,28 @@ async function readInput(file: string): Promise<string> {
     const stream: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file);
     for await (const chunk of stream) {
       totalBytes += chunk.length;
-      if (totalBytes > MAX_INPUT_BYTES) throw new UsageError(`more than ${MAX_INPUT_BYTES} bytes`);
+      if (totalBytes > MAX_INPUT_BYTES) throw new UsageError(`${file} is larger than the limit of ${MAX_INPUT_BYTES} bytes`);
       chunks.push(chunk);
     }
   } catch (error) {
     if (error instanceof UsageError) throw error;
-    throw new UsageError(`cannot read: ${getErrorMessage(error)}`);
+    throw new UsageError(`cannot read ${file}: ${getErrorMessage(error)}`);
   }
   return Buffer.concat(chunks).toString('utf8');
 }
 
 /** Verifies a proof document, and checks that its signer and its winning record's author are the expected nodes. */
-function verifyProof(json: unknown, expected: ExpectedNodes): DocumentVerdict {
-  if (json === undefined) return { ok: false, reason: 'The text is not JSON.' };
+function verifyProof(json: unknown, expected: ExpectedNodes): DocumentVerificationResult {
+  if (json === undefined) return { ok: false, reason: 'The input is not JSON. Pass a proof document, or the response to a read with proof=1.' };
 
-  const verdict = verifyDocument(extractProofDocument(json), expected.signer);
+  const verdict = verifyProofDocument(extractProofDocument(json), expected.signer);
   if (!verdict.ok || expected.author === null) return verdict;
   if (verdict.winner === null)
-    return { ok: false, reason: `There is no record by ${expected.author} or others.` };
+    return { ok: false, reason: `The key has no record, so it was not written by ${expected.author}.` };
 
   const actualAuthor = verdict.winner.dot.author;
   if (actualAuthor === expected.author) return verdict;
-  return { ok: false, reason: `The record is written by ${actualAuthor}, not by ${expected.author}.` };
+  return { ok: false, reason: `The record was written by ${actualAuthor}, not by ${expected.author}.` };
 }
 
 /** Returns the field `proof` if the JSON is a response of the API. Any other JSON is taken to be the document. */
@@ -316,7 +319,7 @@ function formatProofReport(verdict: ValidDocumentVerdict, hasExpectedSigner: boo
   if (expiresAt !== null) lines.push(`expires: ${formatTimestamp(expiresAt)}`);
 
   // Siblings are records of the same key that were written concurrently with the winning record.
-  const siblings = contenders(verdict.siblings);
+  const siblings = listCompetingRecords(verdict.siblings);
   if (siblings.length === 0) lines.push('conflict: no');
   else lines.push(`conflict: yes, ${siblings.map(describeSibling).join('; ')}`);
 
@@ -332,11 +335,11 @@ function describeKeyState({ key, state, winner }: ValidDocumentVerdict): string 
     case 'value':
       return `the key ${quotedKey} has the value ${toPrintableText(winner?.value ?? '')}`;
     case 'tombstone': {
-      const hasExpired = winner !== null && isExpiry(winner);
+      const hasExpired = winner !== null && isExpiryTombstone(winner);
       return `the key ${quotedKey} ${hasExpired ? 'has expired' : 'was deleted'}`;
     }
     case 'absent':
-      return `nothing is known of the key ${quotedKey}`;
+      return `the node has no record of the key ${quotedKey}`;
   }
 }
 

@@ -1,9 +1,9 @@
-import { versionMismatches } from './versions.ts';
+import { listVersionMismatches } from './versions.ts';
 
 it('finds the version of package.json in every file that repeats it', () => {
-  expect(versionMismatches()).toEqual([]);
+  expect(listVersionMismatches()).toEqual([]);
 });
 
 it('names each of them when only package.json changes', () => {
-  expect(versionMismatches('0.0.1').join('\n')).toMatch(/package-lock.*Chart.*aethel\.yaml.*CHANGELOG/s);
+  expect(listVersionMismatches('0.0.1').join('\n')).toMatch(/package-lock.*Chart.*aethel\.yaml.*CHANGELOG/s);
 });

@@ -17,7 +17,7 @@ const VERSION_PATTERNS = {
 };
 
 /** Returns one message for each file that states a different version, or no version at all. */
-export function versionMismatches(expectedVersion = VERSION): readonly string[] {
+export function listVersionMismatches(expectedVersion = VERSION): readonly string[] {
   const mismatches: string[] = [];
   for (const [file, pattern] of Object.entries(VERSION_PATTERNS)) {
     const text = readFileSync(new URL(`../${file}`, import.meta.url), 'utf8');

@@ -12,7 +12,7 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8])(
     const world = new World({ ...WORLD_DEFAULTS, seed });
     const [writer] = startHosts(world, seed, 3);
     world.runTo(12_000 + 53 * seed);
-    world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
+    world.decideDelivery = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
     const outcomes: WriteOutcome[] = [];
 
     writer?.write([{ key: 'k', value: '1' }], (outcome) => outcomes.push(outcome), {

@@ -1,11 +1,11 @@
 /** Deletes, backups, double signatures and bad clocks, among several nodes. */
-import { evidenceOf } from '../node/protocol/state/log/contradiction.ts';
+import { formatCommitEvidence } from '../node/protocol/state/log/contradiction.ts';
 import { signRecord } from '../node/protocol/state/record.ts';
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Host } from './host.ts';
-import { below } from './rng.ts';
-import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
+import { pickIntegerBelow } from './rng.ts';
+import { areAllInMode, haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 import { volume } from '../chaos/test/support/volume.ts';
 
@@ -17,13 +17,13 @@ describe('tombstones', () => {
     const { world, hosts } = steady(4);
     for (let i = 0; i < 30; i += 1) write(hosts[i % 4], `k${i}`, '1');
     converge(world, hosts);
-    const before = at(hosts, 0).core.state.recordCount();
+    const before = at(hosts, 0).core.state.countRecords();
     for (let i = 0; i < 30; i += 1) write(hosts[(i + 1) % 4], `k${i}`, null);
     converge(world, hosts);
     expect(at(hosts, 0).core.state.tombstoneCount).toBe(30);
     world.runTo(world.now + COLLECTED_WITHIN_MS);
     expect(hosts.map((host) => host.core.state.tombstoneCount)).toEqual([0, 0, 0, 0]);
-    expect(hosts.map((host) => host.core.state.recordCount())).toEqual(hosts.map(() => before - 30));
+    expect(hosts.map((host) => host.core.state.countRecords())).toEqual(hosts.map(() => before - 30));
     expect(haveEqualRoots(hosts)).toBe(true);
   });
 
@@ -37,7 +37,7 @@ describe('tombstones', () => {
     world.runTo(world.now + 60_000);
     expect(at(hosts, 0).core.state.tombstoneCount).toBe(1);
     expect(at(hosts, 2).core.state.get('k')?.winner.value).toBe('"old"');
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     converge(world, hosts);
     expect(hosts.map((host) => host.core.state.get('k')?.winner.value ?? null)).toEqual([null, null, null]);
     world.runTo(world.now + COLLECTED_WITHIN_MS);
@@ -56,7 +56,7 @@ describe('a node restored from an old disk', () => {
     const restored = at(hosts, 2);
     write(restored, 'deleted', '1');
     converge(world, hosts);
-    const backup = restored.backup();
+    const backup = restored.createBackup();
     write(restored, 'later', '2');
     write(hosts[0], 'deleted', null);
     converge(world, hosts);
@@ -66,7 +66,7 @@ describe('a node restored from an old disk', () => {
     restored.restore(backup);
     restored.start();
     write(restored, 'anew', '3');
-    world.runUntil(() => allIn(hosts, 'P2P'), world.now + 5_000);
+    world.runUntil(() => areAllInMode(hosts, 'P2P'), world.now + 5_000);
     converge(world, hosts);
     for (const host of hosts) {
       expect(host.core.state.get('later')?.winner.value).toBe('2');
@@ -79,12 +79,12 @@ describe('a node restored from an old disk', () => {
   it('notices by its peers even when its clock went back with the disk', () => {
     const { world, hosts } = steady(3);
     const restored = at(hosts, 2);
-    const backup = restored.backup();
+    const backup = restored.createBackup();
     restored.kill();
     restored.start();
     for (let i = 0; i < 20; i += 1) write(restored, `lost${i}`, '1');
     converge(world, hosts);
-    const used = at(hosts, 0).core.state.vector.last(restored.id);
+    const used = at(hosts, 0).core.state.vector.getLastSequence(restored.id);
     restored.kill();
     restored.restore(backup);
     restored.clockOffsetMs = 1_000 - Math.floor(world.now);
@@ -112,17 +112,19 @@ describe('an author that signs two records under one dot', () => {
       const one = at(hosts, 0).core.state.get(keyA)?.winner;
       if (one === undefined) throw new Error('written');
       const stamp = { wallMs: one.stamp.wallMs + 1, counter: 0 };
-      const other = signRecord({ ...one, key: keyB, value: '2', stamp }, (bytes) => author.signAs(bytes));
-      at(hosts, 1).plant([other]);
+      const other = signRecord({ ...one, key: keyB, value: '2', stamp }, (bytes) => author.sign(bytes));
+      at(hosts, 1).injectRecords([other]);
       converge(world, hosts);
       for (const host of hosts) {
-        expect(host.core.state.record(one.id)).not.toBeNull();
-        expect(host.core.state.record(other.id)).not.toBeNull();
+        expect(host.core.state.findRecord(one.id)).not.toBeNull();
+        expect(host.core.state.findRecord(other.id)).not.toBeNull();
       }
       const accusations = eventsOf(hosts, 'equivocation');
       expect(accusations.length).toBeGreaterThanOrEqual(3);
       for (const { evidence } of accusations)
-        expect(evidence.toSorted()).toEqual([evidenceOf(one), evidenceOf(other)].toSorted());
+        expect(evidence.toSorted()).toEqual(
+          [formatCommitEvidence(one), formatCommitEvidence(other)].toSorted(),
+        );
     },
   );
 });
@@ -137,13 +139,13 @@ describe('a node whose clock is far ahead of its peers', () => {
     // The write that slips in before the first heartbeat tells: nobody takes it while its stamp is in the future.
     write(bad, 'slipped', '"from the future"');
     world.runTo(world.now + 2_000);
-    expect(bad.core.clock().isSane).toBe(false);
+    expect(bad.core.getClockReport().isSane).toBe(false);
     expect(write(bad, 'refused', '1')).toMatchObject({ ok: false, reason: 'clock' });
     expect(at(hosts, 0).core.state.get('slipped')).toBeNull();
-    expect(at(hosts, 0).core.clock().isSane).toBe(true);
+    expect(at(hosts, 0).core.getClockReport().isSane).toBe(true);
     bad.clockOffsetMs = 0;
     world.runTo(world.now + 2_000);
-    expect(bad.core.clock().isSane).toBe(true);
+    expect(bad.core.getClockReport().isSane).toBe(true);
     expect(write(bad, 'after', '1')?.ok ?? true).toBe(true);
     write(hosts[0], 'slipped', '"of today"');
     converge(world, hosts);
@@ -151,7 +153,7 @@ describe('a node whose clock is far ahead of its peers', () => {
     const seen = at(hosts, 0).core.state.get('slipped');
     expect([seen?.winner.value, ...(seen?.siblings ?? []).map(({ value }) => value)]).toContain('"of today"');
     const stamps = [seen?.winner, ...(seen?.siblings ?? [])].map((record) => record?.stamp.wallMs ?? 0);
-    expect(Math.max(...stamps)).toBeLessThan(bad.wallMs() + 60_000);
+    expect(Math.max(...stamps)).toBeLessThan(bad.getWallClockMs() + 60_000);
   });
 });
 
@@ -177,7 +179,7 @@ describe('writes that wait for members', () => {
       expect(world.runUntil(() => outcome !== null, world.now + 100)).toBe(true);
       expect(outcome).toMatchObject({ ok: true });
       const having = hosts.filter((host) =>
-        [...host.backup().records.values()].some(({ key }) => key === `w/${need}`),
+        [...host.createBackup().records.values()].some(({ key }) => key === `w/${need}`),
       );
       expect(having.length).toBeGreaterThanOrEqual(acks);
     }
@@ -199,7 +201,7 @@ describe('writes that wait for members', () => {
     );
     world.runTo(world.now + 400);
     expect(outcome).toMatchObject({ ok: false, reason: 'acks', acks: 2, need: 3 });
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     converge(world, hosts);
     expect(at(hosts, 2).core.state.get('k')?.winner.value).toBe('1');
   });
@@ -226,8 +228,8 @@ describe('writes that wait for members', () => {
 
   it('go over the other lung while one is cut', () => {
     const { world, hosts } = steady(3);
-    world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
-    world.runUntil(() => allIn(hosts, 'HTTP'), world.now + 3_000);
+    world.decideDelivery = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
+    world.runUntil(() => areAllInMode(hosts, 'HTTP'), world.now + 3_000);
     let outcome: WriteOutcome | null = null;
     at(hosts, 0).write(
       [{ key: 'k', value: '1' }],
@@ -254,14 +256,14 @@ function revivedIn(seed: number): readonly string[] {
   world.runTo(3_000);
   const written: string[] = [];
   const deleted = new Set<string>();
-  const backups = hosts.map((host) => host.backup());
+  const backups = hosts.map((host) => host.createBackup());
   /**
    * what each host deleted since its backup: with the backup it may be forgotten for good, when nobody else had heard
    * of it
    */
   const since = hosts.map(() => new Set<string>());
   for (let round = 0; round < 120; round += 1) {
-    const host = at(hosts, below(world.rng, hosts.length));
+    const host = at(hosts, pickIntegerBelow(world.rng, hosts.length));
     const key = `k${round}`;
     if (host.isUp) {
       host.write([{ key, value: '1' }], ({ ok }) => {
@@ -269,7 +271,7 @@ function revivedIn(seed: number): readonly string[] {
           written.push(key);
         }
       });
-      const old = written[below(world.rng, written.length)];
+      const old = written[pickIntegerBelow(world.rng, written.length)];
       const knows = old !== undefined && (host.core.state.get(old)?.winner.value ?? null) !== null;
       if (knows && world.rng() < 0.7)
         host.write([{ key: old, value: null }], ({ ok }) => {
@@ -282,7 +284,7 @@ function revivedIn(seed: number): readonly string[] {
     since[restored ?? backedUp ?? -1]?.clear();
     world.runTo(world.now + 400 * world.rng());
   }
-  world.rule = () => 'pass';
+  world.decideDelivery = () => 'pass';
   for (const host of hosts) if (!host.isUp) host.start();
   world.runTo(world.now + 40_000);
   if (!haveEqualRoots(hosts)) return ['roots unlike'];
@@ -294,14 +296,14 @@ function revivedIn(seed: number): readonly string[] {
 function disturb(
   world: World,
   hosts: readonly Host[],
-  backups: ReturnType<Host['backup']>[],
+  backups: ReturnType<Host['createBackup']>[],
 ): readonly [number | null, number | null] {
-  const number = below(world.rng, hosts.length);
+  const number = pickIntegerBelow(world.rng, hosts.length);
   const host = at(hosts, number);
   const chance = world.rng();
-  if (chance < 0.1) world.rule = () => 'pass';
+  if (chance < 0.1) world.decideDelivery = () => 'pass';
   else if (chance < 0.15) isolate(world, number);
-  else if (chance < 0.2) world.rule = (from, to) => (from < 2 !== to < 2 ? 'drop' : 'pass');
+  else if (chance < 0.2) world.decideDelivery = (from, to) => (from < 2 !== to < 2 ? 'drop' : 'pass');
   else if (chance < 0.25 && host.isUp) host.kill();
   else if (chance < 0.35 && !host.isUp) host.start();
   else if (chance < 0.37 && !host.isUp) {
@@ -310,7 +312,7 @@ function disturb(
     host.start();
     return [number, null];
   } else if (chance < 0.45 && host.isUp) {
-    backups[number] = host.backup();
+    backups[number] = host.createBackup();
     return [null, number];
   }
   return [null, null];
@@ -324,7 +326,7 @@ function steady(nodes: number): { readonly world: World; readonly hosts: readonl
 }
 
 function isolate(world: World, number: number): void {
-  world.rule = (from, to) => (from === number || to === number ? 'drop' : 'pass');
+  world.decideDelivery = (from, to) => (from === number || to === number ? 'drop' : 'pass');
 }
 
 function converge(world: World, hosts: readonly Host[]): void {

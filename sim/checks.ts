@@ -15,15 +15,22 @@ import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId, RecordId } from '../node/protocol/ids.ts';
-import { isExpiry } from '../node/protocol/state/expiry.ts';
+import { isExpiryTombstone } from '../node/protocol/state/expiry.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import { CausalHistory } from './causal-history.ts';
 import type { DiskImage } from './disk.ts';
-import { checkEndedValue, checkExpiryTime } from './expiry-checker.ts';
+import { checkExpiredValue, checkExpiryTime } from './expiry-checker.ts';
 import { ModeChecker } from './mode-checker.ts';
-import { EPOCH_MS, type Host, type HostWatch } from './host.ts';
-import { compareShown, covers, isWrittenAnew, knows, mustLive, RecordLog } from './record-log.ts';
-import type { Wait } from './schedule.ts';
+import { EPOCH_MS, type Host, type HostObserver } from './host.ts';
+import {
+  compareConflictingRecords,
+  doesCover,
+  isRewrittenBy,
+  hasInContext,
+  mustSurvive,
+  RecordLog,
+} from './record-log.ts';
+import type { AcknowledgementWait } from './schedule.ts';
 import type { World } from './world.ts';
 
 /**
@@ -69,7 +76,7 @@ const TIMESTAMP_TOLERANCE_MS = 3_000;
 const MAX_CLOCK_SKEW_MS = 30_000;
 
 /** Observes all hosts, and records violations of the promises. */
-export class Checks implements HostWatch {
+export class SimulationChecks implements HostObserver {
   readonly violations: Violation[] = [];
   readonly #world: World;
   readonly #getHosts: () => readonly Host[];
@@ -105,12 +112,12 @@ export class Checks implements HostWatch {
   }
 
   /** The number of facts that have been acknowledged so far. */
-  get acknowledged(): number {
+  get acknowledgedFactCount(): number {
     return this.#acknowledgedFacts.size;
   }
 
   /** The number of times that a disk has been restored from a backup. Each restore may destroy copies of a record. */
-  get restores(): number {
+  get restoreCount(): number {
     return this.#restoreCount;
   }
 
@@ -122,26 +129,26 @@ export class Checks implements HostWatch {
 
   // ── Checks during the run ────────────────────────────────────────────────────────────────────────────────────────
 
-  stepped(host: Host, input: Input): void {
-    const violation = this.#modeChecker.stepped(host, input, this.#world.now);
+  onStep(host: Host, input: Input): void {
+    const violation = this.#modeChecker.checkStep(host, input, this.#world.now);
     if (violation !== null) this.fail('safety', 'P3', violation);
   }
 
-  emitted(host: Host, event: LatticeEvent): void {
+  onEvent(host: Host, event: LatticeEvent): void {
     if (event.type === 'member' && event.counts) this.#checkNewlyCountedMember(host, event.peer);
 
-    const violation = this.#modeChecker.accused(host, event, this.#world.now);
+    const violation = this.#modeChecker.checkEvent(host, event, this.#world.now);
     if (violation !== null) this.fail('safety', 'P3', violation);
   }
 
   /** Must be called after the simulation has made a host's clock jump. */
-  clockMoved(host: Host): void {
+  onClockJump(host: Host): void {
     this.#clockJumpCount += 1;
     this.#observeClock(host);
-    this.#modeChecker.clockMoved(host, this.#world.now);
+    this.#modeChecker.handleClockChange(host, this.#world.now);
   }
 
-  durable(
+  onDurable(
     host: Host,
     addedRecords: readonly VerifiedRecord[],
     removedRecords: readonly VerifiedRecord[],
@@ -167,7 +174,12 @@ export class Checks implements HostWatch {
    * @param restoreCountAtStart the value of `restoreCount` when the write was requested
    * @param wait the acknowledgements that the client requested, or null if the host's own disk is enough
    */
-  acknowledge(host: Host, outcome: SuccessfulWrite, restoreCountAtStart: number, wait: Wait | null): void {
+  checkAcknowledgedWrite(
+    host: Host,
+    outcome: SuccessfulWrite,
+    restoreCountAtStart: number,
+    wait: AcknowledgementWait | null,
+  ): void {
     const requiredAcks = this.#computeRequiredAcks(host, wait);
     if (outcome.acks < requiredAcks) {
       this.fail('safety', 'P1', `a write that needed ${requiredAcks} was acknowledged by ${outcome.acks}`);
@@ -201,8 +213,8 @@ export class Checks implements HostWatch {
    *
    * @returns the check, which must be called when the write has succeeded
    */
-  expectLifetime(host: Host, ttlMs: number | undefined): (outcome: SuccessfulWrite) => void {
-    const requestedAtMs = host.wallMs();
+  prepareLifetimeCheck(host: Host, ttlMs: number | undefined): (outcome: SuccessfulWrite) => void {
+    const requestedAtMs = host.getWallClockMs();
     const clockJumpCountAtStart = this.#clockJumpCount;
 
     return ({ written }) => {
@@ -224,42 +236,42 @@ export class Checks implements HostWatch {
   }
 
   /** Registers an acknowledged fact, which the cluster must still have at the end of the run. */
-  fact(key: string, value: string, id: RecordId): void {
+  registerFact(key: string, value: string, id: RecordId): void {
     this.#acknowledgedFacts.set(key, { value, id });
   }
 
   /** Registers that a client tries to delete the key. The key may then be gone even if the delete seems to fail. */
-  deleting(key: string): void {
+  registerDelete(key: string): void {
     this.#possiblyDeletedKeys.add(key);
   }
 
   /** Registers that the simulation is about to sign a second record with the same dot. Either record may be lost. */
-  willSignTwice(record: SignedRecord): void {
+  registerDoubleSigning(record: SignedRecord): void {
     this.#dotsSignedTwice.add(formatDot(record));
-    this.#recordLog.excuse(record.id, 'signed-twice');
+    this.#recordLog.exempt(record.id, 'signed-twice');
   }
 
   /**
    * Must be called before a host's disk is replaced with a backup. Records that only this disk had may then be lost
    * without violating a promise.
    */
-  restoring(host: Host, backup: DiskImage): void {
+  registerRestore(host: Host, backup: DiskImage): void {
     this.#restoreCount += 1;
     this.#restoredHosts.add(host.number);
     this.#membersByHost.delete(host.number);
     this.#causalHistory.restore(host.id, backup.records.values());
 
     const idsInBackup = new Set([...backup.records.values()].map(({ id }) => id));
-    this.#recordLog.wipe(host.number, idsInBackup);
+    this.#recordLog.handleRestore(host.number, idsInBackup);
   }
 
   /** Must be called before the first member is instructed to revoke the host. */
-  revoking(host: Host): void {
+  registerRevocation(host: Host): void {
     this.#revokedHosts.add(host.number);
   }
 
   /** Checks P6: the host must have rejected the forged record for this key. */
-  forged(host: Host, key: string, hasPassedVerification: boolean): void {
+  checkForgeryRejected(host: Host, key: string, hasPassedVerification: boolean): void {
     if (hasPassedVerification || host.core.state.get(key) !== null)
       this.fail('safety', 'P6', `host ${host.number} took ${key}, which its author never signed`);
   }
@@ -270,11 +282,11 @@ export class Checks implements HostWatch {
    * Lists the records on these hosts' disks that must not be lost. Once the hosts have converged, each of them must
    * have every listed record that has not been replaced.
    */
-  held(hosts: readonly Host[]): readonly RecordId[] {
-    const storedIds = new Set(hosts.flatMap((host) => [...host.disk.ids()]));
+  listRequiredRecords(hosts: readonly Host[]): readonly RecordId[] {
+    const storedIds = new Set(hosts.flatMap((host) => [...host.disk.listRecordIds()]));
     return [...storedIds].filter((id) => {
       const logEntry = this.#recordLog.find(id);
-      return logEntry !== null && mustLive(logEntry);
+      return logEntry !== null && mustSurvive(logEntry);
     });
   }
 
@@ -283,13 +295,13 @@ export class Checks implements HostWatch {
    *
    * @param requiredIds the result of `listRequiredRecords` from before the hosts converged
    */
-  settledCore(hosts: readonly Host[], requiredIds: readonly RecordId[]): void {
+  checkConvergedGroup(hosts: readonly Host[], requiredIds: readonly RecordId[]): void {
     for (const id of requiredIds) {
       const record = this.#findUnreplacedRecord(id);
       // A tombstone may have been garbage-collected, so only values are checked.
       if (record === null || record.value === null) continue;
 
-      const lackingHost = hosts.find((host) => host.core.state.record(id) === null);
+      const lackingHost = hosts.find((host) => host.core.state.findRecord(id) === null);
       if (lackingHost === undefined) continue;
 
       this.fail(
@@ -302,7 +314,7 @@ export class Checks implements HostWatch {
   }
 
   /** Runs the final checks. All hosts must be running, must have equal roots, and must have flushed their disks. */
-  settled(hosts: readonly Host[]): void {
+  checkFinalState(hosts: readonly Host[]): void {
     const [firstHost, ...otherHosts] = hosts;
     if (firstHost === undefined || this.violations.length > 0) return;
 
@@ -312,7 +324,7 @@ export class Checks implements HostWatch {
       this.#checkKey(firstHost, key);
 
       // The other hosts have the same records, but each host chooses the winner of a conflict by itself.
-      const mayHaveConflict = this.#recordLog.of(key).length > 1;
+      const mayHaveConflict = this.#recordLog.listEntries(key).length > 1;
       if (mayHaveConflict) {
         for (const host of otherHosts) this.#checkKey(host, key);
       }
@@ -327,7 +339,7 @@ export class Checks implements HostWatch {
   #logRecordAndCheckDot(host: Host, record: VerifiedRecord): void {
     const recordWithSameDot = this.#recordLog.add(record, host.number, EPOCH_MS + this.#world.now);
     if (this.#dotsSignedTwice.has(formatDot(record))) {
-      this.#recordLog.excuse(record.id, 'signed-twice');
+      this.#recordLog.exempt(record.id, 'signed-twice');
     } else if (recordWithSameDot !== null) {
       this.fail(
         'safety',
@@ -342,7 +354,7 @@ export class Checks implements HostWatch {
     // The disk has the same records as the core only if no write is pending.
     if (!host.isUp || !host.disk.isIdle) return;
 
-    const root = host.core.state.root();
+    const root = host.core.state.getRoot();
     const checksum = host.disk.checksum;
     const earlierChecksum = this.#checksumByRoot.get(root);
     const earlierRoot = this.#rootByChecksum.get(checksum);
@@ -357,7 +369,7 @@ export class Checks implements HostWatch {
 
   /** Checks P5 for one key: the host has every expected record, has no replaced record, and shows the right winner. */
   #checkKey(host: Host, key: string): void {
-    const expectedRecords = this.#recordLog.expected(key);
+    const expectedRecords = this.#recordLog.listRequiredRecords(key);
     const liveRecords = listLiveRecords(host, key);
 
     const missingRecord = findMissingRecord(expectedRecords, liveRecords);
@@ -373,7 +385,7 @@ export class Checks implements HostWatch {
 
     const replacedRecord = liveRecords.find((record) => {
       const logEntry = this.#recordLog.find(record.id);
-      return logEntry !== null && mustLive(logEntry) && this.#recordLog.isCovered(record);
+      return logEntry !== null && mustSurvive(logEntry) && this.#recordLog.isCovered(record);
     });
     if (replacedRecord !== undefined) {
       this.fail(
@@ -384,7 +396,7 @@ export class Checks implements HostWatch {
       return;
     }
 
-    const expectedOrder = liveRecords.toSorted((a, b) => compareShown(b, a));
+    const expectedOrder = liveRecords.toSorted((a, b) => compareConflictingRecords(b, a));
     const isInExpectedOrder = expectedOrder.every((record, index) => liveRecords[index]?.id === record.id);
     if (!isInExpectedOrder) this.fail('safety', 'P5', `host ${host.number} shows the wrong winner of ${key}`);
   }
@@ -393,12 +405,12 @@ export class Checks implements HostWatch {
   #checkFacts(host: Host): void {
     for (const [key, { value, id }] of this.#acknowledgedFacts) {
       const logEntry = this.#recordLog.find(id);
-      const wasLostInRestore = logEntry?.isWiped === true;
-      const wasSignedTwice = logEntry?.excuse === 'signed-twice';
+      const wasLostInRestore = logEntry?.isLostInRestore === true;
+      const wasSignedTwice = logEntry?.exemption === 'signed-twice';
       if (wasLostInRestore || wasSignedTwice || this.#possiblyDeletedKeys.has(key)) continue;
 
       // `#checkExpiryNotEarly` has already checked that an expired value did not expire too early.
-      const hasExpired = this.#recordLog.of(key).some(({ record }) => isExpiry(record));
+      const hasExpired = this.#recordLog.listEntries(key).some(({ record }) => isExpiryTombstone(record));
       if (hasExpired) continue;
 
       const hasValue = listLiveRecords(host, key).some((record) => record.value === value);
@@ -445,9 +457,9 @@ export class Checks implements HostWatch {
     if (idsKnownToAuthor === null) return;
 
     const mustHaveLatestTimestamp = this.#isTimestampReliable(host, record);
-    for (const liveRecord of this.#recordLog.expected(record.key)) {
+    for (const liveRecord of this.#recordLog.listRequiredRecords(record.key)) {
       const wasKnown = idsKnownToAuthor.has(liveRecord.id);
-      const isReplaced = covers(record, liveRecord);
+      const isReplaced = doesCover(record, liveRecord);
 
       if (!wasKnown && isReplaced) {
         this.fail(
@@ -457,7 +469,7 @@ export class Checks implements HostWatch {
         );
       }
 
-      const isTimestampTooEarly = wasKnown && !isReplaced && knows(record, liveRecord);
+      const isTimestampTooEarly = wasKnown && !isReplaced && hasInContext(record, liveRecord);
       if (isTimestampTooEarly && mustHaveLatestTimestamp) {
         this.fail(
           'safety',
@@ -477,22 +489,22 @@ export class Checks implements HostWatch {
 
     // An author may rewrite its own record in order to correct a timestamp that was too late.
     const isCorrection = this.#recordLog
-      .of(record.key)
-      .some((earlier) => isWrittenAnew(earlier.record, record));
+      .listEntries(record.key)
+      .some((earlier) => isRewrittenBy(earlier.record, record));
     return !isCorrection;
   }
 
   /** Checks P1: the tombstone of an expiry may replace only values whose time-to-live has ended. */
   #checkExpiryNotEarly(host: Host, record: SignedRecord): void {
     const isNewExpiry =
-      isExpiry(record) && record.dot.author === host.id && this.#recordLog.find(record.id) === null;
+      isExpiryTombstone(record) && record.dot.author === host.id && this.#recordLog.find(record.id) === null;
     if (!isNewExpiry) return;
 
     const latestClockMs = EPOCH_MS + this.#world.now + this.#observeClock(host).maxLeadMs;
-    for (const liveRecord of this.#recordLog.expected(record.key)) {
-      if (!covers(record, liveRecord)) continue;
+    for (const liveRecord of this.#recordLog.listRequiredRecords(record.key)) {
+      if (!doesCover(record, liveRecord)) continue;
 
-      const violation = checkEndedValue(liveRecord, latestClockMs);
+      const violation = checkExpiredValue(liveRecord, latestClockMs);
       if (violation !== null) {
         this.fail('safety', 'P1', `on host ${host.number}, ${violation}`);
         return;
@@ -536,7 +548,7 @@ export class Checks implements HostWatch {
 
     const trueTimeMs = EPOCH_MS + this.#world.now;
     const latestAcceptableMs =
-      trueTimeMs + this.#options.core.aheadMaxMs + this.#observeClock(host).maxLeadMs;
+      trueTimeMs + this.#options.core.maxTimestampLeadMs + this.#observeClock(host).maxLeadMs;
     const excessMs = record.stamp.wallMs - latestAcceptableMs;
     if (excessMs > TIMESTAMP_TOLERANCE_MS) {
       this.fail(
@@ -550,14 +562,14 @@ export class Checks implements HostWatch {
   /** Checks P5: a host must refuse writes once it could have noticed that its clock disagrees with all other clocks. */
   #checkClockAllowsWrites(host: Host): void {
     const { offsetMs } = this.#observeClock(host);
-    const isClockFarOff = Math.abs(offsetMs) > this.#options.core.aheadMaxMs + 2 * MAX_CLOCK_SKEW_MS;
+    const isClockFarOff = Math.abs(offsetMs) > this.#options.core.maxTimestampLeadMs + 2 * MAX_CLOCK_SKEW_MS;
     const otherHosts = this.#getHosts().filter((other) => other !== host);
     const areOtherClocksCorrect = otherHosts.every(
       (other) => Math.abs(other.clockOffsetMs) < MAX_CLOCK_SKEW_MS,
     );
     if (!isClockFarOff || !areOtherClocksCorrect) return;
 
-    const couldHaveNoticed = this.#modeChecker.hasAskedTheTime(host, this.#world.now);
+    const couldHaveNoticed = this.#modeChecker.hasHadTimeToCheckClock(host, this.#world.now);
     if (couldHaveNoticed)
       this.fail(
         'safety',
@@ -571,7 +583,7 @@ export class Checks implements HostWatch {
     const { disk } = host;
     if (!disk.isIdle) return;
 
-    const hasSameCount = disk.size === host.core.state.recordCount();
+    const hasSameCount = disk.size === host.core.state.countRecords();
     const hasDuplicates = disk.size !== disk.idCount;
     if (!hasSameCount || hasDuplicates)
       this.fail('safety', 'P8', `host ${host.number} has ${disk.size} records on disk and others in memory`);
@@ -585,21 +597,21 @@ export class Checks implements HostWatch {
    * @returns that maximum, and the clock's current offset from the true time
    */
   #observeClock(host: Host): { readonly maxLeadMs: number; readonly offsetMs: number } {
-    const offsetMs = host.wallMs() - EPOCH_MS - this.#world.now;
+    const offsetMs = host.getWallClockMs() - EPOCH_MS - this.#world.now;
     const maxLeadMs = Math.max(offsetMs, this.#maxClockLeadMsByHost.get(host.number) ?? 0);
     this.#maxClockLeadMsByHost.set(host.number, maxLeadMs);
     return { maxLeadMs, offsetMs };
   }
 
   /** Returns the smallest number of acknowledgements that a successful write may report. */
-  #computeRequiredAcks(host: Host, wait: Wait | null): number {
+  #computeRequiredAcks(host: Host, wait: AcknowledgementWait | null): number {
     if (wait === null) return 1;
     if (typeof wait.need === 'number') return wait.need;
 
     // In a large cluster, a host has only some members as peers (its active view), so its count of members is used.
     const hostCount = this.#getHosts().length;
-    const { activeView, counted: countedMembers } = host.core.members();
-    const knownMemberCount = activeView === null ? host.core.peers().length + 1 : countedMembers;
+    const { activeView, counted: countedMembers } = host.core.getMembersReport();
+    const knownMemberCount = activeView === null ? host.core.getPeerReports().length + 1 : countedMembers;
 
     // If the host may not know all members, then "majority" and "all" could mean any number.
     const knowsAllMembers =
@@ -612,7 +624,7 @@ export class Checks implements HostWatch {
   /** Returns the record with this id, or null if the record is unknown, may be lost, or has been replaced. */
   #findUnreplacedRecord(id: RecordId): SignedRecord | null {
     const logEntry = this.#recordLog.find(id);
-    if (logEntry === null || !mustLive(logEntry)) return null;
+    if (logEntry === null || !mustSurvive(logEntry)) return null;
     return this.#recordLog.isCovered(logEntry.record) ? null : logEntry.record;
   }
 
@@ -626,7 +638,7 @@ export class Checks implements HostWatch {
     // The host may have seen the record before it was replaced, or may have received only the replacement.
     const { record } = logEntry;
     const liveRecords = listLiveRecords(host, record.key);
-    return hasSeenDot(host, record) || liveRecords.some((liveRecord) => covers(liveRecord, record));
+    return hasSeenDot(host, record) || liveRecords.some((liveRecord) => doesCover(liveRecord, record));
   }
 }
 

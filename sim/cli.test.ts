@@ -1,4 +1,4 @@
-import { flagsOf, parseCommand, wishesOf } from './cli.ts';
+import { formatScheduleFlags, parseCommand, toGeneratorOptions } from './cli.ts';
 
 describe('the command line', () => {
   it.each([
@@ -17,13 +17,13 @@ describe('the command line', () => {
 
   it('passes every option on to the schedule and to the replay command', () => {
     const drawing = { nodes: 20, seconds: 30, writes: 4, beat: 100, wire: true, fullMeshMax: 16 } as const;
-    expect(parseCommand(`--seed 7${flagsOf(drawing)}`.split(' '))).toEqual({
+    expect(parseCommand(`--seed 7${formatScheduleFlags(drawing)}`.split(' '))).toEqual({
       do: 'run',
       seed: 7,
       ...drawing,
     });
-    expect(flagsOf({})).toBe('');
-    expect(wishesOf(drawing)).toEqual({
+    expect(formatScheduleFlags({})).toBe('');
+    expect(toGeneratorOptions(drawing)).toEqual({
       nodes: 20,
       faultsMs: 30_000,
       writesPerSecond: 4,

@@ -4,8 +4,8 @@
  */
 import { availableParallelism } from 'node:os';
 import { CommanderError, Option, Command as Program } from 'commander';
-import type { DrawOptions } from './draw.ts';
-import { PART_NAMES } from './scale.ts';
+import type { GeneratorOptions } from './schedule-generator.ts';
+import { SCALE_BENCHMARK_NAMES } from './scale.ts';
 import { createWholeNumberOption, createWholeNumberParser } from '../chaos/core/util/whole-number.ts';
 
 const DESCRIPTION =
@@ -17,7 +17,7 @@ Exit: 0 pass, 1 not converged in time, 2 a promise is broken, 3 bad arguments,
 const MAX_SEED = 2 ** 46;
 
 /** The command-line options that control how a schedule is generated. `createScheduleOptions` describes each option. */
-export type Drawing = Readonly<{
+export type ScheduleFlags = Readonly<{
   nodes?: number;
   seconds?: number;
   writes?: number;
@@ -27,22 +27,22 @@ export type Drawing = Readonly<{
 }>;
 
 /** The options of a command that works on one schedule. `schedule` is a file to load, and `save` a file to write. */
-type SingleScheduleFlags = Drawing & { seed: number; schedule?: string; save?: string };
+type SingleScheduleFlags = ScheduleFlags & { seed: number; schedule?: string; save?: string };
 
 /** A parsed command line. `do` names the command, and the other fields are its options (see `addCommands`). */
-export type Command = Readonly<
+export type SimulatorCommand = Readonly<
   | { do: 'help'; text: string }
   | ({ do: 'run'; print?: true; json?: true } & SingleScheduleFlags)
   | ({ do: 'shrink'; runs: number } & SingleScheduleFlags)
-  | ({ do: 'swarm'; from: number; seeds: number; jobs: number; failures: number } & Drawing)
+  | ({ do: 'swarm'; from: number; seeds: number; jobs: number; failures: number } & ScheduleFlags)
   | { do: 'liars'; from: number; seeds: number }
   | { do: 'scale'; only: readonly string[]; most: number }
 >;
 
 /** Returns the parsed command, or a one-line error message if the arguments are invalid. Prints nothing. */
-export function parseCommand(args: readonly string[]): Command | string {
+export function parseCommand(args: readonly string[]): SimulatorCommand | string {
   let helpText = '';
-  let result: Command | string = 'no command was given';
+  let result: SimulatorCommand | string = 'no command was given';
 
   // `exitOverride` makes commander throw an error where it would otherwise end the process, even after `--help`.
   const program = new Program('npm run sim --')
@@ -71,7 +71,14 @@ export function parseCommand(args: readonly string[]): Command | string {
 }
 
 /** Converts the flags into options for the schedule generator, where null stands for a flag that was not given. */
-export function wishesOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): DrawOptions {
+export function toGeneratorOptions({
+  nodes,
+  seconds,
+  writes,
+  beat,
+  wire,
+  fullMeshMax,
+}: ScheduleFlags): GeneratorOptions {
   return {
     nodes: nodes ?? null,
     faultsMs: seconds === undefined ? null : seconds * 1_000,
@@ -83,21 +90,32 @@ export function wishesOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Dr
 }
 
 /** Formats the flags for the command that replays a run, as in ` --nodes 20 --wire`. A space precedes each flag. */
-export function flagsOf({ nodes, seconds, writes, beat, wire, fullMeshMax }: Drawing): string {
+export function formatScheduleFlags({
+  nodes,
+  seconds,
+  writes,
+  beat,
+  wire,
+  fullMeshMax,
+}: ScheduleFlags): string {
   const valuesByFlagName = { nodes, seconds, writes, beat, wire, 'full-mesh-max': fullMeshMax };
   const givenFlags = Object.entries(valuesByFlagName).filter(([, value]) => value !== undefined);
   return givenFlags.map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`)).join('');
 }
 
 /** Defines the commands and their options. While the program parses, it passes the chosen command to `onParsed`. */
-function addCommands(program: Program, onParsed: (command: Command) => void): void {
-  const addCommand = (name: Command['do'], description: string, options: readonly Option[]): Program => {
+function addCommands(program: Program, onParsed: (command: SimulatorCommand) => void): void {
+  const addCommand = (
+    name: SimulatorCommand['do'],
+    description: string,
+    options: readonly Option[],
+  ): Program => {
     const command = program.command(name, { isDefault: name === 'run' }).description(description);
     for (const option of options) command.addOption(option);
 
     // With its name stored among the options, the command's options form a complete parsed command.
     command.setOptionValue('do', name);
-    return command.action(() => onParsed(command.opts<Command>()));
+    return command.action(() => onParsed(command.opts<SimulatorCommand>()));
   };
 
   addCommand('run', 'play one seed and print a report (default command)', [
@@ -131,7 +149,9 @@ function addCommands(program: Program, onParsed: (command: Command) => void): vo
   );
 
   addCommand('scale', 'count messages and bytes of large clusters; each part takes minutes or more', [
-    new Option('--only <parts...>', 'measure only these').choices(PART_NAMES).default(PART_NAMES, 'all'),
+    new Option('--only <parts...>', 'measure only these')
+      .choices(SCALE_BENCHMARK_NAMES)
+      .default(SCALE_BENCHMARK_NAMES, 'all'),
     createWholeNumberOption('--most <n>', 'the largest number of nodes', 30, 10_000).default(10_000),
   ]);
 }

@@ -1,7 +1,7 @@
 /** Wrong clocks, long absences and old backups, each in the smallest cluster that shows the effect. */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { Host } from './host.ts';
-import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
+import { areAllInMode, haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const HOUR_MS = 3_600_000;
@@ -45,7 +45,7 @@ describe('a node that is cut off when its own clock jumps', () => {
     ['backwards', 3, -HOUR_MS],
   ])('accepts writes: %s', (_why, nodes, jumpMs) => {
     const { world, hosts } = steady(nodes);
-    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
     for (const host of hosts) host.clockOffsetMs = jumpMs;
     // Stamps that are ahead of the clock stop writes for half a minute.
     world.runTo(world.now + (jumpMs < 0 ? 40_000 : 2_000));
@@ -54,7 +54,7 @@ describe('a node that is cut off when its own clock jumps', () => {
     outcomes.push(write(hosts, 0, 'b', '1'));
     world.runTo(world.now + 1_000);
     expect(outcomes.map((outcome) => outcome()?.ok)).toEqual([true, true]);
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     settle(world, hosts);
     expect(valuesOf(hosts, 'a')).toEqual(hosts.map(() => '1'));
   });
@@ -63,9 +63,9 @@ describe('a node that is cut off when its own clock jumps', () => {
     const { world, hosts } = steady(2);
     at(hosts, 0).clockOffsetMs = 8 * HOUR_MS;
     world.runTo(world.now + 700);
-    world.rule = () => 'drop';
+    world.decideDelivery = () => 'drop';
     world.runTo(world.now + 5_000);
-    expect(at(hosts, 0).core.clock().isSane).toBe(true);
+    expect(at(hosts, 0).core.getClockReport().isSane).toBe(true);
   });
 
   it('keeps the verdict on a wrong clock until that clock is set', () => {
@@ -73,12 +73,12 @@ describe('a node that is cut off when its own clock jumps', () => {
     const wrong = at(hosts, 0);
     wrong.clockOffsetMs = HOUR_MS;
     world.runTo(world.now + 3_000);
-    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
     world.runTo(world.now + 60_000);
-    expect(wrong.core.clock().isSane).toBe(false);
+    expect(wrong.core.getClockReport().isSane).toBe(false);
     wrong.clockOffsetMs = 0;
     world.runTo(world.now + 2_000);
-    expect(wrong.core.clock().isSane).toBe(true);
+    expect(wrong.core.getClockReport().isSane).toBe(true);
   });
 });
 
@@ -88,10 +88,10 @@ it('a node names the absent member that its tombstones wait for', () => {
   write(hosts, 0, 'k', '1');
   world.runTo(world.now + 30_000);
   const { core } = at(hosts, 0);
-  expect(core.awaitedByTombstones()).toEqual([]);
+  expect(core.listMembersDelayingCollection()).toEqual([]);
   at(hosts, 0).write([{ key: 'k', value: null }], () => {});
   world.runTo(world.now + 30_000);
-  expect(core.awaitedByTombstones()).toEqual([at(hosts, 2).id]);
+  expect(core.listMembersDelayingCollection()).toEqual([at(hosts, 2).id]);
 });
 
 describe('a clock that was ahead', () => {
@@ -104,7 +104,7 @@ describe('a clock that was ahead', () => {
     ahead.kill();
     ahead.clockOffsetMs = 0;
     ahead.start();
-    world.runUntil(() => allIn(hosts, 'P2P'), world.now + 5_000);
+    world.runUntil(() => areAllInMode(hosts, 'P2P'), world.now + 5_000);
     world.runTo(world.now + 2_000);
     ahead.write([{ key: 'after', value: '1' }], () => {});
     settle(world, hosts);
@@ -131,14 +131,14 @@ describe('a clock that is an hour behind, and that only one member contradicts',
   it('makes its node rewrite nothing', () => {
     const { world, hosts } = steady(3);
     writeConflict(world, hosts, 'k');
-    const root = at(hosts, 0).core.state.root();
+    const root = at(hosts, 0).core.state.getRoot();
 
     const behind = restartBehindWithOnePeer(world, hosts);
     behind.clockOffsetMs = 0;
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     world.runTo(world.now + 60_000);
     expect(hosts.map((host) => getAllValues(host, 'k'))).toEqual(Array(3).fill(['0', '1', '2']));
-    expect(hosts.map((host) => host.core.state.root())).toEqual([root, root, root]);
+    expect(hosts.map((host) => host.core.state.getRoot())).toEqual([root, root, root]);
   });
 
   it('stamps no write that would lose against the value that it replaces', () => {
@@ -177,7 +177,7 @@ describe('a clock that is an hour behind, and that only one member contradicts',
       { ok: true },
     ]);
 
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     world.runTo(world.now + 60_000);
     expect(valuesOf(hosts, 'k')).toEqual(['1', '1', '1']);
   });
@@ -258,17 +258,17 @@ describe.each([
     for (const host of hosts) host.clockOffsetMs = 0;
     world.runTo(world.now + 1_000);
     // The third one writes what the author, who writes its records anew, does not see.
-    world.rule = (from, to) => (from === 2 || to === 2 ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === 2 || to === 2 ? 'drop' : 'pass');
     const outcome = write(hosts, 2, 'a', '"new"');
     world.runTo(world.now + 60_000);
     expect(outcome()).toMatchObject({ ok: true });
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     world.runTo(world.now + 60_000);
     expect(valuesOf(hosts, 'a')).toEqual(['"new"', '"new"', '"new"']);
     expect(valuesOf(hosts, 'b')).toEqual(['"old"', '"old"', '"old"']);
     for (const host of hosts) {
       for (const { stamp } of host.disk.image.records.values())
-        expect(stamp.wallMs).toBeLessThanOrEqual(host.wallMs());
+        expect(stamp.wallMs).toBeLessThanOrEqual(host.getWallClockMs());
     }
     expect(haveEqualRoots(hosts)).toBe(true);
   });
@@ -278,10 +278,13 @@ describe('a member that was silent for longer than it is remembered', () => {
   it('is served over HTTP again as soon as it is there, and P2P may be cut afterwards', () => {
     const { world, hosts } = steady(3);
     const away = 2;
-    world.rule = (from, to) => (from === away || to === away ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === away || to === away ? 'drop' : 'pass');
     world.runTo(world.now + 700_000);
-    world.rule = (from, to, lung) => (lung === 'p2p' && (from === away || to === away) ? 'drop' : 'pass');
-    expect(world.runUntil(() => at(hosts, away).core.mode().mode === 'HTTP', world.now + 5_000)).toBe(true);
+    world.decideDelivery = (from, to, lung) =>
+      lung === 'p2p' && (from === away || to === away) ? 'drop' : 'pass';
+    expect(
+      world.runUntil(() => at(hosts, away).core.getModeReport().mode === 'HTTP', world.now + 5_000),
+    ).toBe(true);
     at(hosts, 0).write([{ key: 'k', value: '1' }], () => {});
     settle(world, hosts);
     expect(valuesOf(hosts, 'k')).toEqual(['1', '1', '1']);
@@ -293,7 +296,7 @@ describe('a member that was silent for longer than it is remembered', () => {
     settle(world, hosts);
     const alone = at(hosts, 0);
     alone.kill();
-    world.rule = () => 'drop';
+    world.decideDelivery = () => 'drop';
     alone.start();
     let outcome: WriteOutcome | null = null;
     alone.write(
@@ -316,7 +319,7 @@ describe('two of three nodes restored from old backups', () => {
     const { world, hosts } = steady(3);
     at(hosts, 0).write([{ key: 'k', value: '"old"' }], () => {});
     settle(world, hosts);
-    const backups = [1, 2].map((n) => at(hosts, n).backup());
+    const backups = [1, 2].map((n) => at(hosts, n).createBackup());
     at(hosts, 0).write([{ key: 'k', value: null }], () => {});
     settle(world, hosts);
     world.runTo(world.now + 20_000);
@@ -358,7 +361,7 @@ function writeConflict(world: World, hosts: readonly Host[], key: string, writer
 function restartBehindWithOnePeer(world: World, hosts: readonly Host[]): Host {
   const behind = at(hosts, 2);
   behind.kill();
-  world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+  world.decideDelivery = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
   behind.clockOffsetMs = -HOUR_MS;
   behind.start();
   world.runTo(world.now + 60_000);

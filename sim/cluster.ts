@@ -5,10 +5,16 @@
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import type { SyncMode } from '../node/protocol/events.ts';
 import { SharedRecords } from './shared-records.ts';
-import { Batches } from './batches.ts';
-import { Host, type HostModules, type HostOptions, type HostWatch, type PlantedBugs } from './host.ts';
+import { BatchRegistry } from './batch-registry.ts';
+import {
+  Host,
+  type HostDependencies,
+  type HostOptions,
+  type HostObserver,
+  type PlantedBugs,
+} from './host.ts';
 import type { ScheduleOptions } from './schedule.ts';
-import { topologyOf, type Topology } from './topology.ts';
+import { createTopology, type Topology } from './topology.ts';
 import { Wire } from './wire.ts';
 import type { World } from './world.ts';
 
@@ -23,9 +29,9 @@ export interface ClusterPlan {
   readonly core: CoreOptions;
   /** The zone (site or rack) of each host, by host number. Hosts beyond the end of the list have no zone. */
   readonly zones?: readonly string[];
-  readonly sabotage: PlantedBugs;
+  readonly plantedBugs: PlantedBugs;
   /** Is notified of everything that the hosts do. Null if nothing observes the hosts. */
-  readonly watch: HostWatch | null;
+  readonly observer: HostObserver | null;
   /** Whether each host keeps a list of all events that its core emits. */
   readonly keepsEvents: boolean;
 }
@@ -36,19 +42,27 @@ const REDIAL_INTERVAL_MS = 250;
 const REQUEST_TIMEOUT_MS = 1_000;
 
 /** Creates the hosts of a cluster without starting them. */
-export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
-  const { seed, topology, wire: usesRealEncoding, core: coreOptions, sabotage, watch, keepsEvents } = plan;
+export function createHosts(world: World, plan: ClusterPlan): readonly Host[] {
+  const {
+    seed,
+    topology,
+    wire: usesRealEncoding,
+    core: coreOptions,
+    plantedBugs,
+    observer,
+    keepsEvents,
+  } = plan;
   const hosts: Host[] = [];
-  const dependencies: HostModules = {
+  const dependencies: HostDependencies = {
     world,
     hosts,
-    byId: new Map(),
-    batches: new Batches(world, plan.hosts.length),
+    hostsById: new Map(),
+    batches: new BatchRegistry(world, plan.hosts.length),
     wire: new Wire(usesRealEncoding),
     // If messages are really encoded, each host must also keep its own record objects, like a real node.
     sharedRecords: usesRealEncoding ? null : new SharedRecords(),
     topology,
-    watch,
+    observer,
   };
 
   for (const [hostNumber, { flushMs, driftPpm, offsetMs }] of plan.hosts.entries()) {
@@ -58,8 +72,8 @@ export function makeHosts(world: World, plan: ClusterPlan): readonly Host[] {
       seed,
       core: zone === undefined ? coreOptions : { ...coreOptions, policy: { ...coreOptions.policy, zone } },
       flushMs,
-      sabotage,
-      redialMs: REDIAL_INTERVAL_MS,
+      plantedBugs,
+      redialIntervalMs: REDIAL_INTERVAL_MS,
       timeoutMs: REQUEST_TIMEOUT_MS,
       driftPpm,
       keepsEvents,
@@ -84,14 +98,14 @@ export function startHosts(
   behaviour: PlantedBugs & { readonly flushMs: number } = { flushMs: 1 },
 ): readonly Host[] {
   const { flushMs } = behaviour;
-  const hosts = makeHosts(world, {
+  const hosts = createHosts(world, {
     seed,
     hosts: Array.from({ length: hostCount }, () => ({ flushMs, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, hostCount, null),
+    topology: createTopology(seed, hostCount, null),
     wire: false,
     core: CORE_DEFAULTS,
-    sabotage: behaviour,
-    watch: null,
+    plantedBugs: behaviour,
+    observer: null,
     keepsEvents: true,
   });
 
@@ -100,14 +114,14 @@ export function startHosts(
 }
 
 /** Returns whether all hosts are running and report this mode, which names the transport that carries their data. */
-export function allIn(hosts: readonly Host[], mode: SyncMode): boolean {
-  return hosts.every((host) => host.isUp && host.core.mode().mode === mode);
+export function areAllInMode(hosts: readonly Host[], mode: SyncMode): boolean {
+  return hosts.every((host) => host.isUp && host.core.getModeReport().mode === mode);
 }
 
 /** Returns whether all hosts have the same Merkle root, which means that they have the same records. */
 export function haveEqualRoots(hosts: readonly Host[]): boolean {
-  const firstRoot = hosts[0]?.core.state.root();
-  return hosts.every((host) => host.core.state.root() === firstRoot);
+  const firstRoot = hosts[0]?.core.state.getRoot();
+  return hosts.every((host) => host.core.state.getRoot() === firstRoot);
 }
 
 /**
@@ -117,7 +131,7 @@ export function haveEqualRoots(hosts: readonly Host[]): boolean {
  * @param deadline the virtual time at which to give up, in ms since the start of the simulation
  * @returns whether the write was replicated in time
  */
-export function freshWriteEverywhere(world: World, hosts: readonly Host[], deadline: number): boolean {
+export function writeAndWaitForReplication(world: World, hosts: readonly Host[], deadline: number): boolean {
   const key = `fresh/${world.now}`;
   let isAcknowledged = false;
   hosts[0]?.write([{ key, value: '"fresh"' }], (outcome) => {

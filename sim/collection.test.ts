@@ -3,9 +3,9 @@ import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { Digest } from '../node/protocol/ids.ts';
 import { signRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import type { VersionVector } from '../node/protocol/state/version-vector.ts';
-import { haveEqualRoots, makeHosts } from './cluster.ts';
+import { haveEqualRoots, createHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { topologyOf } from './topology.ts';
+import { createTopology } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const SEED = 1;
@@ -19,19 +19,19 @@ it('keeps a tombstone while the value that lost against it is on its way', () =>
   run(100, a, { k: '2' });
   run(40_000, a, { k: null });
   // The link returns for a moment, and loses what `b` pushes.
-  const askOfA = a.exchanges.ask.bind(a.exchanges);
-  const askOfB = b.exchanges.ask.bind(b.exchanges);
-  a.exchanges.ask = (peer, lung, exchange, message) => {
+  const askOfA = a.exchanges.sendRequest.bind(a.exchanges);
+  const askOfB = b.exchanges.sendRequest.bind(b.exchanges);
+  a.exchanges.sendRequest = (peer, lung, exchange, message) => {
     if (message.type === 'compare') isolate(b);
-    a.later(200, () => askOfA(peer, lung, exchange, message));
+    a.scheduleAfter(200, () => askOfA(peer, lung, exchange, message));
   };
-  b.exchanges.ask = (peer, lung, exchange, message) => {
+  b.exchanges.sendRequest = (peer, lung, exchange, message) => {
     if (!('records' in message) || message.records.length === 0) askOfB(peer, lung, exchange, message);
   };
-  world.rule = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
+  world.decideDelivery = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
   run(20_000);
-  a.exchanges.ask = askOfA;
-  b.exchanges.ask = askOfB;
+  a.exchanges.sendRequest = askOfA;
+  b.exchanges.sendRequest = askOfB;
   isolate(null);
   run(15_000);
   expect([a, b].map(({ core }) => core.state.get('k')?.winner.value)).toEqual([null, null]);
@@ -60,10 +60,10 @@ it('keeps a key deleted although a member says that it has collected the tombsto
   run(3_000, b, { k: '1' });
   run(100, a, { k: '2' });
   run(100, a, { k: null });
-  const tombstones = a.core.state.live('k');
-  b.plant(tombstones as VerifiedRecord[]);
+  const tombstones = a.core.state.getLiveRecords('k');
+  b.injectRecords(tombstones as VerifiedRecord[]);
   // One false heartbeat makes `a` collect too early.
-  tellRoot(a, b, a.core.state.root(), null);
+  tellRoot(a, b, a.core.state.getRoot(), null);
   run(20_000);
   expect(a.core.state.tombstoneCount).toBe(0);
   isolate(null);
@@ -76,7 +76,7 @@ it('keeps a tombstone for an absent member although another one repeats our root
   run(1_000, a, { k: '1' });
   isolate(a);
   run(100, a, { k: null });
-  tellRoot(a, b, a.core.state.root(), null);
+  tellRoot(a, b, a.core.state.getRoot(), null);
   run(20_000);
   expect(a.core.state.tombstoneCount).toBe(1);
   isolate(null);
@@ -89,7 +89,7 @@ it('never serves a deleted value again although false roots made it collect the 
   run(1_000, a, { k: '1' });
   isolate(a);
   run(100, a, { k: null });
-  for (const liar of hosts.slice(1)) tellRoot(a, liar, a.core.state.root(), null);
+  for (const liar of hosts.slice(1)) tellRoot(a, liar, a.core.state.getRoot(), null);
   run(20_000);
   expect(a.core.state.tombstoneCount).toBe(0);
   isolate(null);
@@ -101,15 +101,15 @@ it('keeps a tombstone although an old root of a member arrives after its newer v
   const { a, b, run, isolate } = cluster(Infinity, Infinity);
   isolate(b);
   run(100, a, { k: '0' });
-  b.plant(a.core.state.live('k') as VerifiedRecord[]);
-  const oldRoot = b.core.state.root();
+  b.injectRecords(a.core.state.getLiveRecords('k') as VerifiedRecord[]);
+  const oldRoot = b.core.state.getRoot();
   run(100, b, { k: '1' });
-  tellRoot(a, b, b.core.state.root(), b.core.state.vector.clone());
+  tellRoot(a, b, b.core.state.getRoot(), b.core.state.vector.clone());
   tellRoot(a, b, oldRoot, null);
   run(100, a, { k: null });
-  b.plant(a.core.state.live('k') as VerifiedRecord[]);
+  b.injectRecords(a.core.state.getLiveRecords('k') as VerifiedRecord[]);
   for (let second = 0; second < 20; second += 1) {
-    tellRoot(a, b, b.core.state.root(), b.core.state.vector.clone());
+    tellRoot(a, b, b.core.state.getRoot(), b.core.state.vector.clone());
     run(1_000);
   }
   expect(a.core.state.tombstoneCount).toBe(1);
@@ -117,9 +117,9 @@ it('keeps a tombstone although an old root of a member arrives after its newer v
 
 it('collects without equal roots once no member has the record that was refused for its stamp', () => {
   const { a, b, run } = cluster(Infinity, Infinity);
-  const stamp = { wallMs: a.wallMs() + 1e9, counter: 0 };
+  const stamp = { wallMs: a.getWallClockMs() + 1e9, counter: 0 };
   const fields = { key: 'ahead', value: '1', dot: { author: b.id, sequence: 1 }, context: [], stamp };
-  a.plant([signRecord(fields, (bytes) => b.signAs(bytes))]);
+  a.injectRecords([signRecord(fields, (bytes) => b.sign(bytes))]);
   // As under steady writes, `a` never hears its own root.
   const step = a.step.bind(a);
   const root = '1'.repeat(64) as Digest;
@@ -138,32 +138,32 @@ it('collects without equal roots once no member has the record that was refused 
 
 it('does not count a record as handed over to a member that was restored and has no room for it', () => {
   const { a, b, core, run, isolate } = cluster(Infinity, Infinity);
-  const backup = b.backup();
+  const backup = b.createBackup();
   isolate(b);
   run(100, a, { k: `"${'x'.repeat(2 * QUOTA)}"` });
   // Only an equal root shows that `b` has the record, so `a` never sees its version vector shrink.
-  b.plant(a.core.state.live('k') as VerifiedRecord[]);
-  tellRoot(a, b, b.core.state.root(), null);
+  b.injectRecords(a.core.state.getLiveRecords('k') as VerifiedRecord[]);
+  tellRoot(a, b, b.core.state.getRoot(), null);
   b.kill();
   b.restore(backup);
-  core.storeBytesMax = QUOTA;
+  core.maxStoreBytes = QUOTA;
   b.start();
   isolate(null);
   run(1_000, b, { other: '1' });
   const { lastSerial } = a.core.state;
   for (let second = 0; second < 30; second += 1) run(1_000, b, { other: '1' });
-  expect(b.core.state.live('k')).toEqual([]);
-  // A later serial would let `a` leave (runtime/leaving.ts).
-  expect(a.core.peers()[0]?.stableSerial).toBeLessThanOrEqual(lastSerial);
+  expect(b.core.state.getLiveRecords('k')).toEqual([]);
+  // A later serial would let `a` leave (runtime/cluster-departure.ts).
+  expect(a.core.getPeerReports()[0]?.stableSerial).toBeLessThanOrEqual(lastSerial);
 });
 
 it('collects although one member takes no requests, and has collected first', () => {
   const { world, a, b, hosts, run } = cluster(Infinity, Infinity, Infinity);
-  world.rule = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
-  world.isDeaf = (host) => host === b.number;
+  world.decideDelivery = (_from, _to, lung) => (lung === 'http' ? 'pass' : 'drop');
+  world.isFirewalled = (host) => host === b.number;
   run(10_000, a, { k: '1' });
   run(45_000, a, { k: null });
-  expect(hosts.map(({ core }) => core.state.live('k').length)).toEqual([0, 0, 0]);
+  expect(hosts.map(({ core }) => core.state.getLiveRecords('k').length)).toEqual([0, 0, 0]);
   expect(haveEqualRoots(hosts)).toBe(true);
 });
 
@@ -171,7 +171,7 @@ it('recovers after both sides of a partition filled up with tombstones', () => {
   const { a, b, run, isolate } = cluster(QUOTA, QUOTA);
   isolate(b);
   for (const host of [a, b]) {
-    for (let n = 0; host.core.usage().store.bytes < 0.7 * QUOTA; n += 1)
+    for (let n = 0; host.core.getSpaceUsage().store.bytes < 0.7 * QUOTA; n += 1)
       for (const value of ['1', null]) run(20, host, { [`${host.number}/${n}`]: value });
     run(20, host, { [host.number]: '1' });
   }
@@ -179,31 +179,38 @@ it('recovers after both sides of a partition filled up with tombstones', () => {
   isolate(null);
   run(20_000);
   expect(haveEqualRoots([a, b])).toBe(true);
-  expect([a.core.state.size(), a.core.state.tombstoneCount]).toEqual([2, 0]);
+  expect([a.core.state.countKeys(), a.core.state.tombstoneCount]).toEqual([2, 0]);
 });
 
 /** Hands `to` a heartbeat in the name of `from`. */
 function tellRoot(to: Host, from: Host, root: Digest, vector: VersionVector | null): void {
-  const beacon = { root, vector, records: 1, wallMs: from.wallMs(), isWatching: false, isResting: false };
+  const beacon = {
+    root,
+    vector,
+    records: 1,
+    wallMs: from.getWallClockMs(),
+    isWatching: false,
+    isResting: false,
+  };
   to.step({ type: 'peer-seen', peer: from.id, lung: 'p2p', rttMs: null, beacon });
 }
 
 /** @param quotas of each host's store, in bytes */
 function cluster(...quotas: readonly number[]) {
   const world = new World({ ...WORLD_DEFAULTS, seed: SEED });
-  const core = { ...CORE_DEFAULTS, storeBytesMax: Infinity };
-  const hosts = makeHosts(world, {
+  const core = { ...CORE_DEFAULTS, maxStoreBytes: Infinity };
+  const hosts = createHosts(world, {
     seed: SEED,
     hosts: quotas.map(() => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(SEED, quotas.length, null),
+    topology: createTopology(SEED, quotas.length, null),
     wire: false,
     core,
-    sabotage: {},
-    watch: null,
+    plantedBugs: {},
+    observer: null,
     keepsEvents: false,
   });
   for (const host of hosts) {
-    core.storeBytesMax = quotas[host.number] ?? Infinity;
+    core.maxStoreBytes = quotas[host.number] ?? Infinity;
     host.start();
   }
   const [a, b] = hosts;
@@ -215,7 +222,7 @@ function cluster(...quotas: readonly number[]) {
     world.runTo(world.now + ms);
   };
   const isolate = (host: Host | null): void => {
-    world.rule = (from, to) => (from === host?.number || to === host?.number ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === host?.number || to === host?.number ? 'drop' : 'pass');
   };
   run(3_000);
   return { world, hosts, a, b, core, run, isolate };

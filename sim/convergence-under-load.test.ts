@@ -6,12 +6,12 @@ import type { WriteEntry } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { volume } from '../chaos/test/support/volume.ts';
-import { makeHosts } from './cluster.ts';
+import { createHosts } from './cluster.ts';
 import type { DiskImage } from './disk.ts';
 import type { Host } from './host.ts';
-import { below, pick, rngOf, type Rng } from './rng.ts';
-import { topologyOf } from './topology.ts';
-import type { Rule, World } from './world.ts';
+import { pickIntegerBelow, pick, createSeededRng, type Rng } from './rng.ts';
+import { createTopology } from './topology.ts';
+import type { DeliveryRule, World } from './world.ts';
 
 /** Seed 80 fails without full comparisons (ADR 11). The seeds from 170 on have found other bugs. */
 const SEEDS = volume([80], [1, 2, 4, 80, 170, 180, 235, 285, 375]);
@@ -42,7 +42,7 @@ const FAULTS: Readonly<Record<string, (host: Host, run: Run) => void>> = {
   killOrStart: (host) => (host.isUp ? host.kill() : host.start()),
   restore: (host, { backups }) => {
     if (host.isUp) host.kill();
-    host.restore(backups.get(host) ?? host.backup());
+    host.restore(backups.get(host) ?? host.createBackup());
     host.start();
   },
   clockJump: (host, { rng }) => {
@@ -55,12 +55,12 @@ const FAULTS: Readonly<Record<string, (host: Host, run: Run) => void>> = {
 
 const RECOVERED: Readonly<Record<string, (host: Host, run: Run) => boolean>> = {
   'has the same cold records': (host, { hosts }) => coldOf(host) === coldOf(hosts[0] ?? host),
-  'is in mode P2P': ({ core }) => core.mode().mode === 'P2P',
+  'is in mode P2P': ({ core }) => core.getModeReport().mode === 'P2P',
   'has collected its tombstones': (host) => !COLD.some((key) => isDeleted(host, key)),
   'has removed expired values': ({ core }) =>
-    BULKY.every((key) => core.state.live(key).every(({ value }) => value === null)),
-  'counts every member': ({ core }, { hosts }) => core.members().counted === hosts.length,
-  'refuses nothing': ({ core }) => !core.usage().isShort && core.clock().isSane,
+    BULKY.every((key) => core.state.getLiveRecords(key).every(({ value }) => value === null)),
+  'counts every member': ({ core }, { hosts }) => core.getMembersReport().counted === hosts.length,
+  'refuses nothing': ({ core }) => !core.getSpaceUsage().lacksSpace && core.getClockReport().isSane,
 };
 
 it.each(SEEDS)(
@@ -77,17 +77,17 @@ it.each(SEEDS)(
 
 /** The last host is a newcomer, and has not started yet. */
 function underLoad(seed: number, nodes: number): Run {
-  const rng = rngOf(seed);
-  const latencyMs = 20 + below(rng, 70);
+  const rng = createSeededRng(seed);
+  const latencyMs = 20 + pickIntegerBelow(rng, 70);
   const world = distantWorld(seed, latencyMs);
-  const hosts = makeHosts(world, {
+  const hosts = createHosts(world, {
     seed,
     hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, nodes, null),
+    topology: createTopology(seed, nodes, null),
     wire: false,
-    core: { ...CORE_DEFAULTS, storeBytesMax: STORE_BYTES_MAX },
-    sabotage: {},
-    watch: null,
+    core: { ...CORE_DEFAULTS, maxStoreBytes: STORE_BYTES_MAX },
+    plantedBugs: {},
+    observer: null,
     keepsEvents: false,
   });
   const founders = hosts.slice(0, -1);
@@ -96,13 +96,13 @@ function underLoad(seed: number, nodes: number): Run {
   const writer = pick(rng, founders);
   write(writer, COLD, { value: '0' });
   world.runTo(10_000);
-  const backups = new Map(hosts.map((host) => [host, host.backup()]));
+  const backups = new Map(hosts.map((host) => [host, host.createBackup()]));
   // These tombstones are collected before the faults begin, so a restore brings back values that no vector shows.
   write(writer, COLD.slice(COLD.length / 2), { value: null });
   world.runTo(30_000);
   const overwrite = (): void => {
-    write(pick(rng, hosts), [`hot/${below(rng, 8)}`], { value: '1' });
-    world.after(WRITE_EVERY_MS, overwrite);
+    write(pick(rng, hosts), [`hot/${pickIntegerBelow(rng, 8)}`], { value: '1' });
+    world.scheduleAfter(WRITE_EVERY_MS, overwrite);
   };
   overwrite();
   return { world, hosts, rng, backups };
@@ -147,18 +147,18 @@ function acksOfAll({ world, hosts, rng }: Run): number {
 }
 
 function coldOf({ core }: Host): string {
-  const ids = COLD.flatMap((key) => core.state.live(key).map(({ id }) => id));
+  const ids = COLD.flatMap((key) => core.state.getLiveRecords(key).map(({ id }) => id));
   return ids.toSorted().join();
 }
 
 /** A tombstone that conflicts with a value stays, so it does not count. */
 function isDeleted({ core }: Host, key: string): boolean {
-  const live = core.state.live(key);
+  const live = core.state.getLiveRecords(key);
   return live.length > 0 && live.every(({ value }) => value === null);
 }
 
-function cut({ world }: Run, isDropped: (...packet: Parameters<Rule>) => boolean): void {
-  world.rule = (...packet) => (isDropped(...packet) ? 'drop' : 'pass');
+function cut({ world }: Run, isDropped: (...packet: Parameters<DeliveryRule>) => boolean): void {
+  world.decideDelivery = (...packet) => (isDropped(...packet) ? 'drop' : 'pass');
 }
 
 function write(host: Host, keys: readonly string[], entry: Omit<WriteEntry, 'key'>): void {

@@ -8,10 +8,10 @@
  * that has been garbage-collected stays on the disk in a special form, but no longer counts as a live record.
  */
 import type { Effect } from '../node/protocol/inputs-effects.ts';
-import type { Kept } from '../node/protocol/defaults.ts';
+import type { SavedCoreState } from '../node/protocol/defaults.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
 import { decodeMetadata, encodeMetadata, type ReplicaMetadata } from '../node/protocol/state/metadata.ts';
-import { isCollected } from '../node/protocol/state/kept-record.ts';
+import { isCollectedTombstone } from '../node/protocol/state/stored-form.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 
 type PersistEffect = Effect & { readonly type: 'persist' };
@@ -21,7 +21,7 @@ export interface DiskImage {
   /** The live records and the collected tombstones, by serial number. */
   readonly records: ReadonlyMap<number, VerifiedRecord>;
   /** The data that the core saves besides the records, or null if the disk has never been written. */
-  readonly meta: Kept | null;
+  readonly meta: SavedCoreState | null;
 }
 
 /** The writes that become durable in one flush, and the effects that wait for that flush. */
@@ -33,9 +33,9 @@ interface CommitGroup {
 }
 
 /** The core's saved data, as in `DiskImage.meta`, except that the metadata is not encoded as bytes. */
-type DecodedCoreState = Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null };
+type DecodedCoreState = Omit<SavedCoreState, 'metadata'> & { readonly metadata: ReplicaMetadata | null };
 
-export interface DiskModules {
+export interface DiskDependencies {
   /** Returns the core's current metadata, such as its list of members. */
   readonly getMetadata: () => ReplicaMetadata;
   /** Starts a flush, and calls `onFlushed` when the simulated time for the flush has passed. */
@@ -54,7 +54,7 @@ interface DiskChanges {
 
 /** A simulated store with group commit, which loses unflushed writes in a crash. */
 export class Disk {
-  readonly #dependencies: DiskModules;
+  readonly #dependencies: DiskDependencies;
   #liveRecordsBySerial = new Map<number, VerifiedRecord>();
   #serialById = new Map<RecordId, number>();
   #collectedTombstonesBySerial = new Map<number, VerifiedRecord>();
@@ -66,7 +66,7 @@ export class Disk {
   /** The group that is being flushed, or null if no flush is in progress. */
   #flushingGroup: CommitGroup | null = null;
 
-  constructor(dependencies: DiskModules) {
+  constructor(dependencies: DiskDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -105,17 +105,17 @@ export class Disk {
   }
 
   /** Returns the ids of all durable live records. */
-  ids(): Iterable<RecordId> {
+  listRecordIds(): Iterable<RecordId> {
     return this.#serialById.keys();
   }
 
   /** Returns all durable live records. */
-  records(): Iterable<VerifiedRecord> {
+  listRecords(): Iterable<VerifiedRecord> {
     return this.#liveRecordsBySerial.values();
   }
 
   /** Returns the durable live record with this id, or null if there is none. */
-  record(id: RecordId): VerifiedRecord | null {
+  findRecord(id: RecordId): VerifiedRecord | null {
     const serial = this.#serialById.get(id);
     if (serial === undefined) return null;
     return this.#liveRecordsBySerial.get(serial) ?? null;
@@ -129,7 +129,7 @@ export class Disk {
   }
 
   /** Performs an effect as soon as all earlier writes are durable, which is immediately if the disk is idle. */
-  afterDurable(effect: Effect): void {
+  performWhenDurable(effect: Effect): void {
     const latestGroup = this.#nextGroup ?? this.#flushingGroup;
     if (latestGroup === null) this.#dependencies.performEffect(effect);
     else latestGroup.waitingEffects.push(effect);
@@ -150,7 +150,7 @@ export class Disk {
     return this.#applyGroup(interruptedGroup);
   }
 
-  backup(): DiskImage {
+  createBackup(): DiskImage {
     return this.image;
   }
 
@@ -162,7 +162,7 @@ export class Disk {
     this.#checksum = 0n;
 
     for (const [serial, record] of backup.records) {
-      if (isCollected(record.bytes)) this.#collectedTombstonesBySerial.set(serial, record);
+      if (isCollectedTombstone(record.bytes)) this.#collectedTombstonesBySerial.set(serial, record);
       else this.#addLiveRecord(serial, record);
     }
 
@@ -201,7 +201,7 @@ export class Disk {
       for (const entry of write.put) {
         // The core persists only records that were verified when they arrived.
         const record = entry.record as VerifiedRecord;
-        if (isCollected(record.bytes)) {
+        if (isCollectedTombstone(record.bytes)) {
           this.#collectedTombstonesBySerial.set(entry.serial, record);
         } else {
           this.#addLiveRecord(entry.serial, record);
@@ -243,11 +243,11 @@ export class Disk {
   }
 }
 
-function encodeCoreState(state: DecodedCoreState): Kept {
+function encodeCoreState(state: DecodedCoreState): SavedCoreState {
   return { ...state, metadata: state.metadata === null ? null : encodeMetadata(state.metadata) };
 }
 
-function decodeCoreState(state: Kept): DecodedCoreState {
+function decodeCoreState(state: SavedCoreState): DecodedCoreState {
   return { ...state, metadata: state.metadata === null ? null : decodeMetadata(state.metadata) };
 }
 

@@ -9,8 +9,13 @@ import type { LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import { NOT_ACKNOWLEDGED } from '../node/protocol/state/acknowledgement.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
-import { isPush, recordsOf, type SyncReply, type SyncRequest } from '../node/protocol/sync/messages.ts';
-import type { Planned } from './heap.ts';
+import {
+  isPush,
+  getMessageRecords,
+  type SyncResponse,
+  type SyncRequest,
+} from '../node/protocol/sync/messages.ts';
+import type { ScheduledEvent } from './event-heap.ts';
 import type { P2pMachine } from './p2p.ts';
 import type { Wire } from './wire.ts';
 import type { World } from './world.ts';
@@ -20,7 +25,7 @@ export interface ExchangeMachine extends P2pMachine {
   readonly exchanges: Exchanges;
 }
 
-export interface ExchangesModules {
+export interface ExchangesDependencies {
   readonly world: World;
   readonly wire: Wire;
 }
@@ -33,11 +38,11 @@ export interface ExchangesOptions {
 interface PendingRequest {
   readonly peer: NodeId;
   readonly lung: LungName;
-  readonly timeout: Planned;
+  readonly timeout: ScheduledEvent;
 }
 
 /** Sends a response back to the requester. */
-type Respond = (response: SyncReply) => void;
+type Respond = (response: SyncResponse) => void;
 
 /** The time that it takes to verify one signature. The core receives records only after they have been verified. */
 const SIGNATURE_VERIFICATION_MS = 0.07;
@@ -48,7 +53,7 @@ const IMPOSTOR_LATENCY_MS = 1;
 
 /** Sends one host's requests and responses, and passes the incoming ones to the host's core. */
 export class Exchanges {
-  readonly #dependencies: ExchangesModules;
+  readonly #dependencies: ExchangesDependencies;
   readonly #options: ExchangesOptions;
   readonly #machine: ExchangeMachine;
   /** This machine's requests that have no result yet, by exchange number. */
@@ -61,16 +66,16 @@ export class Exchanges {
   #downloadBusyUntil = 0;
   #nextIncomingExchange = 1;
   /** The bandwidth that all requests and responses to this machine share, or null for no limit. */
-  lineBytesPerMs: number | null = null;
+  bandwidthBytesPerMs: number | null = null;
   /**
    * If not null, an attacker intercepts the HTTP requests that push records to this machine, and this function creates
    * the attacker's response. See impostor.ts.
    */
-  impostor: ((pushedRecords: readonly SignedRecord[]) => SyncReply) | null = null;
+  impostor: ((pushedRecords: readonly SignedRecord[]) => SyncResponse) | null = null;
   /** The last signed acknowledgement of records that this machine has sent. An impostor can replay it. */
   lastAcknowledgement: Uint8Array = NOT_ACKNOWLEDGED;
 
-  constructor(dependencies: ExchangesModules, options: ExchangesOptions, machine: ExchangeMachine) {
+  constructor(dependencies: ExchangesDependencies, options: ExchangesOptions, machine: ExchangeMachine) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#machine = machine;
@@ -83,25 +88,27 @@ export class Exchanges {
   }
 
   /** Sends a request of the core to a peer. `exchange` is the number by which the core identifies the request. */
-  ask(peer: ExchangeMachine, lung: LungName, exchange: number, request: SyncRequest): void {
+  sendRequest(peer: ExchangeMachine, lung: LungName, exchange: number, request: SyncRequest): void {
     const { world, wire } = this.#dependencies;
     const requester = this.#machine;
-    const packet = wire.request(request);
-    world.traffic.sent('ask', packet.bytes, requester.number, peer.number, lung);
+    const packet = wire.packRequest(request);
+    world.traffic.recordMessage('ask', packet.sizeBytes, requester.number, peer.number, lung);
 
-    const timeout = requester.later(this.#options.timeoutMs, () => this.#failRequest(exchange, 'timeout'));
+    const timeout = requester.scheduleAfter(this.#options.timeoutMs, () =>
+      this.#failRequest(exchange, 'timeout'),
+    );
     this.#pendingRequests.set(exchange, { peer: peer.id, lung, timeout });
 
     // When the request arrives, the peer downloads it, passes it to its core, and finally responds.
     const respond = this.#createRespondFunction(peer, lung, exchange);
     const handleRequest = (): void =>
-      peer.exchanges.#handleRequest(requester.id, lung, packet.open(), respond);
-    const onArrival = (): void => peer.exchanges.#simulateDownload(packet.bytes, handleRequest);
+      peer.exchanges.#handleRequest(requester.id, lung, packet.unpack(), respond);
+    const onArrival = (): void => peer.exchanges.#simulateDownload(packet.sizeBytes, handleRequest);
 
     switch (lung) {
       case 'p2p':
         if (requester.p2p.isLinked(peer.number)) requester.p2p.send(peer, onArrival);
-        else requester.later(0, () => this.#failRequest(exchange, 'not_connected'));
+        else requester.scheduleAfter(0, () => this.#failRequest(exchange, 'not_connected'));
         return;
       case 'http':
         this.#sendHttpRequest(peer, exchange, request, onArrival);
@@ -110,7 +117,7 @@ export class Exchanges {
   }
 
   /** Sends the core's response to a peer's request. */
-  answer(exchange: number, response: SyncReply): void {
+  sendResponse(exchange: number, response: SyncResponse): void {
     if (response.type === 'transferred' && response.acknowledgement.length > 0)
       this.lastAcknowledgement = response.acknowledgement;
 
@@ -137,15 +144,15 @@ export class Exchanges {
 
     const createForgedResponse = peer.exchanges.impostor;
     if (createForgedResponse !== null && isPush(request)) {
-      requester.later(IMPOSTOR_LATENCY_MS, () => {
-        const packet = wire.reply(createForgedResponse(recordsOf(request)));
-        this.#handleResponse(exchange, packet.open());
+      requester.scheduleAfter(IMPOSTOR_LATENCY_MS, () => {
+        const packet = wire.packResponse(createForgedResponse(getMessageRecords(request)));
+        this.#handleResponse(exchange, packet.unpack());
       });
       return;
     }
 
-    const incarnationAtStart = requester.life;
-    world.request(requester.number, peer.number, 'http', () => {
+    const incarnationAtStart = requester.incarnation;
+    world.sendRequest(requester.number, peer.number, 'http', () => {
       if (peer.isUp) {
         peer.receive(onArrival);
         return;
@@ -153,7 +160,7 @@ export class Exchanges {
 
       // The peer's process is not running, so its operating system refuses the connection.
       world.send(peer.number, requester.number, 'http', () => {
-        if (requester.life !== incarnationAtStart) return;
+        if (requester.incarnation !== incarnationAtStart) return;
         requester.receive(() => this.#failRequest(exchange, 'refused'));
       });
     });
@@ -166,15 +173,15 @@ export class Exchanges {
   #createRespondFunction(peer: ExchangeMachine, lung: LungName, exchange: number): Respond {
     const { world, wire } = this.#dependencies;
     const requester = this.#machine;
-    const incarnationAtStart = requester.life;
+    const incarnationAtStart = requester.incarnation;
 
     return (response) => {
-      const packet = wire.reply(response);
-      world.traffic.sent('answer', packet.bytes, peer.number, requester.number, lung);
+      const packet = wire.packResponse(response);
+      world.traffic.recordMessage('answer', packet.sizeBytes, peer.number, requester.number, lung);
 
       const onArrival = (): void => {
-        if (requester.life !== incarnationAtStart) return;
-        this.#simulateDownload(packet.bytes, () => this.#handleResponse(exchange, packet.open()));
+        if (requester.incarnation !== incarnationAtStart) return;
+        this.#simulateDownload(packet.sizeBytes, () => this.#handleResponse(exchange, packet.unpack()));
       };
       if (lung === 'p2p') peer.p2p.send(requester, onArrival);
       else world.send(peer.number, requester.number, 'http', () => requester.receive(onArrival));
@@ -202,7 +209,7 @@ export class Exchanges {
       this.#machine.step({ type: 'request-received', peer, lung, exchange, message: request });
     };
 
-    const recordCount = recordsOf(request).length;
+    const recordCount = getMessageRecords(request).length;
     if (recordCount === 0) passToCore();
     else this.#simulateVerification(recordCount, passToCore);
   }
@@ -212,7 +219,7 @@ export class Exchanges {
    *
    * @param response the response, or null if one of its records has an invalid signature
    */
-  #handleResponse(exchange: number, response: SyncReply<VerifiedRecord> | null): void {
+  #handleResponse(exchange: number, response: SyncResponse<VerifiedRecord> | null): void {
     // The request is no longer pending if it has timed out, or if this response is a duplicate.
     const pendingRequest = this.#pendingRequests.get(exchange);
     if (pendingRequest === undefined) return;
@@ -234,7 +241,7 @@ export class Exchanges {
 
     const passToCore = (): void =>
       this.#machine.step({ type: 'response-received', peer, lung, exchange, message: response });
-    const recordCount = recordsOf(response).length;
+    const recordCount = getMessageRecords(response).length;
     if (recordCount === 0) passToCore();
     else this.#simulateVerification(recordCount, passToCore);
   }
@@ -244,7 +251,7 @@ export class Exchanges {
     peer: NodeId,
     lung: LungName,
     exchange: number,
-    page: Extract<SyncReply<VerifiedRecord>, { readonly type: 'missing' }>,
+    page: Extract<SyncResponse<VerifiedRecord>, { readonly type: 'missing' }>,
   ): void {
     const { after: nextPageStart, records } = page;
     const passChunkToCore = (chunk: readonly VerifiedRecord[]): void =>
@@ -276,14 +283,14 @@ export class Exchanges {
 
   /** Calls `onDone` when a message has been downloaded. Messages are downloaded one at a time, in order of arrival. */
   #simulateDownload(sizeBytes: number, onDone: () => void): void {
-    if (this.lineBytesPerMs === null) {
+    if (this.bandwidthBytesPerMs === null) {
       onDone();
       return;
     }
 
     const { now } = this.#dependencies.world;
-    this.#downloadBusyUntil = Math.max(now, this.#downloadBusyUntil) + sizeBytes / this.lineBytesPerMs;
-    this.#machine.later(this.#downloadBusyUntil - now, onDone);
+    this.#downloadBusyUntil = Math.max(now, this.#downloadBusyUntil) + sizeBytes / this.bandwidthBytesPerMs;
+    this.#machine.scheduleAfter(this.#downloadBusyUntil - now, onDone);
   }
 
   /** Calls `onDone` when the records have been verified. The jobs run one at a time, in order of arrival. */
@@ -291,7 +298,7 @@ export class Exchanges {
     const { now } = this.#dependencies.world;
     this.#verifierBusyUntil =
       Math.max(now, this.#verifierBusyUntil) + recordCount * SIGNATURE_VERIFICATION_MS;
-    this.#machine.later(this.#verifierBusyUntil - now, onDone);
+    this.#machine.scheduleAfter(this.#verifierBusyUntil - now, onDone);
   }
 
   /** Reports the failure of a request to the core, unless the request already has a result. */

@@ -33,7 +33,7 @@ export function checkExpiryTime(
  *
  * @param latestClockMs the latest time that the clock of that host can have shown so far
  */
-export function checkEndedValue(
+export function checkExpiredValue(
   { key, value, expiresAt }: SignedRecord,
   latestClockMs: number,
 ): string | null {
@@ -51,8 +51,10 @@ export function checkEndedValue(
  */
 export function checkOverdueValues(host: Host, dueAtMs: number): string | null {
   const { state } = host.core;
-  for (const key of state.keysIn()) {
-    const isOverdue = state.live(key).some(({ expiresAt }) => expiresAt !== undefined && expiresAt < dueAtMs);
+  for (const key of state.iterateKeys()) {
+    const isOverdue = state
+      .getLiveRecords(key)
+      .some(({ expiresAt }) => expiresAt !== undefined && expiresAt < dueAtMs);
     if (isOverdue) return `host ${host.number} still has ${key} after its time-to-live`;
   }
   return null;

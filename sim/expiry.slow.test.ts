@@ -1,11 +1,11 @@
 /** Values that expire (ADR 59): gone everywhere, never early, and no other write goes with them. */
-import { isExpiry } from '../node/protocol/state/expiry.ts';
-import { partOf } from '../node/protocol/state/reserved.ts';
+import { isExpiryTombstone } from '../node/protocol/state/expiry.ts';
+import { getReservedPrefix } from '../node/protocol/state/reserved.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
-import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
+import { areAllInMode, haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { rngOf } from './rng.ts';
+import { createSeededRng } from './rng.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const KEY = 'key';
@@ -20,9 +20,9 @@ it('is ended by its author within a second of its time, with one tombstone that 
   expect(values(hosts)).toEqual(['1', '1', '1']);
   pass(world, 1_000);
   expect(hosts.map(enders)).toEqual([[a.id], [a.id], [a.id]]);
-  expect(hosts.map(({ core }) => core.state.size())).toEqual([0, 0, 0]);
+  expect(hosts.map(({ core }) => core.state.countKeys())).toEqual([0, 0, 0]);
   pass(world, BUDGET_MS);
-  expect(hosts.map(({ core }) => core.state.recordCount())).toEqual([0, 0, 0]);
+  expect(hosts.map(({ core }) => core.state.countRecords())).toEqual([0, 0, 0]);
 });
 
 it('is ended by one other member when its author is dead, and does not come back with the author', () => {
@@ -48,7 +48,7 @@ it('is ended only once, with few exceptions, when members help with a backlog', 
     );
   pass(world, 2_000);
   const serialBefore = a.core.state.lastSerial;
-  expect(world.runUntil(() => a.core.state.size() === 0, world.now + BUDGET_MS)).toBe(true);
+  expect(world.runUntil(() => a.core.state.countKeys() === 0, world.now + BUDGET_MS)).toBe(true);
   settle(world, hosts);
   expect((a.core.state.lastSerial - serialBefore) / keys.length).toBeLessThan(1.25);
 });
@@ -87,17 +87,17 @@ describe('a write on the other side of a partition', () => {
     for (const isFirst of [true, false]) {
       const { world, hosts, a, b } = cluster();
       const [brief, lasting] = isFirst ? [a, b] : [b, a];
-      world.rule = () => 'drop';
-      world.after(100, () => put(brief, '1', TTL_MS));
-      world.after(100 + laterMs, () => put(lasting, '2'));
+      world.decideDelivery = () => 'drop';
+      world.scheduleAfter(100, () => put(brief, '1', TTL_MS));
+      world.scheduleAfter(100 + laterMs, () => put(lasting, '2'));
       pass(world, 2 * TTL_MS);
-      const version = lasting.core.state.versionOf(KEY);
-      world.rule = () => 'pass';
+      const version = lasting.core.state.getKeyVersion(KEY);
+      world.decideDelivery = () => 'pass';
       settle(world, hosts);
       expect(values(hosts)).toEqual(['2', '2', '2']);
-      expect(hosts.map(({ core }) => core.state.versionOf(KEY))).toEqual([version, version, version]);
+      expect(hosts.map(({ core }) => core.state.getKeyVersion(KEY))).toEqual([version, version, version]);
       pass(world, BUDGET_MS);
-      expect(hosts.map(({ core }) => core.state.recordCount())).toEqual([1, 1, 1]);
+      expect(hosts.map(({ core }) => core.state.countRecords())).toEqual([1, 1, 1]);
     }
   });
 
@@ -105,11 +105,11 @@ describe('a write on the other side of a partition', () => {
     const { world, hosts, a, b, c } = cluster();
     put(a, '1', TTL_MS);
     pass(world, 1_000);
-    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    world.decideDelivery = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
     put(a, '2', DAY_MS);
     pass(world, 2 * TTL_MS);
     expect(values([b, c])).toEqual([null, null]);
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     settle(world, hosts);
     expect(values(hosts)).toEqual(['2', '2', '2']);
   });
@@ -140,14 +140,14 @@ describe('a wrong clock', () => {
       const { world, hosts, a } = cluster();
       put(a, '1', DAY_MS);
       pass(world, 1_000);
-      world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+      world.decideDelivery = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
       pass(world, 40_000);
       if (isRestarted) a.kill();
       a.clockOffsetMs = 2 * DAY_MS;
       if (isRestarted) a.start();
       pass(world, 40_000);
       expect(values(hosts)).toEqual(['1', '1', '1']);
-      expect(hosts.map(({ core }) => core.expirySuspension)).toEqual([
+      expect(hosts.map(({ core }) => core.expirySuspensionReason)).toEqual([
         expect.stringMatching(/clock/),
         null,
         null,
@@ -161,30 +161,34 @@ describe('a liar', () => {
 
   it('cannot make members write into its reserved keys', () => {
     const { world, hosts, a } = cluster();
-    const key = `${partOf(liar.id)}bait`;
-    a.plant([testRecord({ author: liar, key, value: '1', expiresAt: 0 })]);
+    const key = `${getReservedPrefix(liar.id)}bait`;
+    a.injectRecords([testRecord({ author: liar, key, value: '1', expiresAt: 0 })]);
     settle(world, hosts);
     pass(world, BUDGET_MS);
-    expect(hosts.map(({ core }) => core.state.live(key).map(isExpiry))).toEqual([[false], [false], [false]]);
+    expect(hosts.map(({ core }) => core.state.getLiveRecords(key).map(isExpiryTombstone))).toEqual([
+      [false],
+      [false],
+      [false],
+    ]);
   });
 
   it('gets no delete with a fresh stamp out of a crowd of expiries', () => {
     const { world, hosts, a } = cluster();
-    const stamp = { wallMs: a.wallMs(), counter: 65_535 };
+    const stamp = { wallMs: a.getWallClockMs(), counter: 65_535 };
     const authors = Array.from({ length: 18 }, (_, n) => testIdentity(100 + n));
-    a.plant(authors.map((author) => testRecord({ author, key: KEY, value: null, stamp })));
-    expect(world.runUntil(() => a.core.state.live(KEY).length < authors.length, world.now + BUDGET_MS)).toBe(
-      true,
-    );
+    a.injectRecords(authors.map((author) => testRecord({ author, key: KEY, value: null, stamp })));
+    expect(
+      world.runUntil(() => a.core.state.getLiveRecords(KEY).length < authors.length, world.now + BUDGET_MS),
+    ).toBe(true);
     settle(world, hosts);
-    expect(new Set(a.core.state.live(KEY).map(isExpiry))).toEqual(new Set([true]));
+    expect(new Set(a.core.state.getLiveRecords(KEY).map(isExpiryTombstone))).toEqual(new Set([true]));
   });
 
   it('takes no other value along with its own, whatever its stamp', () => {
     const { world, hosts, a } = cluster();
     put(a, '1');
-    const stamp = { wallMs: a.wallMs() + 5_000, counter: 65_535 };
-    a.plant([testRecord({ author: liar, key: KEY, value: '666', expiresAt: 0, stamp })]);
+    const stamp = { wallMs: a.getWallClockMs() + 5_000, counter: 65_535 };
+    a.injectRecords([testRecord({ author: liar, key: KEY, value: '666', expiresAt: 0, stamp })]);
     pass(world, BUDGET_MS);
     expect(values(hosts)).toEqual(['1', '1', '1']);
     expect(haveEqualRoots(hosts)).toBe(true);
@@ -193,7 +197,7 @@ describe('a liar', () => {
 
 it.each([1, 2, 3])('ends all that is due and nothing else, under cuts, kills and skew (seed %d)', (seed) => {
   const { world, hosts } = cluster(5, seed);
-  const rng = rngOf(seed);
+  const rng = createSeededRng(seed);
   const below = (count: number): number => Math.floor(rng() * count);
   for (const host of hosts) host.clockOffsetMs = below(6_000) - 3_000;
   const lasting: string[] = [];
@@ -201,7 +205,7 @@ it.each([1, 2, 3])('ends all that is due and nothing else, under cuts, kills and
     const host = hosts[below(hosts.length)];
     if (host === undefined) throw new Error('five hosts');
     const sides = hosts.map(() => below(2));
-    if (round % 6 === 0) world.rule = (from, to) => (sides[from] === sides[to] ? 'pass' : 'drop');
+    if (round % 6 === 0) world.decideDelivery = (from, to) => (sides[from] === sides[to] ? 'pass' : 'drop');
     if (!host.isUp) host.start();
     else if (round % 7 === 0) host.kill();
     // Each key has several writes that expire. After them, some get one that does not.
@@ -217,13 +221,13 @@ it.each([1, 2, 3])('ends all that is due and nothing else, under cuts, kills and
     });
     pass(world, 100 + below(600));
   }
-  world.rule = () => 'pass';
+  world.decideDelivery = () => 'pass';
   for (const host of hosts) if (!host.isUp) host.start();
   pass(world, BUDGET_MS);
   settle(world, hosts);
   expect(lasting.length).toBeGreaterThan(0);
   for (const { core } of hosts) {
-    const entries = core.state.entriesAfter(null, 100);
+    const entries = core.state.listEntriesAfter(null, 100);
     expect(entries.map(({ key }) => key)).toEqual(lasting.toSorted());
     expect(entries.filter(({ winner }) => winner.expiresAt !== undefined)).toEqual([]);
   }
@@ -236,7 +240,7 @@ interface Cluster extends Readonly<Record<'a' | 'b' | 'c', Host>> {
 
 function cluster(nodes = 3, seed = 7, world = new World({ ...WORLD_DEFAULTS, seed })): Cluster {
   const hosts = startHosts(world, seed, nodes);
-  expect(world.runUntil(() => allIn(hosts, 'P2P'), BUDGET_MS)).toBe(true);
+  expect(world.runUntil(() => areAllInMode(hosts, 'P2P'), BUDGET_MS)).toBe(true);
   pass(world, 1_000);
   const [a, b, c] = hosts;
   if (a === undefined || b === undefined || c === undefined) throw new Error('three hosts at least');
@@ -261,5 +265,7 @@ function values(hosts: readonly Host[]): readonly (string | null)[] {
 
 /** Who wrote the tombstones that end the key here. */
 function enders({ core }: Host): readonly string[] {
-  return core.state.live(KEY).flatMap((record) => (isExpiry(record) ? record.dot.author : []));
+  return core.state
+    .getLiveRecords(KEY)
+    .flatMap((record) => (isExpiryTombstone(record) ? record.dot.author : []));
 }

@@ -8,8 +8,8 @@
 import { encodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import { AuthorLog } from '../node/protocol/state/log/author-log.ts';
-import { bodyBytesOf, draftRecord, type DraftRecord } from '../node/protocol/state/record.ts';
-import type { Forgery } from './schedule.ts';
+import { computeBodyLength, createDraftRecord, type DraftRecord } from '../node/protocol/state/record.ts';
+import type { ForgeryKind } from './schedule.ts';
 
 // A seal consists of these fields, in this order. They are followed by the record's Merkle path within the commit.
 const RECORD_COUNT_BYTES = 2;
@@ -17,7 +17,7 @@ const RECORD_INDEX_BYTES = 2;
 const PREVIOUS_COMMIT_HASH_BYTES = 32;
 const SIGNATURE_BYTES = 64;
 
-export interface Claim {
+export interface ForgedRecordOptions {
   /** The node that the record names as its author. */
   readonly author: NodeId;
   /** Signs with the attacker's key. */
@@ -28,10 +28,13 @@ export interface Claim {
 }
 
 /** Signs a commit of three records, forges the second record, and encodes that record as a gossip message. */
-export function forgedBatch(kind: Forgery, { author, sign, key, wallMs }: Claim): Uint8Array {
+export function createForgedBatch(
+  kind: ForgeryKind,
+  { author, sign, key, wallMs }: ForgedRecordOptions,
+): Uint8Array {
   const firstSequence = 1 + Math.floor(wallMs);
   const drafts = [0, 1, 2].map((index) =>
-    draftRecord({
+    createDraftRecord({
       key,
       value: `"${index}"`,
       dot: { author, sequence: firstSequence + index },
@@ -42,7 +45,7 @@ export function forgedBatch(kind: Forgery, { author, sign, key, wallMs }: Claim)
   new AuthorLog(author, sign).seal(drafts);
 
   const [, secondRecord] = drafts as [DraftRecord, DraftRecord, DraftRecord];
-  forge(kind, secondRecord);
+  forgeRecord(kind, secondRecord);
 
   const batch = encodeBatch([secondRecord]);
   return kind === 'cut-short' ? batch.subarray(0, -1) : batch;
@@ -53,14 +56,14 @@ export function forgedBatch(kind: Forgery, { author, sign, key, wallMs }: Claim)
  *
  * @param record the second record of a signed commit of three records
  */
-export function forge(kind: Forgery, record: DraftRecord): void {
+export function forgeRecord(kind: ForgeryKind, record: DraftRecord): void {
   const { bytes } = record;
-  const offset = findOffsetToChange(kind, bodyBytesOf(bytes));
+  const offset = findOffsetToChange(kind, computeBodyLength(bytes));
   if (offset !== null) bytes[offset] = (bytes[offset] ?? 0) + 1;
 }
 
 /** Returns the offset of the byte that a kind of forgery changes, or null if that kind changes no byte. */
-function findOffsetToChange(kind: Forgery, sealOffset: number): number | null {
+function findOffsetToChange(kind: ForgeryKind, sealOffset: number): number | null {
   const previousHashOffset = sealOffset + RECORD_COUNT_BYTES + RECORD_INDEX_BYTES;
   const signatureOffset = previousHashOffset + PREVIOUS_COMMIT_HASH_BYTES;
 

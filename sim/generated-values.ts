@@ -5,10 +5,10 @@
  */
 import fc from 'fast-check';
 import { CODE_POINT } from './code-point.ts';
-import { below, type Rng } from './rng.ts';
+import { pickIntegerBelow, type Rng } from './rng.ts';
 
 /** The longest time-to-live that the API accepts: ten years. */
-export const TTL_MAX_MS = 315_576_000_000;
+export const MAX_TTL_MS = 315_576_000_000;
 
 /**
  * The characters that have a special meaning in a URL, in JSON or in an event stream, and the characters at the
@@ -37,7 +37,7 @@ const NUMBER = fc.oneof(
 const MAX_LENGTH_FRACTION = 0.05;
 
 /** Generates well-formed Unicode text that takes at most `maxBytes` bytes in UTF-8. The text may be empty. */
-export function drawText(rng: Rng, maxBytes: number): string {
+export function generateText(rng: Rng, maxBytes: number): string {
   const baseText = sampleValue(rng, TEXT);
   const shouldFillToMaximum = rng() < MAX_LENGTH_FRACTION;
   const text = shouldFillToMaximum ? baseText.repeat(maxBytes) : baseText;
@@ -50,19 +50,19 @@ export function drawText(rng: Rng, maxBytes: number): string {
 }
 
 /** Generates a finite number, and returns its JSON text. Unlike `JSON.stringify`, the text keeps the sign of -0. */
-export function drawNumberText(rng: Rng): string {
+export function generateNumberText(rng: Rng): string {
   const number = sampleValue(rng, NUMBER);
   return Object.is(number, -0) ? '-0' : String(number);
 }
 
 /** Generates a time-to-live in ms. Both ends of the range are included. */
-export function drawTtlMs(rng: Rng, range: { readonly min: number; readonly max: number }): number {
+export function generateTtlMs(rng: Rng, range: { readonly min: number; readonly max: number }): number {
   return sampleValue(rng, fc.integer(range));
 }
 
 /** Takes one sample from a fast-check generator. The sample's seed comes from `rng`, so the result is reproducible. */
 function sampleValue<T>(rng: Rng, arbitrary: fc.Arbitrary<T>): T {
-  const seed = below(rng, 2 ** 31);
+  const seed = pickIntegerBelow(rng, 2 ** 31);
   const [value] = fc.sample(arbitrary, { seed, numRuns: 1 });
   if (value === undefined) throw new Error('fast-check drew no value');
   return value;

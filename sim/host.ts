@@ -9,12 +9,12 @@
  */
 import { hash } from 'node:crypto';
 import type {
-  AckDemand,
+  AckRequirement,
   Beacon,
   Effect,
   Input,
-  Loss,
-  Now,
+  RecordLoss,
+  StepContext,
   Precondition,
   RecoveryPlan,
   StartConditions,
@@ -23,63 +23,63 @@ import type {
   WriteOutcome,
 } from '../node/protocol/inputs-effects.ts';
 import { Core } from '../node/protocol/core.ts';
-import type { CoreModules, CoreOptions } from '../node/protocol/defaults.ts';
+import type { CoreDependencies, CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
-import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
+import type { MembershipDecision } from '../node/protocol/members/certificate.ts';
 import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
-import { keptForm } from '../node/protocol/state/kept-record.ts';
+import { toStoredForm } from '../node/protocol/state/stored-form.ts';
 import { verifyRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
-import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
+import { createIdentityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
 import type { SharedRecords } from './shared-records.ts';
-import type { Batches } from './batches.ts';
+import type { BatchRegistry } from './batch-registry.ts';
 import { Disk, type DiskImage } from './disk.ts';
 import { Exchanges, type ExchangeMachine } from './exchanges.ts';
-import type { Planned } from './heap.ts';
+import type { ScheduledEvent } from './event-heap.ts';
 import { HttpLung, type HttpMachine } from './http.ts';
-import type { Liar } from './liar.ts';
+import type { MessageFalsifier } from './message-falsifier.ts';
 import { P2pLung } from './p2p.ts';
-import { rngOf } from './rng.ts';
+import { createSeededRng } from './rng.ts';
 import type { Topology } from './topology.ts';
 import type { Wire } from './wire.ts';
-import { polledVector } from '../node/protocol/sync/gossip-progress.ts';
+import { copyVectorForPoll } from '../node/protocol/sync/gossip-progress.ts';
 import type { World } from './world.ts';
 
 /** Is notified of what the hosts do. The simulator's checks and measurements implement this interface. */
-export interface HostWatch {
+export interface HostObserver {
   /** Is called after a host's core has processed an input. */
-  stepped(host: Host, input: Input): void;
+  onStep(host: Host, input: Input): void;
   /**
    * Is called after a host has flushed its disk.
    *
    * @param addedRecords the records that the flush has written, including those that the same flush has removed again
    * @param removedRecords the records that the flush has removed
    */
-  durable(
+  onDurable(
     host: Host,
     addedRecords: readonly VerifiedRecord[],
     removedRecords: readonly VerifiedRecord[],
   ): void;
   /** Is called for each event that a host's core emits for logs and metrics. */
-  emitted(host: Host, event: LatticeEvent): void;
+  onEvent(host: Host, event: LatticeEvent): void;
   /** Is called if a host's core throws an error. Without this method, the error propagates to the caller. */
-  crashed?(host: Host, error: unknown): void;
+  onCrash?(host: Host, error: unknown): void;
 }
 
 /** The objects that all hosts of a simulation share. */
-export interface HostModules {
+export interface HostDependencies {
   readonly world: World;
   /** All hosts, by host number. The list must be complete before the first host starts. */
   readonly hosts: readonly Host[];
   /** All hosts, by node id. Each host adds itself when it is created. */
-  readonly byId: Map<NodeId, Host>;
-  readonly batches: Batches;
+  readonly hostsById: Map<NodeId, Host>;
+  readonly batches: BatchRegistry;
   readonly wire: Wire;
   /** Lets the hosts share one object for each record, which saves memory. If null, each host has its own objects. */
   readonly sharedRecords: SharedRecords | null;
   readonly topology: Topology;
-  readonly watch: HostWatch | null;
+  readonly observer: HostObserver | null;
 }
 
 /** Deliberate bugs, with which tests prove that the simulator's checks can fail. */
@@ -98,9 +98,9 @@ export interface HostOptions {
   readonly core: CoreOptions;
   /** How long a flush of the disk takes. */
   readonly flushMs: number;
-  readonly sabotage: PlantedBugs;
+  readonly plantedBugs: PlantedBugs;
   /** How often the P2P lung tries to reconnect to a lost peer. */
-  readonly redialMs: number;
+  readonly redialIntervalMs: number;
   /** How long a request or a poll waits for its response. */
   readonly timeoutMs: number;
   /** How much faster the host's clock runs than virtual time, in parts per million. */
@@ -157,13 +157,13 @@ export class Host implements ExchangeMachine, HttpMachine {
   /** How far the host's clock is ahead, in addition to its drift. Changing this value makes the clock jump. */
   clockOffsetMs = 0;
   /** How many more records from other members fit on the disk. Lowering this value simulates a full disk. */
-  room = Infinity;
+  freeRecordCapacity = Infinity;
   /** The core's events with their virtual times. The list stays empty unless the option `keepsEvents` is set. */
   readonly events: { readonly at: number; readonly event: LatticeEvent }[] = [];
   /** Falsifies this host's outgoing messages, which makes the host a malicious member. Null for an honest host. */
-  liar: Liar | null = null;
+  falsifier: MessageFalsifier | null = null;
   readonly counters: HostCounters = { events: new Map(), sessions: 0, roundTrips: 0 };
-  readonly #dependencies: HostModules;
+  readonly #dependencies: HostDependencies;
   readonly #options: HostOptions;
   readonly #identity: SigningIdentity;
   /** The number of milliseconds that pass on the host's clock in one millisecond of virtual time. */
@@ -172,7 +172,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   #incarnation = 0;
   #isUp = false;
   #core: Core;
-  readonly #timers = new Map<TimerName, Planned>();
+  readonly #timers = new Map<TimerName, ScheduledEvent>();
   /** The callback of each write that has no outcome yet, by request number. */
   #pendingWrites = new Map<number, (outcome: WriteOutcome) => void>();
   /** The tasks that have arrived while the host is frozen, or null if the host is not frozen. */
@@ -181,25 +181,25 @@ export class Host implements ExchangeMachine, HttpMachine {
   /** Describes a recovery from lost data that has not finished, or is null. A real node keeps this in a file. */
   #recovery: RecoveryPlan | null = null;
 
-  constructor(dependencies: HostModules, options: HostOptions) {
+  constructor(dependencies: HostDependencies, options: HostOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.number = options.number;
     this.#clockRate = 1 + options.driftPpm / 1e6;
 
     const keySeedHex = hash('sha256', `host ${options.seed} ${options.number}`, 'hex');
-    this.#identity = identityFromSeed(Buffer.from(keySeedHex, 'hex'));
+    this.#identity = createIdentityFromSeed(Buffer.from(keySeedHex, 'hex'));
     this.id = this.#identity.id;
-    dependencies.byId.set(this.id, this);
+    dependencies.hostsById.set(this.id, this);
 
     const { world, batches, wire, hosts, topology } = dependencies;
-    const { redialMs, timeoutMs } = options;
+    const { redialIntervalMs, timeoutMs } = options;
     this.exchanges = new Exchanges({ world, wire }, { timeoutMs }, this);
     this.http = new HttpLung(
       {
         world,
-        beacon: (requesterRoot) => this.#createBeacon(requesterRoot),
-        root: () => this.#core.state.root(),
+        createBeacon: (requesterRoot) => this.#createBeacon(requesterRoot),
+        getRoot: () => this.#core.state.getRoot(),
       },
       { timeoutMs },
       this,
@@ -209,17 +209,17 @@ export class Host implements ExchangeMachine, HttpMachine {
         world,
         batches,
         wire,
-        machine: (hostNumber) => getHostByNumber(hosts, hostNumber),
-        onDown: (peer) => this.exchanges.failAll(peer, 'p2p'),
+        getMachine: (hostNumber) => getHostByNumber(hosts, hostNumber),
+        onLinkClosed: (peer) => this.exchanges.failAll(peer, 'p2p'),
       },
-      { neighbours: topology.p2p[this.number] ?? [], redialMs },
+      { neighbours: topology.p2p[this.number] ?? [], redialMs: redialIntervalMs },
       this,
     );
 
     this.disk = new Disk({
-      getMetadata: () => this.#core.metadata(),
+      getMetadata: () => this.#core.getMetadata(),
       startFlush: (onFlushed) => {
-        this.later(options.flushMs, onFlushed);
+        this.scheduleAfter(options.flushMs, onFlushed);
       },
       onDurable: (added, removed) => this.#handleFlush(added, removed),
       performEffect: (effect) => this.#performEffect(effect),
@@ -240,17 +240,17 @@ export class Host implements ExchangeMachine, HttpMachine {
     return this.#tasksWhileFrozen !== null;
   }
 
-  get life(): number {
+  get incarnation(): number {
     return this.#incarnation;
   }
 
   /** The factor, from 1 to 9, by which the core lengthens its timeouts because it considers itself overloaded. */
-  get health(): number {
-    return this.#core.healthAt(this.#dependencies.world.now * this.#clockRate);
+  get localHealthMultiplier(): number {
+    return this.#core.getHealthMultiplier(this.#dependencies.world.now * this.#clockRate);
   }
 
   /** Returns the time on this host's wall clock, in ms since the epoch. */
-  wallMs(): number {
+  getWallClockMs(): number {
     return EPOCH_MS + Math.floor(this.#dependencies.world.now * this.#clockRate) + this.clockOffsetMs;
   }
 
@@ -260,14 +260,14 @@ export class Host implements ExchangeMachine, HttpMachine {
    * @param loss describes the records that the disk has lost, or is null if the disk is intact
    * @param conditions anything else that a real node would find in its state directory
    */
-  start(loss: Loss | null = null, conditions: Omit<StartConditions, 'loss' | 'recovery'> = {}): void {
+  start(loss: RecordLoss | null = null, conditions: Omit<StartConditions, 'loss' | 'recovery'> = {}): void {
     this.#incarnation += 1;
     this.#isUp = true;
 
     this.#core = this.#createCore();
     const { records, meta } = this.disk.image;
-    const storedRecords = [...records].map(([serial, record]) => ({ serial, bytes: keptForm(record) }));
-    this.#core.load(meta, storedRecords, this.wallMs());
+    const storedRecords = [...records].map(([serial, record]) => ({ serial, bytes: toStoredForm(record) }));
+    this.#core.load(meta, storedRecords, this.getWallClockMs());
 
     this.step({ type: 'start', loss, recovery: this.#recovery, ...conditions });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });
@@ -301,8 +301,8 @@ export class Host implements ExchangeMachine, HttpMachine {
     this.p2p.stop();
 
     const { added, removed } = this.disk.crash(doesFlushComplete);
-    this.#dependencies.watch?.durable(this, added, removed);
-    if (this.#options.sabotage.forgetsOnKill === true) this.#dropNewerHalfOfRecords();
+    this.#dependencies.observer?.onDurable(this, added, removed);
+    if (this.#options.plantedBugs.forgetsOnKill === true) this.#dropNewerHalfOfRecords();
   }
 
   /**
@@ -312,37 +312,37 @@ export class Host implements ExchangeMachine, HttpMachine {
   stop(shutdown: ShutdownState = 'stopped'): void {
     const request = this.#takeRequestNumber();
     this.#pendingWrites.set(request, () => {
-      this.later(0, () => this.kill());
+      this.scheduleAfter(0, () => this.kill());
     });
 
     // The count includes this host, so the minimum of 2 makes the host wait for at least one other member.
-    const requiredAcks = Math.max(2, this.#core.members().reachable);
-    const acks: AckDemand = { need: requiredAcks, timeoutMs: SHUTDOWN_NOTICE_TIMEOUT_MS };
+    const requiredAcks = Math.max(2, this.#core.getMembersReport().reachable);
+    const acks: AckRequirement = { need: requiredAcks, timeoutMs: SHUTDOWN_NOTICE_TIMEOUT_MS };
     const writes = [{ request, entries: [], precondition: null, acks, shutdown }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
   /** Submits an operator's decision about other members, such as a revocation. */
-  judge(verdict: MemberVerdict): void {
+  submitMemberVerdict(verdict: MembershipDecision): void {
     const request = this.#takeRequestNumber();
     const writes = [{ request, entries: [], precondition: null, acks: null, verdict }];
     this.receive(() => this.step({ type: 'write', writes }));
   }
 
   /** Signs any bytes with this host's key, so that a test can create records that an honest host would not write. */
-  signAs(bytes: Uint8Array): Uint8Array {
+  sign(bytes: Uint8Array): Uint8Array {
     return this.#identity.sign(bytes);
   }
 
   /** Passes records to the core as if its first peer had sent them by gossip. Does nothing if the host has no peer. */
-  plant(records: readonly VerifiedRecord[]): void {
-    const [peer] = this.#core.peers();
+  injectRecords(records: readonly VerifiedRecord[]): void {
+    const [peer] = this.#core.getPeerReports();
     if (peer !== undefined) this.step({ type: 'gossip', peer: peer.id, records });
   }
 
   /** Returns a copy of the disk, for a later call of `restore`. */
-  backup(): DiskImage {
-    return this.disk.backup();
+  createBackup(): DiskImage {
+    return this.disk.createBackup();
   }
 
   /** Replaces the contents of the disk with a backup. The host must not be running. */
@@ -364,7 +364,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const savedCertificates = certificates
       .map((record) => verifyRecord(record))
       .filter((record) => record !== null);
-    const loss: Loss = { atMs: this.wallMs(), members: memberFile?.heard ?? null };
+    const loss: RecordLoss = { atMs: this.getWallClockMs(), members: memberFile?.heard ?? null };
     this.start(loss, { savedCertificates });
   }
 
@@ -379,7 +379,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   /** Freezes the host for some time, like SIGSTOP followed by SIGCONT. */
   stall(durationMs: number): void {
     const resume = this.freeze();
-    this.#dependencies.world.after(durationMs, resume);
+    this.#dependencies.world.scheduleAfter(durationMs, resume);
   }
 
   /**
@@ -415,7 +415,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   write(
     entries: readonly WriteEntry[],
     onOutcome: (outcome: WriteOutcome) => void,
-    acks: AckDemand | null = null,
+    acks: AckRequirement | null = null,
     precondition: Precondition | null = null,
   ): void {
     const request = this.#takeRequestNumber();
@@ -425,7 +425,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /** Forces the host to use one lung, as an operator can. Null restores the automatic choice. */
-  force(mode: 'P2P' | 'HTTP' | null): void {
+  forceMode(mode: 'P2P' | 'HTTP' | null): void {
     this.receive(() => this.step({ type: 'force', mode }));
   }
 
@@ -437,43 +437,43 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /** Runs a task after a delay on this host's own clock, unless the host is killed first. */
-  later(delayMs: number, task: () => void): Planned {
+  scheduleAfter(delayMs: number, task: () => void): ScheduledEvent {
     const incarnationAtStart = this.#incarnation;
-    return this.#dependencies.world.after(delayMs / this.#clockRate, () => {
+    return this.#dependencies.world.scheduleAfter(delayMs / this.#clockRate, () => {
       if (this.#incarnation === incarnationAtStart) this.receive(task);
     });
   }
 
   /** Passes one input to the core, and performs or queues the resulting effects. */
   step(input: Input): void {
-    const { world, watch, topology } = this.#dependencies;
+    const { world, observer, topology } = this.#dependencies;
     if (!this.#isUp) return;
 
-    world.trace.step(world.now, this.number, INPUT_TRACE_CODES[input.type]);
+    world.trace.addInput(world.now, this.number, INPUT_TRACE_CODES[input.type]);
     // A malicious host remembers each request, so that it can falsify the response later.
-    if (input.type === 'request-received') this.liar?.asked(input);
+    if (input.type === 'request-received') this.falsifier?.rememberRequest(input);
 
     // The core's `seeds` is the number of other nodes that a real node's settings would point to.
     const configuredPeerCount = topology.http[this.number]?.length ?? 0;
-    const now: Now = {
-      wallMs: this.wallMs(),
+    const now: StepContext = {
+      wallMs: this.getWallClockMs(),
       monotonicMs: world.now * this.#clockRate,
       seeds: configuredPeerCount,
     };
     for (const effect of this.#stepCore(input, now)) this.#dispatchEffect(effect);
 
     // The host may have been killed during this step.
-    if (this.#isUp) watch?.stepped(this, input);
+    if (this.#isUp) observer?.onStep(this, input);
   }
 
   /** Returns the core's effects for an input. An error in the core goes to the observer, if that handles crashes. */
-  #stepCore(input: Input, now: Now): readonly Effect[] {
+  #stepCore(input: Input, now: StepContext): readonly Effect[] {
     try {
       return this.#core.step(input, now);
     } catch (error) {
-      const { watch } = this.#dependencies;
-      if (watch?.crashed === undefined) throw error;
-      watch.crashed(this, error);
+      const { observer } = this.#dependencies;
+      if (observer?.onCrash === undefined) throw error;
+      observer.onCrash(this, error);
       return [];
     }
   }
@@ -487,25 +487,25 @@ export class Host implements ExchangeMachine, HttpMachine {
   #createCore(): Core {
     const { seed, number: hostNumber, core: coreOptions } = this.#options;
     // Each host of each simulation gets its own sequence of random numbers.
-    const rng = rngOf(seed * 100_000 + hostNumber);
+    const rng = createSeededRng(seed * 100_000 + hostNumber);
     const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
 
-    const hasHeadroom = (): boolean => this.room > 0;
+    const hasHeadroom = (): boolean => this.freeRecordCapacity > 0;
     const tryReserve = (): boolean => {
       if (!hasHeadroom()) return false;
-      this.room -= 1;
-      return this.room >= 0;
+      this.freeRecordCapacity -= 1;
+      return this.freeRecordCapacity >= 0;
     };
 
     const { sharedRecords } = this.#dependencies;
-    const coreDependencies: CoreModules = {
+    const coreDependencies: CoreDependencies = {
       self: this.id,
       sign,
       rng,
       disk: { hasHeadroom, tryReserve },
     };
     if (sharedRecords === null) return new Core(coreDependencies, coreOptions);
-    return new Core({ ...coreDependencies, sharedRecords: sharedRecords.find }, coreOptions);
+    return new Core({ ...coreDependencies, findSharedRecord: sharedRecords.find }, coreOptions);
   }
 
   /** Performs an effect immediately, or after the pending flushes if the effect could reveal unflushed data. */
@@ -514,14 +514,14 @@ export class Host implements ExchangeMachine, HttpMachine {
       case 'persist':
         return this.disk.persist(effect);
       case 'reply':
-        if (this.#options.sabotage.repliesEarly === true) return this.#performEffect(effect);
-        return this.disk.afterDurable(effect);
+        if (this.#options.plantedBugs.repliesEarly === true) return this.#performEffect(effect);
+        return this.disk.performWhenDurable(effect);
       case 'publish':
       case 'acknowledge':
       case 'relay':
       case 'send-request':
       case 'send-response':
-        return this.disk.afterDurable(effect);
+        return this.disk.performWhenDurable(effect);
       case 'beat':
       case 'poll':
       case 'reset':
@@ -534,7 +534,7 @@ export class Host implements ExchangeMachine, HttpMachine {
 
   #performEffect(honestEffect: Effect): void {
     // A malicious host may replace the effect with a falsified version.
-    const effect = this.liar?.told(honestEffect) ?? honestEffect;
+    const effect = this.falsifier?.falsifyEffect(honestEffect) ?? honestEffect;
 
     switch (effect.type) {
       case 'persist':
@@ -550,27 +550,27 @@ export class Host implements ExchangeMachine, HttpMachine {
       case 'acknowledge':
         return this.p2p.acknowledge(this.#getHostById(effect.peer), effect);
       case 'relay':
-        return this.p2p.relay(this.#getHostById(effect.peer), effect);
+        return this.p2p.relayAcknowledgements(this.#getHostById(effect.peer), effect);
       case 'view': {
         // This effect restricts the P2P lung to certain peers. Null allows all peers.
         const peerNumbers = effect.peers?.map((id) => this.#getHostById(id).number) ?? null;
-        return this.p2p.want(peerNumbers);
+        return this.p2p.setActiveView(peerNumbers);
       }
       case 'beat':
-        return this.p2p.beat(this.#getHostById(effect.peer), effect.beacon);
+        return this.p2p.sendHeartbeat(this.#getHostById(effect.peer), effect.beacon);
       case 'poll':
         return this.http.poll(this.#getHostById(effect.peer), effect.root, effect.waitMs);
       case 'send-request':
-        return this.exchanges.ask(
+        return this.exchanges.sendRequest(
           this.#getHostById(effect.peer),
           effect.lung,
           effect.exchange,
           effect.message,
         );
       case 'send-response':
-        return this.exchanges.answer(effect.exchange, effect.message);
+        return this.exchanges.sendResponse(effect.exchange, effect.message);
       case 'reset':
-        return this.p2p.reset(this.#getHostById(effect.peer).number);
+        return this.p2p.resetLink(this.#getHostById(effect.peer).number);
       case 'timer':
         return this.#setTimer(effect.timer, effect.afterMs);
       case 'emit':
@@ -579,14 +579,14 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   #handleFlush(addedRecords: readonly VerifiedRecord[], removedRecords: readonly VerifiedRecord[]): void {
-    const { sharedRecords, watch } = this.#dependencies;
+    const { sharedRecords, observer } = this.#dependencies;
     if (sharedRecords !== null) {
       for (const record of addedRecords) sharedRecords.add(record);
     }
-    watch?.durable(this, addedRecords, removedRecords);
+    observer?.onDurable(this, addedRecords, removedRecords);
 
     // Peers' long polls wait for this host's Merkle root to change, and may now get their responses.
-    this.http.wake(this.#core.state.root());
+    this.http.releaseLongPolls(this.#core.state.getRoot());
   }
 
   #handleEvent(event: LatticeEvent): void {
@@ -599,7 +599,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       this.counters.roundTrips += event.roundTrips;
     }
 
-    this.#dependencies.watch?.emitted(this, event);
+    this.#dependencies.observer?.onEvent(this, event);
     if (this.#options.keepsEvents) this.events.push({ at: this.#dependencies.world.now, event });
   }
 
@@ -611,7 +611,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       return;
     }
 
-    const timer = this.later(afterMs, () => this.step({ type: 'timer', timer: name }));
+    const timer = this.scheduleAfter(afterMs, () => this.step({ type: 'timer', timer: name }));
     this.#timers.set(name, timer);
   }
 
@@ -624,20 +624,20 @@ export class Host implements ExchangeMachine, HttpMachine {
   #createBeacon(requesterRoot: Digest): Beacon {
     const { state } = this.#core;
     const honestBeacon = {
-      root: state.root(),
-      records: state.recordCount(),
-      wallMs: this.wallMs(),
+      root: state.getRoot(),
+      records: state.countRecords(),
+      wallMs: this.getWallClockMs(),
       isWatching: false,
       isResting: false,
       ...this.#core.syncFlags,
-      vector: state.root() === requesterRoot ? null : polledVector(state.vector),
+      vector: state.getRoot() === requesterRoot ? null : copyVectorForPoll(state.vector),
     };
-    return this.liar?.beacon(honestBeacon, null) ?? honestBeacon;
+    return this.falsifier?.falsifyBeacon(honestBeacon, null) ?? honestBeacon;
   }
 
   /** Implements the planted bug `forgetsOnKill`. Newer records have higher serial numbers. */
   #dropNewerHalfOfRecords(): void {
-    const { records, meta } = this.disk.backup();
+    const { records, meta } = this.disk.createBackup();
     const serials = [...records.keys()].toSorted((a, b) => a - b);
     const olderSerials = new Set(serials.slice(0, serials.length / 2));
 
@@ -646,7 +646,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   #getHostById(id: NodeId): Host {
-    const host = this.#dependencies.byId.get(id);
+    const host = this.#dependencies.hostsById.get(id);
     if (host === undefined) throw new RangeError(`no host ${id}`);
     return host;
   }

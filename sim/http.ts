@@ -8,7 +8,7 @@
  */
 import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import type { Digest } from '../node/protocol/ids.ts';
-import type { Planned } from './heap.ts';
+import type { ScheduledEvent } from './event-heap.ts';
 import type { Machine } from './machine.ts';
 import type { World } from './world.ts';
 
@@ -16,15 +16,15 @@ export interface HttpMachine extends Machine {
   readonly http: HttpLung;
 }
 
-export interface HttpModules {
+export interface HttpLungDependencies {
   readonly world: World;
   /** Creates the beacon with which this machine responds to a requester that has the given root. */
-  readonly beacon: (requesterRoot: Digest) => Beacon;
+  readonly createBeacon: (requesterRoot: Digest) => Beacon;
   /** Returns this machine's current Merkle root. */
-  readonly root: () => Digest;
+  readonly getRoot: () => Digest;
 }
 
-export interface HttpOptions {
+export interface HttpLungOptions {
   /** How long a poll waits for its response, in addition to the time for which the peer may delay that response. */
   readonly timeoutMs: number;
 }
@@ -34,7 +34,7 @@ interface PendingPoll {
   readonly requesterRoot: Digest;
   readonly respond: () => void;
   /** Sends the response when the longest allowed delay is over. */
-  readonly deadlineTimer: Planned;
+  readonly deadlineTimer: ScheduledEvent;
 }
 
 /**
@@ -45,12 +45,12 @@ const POLL_BYTES = 700;
 
 /** Sends one machine's polls, and responds to the polls of its peers. */
 export class HttpLung {
-  readonly #dependencies: HttpModules;
-  readonly #options: HttpOptions;
+  readonly #dependencies: HttpLungDependencies;
+  readonly #options: HttpLungOptions;
   readonly #self: HttpMachine;
   #pendingPolls: PendingPoll[] = [];
 
-  constructor(dependencies: HttpModules, options: HttpOptions, self: HttpMachine) {
+  constructor(dependencies: HttpLungDependencies, options: HttpLungOptions, self: HttpMachine) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#self = self;
@@ -71,7 +71,7 @@ export class HttpLung {
     const { world } = this.#dependencies;
     const self = this.#self;
     const sentAt = world.now;
-    world.traffic.sent('poll', POLL_BYTES, self.number, peer.number, 'http');
+    world.traffic.recordMessage('poll', POLL_BYTES, self.number, peer.number, 'http');
 
     // Only the first result counts, because a response may arrive twice or after the timeout.
     let isFinished = false;
@@ -80,7 +80,9 @@ export class HttpLung {
       isFinished = true;
       self.step({ type: 'silent', peer: peer.id, lung: 'http', reason });
     };
-    const timeoutTimer = self.later(maxWaitMs + this.#options.timeoutMs, () => reportFailure('timeout'));
+    const timeoutTimer = self.scheduleAfter(maxWaitMs + this.#options.timeoutMs, () =>
+      reportFailure('timeout'),
+    );
 
     const reportSuccess = (beacon: Beacon): void => {
       if (isFinished) return;
@@ -91,7 +93,7 @@ export class HttpLung {
       self.step({ type: 'peer-seen', peer: peer.id, lung: 'http', rttMs, beacon });
     };
 
-    world.request(self.number, peer.number, 'http', () => {
+    world.sendRequest(self.number, peer.number, 'http', () => {
       if (!peer.isUp) {
         this.#deliverRefusal(peer, () => reportFailure('refused'));
         return;
@@ -103,7 +105,7 @@ export class HttpLung {
   }
 
   /** Responds to the pending long polls whose root differs from this machine's current root. */
-  wake(currentRoot: Digest): void {
+  releaseLongPolls(currentRoot: Digest): void {
     if (this.#pendingPolls.length === 0) return;
 
     const duePolls = this.#pendingPolls.filter((poll) => poll.requesterRoot !== currentRoot);
@@ -118,13 +120,13 @@ export class HttpLung {
 
   /** Handles a poll on the machine that has received it. */
   #handlePoll(requesterRoot: Digest, maxWaitMs: number, respond: () => void): void {
-    const mustRespondNow = maxWaitMs <= 0 || this.#dependencies.root() !== requesterRoot;
+    const mustRespondNow = maxWaitMs <= 0 || this.#dependencies.getRoot() !== requesterRoot;
     if (mustRespondNow) {
       respond();
       return;
     }
 
-    const deadlineTimer = this.#self.later(maxWaitMs, () => {
+    const deadlineTimer = this.#self.scheduleAfter(maxWaitMs, () => {
       this.#pendingPolls = this.#pendingPolls.filter((poll) => poll !== pendingPoll);
       respond();
     });
@@ -135,12 +137,12 @@ export class HttpLung {
   /** Sends the peer's beacon back to this machine, which ignores it if it has restarted while the beacon travelled. */
   #deliverResponse(peer: HttpMachine, ownRoot: Digest, onResponse: (beacon: Beacon) => void): void {
     const self = this.#self;
-    const beacon = peer.http.#dependencies.beacon(ownRoot);
-    const incarnationAtSend = self.life;
+    const beacon = peer.http.#dependencies.createBeacon(ownRoot);
+    const incarnationAtSend = self.incarnation;
 
     this.#dependencies.world.send(peer.number, self.number, 'http', () => {
       self.receive(() => {
-        if (self.life === incarnationAtSend) onResponse(beacon);
+        if (self.incarnation === incarnationAtSend) onResponse(beacon);
       });
     });
   }
@@ -148,10 +150,10 @@ export class HttpLung {
   /** Sends back the "connection refused" of a peer whose process is down. The network may lose that packet too. */
   #deliverRefusal(peer: HttpMachine, onRefusal: () => void): void {
     const self = this.#self;
-    const incarnationAtSend = self.life;
+    const incarnationAtSend = self.incarnation;
 
     this.#dependencies.world.send(peer.number, self.number, 'http', () => {
-      if (self.life === incarnationAtSend) self.receive(onRefusal);
+      if (self.incarnation === incarnationAtSend) self.receive(onRefusal);
     });
   }
 }

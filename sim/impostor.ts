@@ -6,10 +6,10 @@
  * schedule-runner.ts installs an impostor for the step `impersonate`.
  */
 import type { SignedRecord } from '../node/protocol/state/record.ts';
-import { acknowledgerOf } from '../node/protocol/state/acknowledgement.ts';
-import type { SyncReply } from '../node/protocol/sync/messages.ts';
+import { createAcknowledgementSigner } from '../node/protocol/state/acknowledgement.ts';
+import type { SyncResponse } from '../node/protocol/sync/messages.ts';
 import type { Host } from './host.ts';
-import type { Lie } from './schedule.ts';
+import type { ImpersonationKind } from './schedule.ts';
 
 /**
  * Creates a function that responds to the pushes that are addressed to the victim.
@@ -17,17 +17,17 @@ import type { Lie } from './schedule.ts';
  * @param kind Whether the response replays the victim's last acknowledgement (`stale`), or contains an acknowledgement
  *   that the attacker has signed in the victim's name (`forged`).
  */
-export function impostorOf(
+export function createImpostor(
   victim: Host,
   attacker: Host,
-  kind: Lie,
-): (pushedRecords: readonly SignedRecord[]) => SyncReply {
-  const forgeAcknowledgement = acknowledgerOf(victim.id, (bytes) => attacker.signAs(bytes));
+  kind: ImpersonationKind,
+): (pushedRecords: readonly SignedRecord[]) => SyncResponse {
+  const forgeAcknowledgement = createAcknowledgementSigner(victim.id, (bytes) => attacker.sign(bytes));
   const refusedCount = 0;
 
   return (pushedRecords) => ({
     type: 'transferred',
-    root: victim.core.state.root(),
+    root: victim.core.state.getRoot(),
     answered: 0,
     refused: refusedCount,
     covered: [],

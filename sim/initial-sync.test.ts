@@ -23,13 +23,15 @@ describe.each([
   function running(): ReturnType<typeof trio> {
     const nodes = trio();
     const { world, writeAll, a, b } = nodes;
-    world.rule = (_from, _to, used) => (used === lung ? 'pass' : 'drop');
+    world.decideDelivery = (_from, _to, used) => (used === lung ? 'pass' : 'drop');
     world.runTo(3_000);
     a.write([{ key: 'hot', value: '0' }], () => {});
     writeAll('1');
     const catchUp = (host: Host): number => {
       for (let n = 0; isBusy && n < 1_000; n += 1)
-        world.after(10 * n, () => (n % 2 === 0 ? a : b).write([{ key: 'hot', value: `${n}` }], () => {}));
+        world.scheduleAfter(10 * n, () =>
+          (n % 2 === 0 ? a : b).write([{ key: 'hot', value: `${n}` }], () => {}),
+        );
       return nodes.catchUp(host);
     };
     return { ...nodes, catchUp };
@@ -46,7 +48,7 @@ describe.each([
 
   it('a restored member first drops the keys whose tombstones were collected', () => {
     const { world, a, c, writeAll, catchUp } = running();
-    const copy = c.backup();
+    const copy = c.createBackup();
     writeAll(null);
     world.runTo(world.now + 25_000);
     expect(a.core.state.tombstoneCount).toBe(0);

@@ -1,4 +1,4 @@
-import { playTrial } from './liars-trial.ts';
+import { runMaliciousMemberTrial } from './malicious-member-trial.ts';
 
 // These seeds failed while members believed what others said was replaced.
 const SEEDS = [
@@ -8,9 +8,12 @@ const SEEDS = [
 
 it.each(SEEDS)(
   'of %i members %i lie: nothing acknowledged is lost or comes back, and the honest ones converge',
-  (nodes, liars, seeds) => {
+  (nodeCount, maliciousCount, seeds) => {
     for (const seed of seeds)
-      expect({ seed, wrong: playTrial({ seed, nodes, liars, lie: 'anything' }) }).toEqual({
+      expect({
+        seed,
+        wrong: runMaliciousMemberTrial({ seed, nodeCount, maliciousCount, lie: 'anything' }),
+      }).toEqual({
         seed,
         wrong: [],
       });
@@ -21,8 +24,8 @@ it.each(SEEDS)(
 it.each(['forges-path', 'miscounts', 'reorders', 'withholds', 'omits', 'replays'] as const)(
   'the lie %s does no harm while links are cut and members die or go back to a backup',
   (lie) => {
-    expect(playTrial({ seed: 1, nodes: 5, liars: 1, lie })).toEqual([]);
-    expect(playTrial({ seed: 2, nodes: 7, liars: 2, lie })).toEqual([]);
+    expect(runMaliciousMemberTrial({ seed: 1, nodeCount: 5, maliciousCount: 1, lie })).toEqual([]);
+    expect(runMaliciousMemberTrial({ seed: 2, nodeCount: 7, maliciousCount: 2, lie })).toEqual([]);
   },
   60_000,
 );

@@ -7,7 +7,7 @@
  * kinds of misbehaviour in lies/table.ts.
  */
 import { LIE_NAMES, type LieName } from './lies/table.ts';
-import { playTrial, type LiarsTrial } from './liars-trial.ts';
+import { runMaliciousMemberTrial, type MaliciousMemberTrial } from './malicious-member-trial.ts';
 import type { SimVerdict } from './run.ts';
 
 const MAX_PRINTED_VIOLATIONS_PER_SEED = 3;
@@ -19,7 +19,7 @@ const SEEDS_PER_PROGRESS_MESSAGE = 100;
  *
  * @param options `from` is the first seed, and `seeds` is the number of seeds.
  */
-export function liars(options: { readonly from: number; readonly seeds: number }): SimVerdict {
+export function runLiarsCommand(options: { readonly from: number; readonly seeds: number }): SimVerdict {
   const { from: firstSeed, seeds: seedCount } = options;
   const startedAt = performance.now();
   let failedCount = 0;
@@ -31,7 +31,7 @@ export function liars(options: { readonly from: number; readonly seeds: number }
     }
 
     const trial = createTrial(seed);
-    const violations = playTrial(trial);
+    const violations = runMaliciousMemberTrial(trial);
     if (violations.length > 0) {
       failedCount += 1;
       printFailure(trial, violations);
@@ -43,10 +43,12 @@ export function liars(options: { readonly from: number; readonly seeds: number }
   return failedCount > 0 ? 'safety' : 'pass';
 }
 
-function createTrial(seed: number): LiarsTrial {
+function createTrial(seed: number): MaliciousMemberTrial {
   const lie = selectLie(seed);
   const isOddSeed = seed % 2 === 1;
-  return isOddSeed ? { seed, nodes: 5, liars: 1, lie } : { seed, nodes: 7, liars: 2, lie };
+  return isOddSeed
+    ? { seed, nodeCount: 5, maliciousCount: 1, lie }
+    : { seed, nodeCount: 7, maliciousCount: 2, lie };
 }
 
 /**
@@ -60,8 +62,10 @@ function selectLie(seed: number): LieName {
   return lieFromTable ?? 'anything';
 }
 
-function printFailure(trial: LiarsTrial, violations: readonly string[]): void {
+function printFailure(trial: MaliciousMemberTrial, violations: readonly string[]): void {
   const summary = violations.slice(0, MAX_PRINTED_VIOLATIONS_PER_SEED).join('; ');
-  console.log(`seed ${trial.seed}: FAIL, ${trial.liars} of ${trial.nodes} lie (${trial.lie}): ${summary}`);
+  console.log(
+    `seed ${trial.seed}: FAIL, ${trial.maliciousCount} of ${trial.nodeCount} lie (${trial.lie}): ${summary}`,
+  );
   console.log(`  replay: npm run sim -- liars --seeds 1 --from ${trial.seed}`);
 }

@@ -4,7 +4,7 @@
  */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import type { Planned } from './heap.ts';
+import type { ScheduledEvent } from './event-heap.ts';
 
 export interface Machine {
   readonly id: NodeId;
@@ -16,7 +16,7 @@ export interface Machine {
    * A counter that increases with every start and every kill. A scheduled event compares it with its earlier value, so
    * that the event does not run after a restart.
    */
-  readonly life: number;
+  readonly incarnation: number;
 
   /** Passes one input to the node's protocol state machine, and performs the resulting effects. */
   step(input: Input): void;
@@ -29,5 +29,5 @@ export interface Machine {
    * Schedules a callback. The delay is measured on this machine's own clock, which may drift. The callback does not run
    * if the machine is killed first.
    */
-  later(delayMs: number, callback: () => void): Planned;
+  scheduleAfter(delayMs: number, callback: () => void): ScheduledEvent;
 }

@@ -11,19 +11,19 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { flagsOf, parseCommand, wishesOf, type Command } from './cli.ts';
-import { draw } from './draw.ts';
-import { run, type RunReport, type SimVerdict } from './run.ts';
+import { formatScheduleFlags, parseCommand, toGeneratorOptions, type SimulatorCommand } from './cli.ts';
+import { generateSchedule } from './schedule-generator.ts';
+import { runSimulation, type RunReport, type SimVerdict } from './run.ts';
 import { describeStep, type Schedule } from './schedule.ts';
-import { liars } from './liars.ts';
-import { readSchedule, writeSchedule } from './schedule-file.ts';
-import { scale } from './scale.ts';
-import { shrink } from './shrink.ts';
-import { swarm, type SeedResult, type SwarmReport } from './swarm.ts';
+import { runLiarsCommand } from './liars.ts';
+import { parseScheduleFile, formatScheduleFile } from './schedule-file.ts';
+import { runScaleCommand } from './scale.ts';
+import { shrinkSchedule } from './shrinker.ts';
+import { runSwarm, type SeedResult, type SwarmReport } from './swarm.ts';
 
-type RunCommand = Command & { readonly do: 'run' };
-type ShrinkCommand = Command & { readonly do: 'shrink' };
-type SwarmCommand = Command & { readonly do: 'swarm' };
+type RunCommand = SimulatorCommand & { readonly do: 'run' };
+type ShrinkCommand = SimulatorCommand & { readonly do: 'shrink' };
+type SwarmCommand = SimulatorCommand & { readonly do: 'swarm' };
 
 const EXIT_CODE_BY_VERDICT: Readonly<Record<SimVerdict, number>> = {
   pass: 0,
@@ -55,9 +55,9 @@ async function main(): Promise<number> {
     case 'swarm':
       return handleSwarmCommand(command);
     case 'liars':
-      return EXIT_CODE_BY_VERDICT[liars(command)];
+      return EXIT_CODE_BY_VERDICT[runLiarsCommand(command)];
     case 'scale':
-      return EXIT_CODE_BY_VERDICT[scale(command)];
+      return EXIT_CODE_BY_VERDICT[runScaleCommand(command)];
   }
 }
 
@@ -77,7 +77,7 @@ function handleRunCommand(command: RunCommand): number {
     console.error(`… ${toWholeSeconds(elapsedMs)} of ${toWholeSeconds(faultsMs)} virtual seconds`);
   };
   const runOptions = nodeCount >= MIN_NODES_FOR_PROGRESS ? { onProgress: printProgress } : {};
-  const report = run(schedule, runOptions);
+  const report = runSimulation(schedule, runOptions);
 
   if (command.json) {
     console.log(JSON.stringify(report, null, 2));
@@ -100,7 +100,7 @@ function handleShrinkCommand(command: ShrinkCommand): number {
     console.log(`${runCount} runs, ${steps.length} steps and ${options.nodes} nodes left`);
   };
 
-  const result = shrink(schedule, run, { runsMax: command.runs }, printProgress);
+  const result = shrinkSchedule(schedule, runSimulation, { maxRuns: command.runs }, printProgress);
   if (result === null) {
     console.log(`seed ${schedule.seed} passes: there is nothing to shrink`);
     return 0;
@@ -113,7 +113,7 @@ function handleShrinkCommand(command: ShrinkCommand): number {
   printSchedule(result.schedule);
   printReport(result.report, result.schedule);
   console.log(
-    `  from ${schedule.steps.length} to ${result.schedule.steps.length} steps in ${result.runs} runs`,
+    `  from ${schedule.steps.length} to ${result.schedule.steps.length} steps in ${result.runCount} runs`,
   );
   console.log(`  replay: npm run sim -- --schedule ${file}`);
   return EXIT_CODE_BY_VERDICT[result.report.verdict];
@@ -136,7 +136,7 @@ async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
     finishedCount = resultCount;
     if (result.verdict !== 'pass') {
       failedCount += 1;
-      printFailure(result, flagsOf(command));
+      printFailure(result, formatScheduleFlags(command));
     }
 
     const now = performance.now();
@@ -148,13 +148,13 @@ async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
     );
   };
 
-  const report = await swarm(
-    { ...command, wishes: wishesOf(command), failuresMax: command.failures },
+  const report = await runSwarm(
+    { ...command, generatorOptions: toGeneratorOptions(command), maxFailures: command.failures },
     handleResult,
   );
   printSwarmSummary(report, command.jobs);
 
-  const exitCodes = report.failed.map(({ verdict }) => EXIT_CODE_BY_VERDICT[verdict]);
+  const exitCodes = report.failedResults.map(({ verdict }) => EXIT_CODE_BY_VERDICT[verdict]);
   return Math.max(0, ...exitCodes);
 }
 
@@ -165,7 +165,7 @@ async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
  */
 function loadOrGenerateSchedule(command: RunCommand | ShrinkCommand): Schedule | string {
   const file = command.schedule;
-  if (file === undefined) return draw(command.seed, wishesOf(command));
+  if (file === undefined) return generateSchedule(command.seed, toGeneratorOptions(command));
 
   let text: string;
   try {
@@ -174,14 +174,14 @@ function loadOrGenerateSchedule(command: RunCommand | ShrinkCommand): Schedule |
     return `${file} cannot be read: ${getErrorMessage(error)}`;
   }
 
-  const scheduleOrError = readSchedule(text);
+  const scheduleOrError = parseScheduleFile(text);
   return typeof scheduleOrError === 'string' ? `${file} is invalid: ${scheduleOrError}` : scheduleOrError;
 }
 
 /** Writes the schedule to the file. If that fails, it prints the error and returns false. */
 function trySaveSchedule(file: string, schedule: Schedule): boolean {
   try {
-    writeFileSync(file, writeSchedule(schedule));
+    writeFileSync(file, formatScheduleFile(schedule));
     return true;
   } catch (error) {
     reportUsageError(`${file} cannot be written: ${getErrorMessage(error)}`);
@@ -236,10 +236,12 @@ function printReport(report: RunReport, { options, steps }: Schedule): void {
 function printReplayAndShrinkCommands(command: RunCommand, seed: number): void {
   const file = command.schedule;
 
-  const replayArguments = file === undefined ? `--seed ${seed}${flagsOf(command)}` : `--schedule ${file}`;
+  const replayArguments =
+    file === undefined ? `--seed ${seed}${formatScheduleFlags(command)}` : `--schedule ${file}`;
   console.log(`  replay: npm run sim -- ${replayArguments}`);
 
-  const shrinkArguments = file === undefined ? `${seed}${flagsOf(command)}` : `--schedule ${file}`;
+  const shrinkArguments =
+    file === undefined ? `${seed}${formatScheduleFlags(command)}` : `--schedule ${file}`;
   console.log(`  shrink: npm run sim -- shrink ${shrinkArguments}`);
 }
 
@@ -251,16 +253,19 @@ function printFailure({ seed, verdict, promise, text }: SeedResult, replayFlags:
   console.log(`  replay: npm run sim -- --seed ${seed}${replayFlags}`);
 }
 
-function printSwarmSummary({ results, failed, tookS }: SwarmReport, threadCount: number): void {
+function printSwarmSummary(
+  { results, failedResults, elapsedSeconds }: SwarmReport,
+  threadCount: number,
+): void {
   const cpuMicroseconds = process.cpuUsage();
   const cpuSeconds = (cpuMicroseconds.user + cpuMicroseconds.system) / 1e6;
-  const passedCount = results.length - failed.length;
-  const seedsPerMinute = Math.round((results.length * 60) / tookS);
+  const passedCount = results.length - failedResults.length;
+  const seedsPerMinute = Math.round((results.length * 60) / elapsedSeconds);
   const eventCount = results.reduce((sum, result) => sum + result.events, 0);
   const thousandsOfEvents = Math.round(eventCount / 1_000);
 
   console.log(
-    `${passedCount} passed, ${failed.length} failed; ${tookS.toFixed(1)} s, ${seedsPerMinute} seeds/min, ` +
+    `${passedCount} passed, ${failedResults.length} failed; ${elapsedSeconds.toFixed(1)} s, ${seedsPerMinute} seeds/min, ` +
       `${cpuSeconds.toFixed(1)} s of CPU, ${thousandsOfEvents} thousand events, ${threadCount} threads`,
   );
 }

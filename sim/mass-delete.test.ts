@@ -1,9 +1,9 @@
-import { PRUNED_MAX } from '../node/protocol/sync/options.ts';
+import { MAX_PRUNED_PER_STEP } from '../node/protocol/sync/options.ts';
 import { itInFull } from '../chaos/test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
-const KEYS = 4 * PRUNED_MAX;
+const KEYS = 4 * MAX_PRUNED_PER_STEP;
 
 itInFull(
   'drops in several steps the tombstones that were collected while it was away',
@@ -14,7 +14,7 @@ itInFull(
     away.start();
     const counts = new Set<number>();
     world.runUntil(() => counts.add(away.core.state.tombstoneCount).has(0), world.now + 10_000);
-    expect([...counts]).toEqual([4, 3, 2, 1, 0].map((steps) => steps * PRUNED_MAX));
+    expect([...counts]).toEqual([4, 3, 2, 1, 0].map((steps) => steps * MAX_PRUNED_PER_STEP));
     expect(haveEqualRoots(hosts)).toBe(true);
   },
   120_000,

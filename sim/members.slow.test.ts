@@ -3,9 +3,9 @@ import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import { signCertificate, type MemberAction } from '../node/protocol/members/certificate.ts';
 import { testIdentity } from '../test/support/records.ts';
-import { haveEqualRoots, makeHosts } from './cluster.ts';
+import { haveEqualRoots, createHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { topologyOf } from './topology.ts';
+import { createTopology } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const BUDGET_MS = 5_000;
@@ -19,16 +19,16 @@ describe('nodes on an empty state', () => {
     const { world, hosts } = worldOf(nodes);
     for (const host of hosts) host.start();
     expect(world.runUntil(() => areOne(hosts, nodes), BUDGET_MS)).toBe(true);
-    expect(hosts.map(({ core }) => core.state.size())).toEqual(hosts.map(() => 0));
+    expect(hosts.map(({ core }) => core.state.countKeys())).toEqual(hosts.map(() => 0));
   });
 
   it('that began as two clusters are one after they have met', () => {
     const { world, hosts } = worldOf(6);
-    world.rule = (from, to) => (from % 2 === to % 2 ? 'pass' : 'drop');
+    world.decideDelivery = (from, to) => (from % 2 === to % 2 ? 'pass' : 'drop');
     for (const host of hosts) host.start();
     world.runTo(BUDGET_MS);
-    expect(hosts.map(({ core }) => core.members().admitted)).toEqual([3, 3, 3, 3, 3, 3]);
-    world.rule = () => 'pass';
+    expect(hosts.map(({ core }) => core.getMembersReport().admitted)).toEqual([3, 3, 3, 3, 3, 3]);
+    world.decideDelivery = () => 'pass';
     expect(world.runUntil(() => areOne(hosts, 6), 4 * BUDGET_MS)).toBe(true);
   });
 
@@ -39,8 +39,8 @@ describe('nodes on an empty state', () => {
     wrong.clockOffsetMs = 600_000;
     for (const host of hosts) host.start();
     world.runTo(BUDGET_MS);
-    expect(hosts.map(({ core }) => core.clock().isSane)).toEqual([true, true, true, false]);
-    expect(hosts.slice(0, 3).map(({ core }) => core.members().counted)).toEqual([3, 3, 3]);
+    expect(hosts.map(({ core }) => core.getClockReport().isSane)).toEqual([true, true, true, false]);
+    expect(hosts.slice(0, 3).map(({ core }) => core.getMembersReport().counted)).toEqual([3, 3, 3]);
     wrong.clockOffsetMs = 0;
     expect(world.runUntil(() => areOne(hosts, 4), 10 * BUDGET_MS)).toBe(true);
   });
@@ -55,13 +55,13 @@ describe('a member that was away', () => {
     if (one === undefined || two === undefined) throw new Error('five hosts');
     for (const host of away) host.kill();
     world.runTo(world.now + 10_000);
-    expect(one.core.members()).toMatchObject({ admitted: 5, counted: 5, majority: 3 });
+    expect(one.core.getMembersReport()).toMatchObject({ admitted: 5, counted: 5, majority: 3 });
     one.kill();
     one.start();
     // A simulated link is up from the start and counts as heard.
     world.runTo(world.now + 25_000);
     for (const { core } of [one, two])
-      expect(core.members()).toMatchObject({ admitted: 5, counted: 2, majority: 2 });
+      expect(core.getMembersReport()).toMatchObject({ admitted: 5, counted: 2, majority: 2 });
     for (const host of away) host.start();
     expect(world.runUntil(() => areOne(hosts, 5), world.now + BUDGET_MS)).toBe(true);
   });
@@ -78,7 +78,7 @@ function five(): { readonly world: World; readonly hosts: readonly Host[] } {
 }
 
 function majorities(hosts: readonly Host[]): readonly number[] {
-  return hosts.map(({ core }) => core.members().majority);
+  return hosts.map(({ core }) => core.getMembersReport().majority);
 }
 
 describe('a member that the operator revokes', () => {
@@ -93,20 +93,22 @@ describe('a member that the operator revokes', () => {
     return { world, hosts: hosts as unknown as readonly [Host, Host, Host, Host] };
   }
   function says(at: Host | undefined, word: MemberAction, about: readonly Host[]): void {
-    const records = about.map(({ id }, i) => signCertificate(operator, id, word, at?.wallMs() ?? 0, i));
+    const records = about.map(({ id }, i) =>
+      signCertificate(operator, id, word, at?.getWallClockMs() ?? 0, i),
+    );
     at?.receive(() => at.step({ type: 'certified', records }));
   }
   const having = (hosts: readonly Host[], key: string): readonly boolean[] =>
-    hosts.map(({ core }) => core.state.live(key).length > 0);
+    hosts.map(({ core }) => core.state.getLiveRecords(key).length > 0);
 
   it('brings in nothing, even if it has not heard of it and goes on writing', () => {
     const { world, hosts } = four();
     const [one, two, three, revoked] = hosts;
-    world.rule = (from, to) => (from < 3 === to < 3 ? 'pass' : 'drop');
+    world.decideDelivery = (from, to) => (from < 3 === to < 3 ? 'pass' : 'drop');
     says(one, 'revoke', [revoked]);
     revoked.write([{ key: 'late', value: '1' }], () => undefined);
     world.runTo(world.now + BUDGET_MS);
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     world.runTo(world.now + MINUTE_MS);
     expect(having(hosts, 'late')).toEqual([false, false, false, true]);
     expect(areOne([one, two, three], 3)).toBe(true);
@@ -115,12 +117,12 @@ describe('a member that the operator revokes', () => {
   it('keeps what a member took before that one heard of it', () => {
     const { world, hosts } = four();
     const [one, two, unaware, revoked] = hosts;
-    world.rule = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
+    world.decideDelivery = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
     says(one, 'revoke', [revoked]);
     revoked.write([{ key: 'late', value: '1' }], () => undefined);
     world.runTo(world.now + BUDGET_MS);
     expect(having(hosts, 'late')).toEqual([false, false, true, true]);
-    world.rule = () => 'pass';
+    world.decideDelivery = () => 'pass';
     expect(world.runUntil(() => areOne([one, two, unaware], 3), world.now + BUDGET_MS)).toBe(true);
     expect(having(hosts, 'late')).toEqual([true, true, true, true]);
     // It has a moment left, in which it hears of it.
@@ -139,7 +141,8 @@ describe('members that were killed', () => {
     for (const host of killed) host.kill();
     world.runTo(world.now + MINUTE_MS);
     expect(majorities(staying)).toEqual([3, 3]);
-    for (const host of staying) host.judge({ word: 'forget', about: killed.map(({ id }) => id) });
+    for (const host of staying)
+      host.submitMemberVerdict({ action: 'forget', nodeIds: killed.map(({ id }) => id) });
     world.runTo(world.now + BUDGET_MS);
     expect(majorities(staying)).toEqual([2, 2]);
     for (const host of killed) host.start();
@@ -170,12 +173,12 @@ describe('members that stop on purpose', () => {
     const { world, hosts } = five();
     const [leaving, ...staying] = hosts;
     leaving?.stop('left');
-    const isGone = (): boolean => staying.every(({ core }) => core.members().admitted === 4);
+    const isGone = (): boolean => staying.every(({ core }) => core.getMembersReport().admitted === 4);
     expect(world.runUntil(isGone, world.now + BUDGET_MS)).toBe(true);
-    expect(staying.map(({ core }) => core.members().counted)).toEqual([4, 4, 4, 4]);
+    expect(staying.map(({ core }) => core.getMembersReport().counted)).toEqual([4, 4, 4, 4]);
     const certified = (): readonly string[] =>
       staying.flatMap(({ core }) =>
-        core.state.entriesAfter(null, 100, true).flatMap(({ winner }) => {
+        core.state.listEntriesAfter(null, 100, true).flatMap(({ winner }) => {
           const [, , kind, member] = winner.key.split('/');
           return kind === 'member' && member === leaving?.id ? [winner.key] : [];
         }),
@@ -188,12 +191,12 @@ describe('members that stop on purpose', () => {
   it('help no minority: neither the silence beyond a cut makes it a majority, nor who stops on its side', () => {
     const { world, hosts } = five();
     const [alone, stops] = hosts;
-    world.rule = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
+    world.decideDelivery = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
     world.runTo(world.now + 10 * MINUTE_MS);
     expect(majorities(hosts)).toEqual([3, 3, 3, 3, 3]);
     stops?.stop();
     world.runTo(world.now + 10 * MINUTE_MS);
-    expect(alone?.core.members()).toMatchObject({ counted: 4, majority: 3 });
+    expect(alone?.core.getMembersReport()).toMatchObject({ counted: 4, majority: 3 });
   });
 
   it('all of them, and are cut in two when they start again: only the larger side has a majority', () => {
@@ -201,11 +204,11 @@ describe('members that stop on purpose', () => {
     for (const host of hosts) host.stop();
     world.runTo(world.now + BUDGET_MS);
     expect(hosts.some(({ isUp }) => isUp)).toBe(false);
-    world.rule = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
+    world.decideDelivery = (from, to) => (from < 2 === to < 2 ? 'pass' : 'drop');
     for (const host of hosts) host.start();
     world.runTo(world.now + 10 * MINUTE_MS);
-    for (const { core } of hosts.slice(0, 2)) expect(core.members().majority).toBeGreaterThan(2);
-    for (const { core } of hosts.slice(2)) expect(core.members().majority).toBeLessThanOrEqual(3);
+    for (const { core } of hosts.slice(0, 2)) expect(core.getMembersReport().majority).toBeGreaterThan(2);
+    for (const { core } of hosts.slice(2)) expect(core.getMembersReport().majority).toBeLessThanOrEqual(3);
   });
 });
 
@@ -214,14 +217,14 @@ function worldOf(
   core: CoreOptions = options,
 ): { readonly world: World; readonly hosts: readonly Host[] } {
   const world = new World({ ...WORLD_DEFAULTS, seed: 7 });
-  const hosts = makeHosts(world, {
+  const hosts = createHosts(world, {
     seed: 7,
     hosts: Array.from({ length: nodes }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(7, nodes, null),
+    topology: createTopology(7, nodes, null),
     wire: false,
     core,
-    sabotage: {},
-    watch: null,
+    plantedBugs: {},
+    observer: null,
     keepsEvents: false,
   });
   return { world, hosts };
@@ -230,7 +233,7 @@ function worldOf(
 /** All are on the list of each, all count, and all have the same certificates. */
 function areOne(hosts: readonly Host[], nodes: number): boolean {
   const isComplete = hosts.every(({ core }) => {
-    const { admitted, counted } = core.members();
+    const { admitted, counted } = core.getMembersReport();
     return admitted === nodes && counted === nodes;
   });
   return isComplete && haveEqualRoots(hosts);

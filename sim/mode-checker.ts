@@ -18,7 +18,7 @@ import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent, LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
-import { JUMP_BACKLOG_MS } from '../node/protocol/upkeep/options.ts';
+import { STALE_CLOCK_REPORT_WINDOW_MS } from '../node/protocol/upkeep/options.ts';
 import type { Host } from './host.ts';
 
 /** What one host has received since its last start. */
@@ -85,11 +85,11 @@ export class ModeChecker {
    * @param now The virtual time in ms.
    * @returns A description of the violation, or null if there is none.
    */
-  stepped(host: Host, input: Input, now: number): string | null {
+  checkStep(host: Host, input: Input, now: number): string | null {
     const observations = this.#getObservations(host, now);
     const elapsedRunningMs = this.#computeRunningMsSinceLastStep(observations, now);
     observations.runningMs += elapsedRunningMs;
-    observations.scaledMs += elapsedRunningMs / host.health;
+    observations.scaledMs += elapsedRunningMs / host.localHealthMultiplier;
     observations.lastStepAt = now;
 
     const isP2pLinkChange = input.type === 'link' && input.lung === 'p2p';
@@ -111,7 +111,7 @@ export class ModeChecker {
    *
    * @returns A description of the violation, or null if there is none.
    */
-  accused(host: Host, event: LatticeEvent, now: number): string | null {
+  checkEvent(host: Host, event: LatticeEvent, now: number): string | null {
     const isP2pDeath = event.type === 'peer' && event.to === 'dead' && event.lung === 'p2p';
     if (!isP2pDeath || !event.reason.startsWith('silent')) return null;
 
@@ -131,7 +131,7 @@ export class ModeChecker {
    * readings from enough peers. Each of those peers must also have sent a reading after the last change of the host's
    * clock, and long enough ago for the host to have evaluated it.
    */
-  hasAskedTheTime(host: Host, now: number): boolean {
+  hasHadTimeToCheckClock(host: Host, now: number): boolean {
     const { lastClockReadingAt, firstClockReadingAt } = this.#getObservations(host, now);
 
     let validReadingCount = 0;
@@ -146,7 +146,7 @@ export class ModeChecker {
   }
 
   /** Must be called when the host's wall clock is changed, after which the host needs new clock readings. */
-  clockMoved(host: Host, now: number): void {
+  handleClockChange(host: Host, now: number): void {
     const observations = this.#getObservations(host, now);
     observations.firstClockReadingAt.clear();
     observations.trustClockReadingsFrom = null;
@@ -177,7 +177,7 @@ export class ModeChecker {
   /** Returns a description of the violation, or null if the host's mode is consistent with the received messages. */
   #checkMode(host: Host, observations: HostObservations): string | null {
     // The operator can force a mode. If `forcedMode` is null, the host selects its mode automatically.
-    const { mode, forced: forcedMode } = host.core.mode();
+    const { mode, forced: forcedMode } = host.core.getModeReport();
     if (mode === 'HTTP') observations.httpModeSinceScaledMs ??= observations.scaledMs;
     else observations.httpModeSinceScaledMs = null;
 
@@ -209,8 +209,8 @@ export class ModeChecker {
     const timeInModeMs = observations.scaledMs - (observations.httpModeSinceScaledMs ?? 0);
 
     // Until the switch, the host sent only infrequent keep-alive polls. After the switch, it polls continuously.
-    const keepAliveLimitMs = detector.httpWarmMs;
-    const continuousLimitMs = detector.httpFreshMs + policy.eagerWaitMs;
+    const keepAliveLimitMs = detector.httpDeadMs;
+    const continuousLimitMs = detector.httpSuspectMs + policy.longPollWaitMs;
     const maxSilenceMs = timeInModeMs <= FIRST_POLL_GRACE_MS ? keepAliveLimitMs : continuousLimitMs;
 
     const httpSilenceMs = computeSilenceMs(observations, 'http');
@@ -227,7 +227,7 @@ export class ModeChecker {
   #checkFailbackIsNotOverdue(host: Host, observations: HostObservations): string | null {
     const hasRecentP2pMessage = computeSilenceMs(observations, 'p2p') <= this.#options.policy.tickMs;
     const p2pSteadyMs = observations.scaledMs - observations.p2pSteadySinceScaledMs;
-    const maxFailbackDelayMs = this.#options.mode.returnMaxMs + FAILBACK_MARGIN_MS;
+    const maxFailbackDelayMs = this.#options.mode.maxFailbackDelayMs + FAILBACK_MARGIN_MS;
     if (!hasRecentP2pMessage || p2pSteadyMs <= maxFailbackDelayMs) return null;
 
     return `host ${host.number} says HTTP although it has heard P2P for ${Math.round(p2pSteadyMs)} ms`;
@@ -247,10 +247,10 @@ export class ModeChecker {
   /** Returns the observations of the host. They start afresh whenever the host has restarted. */
   #getObservations(host: Host, now: number): HostObservations {
     const existing = this.#observationsByHost[host.number];
-    if (existing !== undefined && existing.incarnation === host.life) return existing;
+    if (existing !== undefined && existing.incarnation === host.incarnation) return existing;
 
     const observations: HostObservations = {
-      incarnation: host.life,
+      incarnation: host.incarnation,
       lastStepAt: now,
       runningMs: 0,
       scaledMs: 0,
@@ -272,7 +272,7 @@ function recordClockReading(observations: HostObservations, peer: NodeId, now: n
 
   // The first readings after a clock change may be outdated, because they may have waited in a socket while the machine
   // was asleep (ADR 8).
-  observations.trustClockReadingsFrom ??= now + JUMP_BACKLOG_MS;
+  observations.trustClockReadingsFrom ??= now + STALE_CLOCK_REPORT_WINDOW_MS;
   const isTrustworthy = now >= observations.trustClockReadingsFrom;
   if (isTrustworthy && !observations.firstClockReadingAt.has(peer)) {
     observations.firstClockReadingAt.set(peer, now);

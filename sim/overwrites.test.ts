@@ -2,7 +2,7 @@
 import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
-import { CALM_AFTER_MS, startLattice } from './large.ts';
+import { CLUSTER_SETTLE_MS, startLargeCluster } from './large-cluster.ts';
 
 const SEED = 1;
 const STARTED_MS = 10_000;
@@ -12,7 +12,7 @@ it('a value that its delete overtakes leaves no hole, so sessions repeat little 
   const { world, hosts, churn, movedSince } = cluster(30);
   churn(2_000, 5);
   world.runTo(world.now + 1_000);
-  expect(hosts.map(({ core }) => core.state.vector.size)).toEqual(hosts.map(() => hosts.length));
+  expect(hosts.map(({ core }) => core.state.vector.rangeCount)).toEqual(hosts.map(() => hosts.length));
   expect(movedSince(STARTED_MS)).toBeLessThan(400);
 }, 60_000);
 
@@ -29,7 +29,7 @@ it('sessions repeat little of the gossip after a rolling restart has left holes 
     world.runTo(world.now + 2_000);
   }
   world.runTo(world.now + 20_000);
-  for (const { core } of hosts) expect(core.state.vector.size).toBeGreaterThan(64);
+  for (const { core } of hosts) expect(core.state.vector.rangeCount).toBeGreaterThan(64);
   const since = world.now;
   churn(1_000, 10);
   expect(movedSince(since)).toBeLessThan(400);
@@ -61,7 +61,7 @@ it('a round collects all tombstones of its age, although roots have differed sin
 it('sessions repeat little of the gossip after 100 past members have written', () => {
   const { world, hosts, churn, movedSince } = cluster(30);
   const records = ofPastMembers(100);
-  for (const host of hosts) host.plant(records);
+  for (const host of hosts) host.injectRecords(records);
   world.runTo(world.now + 2_000);
   for (const { core } of hosts) expect(core.state.vector.authorCount).toBeGreaterThanOrEqual(100);
   const since = world.now;
@@ -73,16 +73,16 @@ it.each([
   { nodes: 4, carried: true },
   { nodes: 20, carried: false },
 ])('heartbeats of $nodes members carry a vector of 100 authors: $carried', ({ nodes, carried }) => {
-  const { world, hosts } = startLattice(SEED, nodes);
-  world.runTo(CALM_AFTER_MS);
+  const { world, hosts } = startLargeCluster(SEED, nodes);
+  world.runTo(CLUSTER_SETTLE_MS);
   const authors: number[] = [];
   for (const host of hosts.slice(0, 1)) {
-    const beat = host.p2p.beat.bind(host.p2p);
-    host.p2p.beat = (peer, beacon) => {
+    const beat = host.p2p.sendHeartbeat.bind(host.p2p);
+    host.p2p.sendHeartbeat = (peer, beacon) => {
       authors.push(beacon.vector?.authorCount ?? 0);
       beat(peer, beacon);
     };
-    host.plant(ofPastMembers(100));
+    host.injectRecords(ofPastMembers(100));
   }
   expect(world.runUntil(() => authors.length > 0, world.now + 10_000)).toBe(true);
   expect(Math.max(...authors) >= 100).toBe(carried);

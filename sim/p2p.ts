@@ -11,15 +11,15 @@
  */
 import type { Beacon } from '../node/protocol/inputs-effects.ts';
 import {
-  ACKNOWLEDGEMENT_BYTES_MAX,
+  MAX_ACKNOWLEDGEMENT_BYTES,
   encodeRelayed,
-  type Relayed,
-  type Awaited,
+  type RelayedAcks,
+  type AwaitedBatch,
   type BatchAcknowledgement,
 } from '../node/protocol/gossip/batch.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
-import { hasSeen, see, type Batch, type Batches } from './batches.ts';
+import { hasSeen, markSeen, type Batch, type BatchRegistry } from './batch-registry.ts';
 import type { Machine } from './machine.ts';
 import type { Wire } from './wire.ts';
 import type { World } from './world.ts';
@@ -28,16 +28,16 @@ export interface P2pMachine extends Machine {
   readonly p2p: P2pLung;
 }
 
-export interface P2pModules {
+export interface P2pLungDependencies {
   readonly world: World;
-  readonly batches: Batches;
+  readonly batches: BatchRegistry;
   readonly wire: Wire;
-  readonly machine: (machineNumber: number) => P2pMachine;
+  readonly getMachine: (machineNumber: number) => P2pMachine;
   /** Is called when the link to a peer has definitely closed. */
-  readonly onDown: (peer: NodeId) => void;
+  readonly onLinkClosed: (peer: NodeId) => void;
 }
 
-export interface P2pOptions {
+export interface P2pLungOptions {
   /** The numbers of the machines that this lung may dial. */
   readonly neighbours: readonly number[];
   /** The pause between two attempts to dial the same peer. */
@@ -65,8 +65,8 @@ const MAX_WHOLE_VECTOR_RANGES = 64;
 
 /** Simulates one machine's links, heartbeats and gossip. All sets in this class contain machine numbers. */
 export class P2pLung {
-  readonly #dependencies: P2pModules;
-  readonly #options: P2pOptions;
+  readonly #dependencies: P2pLungDependencies;
+  readonly #options: P2pLungOptions;
   readonly #self: P2pMachine;
   /** The peers whose link is open, as far as this machine knows. */
   readonly #linkedPeers = new Set<number>();
@@ -79,7 +79,7 @@ export class P2pLung {
   #activeView: ReadonlySet<number> | null = null;
   #isUp = false;
 
-  constructor(dependencies: P2pModules, options: P2pOptions, self: P2pMachine) {
+  constructor(dependencies: P2pLungDependencies, options: P2pLungOptions, self: P2pMachine) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#self = self;
@@ -104,7 +104,7 @@ export class P2pLung {
   }
 
   /** Sets the peers with which this machine wants links. With null, it wants links with all peers. */
-  want(peerNumbers: readonly number[] | null): void {
+  setActiveView(peerNumbers: readonly number[] | null): void {
     this.#activeView = peerNumbers === null ? null : new Set(peerNumbers);
     if (this.#isUp) this.#dialWantedPeers();
     this.#scheduleClosingOfSurplusLinks();
@@ -120,9 +120,9 @@ export class P2pLung {
   }
 
   /** Sends a heartbeat with the beacon, which is a summary of this machine's state. */
-  beat(peer: P2pMachine, beacon: Beacon): void {
+  sendHeartbeat(peer: P2pMachine, beacon: Beacon): void {
     const messageBytes = HEARTBEAT_BYTES + estimateVectorBytes(beacon);
-    this.#dependencies.world.traffic.sent('beat', messageBytes, this.#self.number, peer.number);
+    this.#dependencies.world.traffic.recordMessage('beat', messageBytes, this.#self.number, peer.number);
 
     // The callback runs on the peer, when the heartbeat arrives.
     this.send(peer, () => {
@@ -137,36 +137,36 @@ export class P2pLung {
    *
    * @param awaited Identifies the batch if its author waits for acknowledgements, and is null otherwise.
    */
-  publish(records: readonly SignedRecord[], awaited: Awaited | null): void {
-    const batch = this.#dependencies.batches.of(records, awaited);
-    const isNewBatch = see(batch, this.#self);
+  publish(records: readonly SignedRecord[], awaited: AwaitedBatch | null): void {
+    const batch = this.#dependencies.batches.getOrCreate(records, awaited);
+    const isNewBatch = markSeen(batch, this.#self);
     if (isNewBatch) this.#sendBatchToPeers(batch, null, 1);
   }
 
   /** Sends the peer a signed statement that one of its batches is on this machine's disk. */
   acknowledge(peer: P2pMachine, { number, signature }: BatchAcknowledgement): void {
-    const messageBytes = FRAME_BYTES + ACKNOWLEDGEMENT_BYTES_MAX;
-    this.#dependencies.world.traffic.sent('ack', messageBytes, this.#self.number, peer.number);
+    const messageBytes = FRAME_BYTES + MAX_ACKNOWLEDGEMENT_BYTES;
+    this.#dependencies.world.traffic.recordMessage('ack', messageBytes, this.#self.number, peer.number);
     this.send(peer, () => peer.step({ type: 'acknowledged', peer: this.#self.id, number, signature }));
   }
 
   /** Forwards the acknowledgements of several members towards the author of a batch. */
-  relay(peer: P2pMachine, { by, number, signatures }: Relayed): void {
+  relayAcknowledgements(peer: P2pMachine, { by, number, signatures }: RelayedAcks): void {
     // The fields are copied because the caller's object has further fields, which must not be sent.
     const message = { by, number, signatures };
     const messageBytes = FRAME_BYTES + encodeRelayed(message).length;
-    this.#dependencies.world.traffic.sent('ack', messageBytes, this.#self.number, peer.number);
+    this.#dependencies.world.traffic.recordMessage('ack', messageBytes, this.#self.number, peer.number);
     this.send(peer, () => peer.step({ type: 'relayed', peer: this.#self.id, ...message }));
   }
 
   /** Closes the link to a peer, and dials the peer again soon. */
-  reset(peerNumber: number): void {
+  resetLink(peerNumber: number): void {
     this.#linkedPeers.delete(peerNumber);
     this.#sendReset(peerNumber);
 
     // The machine is still performing the effects of its current step, so the closed link is reported after them.
-    const peerId = this.#dependencies.machine(peerNumber).id;
-    this.#self.later(0, () => this.#dependencies.onDown(peerId));
+    const peerId = this.#dependencies.getMachine(peerNumber).id;
+    this.#self.scheduleAfter(0, () => this.#dependencies.onLinkClosed(peerId));
     this.#scheduleDialAtRandomTime(peerNumber);
   }
 
@@ -180,7 +180,7 @@ export class P2pLung {
   }
 
   /** Registers a new link. It is called on both ends, whichever end has dialled. */
-  linked(peer: P2pMachine): void {
+  handleLinkOpened(peer: P2pMachine): void {
     this.#linkedPeers.add(peer.number);
     this.#outboundPeers.delete(peer.number);
     this.#lazyPeers.delete(peer.number);
@@ -205,27 +205,27 @@ export class P2pLung {
 
       // Real nodes forward nothing if all of them are linked with each other. A forwarded copy is therefore only added
       // to the totals, and is not reported to the observer of individual messages.
-      if (isForwarding) world.traffic.count('batch', messageBytes);
-      else world.traffic.sent('batch', messageBytes, this.#self.number, peerNumber);
-      batch.spread.carried += 1;
+      if (isForwarding) world.traffic.addToTotals('batch', messageBytes);
+      else world.traffic.recordMessage('batch', messageBytes, this.#self.number, peerNumber);
+      batch.spread.transmissionCount += 1;
 
       // A peer that has seen the batch would drop it as a duplicate, so the simulator saves the work of delivering it.
-      const peer = this.#dependencies.machine(peerNumber);
+      const peer = this.#dependencies.getMachine(peerNumber);
       if (!hasSeen(batch, peer)) this.send(peer, () => peer.p2p.#handleBatch(batch, this.#self, hopCount));
     }
   }
 
   /** Verifies and forwards a received batch, and passes its records to the protocol. A duplicate is ignored. */
   #handleBatch(batch: Batch, sender: P2pMachine, hopCount: number): void {
-    const isNewBatch = see(batch, this.#self);
+    const isNewBatch = markSeen(batch, this.#self);
     if (!isNewBatch) return;
 
     const { spread } = batch;
-    spread.reached += 1;
-    spread.hops = Math.max(spread.hops, hopCount);
-    spread.lastAt = this.#dependencies.world.now;
+    spread.reachedHostCount += 1;
+    spread.maxHops = Math.max(spread.maxHops, hopCount);
+    spread.lastDeliveryAt = this.#dependencies.world.now;
 
-    const verifiedRecords = this.#dependencies.wire.batch(batch);
+    const verifiedRecords = this.#dependencies.wire.unpackBatch(batch);
     if (verifiedRecords === null) return;
 
     this.#sendBatchToPeers(batch, sender.number, hopCount + 1);
@@ -253,7 +253,7 @@ export class P2pLung {
     const surplusPeers = [...this.#linkedPeers].filter((peerNumber) => this.#hasSurplusLink(peerNumber));
     if (surplusPeers.length === 0) return;
 
-    this.#self.later(SURPLUS_LINK_LINGER_MS, () => this.#closeSurplusLinks(surplusPeers));
+    this.#self.scheduleAfter(SURPLUS_LINK_LINGER_MS, () => this.#closeSurplusLinks(surplusPeers));
   }
 
   /** Closes the given links if they are still surplus. If the machine has too few wanted links, it retries later. */
@@ -267,7 +267,7 @@ export class P2pLung {
     for (const peerNumber of peerNumbers) {
       if (!this.#hasSurplusLink(peerNumber)) continue;
       this.#sendReset(peerNumber);
-      this.#handleLinkClosed(this.#dependencies.machine(peerNumber));
+      this.#handleLinkClosed(this.#dependencies.getMachine(peerNumber));
     }
   }
 
@@ -281,7 +281,7 @@ export class P2pLung {
     if (!this.#isUp || this.#peersWithScheduledDial.has(peerNumber)) return;
 
     this.#peersWithScheduledDial.add(peerNumber);
-    this.#self.later(delayMs, () => {
+    this.#self.scheduleAfter(delayMs, () => {
       this.#peersWithScheduledDial.delete(peerNumber);
       const isLinkStillNeeded = this.#isUp && !this.isLinked(peerNumber) && this.#isWanted(peerNumber);
       if (isLinkStillNeeded) this.#dial(peerNumber);
@@ -291,13 +291,13 @@ export class P2pLung {
   /** Opens a link at once if a handshake is possible, and otherwise schedules another attempt. */
   #dial(peerNumber: number): void {
     const { world } = this.#dependencies;
-    const peer = this.#dependencies.machine(peerNumber);
+    const peer = this.#dependencies.getMachine(peerNumber);
     const canHandshake =
       peer.isUp &&
       peer.p2p.isUp &&
-      !world.isDeaf(peerNumber) &&
-      world.passes(this.#self.number, peerNumber, 'p2p') &&
-      world.passes(peerNumber, this.#self.number, 'p2p');
+      !world.isFirewalled(peerNumber) &&
+      world.isPathOpen(this.#self.number, peerNumber, 'p2p') &&
+      world.isPathOpen(peerNumber, this.#self.number, 'p2p');
     if (!canHandshake) {
       // The jitter varies the redial interval by up to 20 % in either direction.
       const jitterFactor = 0.8 + 0.4 * world.rng();
@@ -305,16 +305,16 @@ export class P2pLung {
       return;
     }
 
-    this.linked(peer);
+    this.handleLinkOpened(peer);
     this.#outboundPeers.add(peerNumber);
     // The protocol may have reacted to the new link by changing the active view.
     if (!this.#isWanted(peerNumber)) this.#scheduleClosingOfSurplusLinks();
-    peer.receive(() => peer.p2p.linked(this.#self));
+    peer.receive(() => peer.p2p.handleLinkOpened(this.#self));
   }
 
   /** Sends a connection reset. If the reset arrives, it closes the peer's end of the link. */
   #sendReset(peerNumber: number): void {
-    const peer = this.#dependencies.machine(peerNumber);
+    const peer = this.#dependencies.getMachine(peerNumber);
     this.#dependencies.world.send(this.#self.number, peerNumber, 'p2p', () => {
       peer.receive(() => peer.p2p.#handleLinkClosed(this.#self));
     });
@@ -324,7 +324,7 @@ export class P2pLung {
     const wasLinked = this.#linkedPeers.delete(peer.number);
     if (!wasLinked) return;
 
-    this.#dependencies.onDown(peer.id);
+    this.#dependencies.onLinkClosed(peer.id);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'down', reason: 'reset' });
     this.#scheduleDialAtRandomTime(peer.number);
   }
@@ -337,7 +337,8 @@ export class P2pLung {
 function estimateVectorBytes({ vector }: Beacon): number {
   if (vector === null) return 0;
 
-  const sentRangeCount = vector.size <= MAX_WHOLE_VECTOR_RANGES ? vector.size : vector.authorCount;
+  const sentRangeCount =
+    vector.rangeCount <= MAX_WHOLE_VECTOR_RANGES ? vector.rangeCount : vector.authorCount;
   // The extra byte holds the number of authors.
   return 1 + VECTOR_RANGE_BYTES * sentRangeCount;
 }

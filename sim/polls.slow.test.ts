@@ -1,7 +1,7 @@
 /** What the second lung asks while writes flow. */
 import type { LungName } from '../node/protocol/events.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
-import { allIn, startHosts } from './cluster.ts';
+import { areAllInMode, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
@@ -68,7 +68,7 @@ describe('while writes flow', () => {
   it('HTTP takes over in time for a node that P2P no longer reaches, although it can still send', () => {
     const cluster = cutCluster(() => false);
     flow(cluster);
-    cluster.world.rule = (_from, to, lung) => (lung === 'p2p' && to === 0 ? 'drop' : 'pass');
+    cluster.world.decideDelivery = (_from, to, lung) => (lung === 'p2p' && to === 0 ? 'drop' : 'pass');
     expect(flow(cluster).longestMs).toBeLessThan(1_000);
   });
 
@@ -76,8 +76,8 @@ describe('while writes flow', () => {
     const cluster = cutCluster(withoutP2p, undefined, seed);
     const { world, hosts } = cluster;
     flow(cluster);
-    world.rule = () => 'drop';
-    expect(world.runUntil(() => allIn(hosts, 'NONE'), world.now + 1_500)).toBe(true);
+    world.decideDelivery = () => 'drop';
+    expect(world.runUntil(() => areAllInMode(hosts, 'NONE'), world.now + 1_500)).toBe(true);
   });
 });
 
@@ -87,12 +87,17 @@ interface Cluster {
 }
 
 /** Cuts, and waits until all have noticed. */
-function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 1, delayMs = 0): Cluster {
+function cutCluster(
+  isCut: IsCut,
+  isDeaf: World['isFirewalled'] = () => false,
+  seed = 1,
+  delayMs = 0,
+): Cluster {
   const world = delayMs > 0 ? distantWorld(seed, delayMs) : new World({ ...WORLD_DEFAULTS, seed });
   const hosts = startHosts(world, seed, NODES);
   world.runTo(3_000);
-  world.rule = (from, to, lung) => (isCut(from, to, lung) ? 'drop' : 'pass');
-  world.isDeaf = isDeaf;
+  world.decideDelivery = (from, to, lung) => (isCut(from, to, lung) ? 'drop' : 'pass');
+  world.isFirewalled = isDeaf;
   world.runTo(9_000);
   return { world, hosts };
 }

@@ -13,40 +13,40 @@
  * - Records with a timestamp far in the future.
  */
 import type { RecordId } from '../node/protocol/ids.ts';
-import { ANYBODY } from '../node/protocol/state/context.ts';
-import { isExpiry } from '../node/protocol/state/expiry.ts';
+import { ALL_AUTHORS } from '../node/protocol/state/context.ts';
+import { isExpiryTombstone } from '../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 /** A reason why a record is allowed to disappear. */
 type Exemption = 'signed-twice' | 'from-the-future';
 
-export interface Logged {
+export interface RecordLogEntry {
   readonly record: SignedRecord;
   /** The numbers of the hosts that have had the record on disk, and have not lost it in a restore. */
-  readonly hosts: Set<number>;
+  readonly hostNumbers: Set<number>;
   /** Whether every disk that had the record was restored from an older backup. */
-  isWiped: boolean;
+  isLostInRestore: boolean;
   /** Any other reason why the record is allowed to disappear, or null if there is none. */
-  excuse: Exemption | null;
+  exemption: Exemption | null;
 }
 
 /** A timestamp further than this ahead of the true time may be accepted by some hosts and refused by others. */
 const MAX_TIMESTAMP_LEAD_MS = 40_000;
 
 export class RecordLog {
-  readonly #entryById = new Map<RecordId, Logged>();
-  readonly #entriesByKey = new Map<string, Logged[]>();
-  readonly #latestEntryByDot = new Map<string, Logged>();
+  readonly #entryById = new Map<RecordId, RecordLogEntry>();
+  readonly #entriesByKey = new Map<string, RecordLogEntry[]>();
+  readonly #latestEntryByDot = new Map<string, RecordLogEntry>();
 
   get keys(): Iterable<string> {
     return this.#entriesByKey.keys();
   }
 
-  of(key: string): readonly Logged[] {
+  listEntries(key: string): readonly RecordLogEntry[] {
     return this.#entriesByKey.get(key) ?? [];
   }
 
-  find(id: RecordId): Logged | null {
+  find(id: RecordId): RecordLogEntry | null {
     return this.#entryById.get(id) ?? null;
   }
 
@@ -60,18 +60,18 @@ export class RecordLog {
   add(record: SignedRecord, hostNumber: number, trueTimeMs: number): SignedRecord | null {
     const existingEntry = this.#entryById.get(record.id);
     if (existingEntry !== undefined) {
-      existingEntry.hosts.add(hostNumber);
-      existingEntry.isWiped = false;
+      existingEntry.hostNumbers.add(hostNumber);
+      existingEntry.isLostInRestore = false;
       const hasSameBytes = Buffer.compare(existingEntry.record.bytes, record.bytes) === 0;
       return hasSameBytes ? null : existingEntry.record;
     }
 
     const isFromFuture = record.stamp.wallMs > trueTimeMs + MAX_TIMESTAMP_LEAD_MS;
-    const entry: Logged = {
+    const entry: RecordLogEntry = {
       record,
-      hosts: new Set([hostNumber]),
-      isWiped: false,
-      excuse: isFromFuture ? 'from-the-future' : null,
+      hostNumbers: new Set([hostNumber]),
+      isLostInRestore: false,
+      exemption: isFromFuture ? 'from-the-future' : null,
     };
     this.#entryById.set(record.id, entry);
 
@@ -84,7 +84,7 @@ export class RecordLog {
     this.#latestEntryByDot.set(dot, entry);
 
     // A dot may be used again if restores have removed its earlier record from all disks.
-    if (earlierEntry === undefined || earlierEntry.isWiped) return null;
+    if (earlierEntry === undefined || earlierEntry.isLostInRestore) return null;
     return earlierEntry.record;
   }
 
@@ -92,19 +92,19 @@ export class RecordLog {
    * Logs that a host's disk is restored from a backup. If the backup lacks a record that only this host had, the record
    * is lost. Such a loss is not a violation.
    */
-  wipe(hostNumber: number, idsInBackup: ReadonlySet<RecordId>): void {
+  handleRestore(hostNumber: number, idsInBackup: ReadonlySet<RecordId>): void {
     for (const [id, entry] of this.#entryById) {
       if (idsInBackup.has(id)) continue;
 
-      const wasOnHost = entry.hosts.delete(hostNumber);
-      if (wasOnHost && entry.hosts.size === 0) entry.isWiped = true;
+      const wasOnHost = entry.hostNumbers.delete(hostNumber);
+      if (wasOnHost && entry.hostNumbers.size === 0) entry.isLostInRestore = true;
     }
   }
 
   /** Allows the record to disappear for the given reason. */
-  excuse(id: RecordId, exemption: Exemption | null): void {
+  exempt(id: RecordId, exemption: Exemption | null): void {
     const entry = this.#entryById.get(id);
-    if (entry !== undefined) entry.excuse = exemption;
+    if (entry !== undefined) entry.exemption = exemption;
   }
 
   /**
@@ -112,9 +112,9 @@ export class RecordLog {
    * that were lost in a restore replace nothing.
    */
   isCovered(record: SignedRecord): boolean {
-    return this.of(record.key).some((entry) => {
-      if (entry.isWiped || entry.record.id === record.id) return false;
-      return covers(entry.record, record) || isWrittenAnew(record, entry.record);
+    return this.listEntries(record.key).some((entry) => {
+      if (entry.isLostInRestore || entry.record.id === record.id) return false;
+      return doesCover(entry.record, record) || isRewrittenBy(record, entry.record);
     });
   }
 
@@ -123,38 +123,38 @@ export class RecordLog {
    * garbage-collected the tombstones in the list. The tombstone of an expiry is never listed, because it may be
    * collected even while the key has a value (ADR 59).
    */
-  expected(key: string): readonly SignedRecord[] {
-    const requiredEntries = this.of(key).filter(
-      (entry) => mustLive(entry) && !isExpiry(entry.record) && !this.isCovered(entry.record),
+  listRequiredRecords(key: string): readonly SignedRecord[] {
+    const requiredEntries = this.listEntries(key).filter(
+      (entry) => mustSurvive(entry) && !isExpiryTombstone(entry.record) && !this.isCovered(entry.record),
     );
     return requiredEntries.map((entry) => entry.record);
   }
 }
 
 /** Returns whether the record must survive until another record covers it. */
-export function mustLive(entry: Logged): boolean {
-  return !entry.isWiped && entry.excuse === null;
+export function mustSurvive(entry: RecordLogEntry): boolean {
+  return !entry.isLostInRestore && entry.exemption === null;
 }
 
 /** Returns whether `successor` replaces `record`, by having it in its context and having a greater timestamp. */
-export function covers(successor: SignedRecord, record: SignedRecord): boolean {
-  return compareTimestamps(successor, record) > 0 && knows(successor, record);
+export function doesCover(successor: SignedRecord, record: SignedRecord): boolean {
+  return compareTimestamps(successor, record) > 0 && hasInContext(successor, record);
 }
 
 /**
  * Returns whether `successor` is a rewrite of `record`. An author that finds a wrong timestamp on its own record writes
  * the value again, with the old record in the context. In this case an earlier timestamp can replace a later timestamp.
  */
-export function isWrittenAnew(record: SignedRecord, successor: SignedRecord): boolean {
+export function isRewrittenBy(record: SignedRecord, successor: SignedRecord): boolean {
   const hasSameAuthor = successor.dot.author === record.dot.author;
-  return hasSameAuthor && successor.value === record.value && knows(successor, record);
+  return hasSameAuthor && successor.value === record.value && hasInContext(successor, record);
 }
 
 /** Returns whether the context of `successor` includes `record`. */
-export function knows(successor: SignedRecord, record: SignedRecord): boolean {
+export function hasInContext(successor: SignedRecord, record: SignedRecord): boolean {
   return successor.context.some((range) => {
     // The wildcard author matches the records of all authors up to a time, which is stored in the field `sequence`.
-    if (range.author === ANYBODY) return range.sequence >= record.stamp.wallMs;
+    if (range.author === ALL_AUTHORS) return range.sequence >= record.stamp.wallMs;
 
     const { author, sequence } = record.dot;
     const exclusiveStart = range.after ?? 0;
@@ -167,9 +167,9 @@ export function knows(successor: SignedRecord, record: SignedRecord): boolean {
  * The tombstone of an expiry loses against all other records. Otherwise the greater timestamp wins, then the greater
  * author, and then the greater id.
  */
-export function compareShown(first: SignedRecord, second: SignedRecord): number {
-  const isFirstExpiry = isExpiry(first);
-  if (isFirstExpiry !== isExpiry(second)) return isFirstExpiry ? -1 : 1;
+export function compareConflictingRecords(first: SignedRecord, second: SignedRecord): number {
+  const isFirstExpiry = isExpiryTombstone(first);
+  if (isFirstExpiry !== isExpiryTombstone(second)) return isFirstExpiry ? -1 : 1;
 
   const timestampOrder = compareTimestamps(first, second);
   if (timestampOrder !== 0) return timestampOrder;

@@ -1,19 +1,19 @@
 /** The rule for a node that has lost records: whom the node trusts, and when it counts for a quorum again (ADR 90). */
 import assert from 'node:assert/strict';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import type { AckDemand, Precondition, WriteOutcome } from '../node/protocol/inputs-effects.ts';
+import type { AckRequirement, Precondition, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { signCertificate, type MemberAction } from '../node/protocol/members/certificate.ts';
 import { computeRecoveryQuorum } from '../node/protocol/sync/recovery.ts';
 import { testIdentity } from '../test/support/records.ts';
-import { haveEqualRoots, makeHosts } from './cluster.ts';
+import { haveEqualRoots, createHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { topologyOf } from './topology.ts';
+import { createTopology } from './topology.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 const SEED = 7;
 /** Longer than any wait of the catch-up after a start. */
 const SETTLE_MS = 15_000;
-const MAJORITY: AckDemand = { need: 'majority', timeoutMs: 2_000 };
+const MAJORITY: AckRequirement = { need: 'majority', timeoutMs: 2_000 };
 const CREATE_ONLY: Precondition = { ifNoneMatch: '*' };
 const OPERATOR = testIdentity(50);
 
@@ -38,7 +38,7 @@ describe.each([
       const a = cluster.getHost(0);
       const b = cluster.getHost(1);
       const c = cluster.getHost(2);
-      const copies = [a.backup(), b.backup()] as const;
+      const copies = [a.createBackup(), b.createBackup()] as const;
       c.kill();
       cluster.decide('revoke', [c], [a, b]);
       c.start();
@@ -63,7 +63,7 @@ describe.each([
         expect(cluster.write(a, 'secret', MAJORITY)).toMatchObject({ ok: true, acks: 2 });
         cluster.settle();
         expect([a, b].map((host) => hasKey(host, 'payee'))).toEqual([false, false]);
-        expect(a.core.isOutsider(c.id)).toBe(true);
+        expect(a.core.isNonMember(c.id)).toBe(true);
         expect(hasKey(c, 'secret')).toBe(false);
       },
     );
@@ -77,7 +77,7 @@ describe.each([
         cluster.delay(80);
         host.restartFromCopy(copies[number]);
         cluster.world.runUntil(() => host.core.hasMemberList, cluster.world.now + SETTLE_MS);
-        expect([host.core.hasMemberList, host.core.isOutsider(c.id)]).toEqual([true, true]);
+        expect([host.core.hasMemberList, host.core.isNonMember(c.id)]).toEqual([true, true]);
 
         cluster.settle();
         expect([hasKey(a, 'payee'), hasKey(b, 'payee')]).toEqual([false, false]);
@@ -161,7 +161,7 @@ describe.each([
 
   it.each([1, 2, 3])('a cluster of %d that is restored from copies as a whole recovers', (size) => {
     const cluster = new Cluster(size, options);
-    for (const host of cluster.hosts) host.restartFromCopy(host.backup());
+    for (const host of cluster.hosts) host.restartFromCopy(host.createBackup());
     cluster.settle();
     expect(cluster.hosts.map(({ core }) => core.getRecoveryReport())).toEqual(cluster.hosts.map(() => null));
   });
@@ -221,7 +221,7 @@ it('a member that stopped on purpose after the loss is still awaited', () => {
   cluster.world.runTo(cluster.world.now + 2_000);
   a.restartWithoutStore();
   cluster.world.runTo(cluster.world.now + 60_000);
-  expect(a.core.members().counted).toBe(2);
+  expect(a.core.getMembersReport().counted).toBe(2);
   expect(a.core.countsForQuorum).toBe(false);
 });
 
@@ -244,7 +244,7 @@ it('a node that has lost its list does not believe a revoked member that names n
 
   cluster.isolate();
   cluster.decide('admit', successors, [a]);
-  expect([a.core.countsForQuorum, a.core.isOutsider(revoked.id), hasKey(a, 'payee')]).toEqual([
+  expect([a.core.countsForQuorum, a.core.isNonMember(revoked.id), hasKey(a, 'payee')]).toEqual([
     true,
     true,
     false,
@@ -264,7 +264,7 @@ it('a node whose clock is behind its saved revocation trusts nobody', () => {
 
   a.clockOffsetMs = 0;
   cluster.settle();
-  expect([a.core.isOutsider(c.id), a.core.countsForQuorum]).toEqual([true, true]);
+  expect([a.core.isNonMember(c.id), a.core.countsForQuorum]).toEqual([true, true]);
 });
 
 it('a newcomer that meets a revoked member first takes nothing from that member', () => {
@@ -324,7 +324,7 @@ it.each([false, true])(
     cluster.settle();
 
     cluster.decide('admit', [newcomer], [unadmitted]);
-    expect(newcomer.core.members().isMember).toBe(true);
+    expect(newcomer.core.getMembersReport().isMember).toBe(true);
     expect(newcomer.core.hasMemberList).toBe(false);
 
     if (restarts) {
@@ -333,7 +333,7 @@ it.each([false, true])(
     }
     cluster.isolate();
     cluster.decide('admit', [newcomer], [a]);
-    expect([newcomer.core.members().counted, hasKey(newcomer, 'balance')]).toEqual([4, true]);
+    expect([newcomer.core.getMembersReport().counted, hasKey(newcomer, 'balance')]).toEqual([4, true]);
   },
 );
 
@@ -373,7 +373,7 @@ it('a newcomer that loses its store before it has met a member catches up withou
   expect(cluster.write(a, 'balance', MAJORITY)).toMatchObject({ ok: true });
   cluster.settle();
 
-  newcomer.start({ atMs: newcomer.wallMs(), members: [] }, { isJoining: true });
+  newcomer.start({ atMs: newcomer.getWallClockMs(), members: [] }, { isJoining: true });
   cluster.settle();
   expect([newcomer.core.initialSync, hasKey(newcomer, 'balance')]).toEqual(['done', true]);
 });
@@ -401,8 +401,8 @@ describe('with a member that can only dial out', () => {
         const b = cluster.getHost(1);
         const closed = cluster.getHost(2);
         const revoked = cluster.getHost(3);
-        cluster.world.isDeaf = (number) => number === closed.number;
-        const copy = a.backup();
+        cluster.world.isFirewalled = (number) => number === closed.number;
+        const copy = a.createBackup();
         cluster.decide('revoke', [revoked], [a, b, closed]);
         cluster.write(b, 'key');
 
@@ -411,7 +411,7 @@ describe('with a member that can only dial out', () => {
         cluster.settle();
         cluster.settle();
         expect(a.core.getRecoveryReport()).toBeNull();
-        expect([hasKey(a, 'key'), a.core.isOutsider(revoked.id)]).toEqual([true, true]);
+        expect([hasKey(a, 'key'), a.core.isNonMember(revoked.id)]).toEqual([true, true]);
       },
     );
 
@@ -420,8 +420,8 @@ describe('with a member that can only dial out', () => {
       const a = cluster.getHost(0);
       const closed = cluster.getHost(1);
       const revoked = cluster.getHost(2);
-      cluster.world.isDeaf = (number) => number === closed.number;
-      const copy = a.backup();
+      cluster.world.isFirewalled = (number) => number === closed.number;
+      const copy = a.createBackup();
       revoked.kill();
       cluster.decide('revoke', [revoked], [a, closed]);
       revoked.start();
@@ -438,7 +438,7 @@ describe('with a member that can only dial out', () => {
     const cluster = new Cluster(2, { hasOperator: true, lung: 'http', running: 0 });
     const open = cluster.getHost(0);
     const closed = cluster.getHost(1);
-    cluster.world.isDeaf = (number) => number === closed.number;
+    cluster.world.isFirewalled = (number) => number === closed.number;
     for (const host of cluster.hosts) host.start(null, { isJoining: true });
     cluster.settle();
 
@@ -451,13 +451,15 @@ it.each(['store', 'newer state'])('a node of a large cluster recovers its %s und
   const cluster = new Cluster(20, { hasOperator: true });
   const a = cluster.getHost(0);
   const writer = cluster.getHost(1);
-  expect(a.core.members().activeView?.length).toBeLessThan(computeRecoveryQuorum(19));
+  expect(a.core.getMembersReport().activeView?.length).toBeLessThan(computeRecoveryQuorum(19));
   for (let number = 0; number < 300; number += 1)
-    cluster.world.after(50 * number, () => writer.write([{ key: 'hot', value: `${number}` }], () => {}));
+    cluster.world.scheduleAfter(50 * number, () =>
+      writer.write([{ key: 'hot', value: `${number}` }], () => {}),
+    );
   cluster.world.runTo(cluster.world.now + 1_000);
 
   if (lost === 'store') a.restartWithoutStore();
-  else a.restartFromCopy(a.backup());
+  else a.restartFromCopy(a.createBackup());
   expect(cluster.world.runUntil(() => a.core.countsForQuorum, cluster.world.now + 10_000)).toBe(true);
 });
 
@@ -478,17 +480,17 @@ class Cluster {
   constructor(size: number, options: ClusterOptions) {
     this.#options = options;
     const operator = options.hasOperator ? OPERATOR.id : null;
-    this.hosts = makeHosts(this.world, {
+    this.hosts = createHosts(this.world, {
       seed: SEED,
       hosts: Array.from({ length: size }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-      topology: topologyOf(SEED, size, null),
+      topology: createTopology(SEED, size, null),
       wire: true,
       core: {
         ...CORE_DEFAULTS,
         policy: { ...CORE_DEFAULTS.policy, admission: 'key', fullMeshMax: 16, operator },
       },
-      sabotage: {},
-      watch: null,
+      plantedBugs: {},
+      observer: null,
       keepsEvents: false,
     });
 
@@ -513,7 +515,7 @@ class Cluster {
   /** Cuts these hosts off from the others, and ends any earlier cut. */
   isolate(...hosts: readonly Host[]): void {
     const isolated = new Set(hosts.map(({ number }) => number));
-    this.world.rule = (from, to, lung) => {
+    this.world.decideDelivery = (from, to, lung) => {
       const isCut = isolated.has(from) !== isolated.has(to) || lung !== (this.#options.lung ?? lung);
       return isCut ? 'drop' : 'pass';
     };
@@ -521,23 +523,29 @@ class Cluster {
 
   /** Delays every packet that passes now. */
   delay(afterMs: number): void {
-    const { rule } = this.world;
-    this.world.rule = (from, to, lung) => (rule(from, to, lung) === 'drop' ? 'drop' : { afterMs });
+    const { decideDelivery } = this.world;
+    this.world.decideDelivery = (from, to, lung) =>
+      decideDelivery(from, to, lung) === 'drop' ? 'drop' : { afterMs };
   }
 
   /** Sends a decision about members to these hosts, and lets it spread. */
-  decide(word: MemberAction, members: readonly Host[], recipients: readonly Host[]): void {
-    const about = members.map(({ id }) => id);
-    const wallMs = this.getHost(0).wallMs();
-    const records = about.map((id, number) => signCertificate(OPERATOR, id, word, wallMs, number));
+  decide(action: MemberAction, members: readonly Host[], recipients: readonly Host[]): void {
+    const nodeIds = members.map(({ id }) => id);
+    const wallMs = this.getHost(0).getWallClockMs();
+    const records = nodeIds.map((id, number) => signCertificate(OPERATOR, id, action, wallMs, number));
     for (const host of recipients) {
       if (this.#options.hasOperator) host.step({ type: 'certified', records });
-      else host.judge({ word, about });
+      else host.submitMemberVerdict({ action, nodeIds });
     }
     this.settle();
   }
 
-  write(host: Host, key: string, acks: AckDemand | null = null, precondition: Precondition | null = null) {
+  write(
+    host: Host,
+    key: string,
+    acks: AckRequirement | null = null,
+    precondition: Precondition | null = null,
+  ) {
     const outcomes: WriteOutcome[] = [];
     host.write([{ key, value: '1' }], (outcome) => outcomes.push(outcome), acks, precondition);
     this.world.runUntil(() => outcomes.length > 0, this.world.now + SETTLE_MS);

@@ -16,7 +16,7 @@ describe.each([
     const nodes = pair();
     const { a, b, write, restart, converge } = nodes;
     write(a, '100');
-    const copy = a.backup();
+    const copy = a.createBackup();
     if (restarts) restart(a);
     write(a, '0');
     converge();
@@ -56,7 +56,7 @@ it('names few ranges after many restarts, and still replaces the value of an old
   const { a, b, write, restart, converge } = pair();
   write(a, '0');
   converge();
-  const copy = b.backup();
+  const copy = b.createBackup();
   for (let run = 1; run <= 10; run += 1) {
     restart(a);
     converge();
@@ -97,7 +97,7 @@ function pair() {
 
 function valuesAt(host: Host): readonly (string | null)[] {
   return host.core.state
-    .live('balance')
+    .getLiveRecords('balance')
     .map(({ value }) => value)
     .toSorted((a, b) => String(a).localeCompare(String(b)));
 }

@@ -14,7 +14,7 @@ const WARM_UP_ROUNDS = 15;
  *
  * @see PractRand, by Chris Doty-Humphrey
  */
-export function rngOf(seed: number): Rng {
+export function createSeededRng(seed: number): Rng {
   const seedLowBits = seed >>> 0;
   const seedHighBits = Math.floor(seed / 2 ** 32) >>> 0;
 
@@ -41,7 +41,7 @@ export function rngOf(seed: number): Rng {
 }
 
 /** Returns a random integer that is at least 0 and less than `limit`. */
-export function below(rng: Rng, limit: number): number {
+export function pickIntegerBelow(rng: Rng, limit: number): number {
   return Math.floor(rng() * limit);
 }
 
@@ -51,7 +51,7 @@ export function below(rng: Rng, limit: number): number {
  * @throws RangeError if the list is empty.
  */
 export function pick<T>(rng: Rng, items: readonly T[]): T {
-  const item = items[below(rng, items.length)];
+  const item = items[pickIntegerBelow(rng, items.length)];
   if (item === undefined) throw new RangeError('nothing to pick from');
   return item;
 }

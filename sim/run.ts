@@ -11,15 +11,15 @@
  * the same records. All times in this file are virtual.
  */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
-import { Checks, type Violation } from './checks.ts';
-import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
+import { SimulationChecks, type Violation } from './checks.ts';
+import { areAllInMode, haveEqualRoots, createHosts } from './cluster.ts';
 import { checkOverdueValues } from './expiry-checker.ts';
 import { ScheduleRunner } from './schedule-runner.ts';
-import { Faults } from './faults.ts';
+import { NetworkFaults } from './network-faults.ts';
 import type { Host, PlantedBugs } from './host.ts';
-import type { Overrides, Schedule } from './schedule.ts';
-import { statsOf, type RunStats } from './stats.ts';
-import { topologyOf } from './topology.ts';
+import type { ProtocolOverrides, Schedule } from './schedule.ts';
+import { computeRunStats, type RunStats } from './stats.ts';
+import { createTopology } from './topology.ts';
 import { World } from './world.ts';
 
 export type SimVerdict = 'pass' | Violation['kind'];
@@ -47,15 +47,15 @@ export interface RunReport {
   readonly stats: RunStats;
 }
 
-export interface RunExtras {
+export interface SimulationOptions {
   /** Deliberate bugs in the simulated machines, with which tests show that the checks can fail. */
-  readonly sabotage?: PlantedBugs;
+  readonly plantedBugs?: PlantedBugs;
   /** Is called periodically during the first phase, because a large cluster takes minutes to simulate. */
   readonly onProgress?: (elapsedVirtualMs: number) => void;
 }
 
 /** Runs a schedule through all phases, and returns the report. */
-export function run(schedule: Schedule, runOptions: RunExtras = {}): RunReport {
+export function runSimulation(schedule: Schedule, runOptions: SimulationOptions = {}): RunReport {
   return new Simulation(schedule, runOptions).execute();
 }
 
@@ -83,8 +83,8 @@ class Simulation {
   readonly #schedule: Schedule;
   readonly #world: World;
   readonly #hosts: readonly Host[];
-  readonly #checks: Checks;
-  readonly #faults: Faults;
+  readonly #checks: SimulationChecks;
+  readonly #faults: NetworkFaults;
   readonly #runner: ScheduleRunner;
   readonly #rootCheckIntervalMs: number;
   readonly #onProgress: (elapsedVirtualMs: number) => void;
@@ -92,31 +92,31 @@ class Simulation {
   #fullConvergenceMs: number | null = null;
   #lastHealCost: RepairCost = { sessions: 0, bytes: 0 };
 
-  constructor(schedule: Schedule, { sabotage = {}, onProgress = () => {} }: RunExtras) {
+  constructor(schedule: Schedule, { plantedBugs = {}, onProgress = () => {} }: SimulationOptions) {
     this.#schedule = schedule;
     this.#onProgress = onProgress;
     const { seed, options } = schedule;
     const coreOptions = createCoreOptions(options.overrides);
 
     this.#world = new World({ seed, quality: options.quality });
-    this.#checks = new Checks(this.#world, () => this.#hosts, {
+    this.#checks = new SimulationChecks(this.#world, () => this.#hosts, {
       core: coreOptions,
       isFullMesh: options.degree === null,
     });
-    this.#hosts = makeHosts(this.#world, {
+    this.#hosts = createHosts(this.#world, {
       seed,
       hosts: options.hosts,
-      topology: topologyOf(seed, options.nodes, options.degree),
+      topology: createTopology(seed, options.nodes, options.degree),
       wire: options.wire,
       core: coreOptions,
-      sabotage,
-      watch: this.#checks,
+      plantedBugs,
+      observer: this.#checks,
       keepsEvents: false,
     });
 
-    this.#faults = new Faults(options.nodes);
-    this.#world.rule = this.#faults.rule;
-    this.#world.isDeaf = this.#faults.isDeaf;
+    this.#faults = new NetworkFaults(options.nodes);
+    this.#world.decideDelivery = this.#faults.decideDelivery;
+    this.#world.isFirewalled = this.#faults.isFirewalled;
 
     const isLargeCluster = options.nodes > MAX_SMALL_CLUSTER_NODES;
     this.#rootCheckIntervalMs = isLargeCluster
@@ -139,7 +139,7 @@ class Simulation {
 
     // The trace hash must also depend on the final state of every host.
     const world = this.#world;
-    for (const host of this.#hosts) world.note(host.core.state.root());
+    for (const host of this.#hosts) world.addToTrace(host.core.state.getRoot());
 
     const { violations } = this.#checks;
     const { sessions: healSessions, bytes: healBytes } = this.#lastHealCost;
@@ -147,13 +147,13 @@ class Simulation {
       seed: this.#schedule.seed,
       verdict: violations[0]?.kind ?? 'pass',
       violations,
-      acknowledged: this.#checks.acknowledged,
+      acknowledged: this.#checks.acknowledgedFactCount,
       coreConvergedMs: this.#firstGroupConvergenceMs,
       convergedMs: this.#fullConvergenceMs,
       traceHash: world.traceHash,
-      events: world.steps,
+      events: world.eventCount,
       tookMs: world.now,
-      stats: statsOf(world, this.#hosts, this.#runner.written, healSessions, healBytes),
+      stats: computeRunStats(world, this.#hosts, this.#runner.attemptedWriteCount, healSessions, healBytes),
     };
   }
 
@@ -161,7 +161,7 @@ class Simulation {
     this.#runFaultPhase();
     if (this.#world.isHalted) return;
 
-    this.#runner.finish();
+    this.#runner.healAllFaults();
     this.#convergeFirstGroup();
     if (this.#world.isHalted) return;
 
@@ -179,7 +179,7 @@ class Simulation {
     const world = this.#world;
     const endAt = this.#schedule.options.faultsMs;
     for (const host of this.#hosts) host.start();
-    this.#runner.begin();
+    this.#runner.scheduleAllSteps();
 
     let nextProgressAt = PROGRESS_INTERVAL_MS;
     while (nextProgressAt < endAt && !world.isHalted) {
@@ -207,7 +207,7 @@ class Simulation {
     const [firstHost] = this.#hosts;
     if (firstHost === undefined) return;
 
-    const slowestClockMs = Math.min(...this.#hosts.map((host) => host.wallMs()));
+    const slowestClockMs = Math.min(...this.#hosts.map((host) => host.getWallClockMs()));
     const findViolation = (): string | null => checkOverdueValues(firstHost, slowestClockMs);
     const deadline = world.now + this.#schedule.options.budgetMs;
     world.pollUntil(() => findViolation() === null, deadline, RETRY_INTERVAL_MS);
@@ -228,7 +228,7 @@ class Simulation {
     const hasSettled = world.pollUntil(isSettled, deadline, this.#rootCheckIntervalMs);
 
     if (hasSettled) {
-      this.#checks.settled(this.#hosts);
+      this.#checks.checkFinalState(this.#hosts);
     } else if (!world.isHalted) {
       this.#checks.fail('liveness', 'P2', 'the roots were equal, and are not any more');
     }
@@ -274,12 +274,13 @@ class Simulation {
 
   /** Repeats the revocation until no member counts the host any more. Returns whether that happened in time. */
   #revokeOnAllMembers(members: readonly Host[], revokedHost: Host): boolean {
-    this.#checks.revoking(revokedHost);
+    this.#checks.registerRevocation(revokedHost);
 
-    const isCountingRevokedHost = (member: Host): boolean => member.core.members().counted > members.length;
+    const isCountingRevokedHost = (member: Host): boolean =>
+      member.core.getMembersReport().counted > members.length;
     const tryRevocation = (): boolean => {
       for (const member of members.filter(isCountingRevokedHost)) {
-        member.judge({ word: 'revoke', about: [revokedHost.id] });
+        member.submitMemberVerdict({ action: 'revoke', nodeIds: [revokedHost.id] });
       }
       return !members.some(isCountingRevokedHost);
     };
@@ -294,7 +295,7 @@ class Simulation {
    * @returns A function that reconnects the hosts.
    */
   #isolateHosts(hosts: readonly Host[]): () => void {
-    this.#world.note(`healing ${hosts.length === 0 ? 'all' : 'a core'}`);
+    this.#world.addToTrace(`healing ${hosts.length === 0 ? 'all' : 'a core'}`);
 
     const { options } = this.#schedule;
     const reconnect = this.#faults.cut({
@@ -324,13 +325,13 @@ class Simulation {
     for (const host of hosts) {
       if (!host.isUp) host.start();
     }
-    const recordIdsBeforeHeal = this.#checks.held(hosts);
+    const recordIdsBeforeHeal = this.#checks.listRequiredRecords(hosts);
     const costBefore = this.#computeCostSoFar();
 
     const newKey = `fresh/${groupName}`;
     this.#writeUntilAccepted(hosts, newKey);
     const isConverged = (): boolean =>
-      hosts.every((host) => hasKey(host, newKey)) && haveEqualRoots(hosts) && allIn(hosts, 'P2P');
+      hosts.every((host) => hasKey(host, newKey)) && haveEqualRoots(hosts) && areAllInMode(hosts, 'P2P');
     const deadline = startedAt + this.#schedule.options.budgetMs;
     const hasConverged = world.pollUntil(isConverged, deadline, this.#rootCheckIntervalMs);
     if (world.isHalted) return null;
@@ -344,13 +345,13 @@ class Simulation {
       sessions: costAfter.sessions - costBefore.sessions,
       bytes: costAfter.bytes - costBefore.bytes,
     };
-    this.#checks.settledCore(hosts, recordIdsBeforeHeal);
+    this.#checks.checkConvergedGroup(hosts, recordIdsBeforeHeal);
     return world.now - startedAt;
   }
 
   #computeCostSoFar(): RepairCost {
     // The last three arguments have no effect on the two totals that are needed here.
-    const { sessions, bytes } = statsOf(this.#world, this.#hosts, 0, 0, 0);
+    const { sessions, bytes } = computeRunStats(this.#world, this.#hosts, 0, 0, 0);
     return { sessions, bytes };
   }
 
@@ -362,15 +363,15 @@ class Simulation {
     const attemptWrite = (): void => {
       if (hasKey(writer, key)) return;
       this.#runner.write(writer, [key], '"fresh"', null);
-      this.#world.after(RETRY_INTERVAL_MS, attemptWrite);
+      this.#world.scheduleAfter(RETRY_INTERVAL_MS, attemptWrite);
     };
     attemptWrite();
   }
 
   #describeDivergence(hosts: readonly Host[], groupName: string, newKey: string): string {
-    const distinctRoots = new Set(hosts.map((host) => host.core.state.root()));
+    const distinctRoots = new Set(hosts.map((host) => host.core.state.getRoot()));
     const hostsWithoutKey = hosts.filter((host) => !hasKey(host, newKey));
-    const modes = hosts.map((host) => host.core.mode().mode).join(' ');
+    const modes = hosts.map((host) => host.core.getModeReport().mode).join(' ');
     return (
       `${groupName}: ${distinctRoots.size} roots ${this.#schedule.options.budgetMs} ms after the heal, ` +
       `${hostsWithoutKey.length} of ${hosts.length} lack the fresh write, modes ${modes}`
@@ -386,19 +387,19 @@ function hasKey(host: Host, key: string): boolean {
  * Applies a schedule's overrides to the protocol's default options. If the heartbeat interval is overridden, the idle
  * heartbeat interval and the failure detector's timeouts are scaled by the same factor.
  */
-function createCoreOptions(overrides: Overrides): CoreOptions {
+function createCoreOptions(overrides: ProtocolOverrides): CoreOptions {
   const { policy, detector } = CORE_DEFAULTS;
   const heartbeatMs = overrides.beatMs ?? policy.beatMs;
   const scaleFactor = heartbeatMs / policy.beatMs;
 
   return {
     ...CORE_DEFAULTS,
-    policy: { ...policy, restBeatMs: policy.restBeatMs * scaleFactor, ...overrides },
+    policy: { ...policy, idleHeartbeatMs: policy.idleHeartbeatMs * scaleFactor, ...overrides },
     detector: {
       ...detector,
       suspicionMs: detector.suspicionMs * scaleFactor,
       suspectMs: detector.suspectMs * scaleFactor,
-      restingSuspectMs: detector.restingSuspectMs * scaleFactor,
+      idleSuspectMs: detector.idleSuspectMs * scaleFactor,
     },
   };
 }

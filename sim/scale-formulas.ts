@@ -8,12 +8,12 @@
  */
 import { ByteWriter } from '../node/protocol/codec.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
-import { NEIGHBOURS_MAX } from '../node/protocol/contact/neighbours.ts';
-import { nodeIdOf } from '../node/protocol/ids.ts';
+import { MAX_RING_NEIGHBOURS } from '../node/protocol/contact/neighbours.ts';
+import { toNodeId } from '../node/protocol/ids.ts';
 import { MetadataLog, type MetadataUpdate } from '../node/protocol/state/metadata-log.ts';
 import { VersionVector } from '../node/protocol/state/version-vector.ts';
-import { mean } from './scale-measure.ts';
-import { EVERYBODY_MAX } from '../node/protocol/contact/options.ts';
+import { computeMean } from './scale-measurement.ts';
+import { MAX_PEERS_FOR_FULL_MONITORING } from '../node/protocol/contact/options.ts';
 
 const MAX_ENCODED_VECTOR_BYTES = 16_777_216;
 const PUBLIC_KEY_BYTES = 32;
@@ -26,7 +26,7 @@ const TYPICAL_SEQUENCE = 1_767_225_600_000_000;
  * reach at most 1 + d + d(d−1) + d(d−1)² + … nodes. Measurements are slightly higher, because a random mesh has
  * redundant paths, and because a path with more hops is sometimes faster.
  */
-export function leastRounds(nodeCount: number, degree: number): number {
+export function computeMinHops(nodeCount: number, degree: number): number {
   let reachedCount = 1;
   let nodesAtNextHop = degree;
   let hopCount = 0;
@@ -42,7 +42,7 @@ export function leastRounds(nodeCount: number, degree: number): number {
  * Returns how many times one batch of gossip is sent in the whole cluster. The writer sends the batch over all its
  * links, and every other node forwards it over all links except the link on which it arrived.
  */
-export function copiesOfBatch(nodeCount: number, degree: number): number {
+export function computeCopiesPerBatch(nodeCount: number, degree: number): number {
   return nodeCount * (degree - 1) + 1;
 }
 
@@ -50,9 +50,9 @@ export function copiesOfBatch(nodeCount: number, degree: number): number {
  * Returns the maximum number of heartbeats that a node sends per second. In each interval, the node sends a heartbeat
  * to every neighbour, and to one of its other linked peers in rotation.
  */
-export function beatsPerSecond(linkCount: number, isIdle: boolean): number {
+export function computeHeartbeatsPerSecond(linkCount: number, isIdle: boolean): number {
   const receiverCount = Math.min(linkCount, countNeighbours(linkCount) + 1);
-  const intervalMs = isIdle ? POLICY_DEFAULTS.restBeatMs : POLICY_DEFAULTS.beatMs;
+  const intervalMs = isIdle ? POLICY_DEFAULTS.idleHeartbeatMs : POLICY_DEFAULTS.beatMs;
   return (receiverCount * 1_000) / intervalMs;
 }
 
@@ -63,15 +63,15 @@ export function beatsPerSecond(linkCount: number, isIdle: boolean): number {
  * it assumes that gossip does not reach a neighbour without a P2P link, and polls such a neighbour continuously. The
  * formula assumes that peers without a P2P link are as common among the neighbours as among all peers.
  */
-export function pollsPerSecond(linkedPeerCount: number, httpOnlyPeerCount: number): number {
+export function computePollsPerSecond(linkedPeerCount: number, httpOnlyPeerCount: number): number {
   const peerCount = linkedPeerCount + httpOnlyPeerCount;
   const neighbourCount = countNeighbours(peerCount);
   const continuouslyPolledCount = (neighbourCount * httpOnlyPeerCount) / peerCount;
-  const polledNonNeighbourCount = Math.min(peerCount - neighbourCount, NEIGHBOURS_MAX);
+  const polledNonNeighbourCount = Math.min(peerCount - neighbourCount, MAX_RING_NEIGHBOURS);
   const slowlyPolledCount = neighbourCount - continuouslyPolledCount + polledNonNeighbourCount;
 
-  const slowIntervalMs = POLICY_DEFAULTS.warmPollMs;
-  const continuousIntervalMs = POLICY_DEFAULTS.eagerWaitMs + POLICY_DEFAULTS.eagerGapMs;
+  const slowIntervalMs = POLICY_DEFAULTS.keepAlivePollMs;
+  const continuousIntervalMs = POLICY_DEFAULTS.longPollWaitMs + POLICY_DEFAULTS.longPollPauseMs;
   const slowPollRate = (slowlyPolledCount * 1_000) / slowIntervalMs;
   const continuousPollRate = (continuouslyPolledCount * 1_000) / continuousIntervalMs;
   return slowPollRate + continuousPollRate;
@@ -81,7 +81,7 @@ export function pollsPerSecond(linkedPeerCount: number, httpOnlyPeerCount: numbe
  * Returns the encoded size of a version vector, which lists the sequence numbers that a node has seen from each member.
  * The size is for the case in which every member has written, and no member's sequence numbers have a gap.
  */
-export function vectorBytes(memberCount: number): number {
+export function computeVectorBytes(memberCount: number): number {
   const vector = createSampleVector(memberCount);
   const writer = vector.write(new ByteWriter(MAX_ENCODED_VECTOR_BYTES));
   return writer.finish().length;
@@ -91,20 +91,20 @@ export function vectorBytes(memberCount: number): number {
  * Returns the average size of the metadata that a node stores when it flushes one record to disk. A flush stores either
  * a full copy of the metadata or a small addendum (node/protocol/state/metadata-log.ts).
  */
-export function metadataBytes(memberCount: number): number {
+export function computeMetadataBytes(memberCount: number): number {
   const vector = createSampleVector(memberCount);
-  const memberIds = vector.authors();
-  const members = memberIds.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
+  const memberIds = vector.listAuthors();
+  const members = memberIds.map((id) => ({ id, silentMs: 0, lastSeenAtMs: 0 }));
   const log = new MetadataLog();
   const simulateFlush = (): MetadataUpdate => {
     const vectorSnapshot = vector.clone();
-    return log.next({
-      head: new Uint8Array(HASH_BYTES),
-      forgottenMs: 0,
+    return log.createUpdate({
+      lastCommitHash: new Uint8Array(HASH_BYTES),
+      newestForgottenWallMs: 0,
       vector: vectorSnapshot,
-      needed: vectorSnapshot,
+      requiredDots: vectorSnapshot,
       members,
-      membersEdition: 0,
+      membersRevision: 0,
     });
   };
 
@@ -112,18 +112,18 @@ export function metadataBytes(memberCount: number): number {
   const fullCopy = simulateFlush();
   const flushSizes = [fullCopy.metadata.length];
   for (const author of [...memberIds, ...memberIds]) {
-    vector.add({ author, sequence: vector.last(author) + 1 });
+    vector.add({ author, sequence: vector.getLastSequence(author) + 1 });
     const update = simulateFlush();
-    const isFullCopy = update.follows === undefined;
+    const isFullCopy = update.appendOffset === undefined;
     if (isFullCopy) break;
     flushSizes.push(update.metadata.length);
   }
-  return Math.round(mean(flushSizes));
+  return Math.round(computeMean(flushSizes));
 }
 
 /** Returns how many of its peers a node monitors. A node with few peers monitors all of them. */
 function countNeighbours(peerCount: number): number {
-  return peerCount <= EVERYBODY_MAX ? peerCount : NEIGHBOURS_MAX;
+  return peerCount <= MAX_PEERS_FOR_FULL_MONITORING ? peerCount : MAX_RING_NEIGHBOURS;
 }
 
 /** Creates a version vector with one write from each member. */
@@ -132,7 +132,7 @@ function createSampleVector(memberCount: number): VersionVector {
   for (let memberNumber = 1; memberNumber <= memberCount; memberNumber += 1) {
     const publicKey = Buffer.alloc(PUBLIC_KEY_BYTES);
     publicKey.writeUInt32BE(memberNumber);
-    vector.add({ author: nodeIdOf(publicKey), sequence: TYPICAL_SEQUENCE });
+    vector.add({ author: toNodeId(publicKey), sequence: TYPICAL_SEQUENCE });
   }
   return vector;
 }

@@ -6,12 +6,18 @@
  * rings. The benchmark calls the node's real functions for that selection.
  */
 import { hash } from 'node:crypto';
-import { neighboursOf, placesOf } from '../node/protocol/contact/neighbours.ts';
-import { feedersOf } from '../node/protocol/contact/view.ts';
-import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
-import { mean } from './scale-measure.ts';
-import { metadataBytes, vectorBytes } from './scale-formulas.ts';
-import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
+import { selectRingNeighbours, computeRingPositions } from '../node/protocol/contact/neighbours.ts';
+import { selectGossipSources } from '../node/protocol/contact/view.ts';
+import { toNodeId, type NodeId } from '../node/protocol/ids.ts';
+import { computeMean } from './scale-measurement.ts';
+import { computeMetadataBytes, computeVectorBytes } from './scale-formulas.ts';
+import {
+  formatDecimal,
+  formatTable,
+  formatInteger,
+  type ScaleBenchmarkResult,
+  type ProgressReporter,
+} from './scale-report.ts';
 
 const CLUSTER_SIZES = [30, 100, 300, 1_000, 3_000, 10_000];
 /** The number of hops is averaged over the writes of this many nodes. */
@@ -46,33 +52,33 @@ interface GossipGraph {
 }
 
 /** Computes the costs of each cluster size up to `maxNodes`. The table has one column per size. */
-export function rings(maxNodes: number, reportProgress: ReportProgress): Part {
+export function runRingsBenchmark(maxNodes: number, reportProgress: ProgressReporter): ScaleBenchmarkResult {
   const sizes = CLUSTER_SIZES.filter((nodeCount) => nodeCount <= maxNodes);
   const columns = sizes.map((nodeCount) => {
     reportProgress(`${nodeCount} nodes`);
     return {
       nodeCount,
-      ...ringCosts(nodeCount),
-      metadata: metadataBytes(nodeCount),
-      vector: vectorBytes(nodeCount),
+      ...computeRingCosts(nodeCount),
+      metadata: computeMetadataBytes(nodeCount),
+      vector: computeVectorBytes(nodeCount),
     };
   });
 
-  const headers = ['nodes', ...sizes.map(whole)];
+  const headers = ['nodes', ...sizes.map(formatInteger)];
   const rows = TABLE_ROWS.map(([label, field]) => {
-    const cells = columns.map((column) => one(column[field]));
+    const cells = columns.map((column) => formatDecimal(column[field]));
     return [label, ...cells];
   });
 
   const disconnectedClusters = columns.filter(({ hops }) => !Number.isFinite(hops));
   const failures = disconnectedClusters.map(({ nodeCount }) => `${nodeCount} nodes: one is unreached`);
-  return { text: table(headers, rows), failures };
+  return { markdown: formatTable(headers, rows), failures };
 }
 
-export function ringCosts(nodeCount: number): RingCosts {
+export function computeRingCosts(nodeCount: number): RingCosts {
   const nodeIds = Array.from({ length: nodeCount }, (_, index) => {
     const publicKey = hash('sha256', `${index}`, 'buffer');
-    return nodeIdOf(publicKey);
+    return toNodeId(publicKey);
   });
   const graph = buildGossipGraph(nodeIds);
 
@@ -80,18 +86,18 @@ export function ringCosts(nodeCount: number): RingCosts {
   const copyCounts = Array.from(graph.forwardingTargets.values(), (targets) => targets.size);
   const writers = nodeIds.slice(0, SAMPLED_WRITER_COUNT);
   const hopCounts = writers.map((writer) => countHopsToAllNodes(graph, writer, nodeCount));
-  return { links: Math.max(...linkCounts), copies: mean(copyCounts), hops: mean(hopCounts) };
+  return { links: Math.max(...linkCounts), copies: computeMean(copyCounts), hops: computeMean(hopCounts) };
 }
 
 function buildGossipGraph(nodeIds: readonly NodeId[]): GossipGraph {
-  const nodes = nodeIds.map((id) => ({ id, places: placesOf(id), zone: null }));
+  const nodes = nodeIds.map((id) => ({ id, ringPositions: computeRingPositions(id), zone: null }));
   const neighbours = new Map<NodeId, ReadonlySet<NodeId>>();
   const forwardingTargets = new Map(nodeIds.map((id) => [id, new Set<NodeId>()]));
 
   for (const node of nodes) {
     const otherNodes = nodes.filter((other) => other !== node);
-    neighbours.set(node.id, neighboursOf(node.places, otherNodes));
-    for (const gossipSource of feedersOf(node, otherNodes)) {
+    neighbours.set(node.id, selectRingNeighbours(node.ringPositions, otherNodes));
+    for (const gossipSource of selectGossipSources(node, otherNodes)) {
       forwardingTargets.get(gossipSource)?.add(node.id);
     }
   }

@@ -9,10 +9,23 @@
  */
 import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
-import { areUnited, CALM_AFTER_MS, msUntil, split, startLattice, writeAndWait } from './large.ts';
-import { below, type Rng } from './rng.ts';
-import { difference, mean, totals } from './scale-measure.ts';
-import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
+import {
+  areConvergedAndConnected,
+  CLUSTER_SETTLE_MS,
+  measureTimeUntil,
+  partitionNetwork,
+  startLargeCluster,
+  writeAndWait,
+} from './large-cluster.ts';
+import { pickIntegerBelow, type Rng } from './rng.ts';
+import { subtractTraffic, computeMean, snapshotTraffic } from './scale-measurement.ts';
+import {
+  formatDecimal,
+  formatTable,
+  formatInteger,
+  type ScaleBenchmarkResult,
+  type ProgressReporter,
+} from './scale-report.ts';
 import type { World } from './world.ts';
 
 const SEED = 1;
@@ -30,134 +43,134 @@ const WRITE_INTERVAL_MS = 200;
 /** The costs of one write that waits for the acknowledgements of a majority. */
 interface MajorityWriteCosts {
   /** The number of acknowledgements, or 0 if the write failed. */
-  readonly acks: number;
-  readonly ms: number;
+  readonly ackCount: number;
+  readonly latencyMs: number;
   /** The number of messages with acknowledgements that were sent to the writer. */
-  readonly toWriter: number;
+  readonly ackMessageCount: number;
   /** The number of requests that were sent in the cluster during the write. */
-  readonly asks: number;
+  readonly requestCount: number;
 }
 
 export interface ViewCosts {
-  readonly nodes: number;
+  readonly nodeCount: number;
   /** The largest number of P2P links that any node has. */
-  readonly links: number;
+  readonly maxLinkCount: number;
   /** The largest number of peers that any node keeps track of. */
-  readonly contacts: number;
+  readonly maxPeerCount: number;
   /** The number of heartbeats that an idle node sends per second. */
-  readonly beats: number;
+  readonly heartbeatsPerSecond: number;
   /** The number of HTTP polls that an idle node sends per second. */
-  readonly polls: number;
+  readonly pollsPerSecond: number;
   /** The mean number of hops that a write needs to reach the farthest node. */
-  readonly hops: number;
+  readonly meanHops: number;
   /** The mean number of gossip messages per write, divided by the number of nodes. */
-  readonly copies: number;
-  readonly majority: MajorityWriteCosts;
+  readonly copiesPerNode: number;
+  readonly majorityWrite: MajorityWriteCosts;
   /** The time from killing a member until all nodes consider it down, or null if that never happened. */
-  readonly deathMs: number | null;
+  readonly failureDetectionMs: number | null;
   /** Whether all writes have reached all nodes. */
-  readonly isEverywhere: boolean;
+  readonly areWritesReplicated: boolean;
 }
 
 /** The label of a row of the table, and a function that returns the row's value for one cluster size. */
 type TableRow = readonly [label: string, getValue: (costs: ViewCosts) => number];
 
 const VIEWS_TABLE_ROWS: readonly TableRow[] = [
-  ['P2P links of a node, at most', (costs) => costs.links],
-  ['members that a tick looks at, at most', (costs) => costs.contacts],
-  ['idle: heartbeats per node and second', (costs) => costs.beats],
-  ['idle: HTTP polls per node and second', (costs) => costs.polls],
-  ['a write: hops to the last node', (costs) => costs.hops],
-  ['a write: copies per node', (costs) => costs.copies],
-  ['`w=majority`: acknowledgements', (costs) => costs.majority.acks],
-  ['`w=majority`: messages to the writer', (costs) => costs.majority.toWriter],
-  ['`w=majority`: questions by the writer', (costs) => costs.majority.asks],
-  ['`w=majority`: time, ms', (costs) => Math.round(costs.majority.ms)],
-  ['a kill → all take it for down, s', (costs) => toSeconds(costs.deathMs)],
+  ['P2P links of a node, at most', (costs) => costs.maxLinkCount],
+  ['members that a tick looks at, at most', (costs) => costs.maxPeerCount],
+  ['idle: heartbeats per node and second', (costs) => costs.heartbeatsPerSecond],
+  ['idle: HTTP polls per node and second', (costs) => costs.pollsPerSecond],
+  ['a write: hops to the last node', (costs) => costs.meanHops],
+  ['a write: copies per node', (costs) => costs.copiesPerNode],
+  ['`w=majority`: acknowledgements', (costs) => costs.majorityWrite.ackCount],
+  ['`w=majority`: messages to the writer', (costs) => costs.majorityWrite.ackMessageCount],
+  ['`w=majority`: questions by the writer', (costs) => costs.majorityWrite.requestCount],
+  ['`w=majority`: time, ms', (costs) => Math.round(costs.majorityWrite.latencyMs)],
+  ['a kill → all take it for down, s', (costs) => toSeconds(costs.failureDetectionMs)],
 ];
 
 /** Measures the costs of each cluster size up to `maxNodes`. The table has one column per size. */
-export function views(maxNodes: number, reportProgress: ReportProgress): Part {
+export function runViewsBenchmark(maxNodes: number, reportProgress: ProgressReporter): ScaleBenchmarkResult {
   const sizes = CLUSTER_SIZES.filter((nodeCount) => nodeCount <= maxNodes);
   const columns = sizes.map((nodeCount) => {
     reportProgress(`${nodeCount} nodes`);
-    return viewCosts(nodeCount);
+    return measureViewCosts(nodeCount);
   });
 
-  const headers = ['nodes', ...sizes.map(whole)];
+  const headers = ['nodes', ...sizes.map(formatInteger)];
   const rows = VIEWS_TABLE_ROWS.map(([label, getValue]) => {
-    const cells = columns.map((costs) => one(getValue(costs)));
+    const cells = columns.map((costs) => formatDecimal(getValue(costs)));
     return [label, ...cells];
   });
 
   const failures: string[] = [];
   for (const costs of columns) {
-    const hasReachedMajority = costs.majority.acks > costs.nodes / 2;
-    const hasPassed = costs.isEverywhere && hasReachedMajority && costs.deathMs !== null;
-    if (!hasPassed) failures.push(`${costs.nodes} nodes: a write or a death was missed`);
+    const hasReachedMajority = costs.majorityWrite.ackCount > costs.nodeCount / 2;
+    const hasPassed = costs.areWritesReplicated && hasReachedMajority && costs.failureDetectionMs !== null;
+    if (!hasPassed) failures.push(`${costs.nodeCount} nodes: a write or a death was missed`);
   }
-  return { text: table(headers, rows), failures };
+  return { markdown: formatTable(headers, rows), failures };
 }
 
 /** Starts a cluster of the given size. Measures it while idle, during writes, and after one member is killed. */
-export function viewCosts(nodeCount: number): ViewCosts {
-  const { world, hosts } = startLattice(SEED, nodeCount);
+export function measureViewCosts(nodeCount: number): ViewCosts {
+  const { world, hosts } = startLargeCluster(SEED, nodeCount);
   const [victim, writer] = hosts;
   if (victim === undefined || writer === undefined) throw new RangeError('too few nodes');
-  world.runTo(CALM_AFTER_MS);
+  world.runTo(CLUSTER_SETTLE_MS);
 
-  const trafficBeforeIdle = totals(world);
+  const trafficBeforeIdle = snapshotTraffic(world);
   world.runTo(world.now + IDLE_PHASE_MS);
-  const idleTraffic = difference(totals(world), trafficBeforeIdle);
-  const links = computeMaxLinkCount(hosts);
-  const contacts = Math.max(...hosts.map(({ core }) => core.peers().length));
+  const idleTraffic = subtractTraffic(snapshotTraffic(world), trafficBeforeIdle);
+  const maxLinkCount = computeMaxLinkCount(hosts);
+  const maxPeerCount = Math.max(...hosts.map(({ core }) => core.getPeerReports().length));
 
   for (let writeIndex = 0; writeIndex < WRITE_COUNT; writeIndex += 1) {
-    const host = hosts[below(world.rng, nodeCount)];
+    const host = hosts[pickIntegerBelow(world.rng, nodeCount)];
     host?.write([{ key: `key/${writeIndex}`, value: '1' }], () => undefined);
     world.runTo(world.now + WRITE_INTERVAL_MS);
   }
   // A spread records how far one batch of gossip has travelled. The copy excludes the batches of the later phases.
   const spreads = [...world.traffic.spreads];
-  const isEverywhere = haveEqualRoots(hosts) && writer.core.state.size() === WRITE_COUNT;
+  const areWritesReplicated = haveEqualRoots(hosts) && writer.core.state.countKeys() === WRITE_COUNT;
 
-  const majority = measureMajorityWrite(world, writer);
-  const hops = mean(spreads.map((spread) => spread.hops));
-  const copies = mean(spreads.map((spread) => spread.carried)) / nodeCount;
+  const majorityWrite = measureMajorityWrite(world, writer);
+  const meanHops = computeMean(spreads.map((spread) => spread.maxHops));
+  const copiesPerNode = computeMean(spreads.map((spread) => spread.transmissionCount)) / nodeCount;
   return {
-    nodes: nodeCount,
-    links,
-    contacts,
-    beats: (1_000 * idleTraffic.beat.messages) / nodeCount / IDLE_PHASE_MS,
-    polls: (1_000 * idleTraffic.poll.messages) / nodeCount / IDLE_PHASE_MS,
-    hops,
-    copies,
-    majority,
-    deathMs: measureFailureDetection(world, victim, hosts.slice(1)),
-    isEverywhere,
+    nodeCount,
+    maxLinkCount,
+    maxPeerCount,
+    heartbeatsPerSecond: (1_000 * idleTraffic.beat.messages) / nodeCount / IDLE_PHASE_MS,
+    pollsPerSecond: (1_000 * idleTraffic.poll.messages) / nodeCount / IDLE_PHASE_MS,
+    meanHops,
+    copiesPerNode,
+    majorityWrite,
+    failureDetectionMs: measureFailureDetection(world, victim, hosts.slice(1)),
+    areWritesReplicated,
   };
 }
 
 function measureMajorityWrite(world: World, writer: Host): MajorityWriteCosts {
   let ackMessageCount = 0;
-  world.traffic.tap = (kind, _bytes, _from, to) => {
+  world.traffic.onMessage = (kind, _bytes, _from, to) => {
     if (kind === 'ack' && to === writer.number) ackMessageCount += 1;
   };
   const earlierRequestCount = world.traffic.counts.ask.messages;
 
   const { outcome, tookMs } = writeAndWait(world, writer, 'majority');
   return {
-    acks: outcome?.ok === true ? outcome.acks : 0,
-    ms: tookMs,
-    toWriter: ackMessageCount,
-    asks: world.traffic.counts.ask.messages - earlierRequestCount,
+    ackCount: outcome?.ok === true ? outcome.acks : 0,
+    latencyMs: tookMs,
+    ackMessageCount,
+    requestCount: world.traffic.counts.ask.messages - earlierRequestCount,
   };
 }
 
 /** Kills the victim. Returns the time until all survivors consider it down, or null if they never do. */
 function measureFailureDetection(world: World, victim: Host, survivors: readonly Host[]): number | null {
   victim.kill();
-  return measureConvergence(world, () => areUnited(survivors));
+  return measureConvergence(world, () => areConvergedAndConnected(survivors));
 }
 
 // ── The benchmark `churn` ────────────────────────────────────────────────────────────────────────────────────────────
@@ -182,12 +195,21 @@ const CHURN_TABLE_HEADERS = [
  * Replaces one member with a new member every minute, while the remaining members perform writes that wait for a
  * majority. The replaced members alternately leave gracefully and are killed.
  */
-export function churn(maxNodes: number, reportProgress: ReportProgress, durationMinutes = 60): Part {
+export function runChurnBenchmark(
+  maxNodes: number,
+  reportProgress: ProgressReporter,
+  durationMinutes = 60,
+): ScaleBenchmarkResult {
   const nodeCount = Math.min(maxNodes, MAX_CHURN_NODES);
   const spareHostCount = durationMinutes;
-  const { world, hosts, join } = startLattice(SEED, nodeCount, { admission: 'key' }, spareHostCount);
+  const { world, hosts, startSpareHost } = startLargeCluster(
+    SEED,
+    nodeCount,
+    { admission: 'key' },
+    spareHostCount,
+  );
   const listRunningHosts = (): readonly Host[] => hosts.filter((host) => host.isUp);
-  world.runTo(CALM_AFTER_MS);
+  world.runTo(CLUSTER_SETTLE_MS);
 
   const successfulLatenciesMs: number[] = [];
   let failedCount = 0;
@@ -199,7 +221,7 @@ export function churn(maxNodes: number, reportProgress: ReportProgress, duration
     const remainingHosts = listRunningHosts().filter((host) => host !== leavingHost);
     if (minute % 2 === 0) leavingHost.stop('left');
     else leavingHost.kill();
-    join();
+    startSpareHost();
 
     const minuteEndsAt = world.now + MINUTE_MS;
     while (world.now < minuteEndsAt) {
@@ -213,10 +235,10 @@ export function churn(maxNodes: number, reportProgress: ReportProgress, duration
     }
   }
 
-  const hasConverged = measureConvergence(world, () => areUnited(listRunningHosts())) !== null;
+  const hasConverged = measureConvergence(world, () => areConvergedAndConnected(listRunningHosts())) !== null;
   // Each write creates a new key, so a host with fewer keys than there were successful writes has lost some writes.
   const successfulCount = successfulLatenciesMs.length;
-  const missingKeyCounts = listRunningHosts().map(({ core }) => successfulCount - core.state.size());
+  const missingKeyCounts = listRunningHosts().map(({ core }) => successfulCount - core.state.countKeys());
   const lostCount = Math.max(0, ...missingKeyCounts);
 
   const values = [
@@ -225,19 +247,19 @@ export function churn(maxNodes: number, reportProgress: ReportProgress, duration
     successfulCount + failedCount,
     failedCount,
     lostCount,
-    mean(successfulLatenciesMs),
+    computeMean(successfulLatenciesMs),
     Math.max(...successfulLatenciesMs),
     maxLinkCount,
   ];
   const hasPassed = hasConverged && failedCount === 0 && lostCount === 0;
   return {
-    text: table(CHURN_TABLE_HEADERS, [values.map(whole)]),
+    markdown: formatTable(CHURN_TABLE_HEADERS, [values.map(formatInteger)]),
     failures: hasPassed ? [] : ['churn: a write failed, or the nodes disagree'],
   };
 }
 
 function pickHost(rng: Rng, hosts: readonly Host[]): Host {
-  const host = hosts[below(rng, hosts.length)];
+  const host = hosts[pickIntegerBelow(rng, hosts.length)];
   if (host === undefined) throw new RangeError('nobody runs');
   return host;
 }
@@ -251,59 +273,69 @@ const SIDE_NUMBERS = [0, 1, 2];
  * Splits a cluster into three sides, writes one key on each side, and heals the partition. The table has the time and
  * the traffic of each stage.
  */
-export function partition(maxNodes: number, reportProgress: ReportProgress): Part {
+export function runPartitionBenchmark(
+  maxNodes: number,
+  reportProgress: ProgressReporter,
+): ScaleBenchmarkResult {
   const nodeCount = Math.min(maxNodes, MAX_PARTITION_NODES);
-  const { world, hosts } = startLattice(SEED, nodeCount);
+  const { world, hosts } = startLargeCluster(SEED, nodeCount);
   const getSideNumber = (hostNumber: number): number => hostNumber % SIDE_NUMBERS.length;
   const sides = SIDE_NUMBERS.map((sideNumber) =>
     hosts.filter((host) => getSideNumber(host.number) === sideNumber),
   );
-  world.runTo(CALM_AFTER_MS);
+  world.runTo(CLUSTER_SETTLE_MS);
 
   const rows: string[][] = [];
   const failures: string[] = [];
   const measureStage = (stageName: string, isStageDone: () => boolean): void => {
-    const trafficBefore = totals(world);
+    const trafficBefore = snapshotTraffic(world);
     const durationMs = measureConvergence(world, isStageDone);
-    const stageTraffic = difference(totals(world), trafficBefore);
+    const stageTraffic = subtractTraffic(snapshotTraffic(world), trafficBefore);
     if (durationMs === null) failures.push(`partition: not reached: ${stageName}`);
 
     const gossipPerNode = stageTraffic.batch.messages / nodeCount;
     const requestsPerNode = stageTraffic.ask.messages / nodeCount;
-    rows.push([stageName, one(toSeconds(durationMs)), one(gossipPerNode), one(requestsPerNode)]);
+    rows.push([
+      stageName,
+      formatDecimal(toSeconds(durationMs)),
+      formatDecimal(gossipPerNode),
+      formatDecimal(requestsPerNode),
+    ]);
     reportProgress(stageName);
   };
 
-  const healPartition = split(world, getSideNumber);
+  const healPartition = partitionNetwork(world, getSideNumber);
   for (const [sideNumber, sideHosts] of sides.entries()) {
     sideHosts[0]?.write([{ key: `side/${sideNumber}`, value: '1' }], () => undefined);
   }
   measureStage('cut → every side has its write', () => sides.every((side) => haveKeyCount(side, 1)));
-  measureStage('→ every side has one root, and knows who is down', () => sides.every(areUnited));
+  measureStage('→ every side has one root, and knows who is down', () =>
+    sides.every(areConvergedAndConnected),
+  );
 
   healPartition();
   measureStage('heal → all have the three writes', () => haveKeyCount(hosts, SIDE_NUMBERS.length));
-  measureStage('→ one root, and all are up', () => areUnited(hosts));
+  measureStage('→ one root, and all are up', () => areConvergedAndConnected(hosts));
 
   const headers = [
-    `${whole(nodeCount)} nodes, three sides`,
+    `${formatInteger(nodeCount)} nodes, three sides`,
     's',
     'gossip messages per node',
     'questions per node',
   ];
-  return { text: table(headers, rows), failures };
+  return { markdown: formatTable(headers, rows), failures };
 }
 
 /** Returns whether each of the hosts has exactly this many keys. */
 function haveKeyCount(hosts: readonly Host[], keyCount: number): boolean {
-  return hosts.every(({ core }) => core.state.size() === keyCount);
+  return hosts.every(({ core }) => core.state.countKeys() === keyCount);
 }
 
 // ── Shared helpers ───────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Runs the world until `isConverged` returns true. Returns the elapsed time, or null after a timeout. */
 function measureConvergence(world: World, isConverged: () => boolean): number | null {
-  return msUntil(world, isConverged, CONVERGENCE_TIMEOUT_MS, CONVERGENCE_CHECK_INTERVAL_MS);
+  return measureTimeUntil(world, isConverged, CONVERGENCE_TIMEOUT_MS, CONVERGENCE_CHECK_INTERVAL_MS);
 }
 
 function computeMaxLinkCount(hosts: readonly Host[]): number {

@@ -3,11 +3,11 @@
  * virtual time. The benchmarks themselves are in scale-views.ts and scale-rings.ts.
  */
 import type { SimVerdict } from './run.ts';
-import type { Part, ReportProgress } from './scale-part.ts';
-import { rings } from './scale-rings.ts';
-import { churn, partition, views } from './scale-views.ts';
+import type { ScaleBenchmarkResult, ProgressReporter } from './scale-report.ts';
+import { runRingsBenchmark } from './scale-rings.ts';
+import { runChurnBenchmark, runPartitionBenchmark, runViewsBenchmark } from './scale-views.ts';
 
-type Benchmark = (maxNodes: number, reportProgress: ReportProgress) => Part;
+type Benchmark = (maxNodes: number, reportProgress: ProgressReporter) => ScaleBenchmarkResult;
 
 /** The command-line options of `scale`. */
 interface ScaleOptions {
@@ -19,27 +19,27 @@ interface ScaleOptions {
 
 /** The keys are the names that the option `--only` accepts. */
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
-  views,
-  rings,
-  churn,
-  partition,
+  views: runViewsBenchmark,
+  rings: runRingsBenchmark,
+  churn: runChurnBenchmark,
+  partition: runPartitionBenchmark,
 };
 
-export const PART_NAMES = Object.keys(BENCHMARKS);
+export const SCALE_BENCHMARK_NAMES = Object.keys(BENCHMARKS);
 
 /**
  * Runs the selected benchmarks, and prints a table for each.
  *
  * @returns The verdict `safety` if a check has failed, for example because a write was lost or the nodes diverged.
  */
-export function scale({ only: selectedNames, most: maxNodes }: ScaleOptions): SimVerdict {
+export function runScaleCommand({ only: selectedNames, most: maxNodes }: ScaleOptions): SimVerdict {
   let hasFailed = false;
 
   for (const [name, runBenchmark] of Object.entries(BENCHMARKS)) {
     if (!selectedNames.includes(name)) continue;
 
     const result = runBenchmark(maxNodes, (message) => console.error(`… ${name}: ${message}`));
-    console.log(`${result.text}\n`);
+    console.log(`${result.markdown}\n`);
     for (const failure of result.failures) console.error(failure);
     if (result.failures.length > 0) hasFailed = true;
   }

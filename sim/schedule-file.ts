@@ -4,8 +4,14 @@
  * field.
  */
 import { z } from 'zod';
-import { TTL_MAX_MS } from './generated-values.ts';
-import { FORGERIES, KEY_TEXT_BYTES_MAX, LIES, type Schedule, type Step } from './schedule.ts';
+import { MAX_TTL_MS } from './generated-values.ts';
+import {
+  FORGERY_KINDS,
+  MAX_KEY_TEXT_BYTES,
+  IMPERSONATION_KINDS,
+  type Schedule,
+  type Step,
+} from './schedule.ts';
 
 const MAX_HOSTS = 20_000;
 const MAX_STEPS = 1_000_000;
@@ -48,12 +54,12 @@ const writeContentFields = {
   keyText: z
     .string()
     .refine(
-      (text) => text.isWellFormed() && Buffer.byteLength(text) <= KEY_TEXT_BYTES_MAX,
+      (text) => text.isWellFormed() && Buffer.byteLength(text) <= MAX_KEY_TEXT_BYTES,
       'is no part of a key',
     )
     .optional(),
   numberText: z.string().regex(JSON_NUMBER_PATTERN).optional(),
-  ttlMs: z.int().min(1).max(TTL_MAX_MS).optional(),
+  ttlMs: z.int().min(1).max(MAX_TTL_MS).optional(),
 };
 
 const timedFaultFields = { ...commonStepFields, forMs: millisecondsSchema };
@@ -120,13 +126,13 @@ const stepSchema = z.discriminatedUnion('do', [
     ...commonStepFields,
     do: z.literal('forge'),
     host: hostNumberSchema,
-    how: z.enum(FORGERIES),
+    how: z.enum(FORGERY_KINDS),
   }),
   z.strictObject({
     ...timedFaultFields,
     do: z.literal('impersonate'),
     host: hostNumberSchema,
-    how: z.enum(LIES),
+    how: z.enum(IMPERSONATION_KINDS),
   }),
   z.strictObject({
     ...commonStepFields,
@@ -183,7 +189,7 @@ const scheduleSchema = z.strictObject({
 });
 
 /** Formats a schedule as JSON. The options are indented as usual, but each step takes only one line. */
-export function writeSchedule(schedule: Schedule): string {
+export function formatScheduleFile(schedule: Schedule): string {
   const { steps, ...header } = schedule;
   // The final newline and closing brace are removed, so that the steps can be appended as another field.
   const unclosedHeader = JSON.stringify(header, null, 2).slice(0, -2);
@@ -196,7 +202,7 @@ export function writeSchedule(schedule: Schedule): string {
  *
  * @returns The schedule, or a one-line error message.
  */
-export function readSchedule(text: string): Schedule | string {
+export function parseScheduleFile(text: string): Schedule | string {
   let json: unknown;
   try {
     json = JSON.parse(text);

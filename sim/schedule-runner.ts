@@ -12,21 +12,21 @@ import type { LungName } from '../node/protocol/events.ts';
 import { decodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
 import { signRecord, type SignedRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
-import type { Checks } from './checks.ts';
+import type { SimulationChecks } from './checks.ts';
 import type { DiskImage } from './disk.ts';
-import type { Faults } from './faults.ts';
-import { forgedBatch } from './forgery.ts';
+import type { NetworkFaults } from './network-faults.ts';
+import { createForgedBatch } from './forgery.ts';
 import type { Host } from './host.ts';
-import { impostorOf } from './impostor.ts';
-import type { Forgery, Schedule, Step, Wait, WriteValues } from './schedule.ts';
+import { createImpostor } from './impostor.ts';
+import type { ForgeryKind, Schedule, Step, AcknowledgementWait, WriteContentOptions } from './schedule.ts';
 import { Wire } from './wire.ts';
-import type { Quality, World } from './world.ts';
+import type { LinkQuality, World } from './world.ts';
 
-export interface ScheduleRunnerModules {
+export interface ScheduleRunnerDependencies {
   readonly world: World;
   readonly hosts: readonly Host[];
-  readonly faults: Faults;
-  readonly checks: Checks;
+  readonly faults: NetworkFaults;
+  readonly checks: SimulationChecks;
 }
 
 type StepOfKind<Kind extends Step['do']> = Step & { readonly do: Kind };
@@ -56,7 +56,7 @@ const REORDERING_SLOWDOWN = 3;
 const PACKET_LOSS_ALLOWANCE_MS = 2_000;
 
 export class ScheduleRunner {
-  readonly #dependencies: ScheduleRunnerModules;
+  readonly #dependencies: ScheduleRunnerDependencies;
   readonly #schedule: Schedule;
   readonly #backupsByStepId = new Map<number, DiskImage>();
   /** Verifies forged records. It does so even in runs that skip the verification of ordinary messages. */
@@ -65,28 +65,28 @@ export class ScheduleRunner {
   readonly #pendingHeals = new Set<() => void>();
   #attemptedWriteCount = 0;
 
-  constructor(dependencies: ScheduleRunnerModules, schedule: Schedule) {
+  constructor(dependencies: ScheduleRunnerDependencies, schedule: Schedule) {
     this.#dependencies = dependencies;
     this.#schedule = schedule;
   }
 
-  get written(): number {
+  get attemptedWriteCount(): number {
     return this.#attemptedWriteCount;
   }
 
   /** Schedules every step for its time. The steps are performed while the world runs. */
-  begin(): void {
+  scheduleAllSteps(): void {
     const { world } = this.#dependencies;
     for (const step of this.#schedule.steps) {
-      world.after(step.at - world.now, () => {
-        world.note(`#${step.id} ${step.do}`);
+      world.scheduleAfter(step.at - world.now, () => {
+        world.addToTrace(`#${step.id} ${step.do}`);
         this.#performStep(step);
       });
     }
   }
 
   /** Ends every fault that is still active. */
-  finish(): void {
+  healAllFaults(): void {
     for (const heal of this.#pendingHeals) heal();
   }
 
@@ -100,7 +100,7 @@ export class ScheduleRunner {
     host: Host,
     keys: readonly string[],
     value: string,
-    wait: Wait | null,
+    wait: AcknowledgementWait | null,
     onAcknowledged?: () => void,
   ): void {
     this.#writeFacts(host, keys, { value }, wait, onAcknowledged);
@@ -132,7 +132,7 @@ export class ScheduleRunner {
         this.#killHost(step);
         break;
       case 'backup':
-        this.#backupsByStepId.set(step.id, this.#getHost(step.host).backup());
+        this.#backupsByStepId.set(step.id, this.#getHost(step.host).createBackup());
         break;
       case 'full':
         this.#limitDiskSpace(step);
@@ -179,7 +179,7 @@ export class ScheduleRunner {
 
     for (const [index, key] of keys.entries()) {
       if (index === 0) writeBatch([key]);
-      else this.#dependencies.world.after(index * step.gapMs, () => writeBatch([key]));
+      else this.#dependencies.world.scheduleAfter(index * step.gapMs, () => writeBatch([key]));
     }
   }
 
@@ -187,21 +187,22 @@ export class ScheduleRunner {
     host: Host,
     keys: readonly string[],
     content: WriteContent,
-    wait: Wait | null,
+    wait: AcknowledgementWait | null,
     onAcknowledged?: () => void,
   ): void {
     const { checks } = this.#dependencies;
     // The checks need to know whether any disk is restored from a backup while the write is in progress.
-    const restoreCountAtStart = checks.restores;
-    const checkExpiryTimes = checks.expectLifetime(host, content.ttlMs);
+    const restoreCountAtStart = checks.restoreCount;
+    const checkExpiryTimes = checks.prepareLifetimeCheck(host, content.ttlMs);
     this.#attemptedWriteCount += keys.length;
 
     const handleOutcome = (outcome: WriteOutcome): void => {
       if (!outcome.ok) return;
 
-      checks.acknowledge(host, outcome, restoreCountAtStart, wait);
+      checks.checkAcknowledgedWrite(host, outcome, restoreCountAtStart, wait);
       checkExpiryTimes(outcome);
-      for (const { key, version } of outcome.written) checks.fact(key, content.value, version as RecordId);
+      for (const { key, version } of outcome.written)
+        checks.registerFact(key, content.value, version as RecordId);
       onAcknowledged?.();
     };
     const entries = keys.map((key) => ({ key, ...content }));
@@ -213,15 +214,15 @@ export class ScheduleRunner {
     if (!host.isUp) return;
 
     const { checks } = this.#dependencies;
-    const restoreCountAtStart = checks.restores;
-    const checkExpiryTimes = checks.expectLifetime(host, step.ttlMs);
+    const restoreCountAtStart = checks.restoreCount;
+    const checkExpiryTimes = checks.prepareLifetimeCheck(host, step.ttlMs);
     this.#attemptedWriteCount += 1;
 
     const key = `${step.keyText ?? ''}shared/${step.key}`;
     const content = createContent(`${step.id} of ${host.number}`, step);
     host.write([{ key, ...content }], (outcome: WriteOutcome) => {
       if (!outcome.ok) return;
-      checks.acknowledge(host, outcome, restoreCountAtStart, null);
+      checks.checkAcknowledgedWrite(host, outcome, restoreCountAtStart, null);
       checkExpiryTimes(outcome);
     });
   }
@@ -241,10 +242,10 @@ export class ScheduleRunner {
 
     const { checks } = this.#dependencies;
     this.#attemptedWriteCount += 1;
-    checks.deleting(key);
-    const restoreCountAtStart = checks.restores;
+    checks.registerDelete(key);
+    const restoreCountAtStart = checks.restoreCount;
     host.write([{ key, value: null }], (outcome) => {
-      if (outcome.ok) checks.acknowledge(host, outcome, restoreCountAtStart, null);
+      if (outcome.ok) checks.checkAcknowledgedWrite(host, outcome, restoreCountAtStart, null);
     });
   }
 
@@ -258,23 +259,23 @@ export class ScheduleRunner {
 
     const backup = step.backup === null ? undefined : this.#backupsByStepId.get(step.backup);
     if (backup !== undefined) {
-      this.#dependencies.checks.restoring(host, backup);
+      this.#dependencies.checks.registerRestore(host, backup);
       host.restore(backup);
     }
 
-    const incarnationAfterKill = host.life;
+    const incarnationAfterKill = host.incarnation;
     this.#scheduleHeal(step.forMs, () => {
-      const isStillDownFromThisKill = !host.isUp && host.life === incarnationAfterKill;
+      const isStillDownFromThisKill = !host.isUp && host.incarnation === incarnationAfterKill;
       if (isStillDownFromThisKill) host.start();
     });
   }
 
   #limitDiskSpace(step: StepOfKind<'full'>): void {
     const host = this.#getHost(step.host);
-    host.room = step.room;
+    host.freeRecordCapacity = step.room;
 
     this.#scheduleHeal(step.forMs, () => {
-      host.room = Infinity;
+      host.freeRecordCapacity = Infinity;
     });
   }
 
@@ -282,26 +283,26 @@ export class ScheduleRunner {
     const host = this.#getHost(step.host);
     const { checks } = this.#dependencies;
     host.clockOffsetMs += step.byMs;
-    checks.clockMoved(host);
+    checks.onClockJump(host);
 
     this.#scheduleHeal(step.forMs, () => {
       host.clockOffsetMs -= step.byMs;
-      checks.clockMoved(host);
+      checks.onClockJump(host);
     });
   }
 
   /** Forces the host to use one lung. Afterwards, the host selects its lung automatically again. */
   #forceMode(step: StepOfKind<'force'>): void {
     const host = this.#getHost(step.host);
-    host.force(step.mode);
-    this.#scheduleHeal(step.forMs, () => host.force(null));
+    host.forceMode(step.mode);
+    this.#scheduleHeal(step.forMs, () => host.forceMode(null));
   }
 
   /** Lets the host with the next number respond in the name of the step's host. */
   #impersonateHost(step: StepOfKind<'impersonate'>): void {
     const victim = this.#getHost(step.host);
     const attacker = this.#getHost((step.host + 1) % this.#dependencies.hosts.length);
-    victim.exchanges.impostor = impostorOf(victim, attacker, step.how);
+    victim.exchanges.impostor = createImpostor(victim, attacker, step.how);
 
     this.#scheduleHeal(step.forMs, () => {
       victim.exchanges.impostor = null;
@@ -309,25 +310,25 @@ export class ScheduleRunner {
   }
 
   /** Sends the host a forged record through the real decoder and verification, and checks that it is rejected. */
-  #deliverForgedRecord(host: Host, forgeryKind: Forgery, key: string): void {
+  #deliverForgedRecord(host: Host, forgeryKind: ForgeryKind, key: string): void {
     const { checks, hosts } = this.#dependencies;
-    const [sender] = host.core.peers();
+    const [sender] = host.core.getPeerReports();
     if (!host.isUp || sender === undefined) return;
 
     const attacker = hosts[(host.number + 1) % hosts.length] ?? host;
     const claimedAuthor = forgeryKind === 'author' ? host : attacker;
-    const sign = (bytes: Uint8Array): Uint8Array => attacker.signAs(bytes);
-    const batchBytes = forgedBatch(forgeryKind, {
+    const sign = (bytes: Uint8Array): Uint8Array => attacker.sign(bytes);
+    const batchBytes = createForgedBatch(forgeryKind, {
       author: claimedAuthor.id,
       sign,
       key,
-      wallMs: host.wallMs(),
+      wallMs: host.getWallClockMs(),
     });
 
     const records = this.#decodeAndVerify(batchBytes);
     const hasPassedVerification = records !== null;
     if (hasPassedVerification) host.receive(() => host.step({ type: 'gossip', peer: sender.id, records }));
-    checks.forged(host, key, hasPassedVerification);
+    checks.checkForgeryRejected(host, key, hasPassedVerification);
   }
 
   /** Returns the records of the batch, or null if the batch is malformed or one of its records fails verification. */
@@ -346,12 +347,12 @@ export class ScheduleRunner {
 
     const original = findNewestOwnRecord(author);
     if (original === null) return;
-    this.#dependencies.checks.willSignTwice(original);
+    this.#dependencies.checks.registerDoubleSigning(original);
 
     const laterTimestamp = { wallMs: original.stamp.wallMs + 1, counter: 0 };
     const changedFields = { ...original, value: '"signed twice"', stamp: laterTimestamp };
-    const secondRecord = signRecord(changedFields, (bytes) => author.signAs(bytes));
-    receiver.receive(() => receiver.plant([secondRecord]));
+    const secondRecord = signRecord(changedFields, (bytes) => author.sign(bytes));
+    receiver.receive(() => receiver.injectRecords([secondRecord]));
   }
 
   /** Leaves only one lung working, and checks that writes still reach all hosts in time (P4 in docs/DESIGN.md). */
@@ -364,7 +365,7 @@ export class ScheduleRunner {
     const endCut = faults.cut({ from: allHostNumbers, to: allHostNumbers, lungs: [lungToCut], oneWay: true });
     this.#scheduleHeal(durationMs, endCut);
     if (firewalledHostNumber !== null) {
-      const removeFirewall = faults.deafen(firewalledHostNumber);
+      const removeFirewall = faults.blockIncomingConnections(firewalledHostNumber);
       this.#scheduleHeal(durationMs, removeFirewall);
     }
 
@@ -393,7 +394,7 @@ export class ScheduleRunner {
       const writesPerSecond = writerNumber === mainWriterNumber ? mainWritesPerSecond : 1;
       for (let offsetMs = 0; offsetMs < periodMs; offsetMs += 1_000 / writesPerSecond) {
         const key = `one-lung/${step.id}/${writerNumber}/${offsetMs}`;
-        world.after(TEST_WRITE_DELAY_MS + offsetMs, () => {
+        world.scheduleAfter(TEST_WRITE_DELAY_MS + offsetMs, () => {
           this.#performTestWrite(step, this.#getHost(writerNumber), key, deliveryLimitMs);
         });
       }
@@ -404,9 +405,9 @@ export class ScheduleRunner {
   #performTestWrite(step: StepOfKind<'one-lung'>, writer: Host, key: string, deliveryLimitMs: number): void {
     const { world, hosts, checks } = this.#dependencies;
     const areHostsUndisturbed = hosts.every(
-      (host) => host.isUp && !host.isStalled && host.core.mode().forced === null,
+      (host) => host.isUp && !host.isStalled && host.core.getModeReport().forced === null,
     );
-    if (!areHostsUndisturbed || !writer.core.clock().isSane) return;
+    if (!areHostsUndisturbed || !writer.core.getClockReport().isSane) return;
 
     const checkDelivery = (): void => {
       const hostsWithoutKey = hosts.filter((host) => host.core.state.get(key) === null);
@@ -417,7 +418,7 @@ export class ScheduleRunner {
       const firewallNote = step.deaf === null ? '' : `, ${step.deaf} deaf`;
       checks.fail('liveness', 'P4', `over ${step.lung} alone${firewallNote}, ${problem}`);
     };
-    this.write(writer, [key], '"fresh"', null, () => world.after(deliveryLimitMs, checkDelivery));
+    this.write(writer, [key], '"fresh"', null, () => world.scheduleAfter(deliveryLimitMs, checkDelivery));
   }
 
   /** Arranges for `heal` to be called once: after the delay, or earlier if `healAllFaults` is called. */
@@ -427,7 +428,7 @@ export class ScheduleRunner {
       if (wasPending) heal();
     };
     this.#pendingHeals.add(healOnce);
-    this.#dependencies.world.after(delayMs, healOnce);
+    this.#dependencies.world.scheduleAfter(delayMs, healOnce);
   }
 
   #getHost(hostNumber: number): Host {
@@ -451,7 +452,7 @@ function findNewestOwnRecord(host: Host): SignedRecord | null {
 }
 
 /** Returns the extra time that a write may need over links of the given quality. */
-function computeAllowanceMs(quality: Quality): number {
+function computeAllowanceMs(quality: LinkQuality): number {
   const [, maxLatencyMs] = quality.latencyMs;
   const slowdown = quality.reorder > 0 ? REORDERING_SLOWDOWN : 1;
   const latencyAllowanceMs = Math.round(ALLOWED_TRIP_COUNT * maxLatencyMs * slowdown);
@@ -464,7 +465,7 @@ function formatFactKey(step: StepOfKind<'facts'>, index: number): string {
 }
 
 /** Creates a write's content. The value is the label as a JSON string, or a JSON array of the label and the number. */
-function createContent(uniqueLabel: string, { numberText, ttlMs }: WriteValues): WriteContent {
+function createContent(uniqueLabel: string, { numberText, ttlMs }: WriteContentOptions): WriteContent {
   const labelJson = JSON.stringify(uniqueLabel);
   const value = numberText === undefined ? labelJson : `[${labelJson},${numberText}]`;
   return ttlMs === undefined ? { value } : { value, ttlMs };

@@ -10,8 +10,8 @@
  * is one of the node's two transports, P2P or HTTP.
  */
 import type { LungName } from '../node/protocol/events.ts';
-import type { Paths } from './faults.ts';
-import type { Quality } from './world.ts';
+import type { NetworkPaths } from './network-faults.ts';
+import type { LinkQuality } from './world.ts';
 
 export interface Schedule {
   /** The version of the file format. */
@@ -29,7 +29,7 @@ export interface ScheduleOptions {
   readonly faultsMs: number;
   /** The time limit for convergence. It applies first to the hosts in `core`, and then again to all hosts. */
   readonly budgetMs: number;
-  readonly quality: Readonly<Record<LungName, Quality>>;
+  readonly quality: Readonly<Record<LungName, LinkQuality>>;
   /** The mean number of links per host, or null if every host is linked with every other host. */
   readonly degree: number | null;
   /** Whether messages are really encoded, decoded and verified. Otherwise they are passed as objects, for speed. */
@@ -43,7 +43,7 @@ export interface ScheduleOptions {
     /** How far the host's clock is ahead of the true time at the start. */
     readonly offsetMs: number;
   }[];
-  readonly overrides: Overrides;
+  readonly overrides: ProtocolOverrides;
   /** The hosts that are healed first after the fault phase. They must converge while the other hosts stay offline. */
   readonly core: readonly number[];
   /** Whether the hosts outside `core` are only disconnected during that time (`cut`), or also killed (`dead`). */
@@ -53,7 +53,7 @@ export interface ScheduleOptions {
 }
 
 /** The options of the protocol that a schedule may change. */
-export interface Overrides {
+export interface ProtocolOverrides {
   /** The interval between heartbeats. */
   readonly beatMs?: number;
   /** The interval between a node's periodic checks. */
@@ -71,16 +71,16 @@ export interface Overrides {
 }
 
 /** How many members must acknowledge a write, and how long the write waits for them. */
-export interface Wait {
+export interface AcknowledgementWait {
   readonly need: number | 'majority' | 'all';
   readonly timeoutMs: number;
 }
 
 /** The limit for `keyText`. A key has at most 512 bytes, and needs the rest for the suffix that makes it unique. */
-export const KEY_TEXT_BYTES_MAX = 490;
+export const MAX_KEY_TEXT_BYTES = 490;
 
 /** Variations of what a step writes. Without these fields, a step writes plain keys and values that never expire. */
-export interface WriteValues {
+export interface WriteContentOptions {
   /** A prefix for the keys of the step. It may be any Unicode text. */
   readonly keyText?: string;
   /** The JSON text of a number, which is included in each value. */
@@ -99,7 +99,7 @@ interface StepHeader {
 /** What a step does. The field `do` is the kind of step, and `forMs` is the duration of a fault. */
 type StepAction =
   /** Writes facts, which are values under unique keys that no other write overwrites. */
-  | (WriteValues & {
+  | (WriteContentOptions & {
       readonly do: 'facts';
       readonly host: number;
       /** The number of keys. */
@@ -109,16 +109,16 @@ type StepAction =
       /** The number of padding bytes in each value. */
       readonly bytes: number;
       /** The required acknowledgements, or null if storing the write on this host is enough. */
-      readonly wait: Wait | null;
+      readonly wait: AcknowledgementWait | null;
     })
   /** Makes all the hosts write the same key at the same moment. `key` is a number that becomes part of that key. */
-  | (WriteValues & { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number })
+  | (WriteContentOptions & { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number })
   /** Deletes the first key of the `facts` step whose id is `fact`, provided that the host has that key. */
   | { readonly do: 'delete'; readonly host: number; readonly fact: number }
   /** Drops all packets on the given network paths. */
-  | { readonly do: 'cut'; readonly forMs: number; readonly paths: Paths }
+  | { readonly do: 'cut'; readonly forMs: number; readonly paths: NetworkPaths }
   /** Delays all packets on the given network paths by `byMs`. */
-  | { readonly do: 'delay'; readonly forMs: number; readonly paths: Paths; readonly byMs: number }
+  | { readonly do: 'delay'; readonly forMs: number; readonly paths: NetworkPaths; readonly byMs: number }
   /** Kills the host, and restarts it after `forMs`. */
   | {
       readonly do: 'kill';
@@ -140,9 +140,14 @@ type StepAction =
   /** Forces the host to replicate over the given lung. */
   | { readonly do: 'force'; readonly forMs: number; readonly host: number; readonly mode: 'P2P' | 'HTTP' }
   /** Sends the host a forged record by gossip. */
-  | { readonly do: 'forge'; readonly host: number; readonly how: Forgery }
+  | { readonly do: 'forge'; readonly host: number; readonly how: ForgeryKind }
   /** Lets an impostor intercept the records that are pushed to the host over HTTP, and falsely acknowledge them. */
-  | { readonly do: 'impersonate'; readonly forMs: number; readonly host: number; readonly how: Lie }
+  | {
+      readonly do: 'impersonate';
+      readonly forMs: number;
+      readonly host: number;
+      readonly how: ImpersonationKind;
+    }
   /** Makes the host reuse the sequence number of its newest record for another record, which the host `to` receives. */
   | { readonly do: 'equivocate'; readonly host: number; readonly to: number }
   /** Cuts one lung between all hosts. After a while, new writes must still reach every host over the other lung. */
@@ -165,15 +170,15 @@ export type Step = StepHeader & StepAction;
  * The kinds of forged record that forgery.ts creates. `cut-short` truncates the message, and each other kind names the
  * part of the record or of its proof that is falsified.
  */
-export const FORGERIES = ['signature', 'value', 'author', 'cut-short', 'path', 'chain', 'count'] as const;
-export type Forgery = (typeof FORGERIES)[number];
+export const FORGERY_KINDS = ['signature', 'value', 'author', 'cut-short', 'path', 'chain', 'count'] as const;
+export type ForgeryKind = (typeof FORGERY_KINDS)[number];
 
 /**
  * The kinds of false acknowledgement that an impostor sends. A `forged` acknowledgement is signed with the impostor's
  * own key. A `stale` acknowledgement is a genuine, earlier acknowledgement by the impersonated host.
  */
-export const LIES = ['forged', 'stale'] as const;
-export type Lie = (typeof LIES)[number];
+export const IMPERSONATION_KINDS = ['forged', 'stale'] as const;
+export type ImpersonationKind = (typeof IMPERSONATION_KINDS)[number];
 
 /** Formats a step as one human-readable line. */
 export function describeStep(step: Step): string {
@@ -188,7 +193,7 @@ export function describeStep(step: Step): string {
 }
 
 /** Returns the time at which the step ends, counted from the start of the simulation. */
-export function endOf(step: Step): number {
+export function computeStepEndMs(step: Step): number {
   switch (step.do) {
     case 'facts':
       return step.at + step.count * step.gapMs;

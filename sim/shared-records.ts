@@ -6,7 +6,7 @@
  * (node/protocol/state/memory/packed-records.ts).
  */
 import type { NodeId } from '../node/protocol/ids.ts';
-import type { FindShared } from '../node/protocol/state/memory/packed-records.ts';
+import type { SharedRecordLookup } from '../node/protocol/state/memory/packed-records.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 /** Indexes the records of all simulated disks by their dot, which is a record's author and sequence number. */
@@ -26,7 +26,7 @@ export class SharedRecords {
   }
 
   /** Returns the record with the given dot, or null. It is an arrow function so that it can be passed as a callback. */
-  readonly find: FindShared = ({ author, sequence }) => {
+  readonly find: SharedRecordLookup = ({ author, sequence }) => {
     const recordsBySequence = this.#recordsByAuthor.get(author);
     return recordsBySequence?.get(sequence) ?? null;
   };

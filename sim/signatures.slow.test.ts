@@ -1,9 +1,9 @@
 /** A client that asks for signatures gets one from each counted member, however the acknowledgement came (ADR 33). */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
-import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
+import { isValidAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 import { startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { CALM_AFTER_MS, startLattice } from './large.ts';
+import { CLUSTER_SETTLE_MS, startLargeCluster } from './large-cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 
 it.each([
@@ -15,7 +15,7 @@ it.each([
   const world = new World({ ...WORLD_DEFAULTS, seed: 7 });
   const hosts = startHosts(world, 7, 3) as readonly [Host, Host, Host];
   world.runTo(3_000);
-  if (isCut) world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
+  if (isCut) world.decideDelivery = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
   world.runTo(world.now + 3_000);
   const outcome = written(world, hosts[0], 'all', count);
   expect(holdersOf(outcome)).toEqual(hosts.map(({ id }) => id).sort());
@@ -23,8 +23,8 @@ it.each([
 });
 
 it('a write has the signatures that were relayed along the mesh', () => {
-  const { world, hosts } = startLattice(7, 20);
-  world.runTo(world.now + CALM_AFTER_MS);
+  const { world, hosts } = startLargeCluster(7, 20);
+  world.runTo(world.now + CLUSTER_SETTLE_MS);
   expect(holdersOf(written(world, hosts[0] as Host, 'all'))).toHaveLength(20);
 });
 
@@ -56,7 +56,7 @@ function holdersOf({ written, acks, acknowledgements = [] }: Done): readonly str
       .filter(({ records }) => records.some((id) => id === version))
       .flatMap(({ records, signatures }) =>
         signatures.filter(({ member, signature }) =>
-          isAcknowledgement(
+          isValidAcknowledgement(
             signature,
             member,
             records.map((id) => ({ id })),

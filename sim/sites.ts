@@ -3,33 +3,33 @@
  * traffic on that network (ADR 58). zones.slow.test.ts uses it. All times are virtual.
  */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
-import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
+import { areAllInMode, haveEqualRoots, createHosts } from './cluster.ts';
 import type { Host } from './host.ts';
-import { topologyOf } from './topology.ts';
+import { createTopology } from './topology.ts';
 import type { MessageKind } from './traffic.ts';
-import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
+import { World, WORLD_DEFAULTS, type DeliveryRule } from './world.ts';
 
 /** The link between two sites. `afterMs` is its one-way delay, and `loss` is the fraction of messages that it loses. */
-export const FAR = { afterMs: 80, loss: 0.01 } as const;
+export const INTER_SITE_LINK = { afterMs: 80, loss: 0.01 } as const;
 
-export interface SitesPlan {
+export interface MultiSiteOptions {
   readonly seed: number;
-  readonly sites: number;
+  readonly siteCount: number;
   readonly nodesPerSite: number;
   /** Whether each node is configured with its site as its zone. Otherwise, the nodes do not know about the sites. */
   readonly hasZones: boolean;
 }
 
-export interface Sites {
+export interface MultiSiteCluster {
   readonly world: World;
   readonly hosts: readonly Host[];
-  readonly siteOf: (hostNumber: number) => number;
+  readonly getSiteNumber: (hostNumber: number) => number;
   /** The network's behaviour without faults. A test that cuts some links can apply it to all other links. */
-  readonly whole: Rule;
+  readonly decideNormalDelivery: DeliveryRule;
 }
 
 /** The traffic between sites in bytes per second, for each kind of message. */
-export type Crossing = Readonly<Record<MessageKind, number>>;
+export type InterSiteTraffic = Readonly<Record<MessageKind, number>>;
 
 const STARTUP_TIMEOUT_MS = 30_000;
 const STARTUP_CHECK_INTERVAL_MS = 50;
@@ -42,48 +42,56 @@ const MEASUREMENT_MS = 60_000;
  *
  * @throws Error if the hosts do not form one cluster in time.
  */
-export function startSites({ seed, sites, nodesPerSite, hasZones }: SitesPlan): Sites {
-  const nodeCount = sites * nodesPerSite;
-  const siteOf = (hostNumber: number): number => Math.floor(hostNumber / nodesPerSite);
+export function startMultiSiteCluster({
+  seed,
+  siteCount,
+  nodesPerSite,
+  hasZones,
+}: MultiSiteOptions): MultiSiteCluster {
+  const nodeCount = siteCount * nodesPerSite;
+  const getSiteNumber = (hostNumber: number): number => Math.floor(hostNumber / nodesPerSite);
 
   const world = new World({ ...WORLD_DEFAULTS, seed });
-  const whole: Rule = (from, to) => {
-    if (siteOf(from) === siteOf(to)) return 'pass';
+  const decideNormalDelivery: DeliveryRule = (from, to) => {
+    if (getSiteNumber(from) === getSiteNumber(to)) return 'pass';
 
-    const isLost = world.rng() < FAR.loss;
+    const isLost = world.rng() < INTER_SITE_LINK.loss;
     // The world reads only `afterMs` from the returned link, and delays the packet by that time.
-    return isLost ? 'drop' : FAR;
+    return isLost ? 'drop' : INTER_SITE_LINK;
   };
-  world.rule = whole;
+  world.decideDelivery = decideNormalDelivery;
 
-  const siteNames = Array.from({ length: nodeCount }, (_, hostNumber) => `site-${siteOf(hostNumber)}`);
-  const hosts = makeHosts(world, {
+  const siteNames = Array.from({ length: nodeCount }, (_, hostNumber) => `site-${getSiteNumber(hostNumber)}`);
+  const hosts = createHosts(world, {
     seed,
     hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(seed, nodeCount, null),
+    topology: createTopology(seed, nodeCount, null),
     wire: false,
     core: CORE_DEFAULTS,
     zones: hasZones ? siteNames : [],
-    sabotage: {},
-    watch: null,
+    plantedBugs: {},
+    observer: null,
     keepsEvents: false,
   });
   for (const host of hosts) host.start();
 
-  const isOneCluster = (): boolean => allIn(hosts, 'P2P') && haveEqualRoots(hosts);
+  const isOneCluster = (): boolean => areAllInMode(hosts, 'P2P') && haveEqualRoots(hosts);
   const hasFormed = world.pollUntil(isOneCluster, STARTUP_TIMEOUT_MS, STARTUP_CHECK_INTERVAL_MS);
   if (!hasFormed) throw new Error(`the sites of seed ${seed} did not become one cluster`);
-  return { world, hosts, siteOf, whole };
+  return { world, hosts, getSiteNumber, decideNormalDelivery };
 }
 
 /** Starts a cluster, and measures its total traffic between sites for one minute while the hosts write in turn. */
-export function measureCrossing(options: SitesPlan, writesPerSecond: number): Crossing {
-  const { world, hosts, siteOf } = startSites(options);
+export function measureInterSiteTraffic(
+  options: MultiSiteOptions,
+  writesPerSecond: number,
+): InterSiteTraffic {
+  const { world, hosts, getSiteNumber } = startMultiSiteCluster(options);
   world.runTo(world.now + SETTLE_MS);
 
   const bytesPerSecond = { beat: 0, batch: 0, ack: 0, ask: 0, answer: 0, poll: 0 };
-  world.traffic.tap = (kind, bytes, from, to) => {
-    if (siteOf(from) !== siteOf(to)) bytesPerSecond[kind] += (bytes * 1_000) / MEASUREMENT_MS;
+  world.traffic.onMessage = (kind, bytes, from, to) => {
+    if (getSiteNumber(from) !== getSiteNumber(to)) bytesPerSecond[kind] += (bytes * 1_000) / MEASUREMENT_MS;
   };
 
   const writeCount = (writesPerSecond * MEASUREMENT_MS) / 1_000;
@@ -91,7 +99,7 @@ export function measureCrossing(options: SitesPlan, writesPerSecond: number): Cr
     const writer = hosts[writeIndex % hosts.length];
     const entry = { key: `k/${writeIndex}`, value: `${writeIndex}` };
     const delayMs = (writeIndex * 1_000) / writesPerSecond;
-    world.after(delayMs, () => writer?.write([entry], () => {}));
+    world.scheduleAfter(delayMs, () => writer?.write([entry], () => {}));
   }
 
   world.runTo(world.now + MEASUREMENT_MS);

@@ -5,7 +5,7 @@
  */
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Host } from './host.ts';
-import type { Count, MessageKind } from './traffic.ts';
+import type { MessageTotals, MessageKind } from './traffic.ts';
 import type { World } from './world.ts';
 
 /** The percentiles of a repeated measurement. All fields are 0 if there are no samples. */
@@ -21,7 +21,7 @@ export interface RunStats {
   readonly nodes: number;
   /** The number of attempted writes. */
   readonly writes: number;
-  readonly messages: Readonly<Record<MessageKind, Count>>;
+  readonly messages: Readonly<Record<MessageKind, MessageTotals>>;
   /** The total size of all messages. */
   readonly bytes: number;
   /** The number of distinct batches of records that were published by gossip. */
@@ -50,7 +50,7 @@ export interface RunStats {
 }
 
 /** Collects the statistics of the world and its hosts. The caller supplies the three figures that only it can know. */
-export function statsOf(
+export function computeRunStats(
   world: World,
   hosts: readonly Host[],
   writeCount: number,
@@ -66,18 +66,18 @@ export function statsOf(
     for (const [type, count] of counters.events) eventCounts[type] = (eventCounts[type] ?? 0) + count;
   }
 
-  const { counts, spreads, batches } = world.traffic;
+  const { counts, spreads, batchCount } = world.traffic;
   const otherHostCount = hosts.length - 1;
-  const widespreadBatches = spreads.filter((spread) => spread.reached >= otherHostCount / 2);
-  const hopCounts = widespreadBatches.map((spread) => spread.hops);
-  const deliveryTimesMs = widespreadBatches.map((spread) => spread.lastAt - spread.publishedAt);
+  const widespreadBatches = spreads.filter((spread) => spread.reachedHostCount >= otherHostCount / 2);
+  const hopCounts = widespreadBatches.map((spread) => spread.maxHops);
+  const deliveryTimesMs = widespreadBatches.map((spread) => spread.lastDeliveryAt - spread.publishedAt);
 
   return {
     nodes: hosts.length,
     writes: writeCount,
     messages: { ...counts },
     bytes: Object.values(counts).reduce((sum, { bytes }) => sum + bytes, 0),
-    batches,
+    batches: batchCount,
     batchMessages: counts.batch.messages,
     messagesPerWrite: writeCount === 0 ? 0 : counts.batch.messages / writeCount,
     lastHop: computeDistribution(hopCounts),

@@ -16,7 +16,7 @@ itInFull(
     churn(world, hosts);
     for (const { core } of hosts) expect(core.state.tombstoneCount).toBeLessThan((ROUNDS * hosts.length) / 2);
     expect(world.runUntil(() => haveEqualRoots(hosts), world.now + 10_000)).toBe(true);
-    expect(hosts.map(({ core }) => core.state.size())).toEqual([3, 3, 3]);
+    expect(hosts.map(({ core }) => core.state.countKeys())).toEqual([3, 3, 3]);
   },
   120_000,
 );
@@ -45,11 +45,11 @@ itInFull.each([
     first?.write([{ key: 'cold', value: '1' }], () => {});
     if (missedMs > 0) {
       second?.kill();
-      world.after(missedMs, () => second?.start());
+      world.scheduleAfter(missedMs, () => second?.start());
     }
     world.runTo(world.now + 10_000);
     first?.write([{ key: 'cold', value: null }], () => {});
-    const isGone = (): boolean => hosts.every(({ core }) => core.state.live('cold').length === 0);
+    const isGone = (): boolean => hosts.every(({ core }) => core.state.getLiveRecords('cold').length === 0);
     expect(world.pollUntil(isGone, world.now + withinMs, 1_000)).toBe(true);
   },
   120_000,
@@ -65,7 +65,7 @@ itInFull(
     overwrite(world, hosts);
     world.runTo(world.now + 3_000);
     first?.write([{ key: 'k1', value: null }], () => {});
-    const isGone = (): boolean => hosts.every(({ core }) => core.state.live('k1').length === 0);
+    const isGone = (): boolean => hosts.every(({ core }) => core.state.getLiveRecords('k1').length === 0);
     expect(world.pollUntil(isGone, world.now + 120_000, 1_000)).toBe(true);
   },
   120_000,
@@ -74,7 +74,7 @@ itInFull(
 /** From now on, the hosts overwrite a key each, in turn. */
 function overwrite(world: World, hosts: readonly Host[], n = 0): void {
   hosts[n]?.write([{ key: `hot/${n}`, value: '1' }], () => {});
-  world.after(ROUND_MS / 2, () => overwrite(world, hosts, (n + 1) % hosts.length));
+  world.scheduleAfter(ROUND_MS / 2, () => overwrite(world, hosts, (n + 1) % hosts.length));
 }
 
 function steady(nodes = 3): { readonly world: World; readonly hosts: readonly Host[] } {

@@ -27,10 +27,10 @@ describe.each([
     };
     const served = (): number => DELETED.filter((key) => c.core.state.hasValue(key)).length;
     writeAll('1');
-    const backup = c.backup();
+    const backup = c.createBackup();
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
-    world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
+    world.decideDelivery = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
     writeFor(downMs);
     c.kill();
     writeFor(downMs);
@@ -59,10 +59,10 @@ itInFull(
     };
     const served = (): number => keys.filter((key) => c.core.state.hasValue(key)).length;
     writeAll('1');
-    const backup = c.backup();
+    const backup = c.createBackup();
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
-    for (const { exchanges } of hosts) exchanges.lineBytesPerMs = 125;
+    for (const { exchanges } of hosts) exchanges.bandwidthBytesPerMs = 125;
     c.kill();
     c.restore(backup);
     c.start();
@@ -76,7 +76,7 @@ it('members find two records with one sequence number', () => {
   const { hosts, a, b, c, writeFor } = distant(1);
   writeFor(1_000);
   for (const host of hosts) {
-    const stamp = { wallMs: Math.floor(c.wallMs()), counter: 0 };
+    const stamp = { wallMs: Math.floor(c.getWallClockMs()), counter: 0 };
     const fields = {
       key: host === a ? 'one' : 'other',
       value: '1',
@@ -84,7 +84,7 @@ it('members find two records with one sequence number', () => {
       context: [],
       stamp,
     };
-    host.plant([signRecord(fields, (bytes) => c.signAs(bytes))]);
+    host.injectRecords([signRecord(fields, (bytes) => c.sign(bytes))]);
   }
   writeFor(7_000);
   expect([a.core.state.hasValue('other'), b.core.state.hasValue('one')]).toEqual([true, true]);
@@ -94,26 +94,26 @@ it('a member drops a tombstone that the others have collected, although sessions
   const { world, hosts, a, b, c } = distant(1);
   const [asker = a, ...others] = hosts.toSorted((one, other) => (one.id < other.id ? -1 : 1));
   const recordOf = (author: typeof a, value: string | null, ageMs: number) => {
-    const stamp = { wallMs: Math.floor(a.wallMs()) - ageMs, counter: 0 };
+    const stamp = { wallMs: Math.floor(a.getWallClockMs()) - ageMs, counter: 0 };
     const fields = { key: 'cold', value, dot: { author: author.id, sequence: 1 }, context: [], stamp };
-    return signRecord(fields, (bytes) => author.signAs(bytes));
+    return signRecord(fields, (bytes) => author.sign(bytes));
   };
   const tombstone = recordOf(b, null, 1_000);
   const value = recordOf(c, '1', 0);
-  for (const host of hosts) host.plant([tombstone]);
+  for (const host of hosts) host.injectRecords([tombstone]);
   world.runTo(world.now + 1_000);
-  const backup = asker.backup();
+  const backup = asker.createBackup();
   world.runTo(world.now + 20_000);
   asker.kill();
   asker.restore(backup);
   asker.start();
-  for (const host of hosts) host.plant([value]);
-  expect(asker.core.state.live('cold')).toHaveLength(2);
+  for (const host of hosts) host.injectRecords([value]);
+  expect(asker.core.state.getLiveRecords('cold')).toHaveLength(2);
   for (let n = 0; n < 10_000 / WRITE_EVERY_MS; n += 1) {
     others[n % 2]?.write([{ key: `hot/${n % 2}`, value: '1' }], () => {});
     world.runTo(world.now + WRITE_EVERY_MS);
   }
-  expect(hosts.map(({ core }) => core.state.live('cold').length)).toEqual([1, 1, 1]);
+  expect(hosts.map(({ core }) => core.state.getLiveRecords('cold').length)).toEqual([1, 1, 1]);
 }, 60_000);
 
 it('sessions repeat little of the gossip, also after a member has missed overwrites', () => {

@@ -3,14 +3,14 @@
  * of seeds. It simulates the seeds one after another, and posts the result of each seed to the main thread.
  */
 import { parentPort } from 'node:worker_threads';
-import { draw } from './draw.ts';
-import { run } from './run.ts';
+import { generateSchedule } from './schedule-generator.ts';
+import { runSimulation } from './run.ts';
 import type { SeedRange, SeedResult } from './swarm.ts';
 
 function runSeedRange(range: SeedRange): void {
-  for (let seed = range.from; seed < range.from + range.count; seed += 1) {
-    const schedule = draw(seed, range.wishes);
-    const report = run(schedule);
+  for (let seed = range.firstSeed; seed < range.firstSeed + range.count; seed += 1) {
+    const schedule = generateSchedule(seed, range.generatorOptions);
+    const report = runSimulation(schedule);
 
     const [firstViolation] = report.violations;
     const result: SeedResult = {

@@ -6,7 +6,7 @@
  * assumed to be in an endless loop. Its current seed is then reported as failed, and a new worker continues.
  */
 import { Worker } from 'node:worker_threads';
-import type { DrawOptions } from './draw.ts';
+import type { GeneratorOptions } from './schedule-generator.ts';
 import type { PromiseId } from './checks.ts';
 import type { SimVerdict } from './run.ts';
 
@@ -18,9 +18,9 @@ export interface SwarmOptions {
   /** The number of worker threads. */
   readonly jobs: number;
   /** The options with which a schedule is generated from each seed. */
-  readonly wishes: DrawOptions;
+  readonly generatorOptions: GeneratorOptions;
   /** Once this many seeds have failed, the workers get no further seeds. */
-  readonly failuresMax: number;
+  readonly maxFailures: number;
   /** Once this signal is aborted, the workers get no further seeds. */
   readonly signal?: AbortSignal;
 }
@@ -46,16 +46,16 @@ export interface SwarmReport {
   /** The results of all seeds that were run, ordered by seed. */
   readonly results: readonly SeedResult[];
   /** The results of the seeds that did not pass, ordered by seed. */
-  readonly failed: readonly SeedResult[];
+  readonly failedResults: readonly SeedResult[];
   /** The real time that the swarm took. */
-  readonly tookS: number;
+  readonly elapsedSeconds: number;
 }
 
 /** The message that gives a worker some consecutive seeds to run. The worker posts one result per seed. */
 export interface SeedRange {
-  readonly from: number;
+  readonly firstSeed: number;
   readonly count: number;
-  readonly wishes: DrawOptions;
+  readonly generatorOptions: GeneratorOptions;
 }
 
 /** The source of work and the destination of results, which all workers share. */
@@ -74,27 +74,27 @@ const WORKER_TIMEOUT_MS = 60_000;
  *
  * @param onResult Is called for each seed as soon as that seed has finished.
  */
-export async function swarm(
+export async function runSwarm(
   options: SwarmOptions,
   onResult: (result: SeedResult, finishedCount: number) => void,
 ): Promise<SwarmReport> {
   const startedAt = performance.now();
   const results: SeedResult[] = [];
-  const failed: SeedResult[] = [];
+  const failedResults: SeedResult[] = [];
   const endSeed = options.from + options.seeds;
   let nextSeed = options.from;
 
   const addResult = (result: SeedResult): void => {
     results.push(result);
-    if (result.verdict !== 'pass') failed.push(result);
+    if (result.verdict !== 'pass') failedResults.push(result);
     onResult(result, results.length);
   };
   const takeNextRange = (): SeedRange | null => {
-    const shouldStopEarly = failed.length >= options.failuresMax || options.signal?.aborted === true;
+    const shouldStopEarly = failedResults.length >= options.maxFailures || options.signal?.aborted === true;
     if (nextSeed >= endSeed || shouldStopEarly) return null;
 
     const count = Math.min(SEEDS_PER_RANGE, endSeed - nextSeed);
-    const range = { from: nextSeed, count, wishes: options.wishes };
+    const range = { firstSeed: nextSeed, count, generatorOptions: options.generatorOptions };
     nextSeed += count;
     return range;
   };
@@ -103,8 +103,8 @@ export async function swarm(
   await Promise.all(Array.from({ length: options.jobs }, () => superviseWorker(queue)));
 
   results.sort((a, b) => a.seed - b.seed);
-  failed.sort((a, b) => a.seed - b.seed);
-  return { results, failed, tookS: (performance.now() - startedAt) / 1_000 };
+  failedResults.sort((a, b) => a.seed - b.seed);
+  return { results, failedResults, elapsedSeconds: (performance.now() - startedAt) / 1_000 };
 }
 
 /** Keeps one worker running until no seeds are left, and replaces the worker if it hangs or crashes. */
@@ -136,13 +136,13 @@ function runWorker(firstRange: SeedRange, queue: WorkQueue): Promise<SeedRange |
     };
 
     const handleWorkerFailure = (reason: string): void => {
-      const failedSeed = currentRange.from + finishedInRange;
+      const failedSeed = currentRange.firstSeed + finishedInRange;
       queue.addResult(createWorkerFailureResult(failedSeed, reason));
 
       const remainingRange = {
-        from: failedSeed + 1,
+        firstSeed: failedSeed + 1,
         count: currentRange.count - finishedInRange - 1,
-        wishes: currentRange.wishes,
+        generatorOptions: currentRange.generatorOptions,
       };
       stopWorker(remainingRange.count > 0 ? remainingRange : queue.takeNextRange());
     };

@@ -3,7 +3,7 @@
  * HTTP. In a full mesh, every host knows every other host. A partial mesh resembles the mesh of libp2p's gossipsub. It
  * consists of a ring, which keeps all hosts connected, and of additional random links, which are called chords.
  */
-import { below, rngOf, type Rng } from './rng.ts';
+import { pickIntegerBelow, createSeededRng, type Rng } from './rng.ts';
 
 /** For each host number, the numbers of that host's peers in ascending order. Every link appears at both its ends. */
 type PeersByHost = readonly (readonly number[])[];
@@ -27,12 +27,12 @@ const ATTEMPTS_PER_CHORD = 4;
  *
  * @param degree The mean number of links per host, which must be at least 2, or null for a full mesh.
  */
-export function topologyOf(seed: number, nodeCount: number, degree: number | null): Topology {
+export function createTopology(seed: number, nodeCount: number, degree: number | null): Topology {
   if (degree === null) return createFullMesh(nodeCount);
 
   // The derived seed makes these random numbers independent of those of the world and of the schedule.
-  const rng = rngOf(seed * 4 + 2);
-  const { p2p } = partialMesh(nodeCount, degree, RING_DEGREE, rng);
+  const rng = createSeededRng(seed * 4 + 2);
+  const { p2p } = createPartialMesh(nodeCount, degree, RING_DEGREE, rng);
   return { p2p, http: p2p };
 }
 
@@ -40,7 +40,7 @@ export function topologyOf(seed: number, nodeCount: number, degree: number | nul
  * Returns a connected group of up to `size` hosts, in ascending order. They are the first hosts that a breadth-first
  * search over the P2P links reaches from `startHost`.
  */
-export function neighbourhood(topology: Topology, startHost: number, size: number): readonly number[] {
+export function listNearestHosts(topology: Topology, startHost: number, size: number): readonly number[] {
   // The set also serves as the search's queue, because iterating over a set visits the items that are added meanwhile.
   const reachedHosts = new Set([startHost]);
   for (const host of reachedHosts) {
@@ -53,7 +53,12 @@ export function neighbourhood(topology: Topology, startHost: number, size: numbe
 }
 
 /** Creates a topology whose P2P links and HTTP links are two independent partial meshes. */
-export function partialMesh(nodeCount: number, p2pDegree: number, httpDegree: number, rng: Rng): Topology {
+export function createPartialMesh(
+  nodeCount: number,
+  p2pDegree: number,
+  httpDegree: number,
+  rng: Rng,
+): Topology {
   const p2p = createRingWithChords(nodeCount, p2pDegree, rng);
   const http = createRingWithChords(nodeCount, httpDegree, rng);
   return { p2p, http };
@@ -80,8 +85,8 @@ function createRingWithChords(nodeCount: number, degree: number, rng: Rng): Peer
   let missingChords = Math.floor((nodeCount * (linksPerHost - RING_DEGREE)) / 2);
   const maxAttempts = ATTEMPTS_PER_CHORD * missingChords;
   for (let attempt = 0; attempt < maxAttempts && missingChords > 0; attempt += 1) {
-    const firstHost = below(rng, nodeCount);
-    const secondHost = below(rng, nodeCount);
+    const firstHost = pickIntegerBelow(rng, nodeCount);
+    const secondHost = pickIntegerBelow(rng, nodeCount);
     const wasAdded = tryAddLink(peerSets, firstHost, secondHost);
     if (wasAdded) missingChords -= 1;
   }
@@ -105,7 +110,7 @@ function tryAddLink(peerSets: readonly Set<number>[], firstHost: number, secondH
 function shuffleHostNumbers(nodeCount: number, rng: Rng): readonly number[] {
   const hosts = listHostNumbers(nodeCount);
   for (let index = nodeCount - 1; index > 0; index -= 1) {
-    const swapIndex = below(rng, index + 1);
+    const swapIndex = pickIntegerBelow(rng, index + 1);
     const host = hosts[index];
     const swappedHost = hosts[swapIndex];
     if (host === undefined || swappedHost === undefined) continue;

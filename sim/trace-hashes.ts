@@ -7,14 +7,14 @@
  * exit code is 1 if a hash differs or if a newly recorded simulation fails, and 3 if an argument is invalid.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { draw, NO_WISHES, type DrawOptions } from './draw.ts';
-import { run } from './run.ts';
+import { generateSchedule, DEFAULT_GENERATOR_OPTIONS, type GeneratorOptions } from './schedule-generator.ts';
+import { runSimulation } from './run.ts';
 
 /** One entry of trace-hashes.json. */
 interface TraceEntry {
   readonly seed: number;
   /** The options of the schedule that are fixed, and not chosen by the seed. See `npm run sim -- --help`. */
-  readonly wishes: Partial<DrawOptions>;
+  readonly wishes: Partial<GeneratorOptions>;
   readonly verdict: string;
   /** The number of simulated events. */
   readonly events: number;
@@ -46,8 +46,8 @@ function main(args: readonly string[]): number {
 }
 
 function rerunSimulation({ seed, wishes: fixedOptions }: TraceEntry): TraceEntry {
-  const schedule = draw(seed, { ...NO_WISHES, ...fixedOptions });
-  const { verdict, events, traceHash } = run(schedule);
+  const schedule = generateSchedule(seed, { ...DEFAULT_GENERATOR_OPTIONS, ...fixedOptions });
+  const { verdict, events, traceHash } = runSimulation(schedule);
   return { seed, wishes: fixedOptions, verdict, events, hash: traceHash };
 }
 

@@ -27,7 +27,7 @@ export class Trace {
   #entryCount = 0;
 
   /** The number of inputs and texts that have been added. */
-  get steps(): number {
+  get entryCount(): number {
     return this.#entryCount;
   }
 
@@ -37,21 +37,21 @@ export class Trace {
    * @param timeMs The virtual time. It is hashed with a precision of one microsecond.
    * @param inputCode A small number that identifies the type of the input.
    */
-  step(timeMs: number, hostNumber: number, inputCode: number): void {
+  addInput(timeMs: number, hostNumber: number, inputCode: number): void {
     this.#entryCount += 1;
     this.#mix((timeMs * 1_000) | 0);
     this.#mix(hostNumber * INPUT_CODE_LIMIT + inputCode);
   }
 
   /** Adds any text, together with the virtual time. */
-  text(timeMs: number, text: string): void {
+  addText(timeMs: number, text: string): void {
     this.#entryCount += 1;
     this.#mix((timeMs * 1_000) | 0);
     for (let index = 0; index < text.length; index += 1) this.#mix(text.charCodeAt(index));
   }
 
   /** Returns the hash of all entries so far, as 64 hexadecimal digits. */
-  hash(): string {
+  computeHash(): string {
     const stateText = `${this.#entryCount} ${this.#murmurState >>> 0} ${this.#fnvState >>> 0}`;
     return hash('sha256', stateText, 'hex');
   }

@@ -4,7 +4,7 @@
  * and the scale benchmarks read it.
  */
 import type { LungName } from '../node/protocol/events.ts';
-import { below, type Rng } from './rng.ts';
+import { pickIntegerBelow, type Rng } from './rng.ts';
 
 /**
  * The kinds of message. These names also appear in the simulator's output.
@@ -16,23 +16,23 @@ import { below, type Rng } from './rng.ts';
  */
 export type MessageKind = 'beat' | 'batch' | 'ack' | 'ask' | 'answer' | 'poll';
 
-export interface Count {
+export interface MessageTotals {
   messages: number;
   bytes: number;
 }
 
 /** Describes how one batch of new records has spread by gossip. */
-export interface Spread {
+export interface BatchSpread {
   /** The virtual time at which the batch was published. */
   readonly publishedAt: number;
   /** The number of hosts that have received the batch, not counting its publisher. */
-  reached: number;
+  reachedHostCount: number;
   /** How many times the batch was sent over a link, including duplicates. */
-  carried: number;
+  transmissionCount: number;
   /** The largest number of links that the batch has crossed to reach a host for the first time. */
-  hops: number;
+  maxHops: number;
   /** The latest virtual time at which the batch has reached a new host. */
-  lastAt: number;
+  lastDeliveryAt: number;
 }
 
 /** Observes one message. `from` and `to` are host numbers, and `lung` is the transport. */
@@ -42,7 +42,7 @@ type MessageObserver = (kind: MessageKind, bytes: number, from: number, to: numb
 const MAX_SAMPLED_BATCHES = 10_000;
 
 export class Traffic {
-  readonly counts: Readonly<Record<MessageKind, Count>> = {
+  readonly counts: Readonly<Record<MessageKind, MessageTotals>> = {
     beat: { messages: 0, bytes: 0 },
     batch: { messages: 0, bytes: 0 },
     ack: { messages: 0, bytes: 0 },
@@ -51,35 +51,41 @@ export class Traffic {
     poll: { messages: 0, bytes: 0 },
   };
   /** The spread of every batch, or a random sample if there are more than `MAX_SAMPLED_BATCHES` batches. */
-  readonly spreads: Spread[] = [];
+  readonly spreads: BatchSpread[] = [];
   /** The number of published batches, including those that are not in the sample. */
-  batches = 0;
+  batchCount = 0;
   /** If this is set, it is called for each message that real nodes would send too. */
-  tap: MessageObserver | null = null;
+  onMessage: MessageObserver | null = null;
 
   /** Adds a message to the totals, and reports it to `onMessage`. */
-  sent(kind: MessageKind, bytes: number, from: number, to: number, lung: LungName = 'p2p'): void {
-    this.count(kind, bytes);
-    this.tap?.(kind, bytes, from, to, lung);
+  recordMessage(kind: MessageKind, bytes: number, from: number, to: number, lung: LungName = 'p2p'): void {
+    this.addToTotals(kind, bytes);
+    this.onMessage?.(kind, bytes, from, to, lung);
   }
 
   /** Adds a message to the totals without reporting it to `onMessage`. */
-  count(kind: MessageKind, bytes: number): void {
+  addToTotals(kind: MessageKind, bytes: number): void {
     const totals = this.counts[kind];
     totals.messages += 1;
     totals.bytes += bytes;
   }
 
   /** Registers a newly published batch, and returns the object that the caller updates while the batch spreads. */
-  published(publishedAt: number, rng: Rng): Spread {
-    const spread: Spread = { publishedAt, reached: 0, carried: 0, hops: 0, lastAt: publishedAt };
-    this.batches += 1;
+  registerBatch(publishedAt: number, rng: Rng): BatchSpread {
+    const spread: BatchSpread = {
+      publishedAt,
+      reachedHostCount: 0,
+      transmissionCount: 0,
+      maxHops: 0,
+      lastDeliveryAt: publishedAt,
+    };
+    this.batchCount += 1;
 
     // This is reservoir sampling, which gives every batch the same chance of being in the sample.
     if (this.spreads.length < MAX_SAMPLED_BATCHES) {
       this.spreads.push(spread);
     } else {
-      const replacedIndex = below(rng, this.batches);
+      const replacedIndex = pickIntegerBelow(rng, this.batchCount);
       if (replacedIndex < MAX_SAMPLED_BATCHES) this.spreads[replacedIndex] = spread;
     }
     return spread;

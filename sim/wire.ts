@@ -7,22 +7,22 @@ import { decodeBatch } from '../node/protocol/gossip/batch.ts';
 import type { RecordId } from '../node/protocol/ids.ts';
 import { verifyRecord, type SignedRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import {
-  decodeReply,
-  decodeRequest,
-  encodeReply,
-  encodeRequest,
-  replyBytes,
-  requestBytes,
+  decodeSyncResponse,
+  decodeSyncRequest,
+  encodeSyncResponse,
+  encodeSyncRequest,
+  computeSyncResponseBytes,
+  computeSyncRequestBytes,
 } from '../node/protocol/sync/codec.ts';
-import type { SyncReply, SyncRequest } from '../node/protocol/sync/messages.ts';
-import type { Batch } from './batches.ts';
+import type { SyncResponse, SyncRequest } from '../node/protocol/sync/messages.ts';
+import type { Batch } from './batch-registry.ts';
 
 /** A message in transit. */
 export interface Packet<Message> {
   /** The size of the encoded message. */
-  readonly bytes: number;
+  readonly sizeBytes: number;
   /** Returns the message as the receiver sees it, or null if one of its records fails verification. */
-  readonly open: () => Message | null;
+  readonly unpack: () => Message | null;
 }
 
 /** The size limit of the verification cache. A simulation of one minute creates some hundreds of records. */
@@ -40,26 +40,38 @@ export class Wire {
     this.#usesRealCodecs = usesRealCodecs;
   }
 
-  request(message: SyncRequest): Packet<SyncRequest<VerifiedRecord>> {
+  packRequest(message: SyncRequest): Packet<SyncRequest<VerifiedRecord>> {
     if (!this.#usesRealCodecs) {
-      return { bytes: requestBytes(message), open: () => message as SyncRequest<VerifiedRecord> };
+      return {
+        sizeBytes: computeSyncRequestBytes(message),
+        unpack: () => message as SyncRequest<VerifiedRecord>,
+      };
     }
 
-    const encodedMessage = encodeRequest(message);
-    return { bytes: encodedMessage.length, open: () => this.#verifyMessage(decodeRequest(encodedMessage)) };
+    const encodedMessage = encodeSyncRequest(message);
+    return {
+      sizeBytes: encodedMessage.length,
+      unpack: () => this.#verifyMessage(decodeSyncRequest(encodedMessage)),
+    };
   }
 
-  reply(message: SyncReply): Packet<SyncReply<VerifiedRecord>> {
+  packResponse(message: SyncResponse): Packet<SyncResponse<VerifiedRecord>> {
     if (!this.#usesRealCodecs) {
-      return { bytes: replyBytes(message), open: () => message as SyncReply<VerifiedRecord> };
+      return {
+        sizeBytes: computeSyncResponseBytes(message),
+        unpack: () => message as SyncResponse<VerifiedRecord>,
+      };
     }
 
-    const encodedMessage = encodeReply(message);
-    return { bytes: encodedMessage.length, open: () => this.#verifyMessage(decodeReply(encodedMessage)) };
+    const encodedMessage = encodeSyncResponse(message);
+    return {
+      sizeBytes: encodedMessage.length,
+      unpack: () => this.#verifyMessage(decodeSyncResponse(encodedMessage)),
+    };
   }
 
   /** Returns the records of a gossip batch as the receiver sees them, or null if a record fails verification. */
-  batch(batch: Batch): readonly VerifiedRecord[] | null {
+  unpackBatch(batch: Batch): readonly VerifiedRecord[] | null {
     if (!this.#usesRealCodecs) return batch.records as readonly VerifiedRecord[];
 
     const { records } = decodeBatch(batch.bytes);

@@ -7,8 +7,8 @@
  * cut silently drops packets. Neither end is notified, and a link stays open until one end gives up on it.
  */
 import type { LungName } from '../node/protocol/events.ts';
-import { EventHeap, type Planned } from './heap.ts';
-import { rngOf, type Rng } from './rng.ts';
+import { EventHeap, type ScheduledEvent } from './event-heap.ts';
+import { createSeededRng, type Rng } from './rng.ts';
 import { Traffic } from './traffic.ts';
 import { Trace } from './trace.ts';
 
@@ -16,10 +16,10 @@ import { Trace } from './trace.ts';
 export type Delivery = 'pass' | 'drop' | { readonly afterMs: number };
 
 /** Decides what happens to a packet that is sent now. `from` and `to` are host numbers, which start at 0. */
-export type Rule = (from: number, to: number, lung: LungName) => Delivery;
+export type DeliveryRule = (from: number, to: number, lung: LungName) => Delivery;
 
 /** The quality of one lung's links. It applies to each packet independently. */
-export interface Quality {
+export interface LinkQuality {
   /** The minimum and the maximum one-way latency. The jitter between them lets packets overtake each other. */
   readonly latencyMs: readonly [number, number];
   /** The probability that a packet is lost. */
@@ -32,7 +32,7 @@ export interface Quality {
 
 export interface WorldOptions {
   readonly seed: number;
-  readonly quality: Readonly<Record<LungName, Quality>>;
+  readonly quality: Readonly<Record<LungName, LinkQuality>>;
 }
 
 const RELIABLE_DELIVERY = { loss: 0, duplicate: 0, reorder: 0 };
@@ -51,22 +51,22 @@ export class World {
   readonly rng: Rng;
   readonly traffic = new Traffic();
   readonly trace = new Trace();
-  readonly #qualityByLung: Readonly<Record<LungName, Quality>>;
+  readonly #qualityByLung: Readonly<Record<LungName, LinkQuality>>;
   readonly #eventQueue = new EventHeap();
   #now = 0;
   #eventCount = 0;
   #isHalted = false;
   /** Callers replace this function to inject network faults. */
-  rule: Rule = () => 'pass';
+  decideDelivery: DeliveryRule = () => 'pass';
   /**
    * Returns whether a host blocks incoming connections. Its outgoing connections and their responses still pass.
    * Callers replace this function to put hosts behind a firewall.
    */
-  isDeaf: (hostNumber: number) => boolean = () => false;
+  isFirewalled: (hostNumber: number) => boolean = () => false;
 
   constructor(options: WorldOptions) {
     this.#qualityByLung = options.quality;
-    this.rng = rngOf(options.seed);
+    this.rng = createSeededRng(options.seed);
   }
 
   /** The virtual time, in ms since the world was created. */
@@ -75,13 +75,13 @@ export class World {
   }
 
   /** The number of events that have run. */
-  get steps(): number {
+  get eventCount(): number {
     return this.#eventCount;
   }
 
   /** A hash of everything that has happened so far. Two runs with equal hashes behaved identically. */
   get traceHash(): string {
-    return this.trace.hash();
+    return this.trace.computeHash();
   }
 
   get isHalted(): boolean {
@@ -94,38 +94,38 @@ export class World {
   }
 
   /** Includes the text and the current time in the trace hash. */
-  note(text: string): void {
-    this.trace.text(this.#now, text);
+  addToTrace(text: string): void {
+    this.trace.addText(this.#now, text);
   }
 
   /** Schedules a callback, and returns an event that can be cancelled. A negative delay counts as 0. */
-  after(delayMs: number, callback: () => void): Planned {
+  scheduleAfter(delayMs: number, callback: () => void): ScheduledEvent {
     const nonNegativeDelayMs = delayMs > 0 ? delayMs : 0;
     return this.#eventQueue.push(this.#now + nonNegativeDelayMs, callback);
   }
 
   /** Returns whether the current faults let a packet through. The lung's random packet loss is not considered. */
-  passes(from: number, to: number, lung: LungName): boolean {
-    return this.rule(from, to, lung) !== 'drop';
+  isPathOpen(from: number, to: number, lung: LungName): boolean {
+    return this.decideDelivery(from, to, lung) !== 'drop';
   }
 
   /** Sends a packet that opens a connection, and which a firewall therefore blocks. Responses use `send`. */
-  request(from: number, to: number, lung: LungName, onArrival: () => void): void {
-    if (!this.isDeaf(to)) this.send(from, to, lung, onArrival);
+  sendRequest(from: number, to: number, lung: LungName, onArrival: () => void): void {
+    if (!this.isFirewalled(to)) this.send(from, to, lung, onArrival);
   }
 
   /** Sends a packet. `onArrival` is not called if the packet is lost, and is called twice if it is duplicated. */
   send(from: number, to: number, lung: LungName, onArrival: () => void): void {
-    const delivery = this.rule(from, to, lung);
+    const delivery = this.decideDelivery(from, to, lung);
     if (delivery === 'drop') return;
 
     const quality = this.#qualityByLung[lung];
     if (this.#flipCoin(quality.loss)) return;
 
     const faultDelayMs = delivery === 'pass' ? 0 : delivery.afterMs;
-    this.after(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
+    this.scheduleAfter(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
     if (this.#flipCoin(quality.duplicate))
-      this.after(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
+      this.scheduleAfter(faultDelayMs + this.#sampleLatencyMs(quality), onArrival);
   }
 
   /** Runs all events up to the given virtual time. */
@@ -141,7 +141,7 @@ export class World {
    */
   runUntil(isDone: () => boolean, deadline: number): boolean {
     while (!this.#isHalted) {
-      if (this.#eventQueue.nextAt > deadline) {
+      if (this.#eventQueue.nextDueAt > deadline) {
         this.#now = Math.max(this.#now, deadline);
         return isDone();
       }
@@ -149,11 +149,11 @@ export class World {
       const event = this.#eventQueue.pop();
       if (event === null) return isDone();
       // A cancelled event stays in the queue, but has no callback.
-      if (event.run === null) continue;
+      if (event.callback === null) continue;
 
-      this.#now = event.at;
+      this.#now = event.dueAt;
       this.#eventCount += 1;
-      event.run();
+      event.callback();
       if (isDone()) return true;
     }
     return false;
@@ -169,7 +169,7 @@ export class World {
     return false;
   }
 
-  #sampleLatencyMs(quality: Quality): number {
+  #sampleLatencyMs(quality: LinkQuality): number {
     const [minMs, maxMs] = quality.latencyMs;
     const latencyMs = minMs + (maxMs - minMs) * this.rng();
 

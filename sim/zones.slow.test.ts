@@ -1,13 +1,18 @@
 /** Three zones with 80 ms and 1 % loss between them: few links cross, and the lattice stays one (ADR 58). */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
-import { zonedNeighboursOf } from '../node/protocol/contact/bridges.ts';
-import { placesOf } from '../node/protocol/contact/neighbours.ts';
+import { selectZoneAwareNeighbours } from '../node/protocol/contact/bridges.ts';
+import { computeRingPositions } from '../node/protocol/contact/neighbours.ts';
 import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
-import { FAR, measureCrossing, startSites, type Sites } from './sites.ts';
+import {
+  INTER_SITE_LINK,
+  measureInterSiteTraffic,
+  startMultiSiteCluster,
+  type MultiSiteCluster,
+} from './sites.ts';
 
-const PLAN = { seed: 1, sites: 3, nodesPerSite: 6, hasZones: true };
+const PLAN = { seed: 1, siteCount: 3, nodesPerSite: 6, hasZones: true };
 
 describe('three zones of six nodes', () => {
   it('answer w=zones:N when so many zones have the write on disk, and not sooner', () => {
@@ -16,16 +21,18 @@ describe('three zones of six nodes', () => {
       const { outcome, tookMs, having } = write(sites, 0, zones);
       expect(outcome).toMatchObject({ ok: true });
       expect(having).toBeGreaterThanOrEqual(zones);
-      expect(tookMs >= 2 * FAR.afterMs).toBe(zones > 1);
+      expect(tookMs >= 2 * INTER_SITE_LINK.afterMs).toBe(zones > 1);
     }
   });
 
   it('go on in two zones while the third is cut off, and are one again after the heal', () => {
     const sites = steady();
-    const { world, hosts, siteOf, whole } = sites;
+    const { world, hosts, getSiteNumber, decideNormalDelivery } = sites;
     const inThird = hosts.length - 1;
-    world.rule = (from, to, lung) =>
-      (siteOf(from) === 2) === (siteOf(to) === 2) ? whole(from, to, lung) : 'drop';
+    world.decideDelivery = (from, to, lung) =>
+      (getSiteNumber(from) === 2) === (getSiteNumber(to) === 2)
+        ? decideNormalDelivery(from, to, lung)
+        : 'drop';
     expect(write(sites, 0, 3).outcome).toMatchObject({ reason: 'acks', zones: { have: 2, need: 3 } });
     world.runTo(world.now + 30_000);
     expect(write(sites, 0, 2).outcome).toMatchObject({ ok: true });
@@ -33,16 +40,18 @@ describe('three zones of six nodes', () => {
     expect(write(sites, inThird, 2).outcome).toMatchObject({ reason: 'zones', reachable: ['site-2'] });
     expect(write(sites, inThird, 1).outcome).toMatchObject({ ok: true });
     expect(haveEqualRoots(hosts)).toBe(false);
-    world.rule = whole;
+    world.decideDelivery = decideNormalDelivery;
     expect(converge(sites, hosts, 3_000)).toBe(true);
     expect(write(sites, inThird, 3).outcome).toMatchObject({ ok: true });
   });
 
   it('carry writes over HTTP when P2P is cut between the zones, also after most nodes died', () => {
     const sites = steady();
-    const { world, hosts, siteOf, whole } = sites;
-    world.rule = (from, to, lung) =>
-      lung === 'p2p' && siteOf(from) !== siteOf(to) ? 'drop' : whole(from, to, lung);
+    const { world, hosts, getSiteNumber, decideNormalDelivery } = sites;
+    world.decideDelivery = (from, to, lung) =>
+      lung === 'p2p' && getSiteNumber(from) !== getSiteNumber(to)
+        ? 'drop'
+        : decideNormalDelivery(from, to, lung);
     write(sites, 0, 1);
     expect(converge(sites, hosts, 3_000)).toBe(true);
     for (const host of hosts) if (host.number % 6 >= 4) host.kill();
@@ -59,49 +68,51 @@ describe('three zones of six nodes', () => {
 
 it('repairs two zones although a firewall blocks all bridges between them', () => {
   // So many that no node falls back to watching everybody while the other zone is dead.
-  const sites = startSites({ ...PLAN, sites: 2, nodesPerSite: 10 });
-  const { world, hosts, siteOf, whole } = sites;
+  const sites = startMultiSiteCluster({ ...PLAN, siteCount: 2, nodesPerSite: 10 });
+  const { world, hosts, getSiteNumber, decideNormalDelivery } = sites;
   const members = hosts.map(({ id, number }) => ({
     id,
-    places: placesOf(id),
-    zone: `site-${siteOf(number)}`,
+    ringPositions: computeRingPositions(id),
+    zone: `site-${getSiteNumber(number)}`,
   }));
   const endsBridge = members.map((self) => {
     const others = members.filter((other) => other !== self);
-    const chosen = zonedNeighboursOf(self, others);
+    const chosen = selectZoneAwareNeighbours(self, others);
     return others.some(({ id, zone }) => zone !== self.zone && chosen.has(id));
   });
-  world.rule = (from, to) => (siteOf(from) === siteOf(to) ? 'pass' : 'drop');
+  world.decideDelivery = (from, to) => (getSiteNumber(from) === getSiteNumber(to) ? 'pass' : 'drop');
   for (const host of [0, hosts.length - 1]) write(sites, host, 1);
   world.runTo(world.now + 30_000);
-  world.rule = (from, to, lung) =>
-    siteOf(from) !== siteOf(to) && (endsBridge[from] || endsBridge[to]) ? 'drop' : whole(from, to, lung);
-  expect(converge(sites, hosts, POLICY_DEFAULTS.visitEveryMs + 10_000)).toBe(true);
+  world.decideDelivery = (from, to, lung) =>
+    getSiteNumber(from) !== getSiteNumber(to) && (endsBridge[from] || endsBridge[to])
+      ? 'drop'
+      : decideNormalDelivery(from, to, lung);
+  expect(converge(sites, hosts, POLICY_DEFAULTS.spotCheckIntervalMs + 10_000)).toBe(true);
 });
 
 it('sends less than half as many heartbeats between zones as without them', () => {
-  const without = measureCrossing({ ...PLAN, hasZones: false }, 0);
-  expect(measureCrossing(PLAN, 0).beat).toBeLessThan(without.beat / 2);
+  const without = measureInterSiteTraffic({ ...PLAN, hasZones: false }, 0);
+  expect(measureInterSiteTraffic(PLAN, 0).beat).toBeLessThan(without.beat / 2);
 });
 
 it('refuses w=zones at a node without a zone', () => {
-  const sites = startSites({ ...PLAN, nodesPerSite: 1, hasZones: false });
+  const sites = startMultiSiteCluster({ ...PLAN, nodesPerSite: 1, hasZones: false });
   expect(write(sites, 0, 1)).toMatchObject({ outcome: { reason: 'invalid' }, having: 0 });
 });
 
-function steady(): Sites {
-  const sites = startSites(PLAN);
+function steady(): MultiSiteCluster {
+  const sites = startMultiSiteCluster(PLAN);
   sites.world.runTo(sites.world.now + 3_000);
   return sites;
 }
 
-function converge({ world }: Sites, hosts: readonly Host[], budgetMs: number): boolean {
+function converge({ world }: MultiSiteCluster, hosts: readonly Host[], budgetMs: number): boolean {
   return world.pollUntil(() => haveEqualRoots(hosts), world.now + budgetMs, 20);
 }
 
 /** @returns `having`: zones that have the write on a disk at the moment of the answer */
 function write(
-  { world, hosts, siteOf }: Sites,
+  { world, hosts, getSiteNumber }: MultiSiteCluster,
   at: number,
   zones: number,
 ): { readonly outcome: WriteOutcome | null; readonly tookMs: number; readonly having: number } {
@@ -124,6 +135,6 @@ function write(
   return {
     outcome,
     tookMs: world.now - startedAt,
-    having: new Set(having.map(({ number }) => siteOf(number))).size,
+    having: new Set(having.map(({ number }) => getSiteNumber(number))).size,
   };
 }

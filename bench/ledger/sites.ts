@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import type { Report } from '../../gate/ledger/process.ts';
+import type { AccountsReport } from '../../gate/ledger/ledger-process.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import { getSuccessBody, HttpPool } from '../cluster/http-pool.ts';
 import { stopProcess, type Sandbox } from '../sandbox.ts';
@@ -165,6 +165,6 @@ async function sendTransfers(pool: HttpPool, batch: readonly Transfer[]): Promis
 
 async function fetchAccountBalances(pool: HttpPool): Promise<ReadonlyMap<string, number>> {
   const response = await pool.request('GET', '/accounts');
-  const { accounts } = JSON.parse(getSuccessBody(response)) as Report;
+  const { accounts } = JSON.parse(getSuccessBody(response)) as AccountsReport;
   return new Map(accounts.map((account) => [account.name, account.balance]));
 }

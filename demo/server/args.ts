@@ -7,7 +7,7 @@ import { getLanguageForLocale } from '../language.ts';
 import type { Language } from '../language.ts';
 import { TERMINAL_TEXTS } from './terminal-texts.ts';
 import { parseHostName } from './request-guard.ts';
-import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
+import { MIN_LEDGER_NODES } from '../../gate/ledger/layout.ts';
 
 const CLUSTER_KINDS = ['processes', 'containers', 'compose'] as const;
 type ClusterKind = (typeof CLUSTER_KINDS)[number];
@@ -111,10 +111,10 @@ function parseRunFlags(flags: Flags, language: Language): DemoArgs {
   const nodeCountText = flags.nodes ?? String(DEFAULT_NODE_COUNT);
   const nodeCount = parseNodeCount(nodeCountText);
   const maxNodes = flags.cluster === 'containers' ? MAX_CONTAINER_NODES : MAX_PROCESS_NODES;
-  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(texts.tooFewNodes, language);
+  if (nodeCount < MIN_LEDGER_NODES) return createUsageError(texts.tooFewNodes, language);
   if (Number.isNaN(nodeCount) || nodeCount > maxNodes) {
     return createUsageError(
-      texts.formatOutOfRange(`--nodes ${nodeCountText}`, LEDGER_NODES_MIN, maxNodes),
+      texts.formatOutOfRange(`--nodes ${nodeCountText}`, MIN_LEDGER_NODES, maxNodes),
       language,
     );
   }

@@ -5,16 +5,16 @@
  * The ledger runs at two sites, and each site holds a part of the money. Before each attempt to spend, all of Zeca's
  * money is at the first site. Once he has spent the money, he gets the same amount again.
  */
-import type { Transfer } from '../../gate/ledger/ops.ts';
-import { HONEST, SPARE } from '../../gate/ledger/payers.ts';
+import type { Transfer } from '../../gate/ledger/operations.ts';
+import { HONEST_ACCOUNTS, SPARE_ACCOUNT } from '../../gate/ledger/payers.ts';
 import type { PaymentAttempt, RoomEvent, SpendingView } from '../room/model.ts';
 import { RoomRefusal } from './server.ts';
 import type { Session } from './session-runner.ts';
 
 /** Zeca's account, which no simulated payer uses. */
-const PAYER_ACCOUNT = SPARE;
+const PAYER_ACCOUNT = SPARE_ACCOUNT;
 /** The account from which Zeca gets his money. */
-const FUNDING_ACCOUNT = HONEST[3];
+const FUNDING_ACCOUNT = HONEST_ACCOUNTS[3];
 /** Zeca's whole balance, which is also the amount of each of his payments. */
 const BALANCE_CENTS = 100_000;
 
@@ -86,8 +86,8 @@ export class DemoPayer {
     // A gateway is the client through which payers reach one site.
     const otherGateways = payers.gateways.slice(1);
 
-    for (const { site, preferred: ledgerProcess } of otherGateways) {
-      const report = await ledgerProcess.report();
+    for (const { site, preferredProcess: ledgerProcess } of otherGateways) {
+      const report = await ledgerProcess.fetchReport();
       const account = report?.accounts.find(({ name }) => name === PAYER_ACCOUNT);
       const isMoneyAtThisSite = account?.shares[site] === BALANCE_CENTS;
       if (!isMoneyAtThisSite) continue;
@@ -122,7 +122,7 @@ export class DemoPayer {
 
       // The ledger's own command line verifies the receipt. Its output must name this payment.
       const json = JSON.stringify(receipt);
-      const { exitCode, output } = await payers.ledger.run(['receipt', '-'], json);
+      const { exitCode, output } = await payers.ledger.runCommand(['receipt', '-'], json);
       const isValid = exitCode === 0 && output.includes(`${id} `);
       attempts[index] = { ...attempt, outcome, receipt: { id, json, isValid, output } };
     };
@@ -141,7 +141,7 @@ export class DemoPayer {
   #createPendingAttempts(kind: SpendingView['kind']): PaymentAttempt[] {
     const { gateways } = this.#session.payers;
     const attemptsAtAllSites = gateways.map(({ site }, index): PaymentAttempt => {
-      const recipient = HONEST[index] ?? '';
+      const recipient = HONEST_ACCOUNTS[index] ?? '';
       return { site, to: recipient, outcome: 'pending', receipt: null };
     });
 

@@ -228,13 +228,13 @@ export class FaultController {
       );
     }
 
-    await payers.stop(ledgerProcess, 'killed');
+    await payers.stopProcess(ledgerProcess, 'killed');
 
     return {
       mechanism: 'SIGKILL',
       injectedAt: Date.now(),
       collectEvidence: async () => {
-        const report = await ledgerProcess.report();
+        const report = await ledgerProcess.fetchReport();
         const droppedTraffic = { count: 0, bytes: 0 };
         return createEvidence(
           [{ claim: 'the process does not respond', holds: report === null }],
@@ -242,7 +242,7 @@ export class FaultController {
         );
       },
       heal: async () => {
-        await payers.resume(ledgerProcess);
+        await payers.resumeProcess(ledgerProcess);
         return { healedAt: Date.now(), lastEvidence: null };
       },
     };

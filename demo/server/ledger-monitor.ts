@@ -9,9 +9,9 @@
 import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
 import type { Gateway } from '../../gate/ledger/gateway.ts';
-import { layoutOf, type LedgerLayout, sidesOf } from '../../gate/ledger/layout.ts';
-import { partsOf, type Payment, paymentOf } from '../../gate/ledger/ops.ts';
-import { Pauses } from '../../gate/ledger/pauses.ts';
+import { createLedgerLayout, type LedgerLayout, separateSiteNodes } from '../../gate/ledger/layout.ts';
+import { parseTransferId, type Payment, toPayment } from '../../gate/ledger/operations.ts';
+import { PauseTracker } from '../../gate/ledger/pause-tracker.ts';
 import type { Payers } from '../../gate/ledger/payers.ts';
 import type { LedgerView, CheckView, RoomEvent, SiteView } from '../room/model.ts';
 
@@ -35,7 +35,7 @@ export class LedgerMonitor {
   readonly #runContext: RunContext;
   readonly #applyEvent: (event: RoomEvent) => void;
   readonly #callTracker = new CallTracker();
-  readonly #pauseTracker = new Pauses();
+  readonly #pauseTracker = new PauseTracker();
   readonly #checkers: CheckerSet;
   /** The witnesses of a site are the nodes that confirm its payments. */
   readonly #witnessesBySite: LedgerLayout['witnesses'];
@@ -63,7 +63,7 @@ export class LedgerMonitor {
 
     const nodeNames = runContext.cluster.nodes.map((node) => node.name);
     this.#checkers = new CheckerSet(LEDGER_CHECKERS, nodeNames);
-    this.#witnessesBySite = layoutOf(nodeNames).witnesses;
+    this.#witnessesBySite = createLedgerLayout(nodeNames).witnesses;
     runContext.history.addListener((operation) => this.#handleOperation(operation));
   }
 
@@ -83,7 +83,7 @@ export class LedgerMonitor {
     return () => {
       const siteNames = [...this.#statisticsBySite.keys()];
       const pausesMs = siteNames.map((siteName) =>
-        this.#pauseTracker.longestMs(siteName, startedAt, history.now()),
+        this.#pauseTracker.computeLongestPauseMs(siteName, startedAt, history.now()),
       );
       return Math.max(0, ...pausesMs);
     };
@@ -111,7 +111,7 @@ export class LedgerMonitor {
     const processReports = [...payers.reports.values()];
     const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
 
-    return { shared: payers.ledger.layout.shared, sites, checks, isFrozen, isClosed: false };
+    return { shared: payers.ledger.layout.sharedWitness, sites, checks, isFrozen, isClosed: false };
   }
 
   #reportLatePayments(now: number): void {
@@ -131,7 +131,7 @@ export class LedgerMonitor {
     const pauseMs = statistics === undefined ? 0 : now - statistics.lastSettledAt;
 
     const allNodeNames = this.#runContext.cluster.nodes.map((node) => node.name);
-    const [siteNodeNames] = sidesOf(payers.ledger.layout, siteName, allNodeNames);
+    const [siteNodeNames] = separateSiteNodes(payers.ledger.layout, siteName, allNodeNames);
     const processes = gateway.processes.map(({ name }) => ({
       name,
       isServing: payers.reports.get(name)?.status === 'serving',
@@ -143,7 +143,7 @@ export class LedgerMonitor {
       processes,
       money: computeSiteMoney(gateway, payers),
       recent: statistics?.recentPayments ?? [],
-      waiting: gateway.open.length,
+      waiting: gateway.pendingTransfers.length,
       isPaying: pauseMs < LATE_AFTER_MS,
       pauseMs,
       longestPauseMs: Math.max(pauseMs, this.#longestPauseMsBySite.get(siteName) ?? 0),
@@ -155,7 +155,7 @@ export class LedgerMonitor {
     this.#checkers.add(operation);
     const call = this.#callTracker.add(operation);
 
-    const payment = paymentOf(operation, call);
+    const payment = toPayment(operation, call);
     if (payment?.purpose !== 'steady') return;
 
     const isPending = payment.endedAt === Infinity;
@@ -169,7 +169,7 @@ export class LedgerMonitor {
   }
 
   #recordSettlement({ id, from, to, amount, endedAt }: Payment): void {
-    const siteName = partsOf(id).site;
+    const siteName = parseTransferId(id).site;
     const statistics = this.#statisticsBySite.get(siteName);
 
     const pauseMs = statistics === undefined ? 0 : endedAt - statistics.lastSettledAt;
@@ -187,7 +187,7 @@ export class LedgerMonitor {
 
   /** Reports a payment to the page as a write on the first node of the payment's site. */
   #reportPayment(paymentId: string, outcome: 'acknowledged' | 'failed'): void {
-    const siteName = partsOf(paymentId).site;
+    const siteName = parseTransferId(paymentId).site;
     const nodeName = this.#witnessesBySite[siteName]?.[0] ?? '';
     this.#applyEvent({ type: 'write', at: Date.now(), node: nodeName, outcome });
   }

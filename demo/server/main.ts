@@ -20,7 +20,7 @@ import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { openCluster, attachFaultInjector } from '../../gate/cluster/open.ts';
-import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
+import { MIN_LEDGER_NODES } from '../../gate/ledger/layout.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { waitForClusterLinks } from './cluster-links.ts';
@@ -151,7 +151,7 @@ async function runControlRoom(
 ): Promise<number> {
   const { port, allowedHosts, language } = args;
   const texts = TERMINAL_TEXTS[language];
-  if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(texts.tooFewNodes);
+  if (cluster.nodes.length < MIN_LEDGER_NODES) throw new Error(texts.tooFewNodes);
 
   const dependencies = { cluster, sessions: new SessionRunner(cluster, nodeDeaths) };
   if (pageFiles === null) {

@@ -6,7 +6,7 @@ import { verifyPack } from '../../chaos/pack/verification.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { openCluster } from '../../gate/cluster/open.ts';
-import { SPARE } from '../../gate/ledger/payers.ts';
+import { SPARE_ACCOUNT } from '../../gate/ledger/payers.ts';
 import { LATTICE } from '../../gate/target.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
@@ -67,7 +67,7 @@ describe('the control room on real nodes', () => {
       const south = () => ['south-1', 'south-2'].map((name) => sessions.current?.payers.reports.get(name));
       const isKnownAt = (site: string): boolean =>
         south().every((report) =>
-          report?.accounts.some(({ name, shares }) => name === SPARE && shares[site]),
+          report?.accounts.some(({ name, shares }) => name === SPARE_ACCOUNT && shares[site]),
         );
       const cutAndHeal = async (): Promise<void> => {
         await room.execute({ do: 'partition', groups: splitNodesBySite(room.view), lung: 'both' });

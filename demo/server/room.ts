@@ -474,7 +474,7 @@ export class Room implements RoomHandlers {
       ledgerMonitor: ledger.monitor,
       payer: ledger.payer,
       faults: this.#faults,
-      getActiveProcessName: () => payers.gateways[0]?.preferred.name ?? '',
+      getActiveProcessName: () => payers.gateways[0]?.preferredProcess.name ?? '',
       runAudit: () => this.#runAudit(),
       getView: () => this.#view,
       applyEvent: this.applyEvent,

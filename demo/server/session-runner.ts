@@ -136,7 +136,7 @@ export class SessionRunner {
           payers = await Payers.start(runContext, { slowdown: computePayerSlowdown(cluster.nodes.length) });
         },
         // If the run has ended early, the payers only read what can still be read.
-        readFinal: async (isRunComplete) => (isRunComplete ? payers?.finish() : payers?.readLast()),
+        readFinal: async (isRunComplete) => (isRunComplete ? payers?.finish() : payers?.readFinalState()),
         close: async () => {
           await Promise.all([payers?.close(), stopCpuSampling()]);
         },

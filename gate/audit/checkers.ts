@@ -11,7 +11,7 @@ import {
   createUnknownFinding,
 } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, InferOp } from 'aethel-chaos/plugin';
-import { probed } from '../lungs/checkers/probed.ts';
+import { createProbeChecker } from '../lungs/checkers/probe-checkers.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { PromiseId } from '../promises.ts';
 import { TOO_STARVED_ADVICE, TOO_STARVED_MESSAGE, UnstarvedClock } from '../unstarved-clock.ts';
@@ -47,12 +47,20 @@ export const poolRecoveryChecker: Checker = {
 
 export const revokedMemberChecker = restrictToRunsWith(
   'revocation',
-  probed('revoked-stays-out', 'a revoked member can neither receive nor spread new records', 'P6'),
+  createProbeChecker(
+    'revoked-stays-out',
+    'a revoked member can neither receive nor spread new records',
+    'P6',
+  ),
 );
 
 export const removedKeyChecker = restrictToRunsWith(
   'new-key',
-  probed('removed-keys-stay-out', 'nodes reject a removed cluster key over both P2P and HTTP', 'P6'),
+  createProbeChecker(
+    'removed-keys-stay-out',
+    'nodes reject a removed cluster key over both P2P and HTTP',
+    'P6',
+  ),
 );
 
 interface LivenessOptions {

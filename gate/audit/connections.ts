@@ -8,7 +8,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Lung } from '../cluster/lungs.ts';
 import { LATTICE_PORTS } from '../cluster/ports.ts';
-import type { OwnCluster } from '../faults/own-cluster.ts';
+import type { ManagedCluster } from '../faults/managed-cluster.ts';
 import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
@@ -36,7 +36,7 @@ export function canCountConnections(backend: string): boolean {
 }
 
 export const auditConnections: AuditPart = (context) => {
-  const cluster = context.cluster as OwnCluster;
+  const cluster = context.cluster as ManagedCluster;
   return pollEachMember(context, async ({ node }) => {
     const socketTable = await readSocketTable(cluster, node.name);
     const remoteAddresses = parseRemoteAddresses(socketTable);
@@ -79,7 +79,7 @@ function parseHexAddress(hexAddress: string): string {
   return `${host}:${port}`;
 }
 
-async function readSocketTable(cluster: OwnCluster, nodeName: string): Promise<string> {
+async function readSocketTable(cluster: ManagedCluster, nodeName: string): Promise<string> {
   if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
 
   const container = cluster.nodes.find((node) => node.name === nodeName);
@@ -91,7 +91,7 @@ async function readSocketTable(cluster: OwnCluster, nodeName: string): Promise<s
  * Lists the addresses to which a node opens connections. A node that runs as a process connects to a proxy of the chaos
  * lab for each peer and lung. A container connects directly to the other containers.
  */
-function listDestinations(cluster: OwnCluster, nodeName: string): readonly Destination[] {
+function listDestinations(cluster: ManagedCluster, nodeName: string): readonly Destination[] {
   if (cluster.backend === 'processes') {
     const outgoingLinks = cluster.links.all.filter(({ from }) => from === nodeName);
     return outgoingLinks.map(({ to, lung, proxy }) => ({

@@ -8,9 +8,9 @@ import { deriveLungKeys } from '../cluster/handshakes.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
 import type { GateContext } from '../context.ts';
 import { getExclusions } from '../faults/exclusions.ts';
-import type { OwnCluster } from '../faults/own-cluster.ts';
+import type { ManagedCluster } from '../faults/managed-cluster.ts';
 import { greetOverP2p } from '../lungs/probes/intruder.ts';
-import { recorder } from '../lungs/probes/probe.ts';
+import { createProbeRecorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
 import { removedKeyChecker } from './checkers.ts';
 
@@ -20,7 +20,7 @@ import { removedKeyChecker } from './checkers.ts';
  */
 export async function auditRemovedKeys(
   context: GateContext,
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   runningMembers: readonly Member[],
 ): Promise<void> {
   const { removedKeys } = getExclusions(cluster);
@@ -28,7 +28,7 @@ export async function auditRemovedKeys(
   const { currentKey } = await readClusterKeys(cluster);
 
   const auditMember = async (member: Member, memberIndex: number): Promise<void> => {
-    const recordProbe = recorder(context, member, removedKeyChecker.name);
+    const recordProbe = createProbeRecorder(context, member, removedKeyChecker.name);
 
     // A libp2p connection is opened over the network path from another node, so it needs a second running member.
     const nextMember = runningMembers[(memberIndex + 1) % runningMembers.length] ?? member;

@@ -17,9 +17,14 @@ import type { GateContext } from '../context.ts';
 import { tryWaitUntil } from '../best-effort-wait.ts';
 import { getExclusions } from '../faults/exclusions.ts';
 import type { RevokedMember } from '../faults/exclusions.ts';
-import type { OwnCluster } from '../faults/own-cluster.ts';
+import type { ManagedCluster } from '../faults/managed-cluster.ts';
 import { getKeyPrefixes, isDroppedByAll, startRevokedMember } from '../faults/revocation.ts';
-import { ask, keyPath, putOf, recorder } from '../lungs/probes/probe.ts';
+import {
+  sendProbeRequest,
+  formatKeyPath,
+  createPutOptions,
+  createProbeRecorder,
+} from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
 import { revokedMemberChecker } from './checkers.ts';
 import { AUDIT_LIMIT_MS } from './part.ts';
@@ -34,7 +39,7 @@ const alreadyAuditedMembers = new WeakSet<RevokedMember>();
  * Creates the opportunity for a leak. It starts the revoked members that are down but not retired, and writes a new
  * record to each revoked member and to each regular member.
  */
-export async function provokeRevokedMembers(context: GateContext, cluster: OwnCluster): Promise<void> {
+export async function provokeRevokedMembers(context: GateContext, cluster: ManagedCluster): Promise<void> {
   const activeRevokedMembers = getExclusions(cluster).revokedMembers.filter(({ isRetired }) => !isRetired);
   await Promise.all(
     activeRevokedMembers.map((revokedMember) => provokeLeak(context, cluster, revokedMember)),
@@ -45,7 +50,7 @@ export async function provokeRevokedMembers(context: GateContext, cluster: OwnCl
  * Permanently ends ("retires") the processes of all revoked members except the latest. Call this after an audit. A
  * revoked member needs as much CPU time as a regular node, so many revocations would otherwise overload the machine.
  */
-export async function retireEarlierRevokedMembers(cluster: OwnCluster): Promise<void> {
+export async function retireEarlierRevokedMembers(cluster: ManagedCluster): Promise<void> {
   const runningRevokedMembers = getExclusions(cluster).revokedMembers.filter(
     ({ node }) => node.state === 'running',
   );
@@ -58,7 +63,7 @@ export async function retireEarlierRevokedMembers(cluster: OwnCluster): Promise<
 /** Checks that no record has leaked in either direction, and that the running members reject each revoked member. */
 export async function auditRevokedMembers(
   context: GateContext,
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   runningMembers: readonly Member[],
 ): Promise<void> {
   // A member is started only once all nodes know of its revocation. If it has not run yet, some node may still rightly
@@ -85,9 +90,9 @@ async function probeRegularMember(
   clusterKey: Buffer,
 ): Promise<void> {
   const revokedName = revokedMember.node.name;
-  const recordProbe = recorder(context, member, revokedMemberChecker.name);
+  const recordProbe = createProbeRecorder(context, member, revokedMemberChecker.name);
 
-  const leakedKeyCount = await countKeys(context, member, getKeyPrefixes(revokedMember).own);
+  const leakedKeyCount = await countKeys(context, member, getKeyPrefixes(revokedMember).memberKeyPrefix);
   recordProbe({
     what: `the number of keys received from ${revokedName} that it wrote after its membership was revoked`,
     wanted: ['0'],
@@ -104,8 +109,12 @@ async function probeRegularMember(
 
 /** Checks that the revoked member has none of the keys that regular members wrote after the revocation. */
 async function probeRevokedMember(context: GateContext, revokedMember: RevokedMember): Promise<void> {
-  const leakedKeyCount = await countKeys(context, revokedMember, getKeyPrefixes(revokedMember).secret);
-  const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
+  const leakedKeyCount = await countKeys(
+    context,
+    revokedMember,
+    getKeyPrefixes(revokedMember).secretKeyPrefix,
+  );
+  const recordProbe = createProbeRecorder(context, revokedMember, revokedMemberChecker.name);
   recordProbe({
     what: 'the number of new keys that this node received after its membership was revoked',
     wanted: ['0'],
@@ -115,7 +124,7 @@ async function probeRevokedMember(context: GateContext, revokedMember: RevokedMe
 
 async function provokeLeak(
   context: GateContext,
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   revokedMember: RevokedMember,
 ): Promise<void> {
   if (revokedMember.node.state !== 'running') {
@@ -125,15 +134,15 @@ async function provokeLeak(
 
   const prefixes = getKeyPrefixes(revokedMember);
   await Promise.all([
-    writeNewKey(context, revokedMember, prefixes.own),
-    ...context.members.map((member) => writeNewKey(context, member, prefixes.secret)),
+    writeNewKey(context, revokedMember, prefixes.memberKeyPrefix),
+    ...context.members.map((member) => writeNewKey(context, member, prefixes.secretKeyPrefix)),
   ]);
 
   if (alreadyAuditedMembers.has(revokedMember)) return;
   alreadyAuditedMembers.add(revokedMember);
 
   // ./revoked-record-pusher.ts can only do its work if the revoked member has signed a record.
-  const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
+  const recordProbe = createProbeRecorder(context, revokedMember, revokedMemberChecker.name);
   const hasRecord = revokedMember.records.length > 0;
   recordProbe({
     what: 'whether this revoked member has signed a record that the lab can send to the other nodes',
@@ -152,9 +161,9 @@ async function writeNewKey(
   prefix: string,
 ): Promise<void> {
   const key = `${prefix}${writer.node.name}/${Math.round(context.history.now())}`;
-  const { status } = await ask(context, writer, keyPath(key), putOf(true));
+  const { status } = await sendProbeRequest(context, writer, formatKeyPath(key), createPutOptions(true));
 
-  const recordProbe = recorder(context, writer, revokedMemberChecker.name);
+  const recordProbe = createProbeRecorder(context, writer, revokedMemberChecker.name);
   recordProbe({
     what: "the HTTP status of a client's write after the revocation",
     wanted: ['201'],
@@ -176,7 +185,7 @@ async function countKeys(
   const path = `/api/lattice/state?entries=1&keys=1&prefix=${encodeURIComponent(prefix)}`;
   let keyCount: string | null = null;
   const tryToCountKeys = async (): Promise<boolean> => {
-    const { body } = await ask(context, member, path);
+    const { body } = await sendProbeRequest(context, member, path);
     const keys = KeysResponse.safeParse(body).data?.keys;
     keyCount = keys?.length.toString() ?? null;
     return keyCount !== null;

@@ -12,7 +12,7 @@ import { pushRecords } from '../cluster/http-lung-client.ts';
 import type { GateContext } from '../context.ts';
 import { getExclusions } from '../faults/exclusions.ts';
 import type { RevokedMember } from '../faults/exclusions.ts';
-import type { OwnCluster } from '../faults/own-cluster.ts';
+import type { ManagedCluster } from '../faults/managed-cluster.ts';
 import type { Member } from '../member.ts';
 
 /** The time between two pushes. It is shorter than a node needs from opening its port to fetching the member list. */
@@ -54,7 +54,7 @@ export class RevokedRecordPusher {
   }
 
   /** Reads the cluster key in advance, because reading it when a node starts would take too long. */
-  async #keepKeyCurrent(cluster: OwnCluster): Promise<void> {
+  async #keepKeyCurrent(cluster: ManagedCluster): Promise<void> {
     const { revokedMembers, removedKeys } = getExclusions(cluster);
     while (this.#isRunning) {
       await this.#context.time.wait(IDLE_INTERVAL_MS);

@@ -6,18 +6,18 @@
  * one named kind of falsification. The lies are shared with the simulator, and are listed in sim/lies/table.ts.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Effect, Input, Now } from '../../node/protocol/inputs-effects.ts';
+import type { Effect, Input, StepContext } from '../../node/protocol/inputs-effects.ts';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { StateView } from '../../node/protocol/read-view.ts';
 import {
-  trustStored,
+  trustStoredRecord,
   verifyRecord,
   type SignedRecord,
   type VerifiedRecord,
 } from '../../node/protocol/state/record.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
-import { Liar, type LiarModules } from '../../sim/liar.ts';
+import { MessageFalsifier, type LieDependencies } from '../../sim/message-falsifier.ts';
 import { LIES, type LieName } from '../../sim/lies/table.ts';
 import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 
@@ -34,14 +34,14 @@ const GOSSIP_WARM_UP_MS = 1_000;
 const MAX_KNOWN_KEYS = 100;
 
 export class MaliciousCore {
-  readonly #dependencies: LiarModules;
+  readonly #dependencies: LieDependencies;
   /** The core's real state, with the real root. */
   readonly #realState: StateView;
   /** The core's original, honest `step` method. */
   readonly #realStep: Core['step'];
   readonly #hasEnoughLinks: () => boolean;
   /** Falsifies messages according to the current lie. Until a lie is selected, it changes nothing. */
-  #falsifier = new Liar({});
+  #falsifier = new MessageFalsifier({});
   #lieName: LieName | null = null;
   /** This count is above zero once the current lie has falsified a message or forged a record. */
   #forgeryCount = 0;
@@ -62,21 +62,21 @@ export class MaliciousCore {
     const { state } = core;
     this.#realState = state;
     this.#hasEnoughLinks = () => {
-      const linkedPeers = core.peers().filter(({ p2p }) => p2p.state === 'alive');
+      const linkedPeers = core.getPeerReports().filter(({ p2p }) => p2p.state === 'alive');
       return linkedPeers.length >= minLinkCount;
     };
     this.#dependencies = {
       self: identity.id,
       sign: identity.sign,
       rng: Math.random,
-      members: () =>
-        core.peers().map((peer) => ({
+      listMembers: () =>
+        core.getPeerReports().map((peer) => ({
           id: peer.id,
-          root: peer.root ?? state.root(),
-          seen: state.vector.last(peer.id),
+          root: peer.root ?? state.getRoot(),
+          lastSequence: state.vector.getLastSequence(peer.id),
         })),
-      wallMs: Date.now,
-      keys: `${TRIAL_KEY_PREFIX}liar/`,
+      getWallMs: Date.now,
+      keyPrefix: `${TRIAL_KEY_PREFIX}liar/`,
     };
 
     this.#realStep = core.step.bind(core);
@@ -92,9 +92,10 @@ export class MaliciousCore {
   /** Replaces the current lie. */
   selectLie(lieName: LieName): void {
     const falsifications = LIES[lieName](this.#dependencies);
-    this.#falsifier = new Liar(falsifications);
+    this.#falsifier = new MessageFalsifier(falsifications);
     // Only a lie that falsifies heartbeats (beacons) or forges records sends something without being prompted.
-    this.#isReactiveLie = falsifications.beacon === undefined && falsifications.records === undefined;
+    this.#isReactiveLie =
+      falsifications.falsifyBeacon === undefined && falsifications.forgeRecords === undefined;
     this.#isWaitingForTraffic = false;
     this.#lieName = lieName;
     this.#forgeryCount = 0;
@@ -106,11 +107,11 @@ export class MaliciousCore {
   }
 
   /** Returns the effects that the node performs in place of the real effects of one step. */
-  #falsifyStep(input: Input, now: Now, realEffects: readonly Effect[]): readonly Effect[] {
+  #falsifyStep(input: Input, now: StepContext, realEffects: readonly Effect[]): readonly Effect[] {
     // The falsifier needs the request later, to falsify the response to it.
-    if (input.type === 'request-received') this.#falsifier.asked(input);
+    if (input.type === 'request-received') this.#falsifier.rememberRequest(input);
 
-    const effects = realEffects.map((effect) => this.#falsifier.told(effect));
+    const effects = realEffects.map((effect) => this.#falsifier.falsifyEffect(effect));
     // Only the first forgery of a lie matters, so the expensive comparison is skipped afterwards.
     if (this.#forgeryCount === 0) {
       const changedEffects = effects.filter((effect, i) => !isDeepStrictEqual(effect, realEffects[i]));
@@ -130,9 +131,9 @@ export class MaliciousCore {
   }
 
   /** Forges the next records of the current lie, and returns the effects that store and publish them. */
-  #gossipForgedRecords(now: Now): readonly Effect[] {
+  #gossipForgedRecords(now: StepContext): readonly Effect[] {
     // Tombstones (null values) are left out, because the gate computes roots from listings, which omit tombstones.
-    const candidates = this.#falsifier.records(this.#iterateKnownRecords());
+    const candidates = this.#falsifier.forgeRecords(this.#iterateKnownRecords());
     const forgedRecords = candidates.filter(({ value }) => value !== null);
     this.#countForgeries(forgedRecords.length);
 
@@ -167,12 +168,12 @@ export class MaliciousCore {
    * Records with this node as their author are skipped. The core did not write them, and would conclude that another
    * process is using its identity.
    */
-  #storeLocally(forgedRecords: readonly SignedRecord[], now: Now): readonly Effect[] {
+  #storeLocally(forgedRecords: readonly SignedRecord[], now: StepContext): readonly Effect[] {
     const ownId = this.#dependencies.self;
     const foreignRecords = forgedRecords.filter((record) => record.dot.author !== ownId);
     const verifiedRecords = foreignRecords.flatMap((record) => verifyRecord(record) ?? []);
 
-    const [pretendedSender] = this.#dependencies.members();
+    const [pretendedSender] = this.#dependencies.listMembers();
     if (verifiedRecords.length === 0 || pretendedSender === undefined) return [];
 
     return this.#realStep(
@@ -181,7 +182,10 @@ export class MaliciousCore {
     );
   }
 
-  /** Logs the first forgery of each lie. gate/faults/liar.ts reads that line as evidence that the lie was used. */
+  /**
+   * Logs the first forgery of each lie. gate/faults/malicious-member.ts reads that line as evidence that the lie was
+   * used.
+   */
   #countForgeries(count: number): void {
     if (this.#forgeryCount === 0 && count > 0) console.log(`[LIAR] tells the lie ${this.#lieName}`);
     this.#forgeryCount += count;
@@ -190,8 +194,8 @@ export class MaliciousCore {
   /** Yields the current records of the first `MAX_KNOWN_KEYS` keys in the node's store. */
   *#iterateKnownRecords(): Iterable<VerifiedRecord> {
     let keyCount = 0;
-    for (const key of this.#realState.keysIn()) {
-      yield* this.#realState.live(key).map(trustStored);
+    for (const key of this.#realState.iterateKeys()) {
+      yield* this.#realState.getLiveRecords(key).map(trustStoredRecord);
       keyCount += 1;
       if (keyCount === MAX_KNOWN_KEYS) return;
     }
@@ -202,14 +206,14 @@ export class MaliciousCore {
     // Lies falsify the root only as part of a beacon, the summary that a node sends with each heartbeat.
     const getFalsifiedRoot = (): Digest => {
       const realBeacon = {
-        root: this.#realState.root(),
-        records: this.#realState.recordCount(),
+        root: this.#realState.getRoot(),
+        records: this.#realState.countRecords(),
         vector: null,
         wallMs: null,
         isWatching: false,
         isResting: false,
       };
-      return this.#falsifier.beacon(realBeacon, null).root;
+      return this.#falsifier.falsifyBeacon(realBeacon, null).root;
     };
 
     return new Proxy(this.#realState, {

@@ -17,13 +17,13 @@
 import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
-import { isLie } from '../../sim/lies/table.ts';
+import { isLieName } from '../../sim/lies/table.ts';
 import { applyEditsOnLoad } from './edits.ts';
 import { MaliciousCore } from './malicious-core.ts';
 import { coreHookEdit } from './core-hook-edit.ts';
 
 /** The lies in the order of their use. The first is the current lie. */
-const lieQueue = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
+const lieQueue = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLieName);
 const lieDurationMs = Number(process.env['AETHEL_LIE_MS'] ?? 0);
 const minLinkCount = Number(process.env['AETHEL_LIE_LINKS'] ?? 1);
 assert(

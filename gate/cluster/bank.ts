@@ -12,7 +12,7 @@ import PQueue from 'p-queue';
 import type { NodeState } from 'aethel-chaos/plugin';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { type MemberAction, signCertificate } from '../../node/protocol/members/certificate.ts';
-import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
+import { createIdentityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
 import { runWithTemporaryClient, STARTUP_RESPONSE_LIMIT_MS } from './node-requests.ts';
 import type { HttpNodeClient } from './client.ts';
 import { TRIAL_KEY_PREFIX } from './trial-keys.ts';
@@ -44,7 +44,7 @@ export class BankSetup {
   readonly apiToken = this.tokens[0]?.token ?? '';
   /** The PEM certificate of the authority that signed the nodes' TLS certificate. `trustCaCertificate` sets it. */
   caCertificate = '';
-  readonly #operator = identityFromSeed(randomBytes(SEED_BYTES));
+  readonly #operator = createIdentityFromSeed(randomBytes(SEED_BYTES));
   /** The environment variables that give the nodes the operator's public key. */
   readonly env = { AETHEL_OPERATOR_KEY: this.#operator.id };
 

@@ -19,7 +19,7 @@ import {
   SwitchResponse,
 } from '../../node/http/schemas.ts';
 import { BackupReader } from '../../node/protocol/backup/format.ts';
-import { pathOf } from '../../node/protocol/state/merkle.ts';
+import { computeKeyPath } from '../../node/protocol/state/merkle.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { getErrorMessage } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
@@ -391,7 +391,7 @@ function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['fetchBackup'
         records.push(...part.records);
       } else if (part.type === 'anew') {
         // These keys changed while the backup was being written, so their earlier records no longer count.
-        records = records.filter(({ key }) => !part.paths.includes(pathOf(key)));
+        records = records.filter(({ key }) => !part.paths.includes(computeKeyPath(key)));
       } else if (part.type === 'end') {
         // A record may occur more than once. The map keeps one record for each id.
         const recordsById = new Map(records.map((record) => [record.id, record]));

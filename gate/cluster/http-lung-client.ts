@@ -8,11 +8,11 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import Noise from 'noise-handshake';
 import x25519 from 'noise-handshake/dh.js';
-import { publicKeyOf } from '../../node/protocol/ids.ts';
+import { toPublicKey } from '../../node/protocol/ids.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
-import { encodeRequest } from '../../node/protocol/sync/codec.ts';
+import { encodeSyncRequest } from '../../node/protocol/sync/codec.ts';
 import { deriveLungKeys, createFirstNoiseMessage } from './handshakes.ts';
 import { fetchFromNode } from './probe-fetch.ts';
 
@@ -78,7 +78,7 @@ export function pushRecords(
   options: SessionOptions,
   records: readonly SignedRecord[],
 ): Promise<number | null> {
-  const body = encodeRequest({ type: 'transfer', root: PLACEHOLDER_ROOT, want: [], records });
+  const body = encodeSyncRequest({ type: 'transfer', root: PLACEHOLDER_ROOT, want: [], records });
   return sendInNewSession(options, { method: 'POST', target: SYNC_PATH }, body);
 }
 
@@ -103,7 +103,7 @@ async function sendInNewSession(
   // The third message proves the member's identity with a signature of the static key.
   const signedBytes = Buffer.concat([Buffer.from('aethel/noise-static-key/v1\0'), staticKeyPair.publicKey]);
   const signature = member.sign(signedBytes);
-  const thirdMessage = noise.send(Buffer.concat([publicKeyOf(member.id), signature]));
+  const thirdMessage = noise.send(Buffer.concat([toPublicKey(member.id), signature]));
   const { tx: sendingKey, rx: receivingKey } = noise;
   if (sendingKey === null || receivingKey === null) return null;
 

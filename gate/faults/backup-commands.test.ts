@@ -1,6 +1,6 @@
 import { FaultError } from 'aethel-chaos/plugin';
-import { saveBackup } from './backup-commands.ts';
-import type { OwnCluster } from './own-cluster.ts';
+import { saveBackupFault } from './backup-commands.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
 
 it('saves a backup as soon as another backup of the node has ended', async () => {
   const refusals = ['refused (503): Unavailable. Another backup of this node is under way.'];
@@ -21,8 +21,8 @@ async function isProvenAfter(failures: string[]): Promise<boolean> {
   };
   const cluster = {
     nodes: [{ name: 'node1', stateDirectory: '/state', runCommand }],
-  } as unknown as OwnCluster;
-  const fault = saveBackup.create({ kind: 'save-backup', nodes: ['node1'] }, cluster);
+  } as unknown as ManagedCluster;
+  const fault = saveBackupFault.create({ kind: 'save-backup', nodes: ['node1'] }, cluster);
   return fault.inject().then(
     async () => (await fault.collectEvidence()).ok,
     () => false,

@@ -8,10 +8,10 @@ import { killFault, createFaultPerNode, extendFault, FaultError, StepFault } fro
 import type { EvidenceCheck, Fault, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import { getErrorMessage } from '../util/errors.ts';
 import { poll } from '../util/poll.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
-type ManagedNode = OwnCluster['nodes'][number];
+type ManagedNode = ManagedCluster['nodes'][number];
 
 /** The name of the backup in the node's state directory. The fault `wipe` keeps names that begin with `.lab-`. */
 const BACKUP_FILE = '.lab-backup.aethel';
@@ -20,7 +20,7 @@ const STORE_CHECKSUM_COMMAND = 'cksum <store/data.mdb';
 const NODE_BUSY_MESSAGE = 'Another backup of this node is under way';
 const BACKUP_RETRY_TIMING = { everyMs: 250, budgetMs: 10_000 };
 
-export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
+export const saveBackupFault: FaultKind<NodesSpec, ManagedCluster> = {
   name: 'save-backup',
   label: 'aethel backup',
   needs: 'runInStateDirectory',
@@ -29,11 +29,11 @@ export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
     does: 'Runs `aethel backup` at the node, which goes on serving.',
     proof: 'The command has verified the backup.',
   },
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (spec, cluster) => createFaultPerNode<ManagedNode>(spec.nodes, cluster.nodes, createBackupFault),
 };
 
-export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
+export const restoreBackupFault: FaultKind<NodesSpec, ManagedCluster> = {
   name: 'restore-backup',
   label: 'old backup restored',
   needs: 'runInStateDirectory',
@@ -43,7 +43,7 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
     does: 'As `kill`, and `aethel restore --replace` goes back to the last `save-backup`.',
     proof: 'The command has succeeded, and the checksum of the store has changed.',
   },
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (spec, cluster) =>
     createFaultPerNode<ManagedNode>(spec.nodes, cluster.nodes, (node) => createRestoreFault(node, cluster)),
 };
@@ -65,7 +65,7 @@ function createBackupFault(node: ManagedNode): StepFault {
 }
 
 /** Creates a fault that kills the node, and restores the node's last backup while the node is down. */
-function createRestoreFault(node: ManagedNode, cluster: OwnCluster): Fault {
+function createRestoreFault(node: ManagedNode, cluster: ManagedCluster): Fault {
   const kill = killFault.create({ kind: killFault.name, nodes: [node.name] }, cluster);
   return extendFault(kill, {
     name: 'restore-backup',

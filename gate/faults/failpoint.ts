@@ -9,15 +9,15 @@
 import { z } from 'zod';
 import { FaultError, nodesSchema, NodeStartError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
-import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
+import { FAILPOINT_LOG_MESSAGES, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
 import type { Failpoint } from '../../node/protocol/failpoints.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { waitForAll } from '../util/errors.ts';
 import { poll } from '../util/poll.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
-type ManagedNode = OwnCluster['nodes'][number];
+type ManagedNode = ManagedCluster['nodes'][number];
 
 const ALL_FAILPOINTS = Object.keys(FAILPOINTS) as Failpoint[];
 /**
@@ -39,7 +39,7 @@ const fields = {
 };
 type FailpointSpec = InferSpec<typeof fields>;
 
-export const failpoint: FaultKind<FailpointSpec, OwnCluster> = {
+export const failpointFault: FaultKind<FailpointSpec, ManagedCluster> = {
   name: 'failpoint',
   label: 'failpoints',
   fields,
@@ -53,8 +53,9 @@ export const failpoint: FaultKind<FailpointSpec, OwnCluster> = {
   create: createFailpointFault,
 };
 
-function findUnsupportedReason(spec: FailpointSpec, cluster: OwnCluster): string | null {
-  const clusterProblem = whyNotOwn(spec, cluster) ?? cluster.explainMissingCapability('runInStateDirectory');
+function findUnsupportedReason(spec: FailpointSpec, cluster: ManagedCluster): string | null {
+  const clusterProblem =
+    explainUnmanagedCluster(spec, cluster) ?? cluster.explainMissingCapability('runInStateDirectory');
   if (clusterProblem !== null) return clusterProblem;
 
   const points = spec.points ?? ALL_FAILPOINTS;
@@ -62,7 +63,7 @@ function findUnsupportedReason(spec: FailpointSpec, cluster: OwnCluster): string
   return hasEnoughNodes ? null : 'each failpoint of a key change needs a node of its own';
 }
 
-function createFailpointFault(spec: FailpointSpec, cluster: OwnCluster): StepFault {
+function createFailpointFault(spec: FailpointSpec, cluster: ManagedCluster): StepFault {
   const sequences = createCrashSequences(spec, cluster);
   const descriptions = sequences.map(({ node, points }) => `${node.name} crashes ${points.join(', ')}`);
 
@@ -88,7 +89,7 @@ function createFailpointFault(spec: FailpointSpec, cluster: OwnCluster): StepFau
 }
 
 /** Divides the failpoints among the chosen nodes. A node that gets no failpoint gets no sequence. */
-function createCrashSequences(spec: FailpointSpec, cluster: OwnCluster): readonly CrashSequence[] {
+function createCrashSequences(spec: FailpointSpec, cluster: ManagedCluster): readonly CrashSequence[] {
   const allNodes: readonly ManagedNode[] = cluster.nodes;
   const chosenNodes = spec.nodes.flatMap((name) => allNodes.filter((node) => node.name === name));
   const pointsPerNode = distributeFailpoints(spec.points ?? ALL_FAILPOINTS, chosenNodes.length);
@@ -131,7 +132,7 @@ function distributeFailpoints(
  * crash. The second command waits ten seconds.
  */
 async function triggerKeyChangeFailpoints(
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   sequences: readonly CrashSequence[],
 ): Promise<void> {
   const keyChangeSequences = sequences.filter(({ points }) => points.some(needsKeyChange));
@@ -165,7 +166,8 @@ class CrashSequence {
   async armAndKill(points: readonly Failpoint[]): Promise<void> {
     const { node } = this;
     const log = await node.readLogs();
-    if (!log.includes(FAILPOINT_LOG.on)) throw new FaultError(`${node.name} was started without failpoints`);
+    if (!log.includes(FAILPOINT_LOG_MESSAGES.enabled))
+      throw new FaultError(`${node.name} was started without failpoints`);
 
     const fileContent = points.map((point) => `${point} ${FAILPOINT_ACTIONS}\\n`).join('');
     const writeCommand = `printf '${fileContent}' >${FAILPOINTS_FILE}`;
@@ -195,7 +197,7 @@ class CrashSequence {
     await poll(async () => {
       if (!isContainer(node)) await node.start().catch(rethrowUnlessFailpointCrash);
 
-      const startLines = await this.#readLogLines(FAILPOINT_LOG.on);
+      const startLines = await this.#readLogLines(FAILPOINT_LOG_MESSAGES.enabled);
       this.startCount = startLines.length;
       return this.startCount >= this.#expectedStartCount ? true : null;
     }, RESTART_POLL_TIMING);
@@ -203,7 +205,7 @@ class CrashSequence {
 
   /** Checks in the node's log that the node has crashed at each failpoint, and has started again afterwards. */
   async checkCrashes(): Promise<readonly EvidenceCheck[]> {
-    const actionLines = await this.#readLogLines(FAILPOINT_LOG.fires);
+    const actionLines = await this.#readLogLines(FAILPOINT_LOG_MESSAGES.triggered);
     const crashLines = actionLines.filter((line) => line.includes('crash:'));
 
     return this.points.map((point, pointIndex) => {
@@ -250,6 +252,7 @@ function isContainer(node: ManagedNode): node is LatticeContainer {
 
 /** A node may crash at a failpoint before it has finished starting. Any other failure of a start is an error. */
 function rethrowUnlessFailpointCrash(error: unknown): void {
-  const isFailpointCrash = error instanceof NodeStartError && error.detail.includes(FAILPOINT_LOG.fires);
+  const isFailpointCrash =
+    error instanceof NodeStartError && error.detail.includes(FAILPOINT_LOG_MESSAGES.triggered);
   if (!isFailpointCrash) throw error;
 }

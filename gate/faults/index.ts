@@ -10,14 +10,14 @@ import { BUILT_IN_FAULTS, findFaultsNeeding, getNamedNodes } from 'aethel-chaos/
 import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { getAffectedLungs } from '../cluster/lungs.ts';
-import { restoreBackup, saveBackup } from './backup-commands.ts';
-import { failpoint } from './failpoint.ts';
-import { liar } from './liar.ts';
-import { newKey } from './new-key.ts';
-import { p2pPortTaken } from './p2p-port-taken.ts';
-import { extraMember, revocation } from './revocation.ts';
-import { scale } from './scale.ts';
-import { upgrade } from './upgrade.ts';
+import { restoreBackupFault, saveBackupFault } from './backup-commands.ts';
+import { failpointFault } from './failpoint.ts';
+import { maliciousMemberFault } from './malicious-member.ts';
+import { newKeyFault } from './new-key.ts';
+import { p2pPortTakenFault } from './p2p-port-taken.ts';
+import { extraMemberFault, revocationFault } from './revocation.ts';
+import { scaleFault } from './scale.ts';
+import { upgradeFault } from './upgrade.ts';
 
 /**
  * The labels that reports use for a partition, by the lungs that it cuts. A lung is one of a node's two transports, P2P
@@ -33,22 +33,22 @@ const RELABELLED_BUILT_IN_FAULTS = BUILT_IN_FAULTS.map((kind) => {
 
 export const LATTICE_FAULTS: readonly FaultKind[] = [
   ...RELABELLED_BUILT_IN_FAULTS,
-  scale,
-  upgrade,
-  newKey,
-  liar,
-  extraMember,
-  revocation,
-  p2pPortTaken,
-  failpoint,
-  saveBackup,
-  restoreBackup,
+  scaleFault,
+  upgradeFault,
+  newKeyFault,
+  maliciousMemberFault,
+  extraMemberFault,
+  revocationFault,
+  p2pPortTakenFault,
+  failpointFault,
+  saveBackupFault,
+  restoreBackupFault,
 ];
 
 /** Computes what must be set up before the nodes start, so that these faults can be injected later. */
-export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePreparation {
+export function computeLatticePreparation(specs: readonly FaultSpec[]): LatticePreparation {
   // An upgrade with the option `from` names the image with which the cluster starts.
-  const upgrades = specs.filter(({ kind }) => kind === upgrade.name);
+  const upgrades = specs.filter(({ kind }) => kind === upgradeFault.name);
   const firstImage = upgrades.map((spec) => spec['from']).find((image) => typeof image === 'string');
 
   const diskFaults = findFaultsNeeding('disk', LATTICE_FAULTS, specs);
@@ -58,8 +58,8 @@ export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePrepa
   return {
     needsClocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
     ...diskPreparation,
-    needsGuests: specs.some(({ kind }) => kind === liar.name),
-    needsFailpoints: specs.some(({ kind }) => kind === failpoint.name),
+    needsGuests: specs.some(({ kind }) => kind === maliciousMemberFault.name),
+    needsFailpoints: specs.some(({ kind }) => kind === failpointFault.name),
     firstImage,
   };
 }

@@ -13,8 +13,8 @@ import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
 import { getExclusions } from './exclusions.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 /** Nodes read the key file once a second, but may take much longer on a busy machine. */
 const KEY_RELOAD_POLL_TIMING = { everyMs: 100, budgetMs: 10_000 };
@@ -32,7 +32,7 @@ interface KeyChange {
   readonly newKey: Buffer;
 }
 
-export const newKey: FaultKind<FaultSpec, OwnCluster> = {
+export const newKeyFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'new-key',
   label: 'new cluster key',
   fields: {},
@@ -43,11 +43,11 @@ export const newKey: FaultKind<FaultSpec, OwnCluster> = {
       'Each running node accepts a handshake with the new key, and in the end refuses one with the old key.',
   },
   createExamples: () => ({ 'all nodes': {} }),
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (_spec, cluster) => createKeyChangeFault(cluster),
 };
 
-function createKeyChangeFault(cluster: OwnCluster): StepFault {
+function createKeyChangeFault(cluster: ManagedCluster): StepFault {
   /** This is null until the new key has been added. */
   let keyChange: KeyChange | null = null;
   /** The earliest time at which the old key may be removed, on the clock of `performance.now()`. */

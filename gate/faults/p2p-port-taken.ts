@@ -9,10 +9,10 @@ import { NodeStartError, createFaultPerNode, StepFault } from 'aethel-chaos/plug
 import type { ClusterNode, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { P2P_PORT } from '../cluster/ports.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
-export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
+export const p2pPortTakenFault: FaultKind<NodesSpec, ManagedCluster> = {
   name: 'p2p-port-taken',
   label: 'P2P port taken',
   effect: 'restarted',
@@ -21,7 +21,7 @@ export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
     proof: 'A process of the lab holds the port, and has held it since before the start of the node.',
   },
   createExamples: ({ nodes }) => ({ 'one node': { nodes: [nodes[0]] } }),
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (spec, cluster) => {
     if (cluster.backend === 'containers') {
       return createFaultPerNode(spec.nodes, cluster.nodes, (node) =>

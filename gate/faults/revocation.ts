@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
-import { identityFromSeed } from '../../node/protocol/state/signature.ts';
+import { createIdentityFromSeed } from '../../node/protocol/state/signature.ts';
 import { poll } from '../util/poll.ts';
 import { runWithTemporaryClient, STARTUP_RESPONSE_LIMIT_MS } from '../cluster/node-requests.ts';
 import type { HttpNodeClient } from '../cluster/client.ts';
@@ -23,8 +23,8 @@ import { requestRoot } from '../cluster/http-lung-client.ts';
 import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 import { getExclusions, listKnownMembers } from './exclusions.ts';
 import type { RevokedMember } from './exclusions.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 /** A new member must first fetch the whole store. On a busy machine and with small page sizes, that took over 30 s. */
 const JOIN_POLL_TIMING = { everyMs: 250, budgetMs: 180_000 };
@@ -48,7 +48,7 @@ let extraMemberCount = 0;
  * before a partition that a revocation is to overlap. Partitions do not apply to an extra member, so a member that
  * joined during the partition would relay data between the two sides.
  */
-export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
+export const extraMemberFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'extra-member',
   label: 'extra member admitted',
   fields: {},
@@ -57,7 +57,7 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
     does: 'An extra node joins and is killed. The next `revocation` revokes it, and may then overlap a partition.',
     proof: 'It had a link on each lung and exchanged writes with a member.',
   },
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create(_spec, cluster) {
     const checks: EvidenceCheck[] = [];
     return new StepFault({
@@ -74,7 +74,7 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
   },
 };
 
-export const revocation: FaultKind<FaultSpec, OwnCluster> = {
+export const revocationFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'revocation',
   label: 'member revoked',
   fields: {},
@@ -84,28 +84,28 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
     proof: 'It had a link on each lung and exchanged writes with a member. The revocation was accepted.',
   },
   createExamples: () => ({ 'an extra member': {} }),
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (_spec, cluster) => createRevocationFault(cluster),
 };
 
 /** The prefixes of the keys that test whether data leaks between a revoked member and the cluster. */
 interface LeakTestPrefixes {
   /** The prefix of the keys that the revoked member writes, and that the cluster must never accept. */
-  readonly own: string;
+  readonly memberKeyPrefix: string;
   /** The prefix of the keys that the cluster writes, and that the revoked member must never receive. */
-  readonly secret: string;
+  readonly secretKeyPrefix: string;
 }
 
 export function getKeyPrefixes({ node }: RevokedMember): LeakTestPrefixes {
   const prefix = `${TRIAL_KEY_PREFIX}revocation/${node.name}`;
-  return { own: `${prefix}/own/`, secret: `${prefix}/secret/` };
+  return { memberKeyPrefix: `${prefix}/own/`, secretKeyPrefix: `${prefix}/secret/` };
 }
 
 /**
  * Returns whether every node responds and no longer lists the revoked member. Until then, a node that still exchanges
  * data with that member does nothing wrong.
  */
-export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedMember): Promise<boolean> {
+export async function isDroppedByAll(cluster: ManagedCluster, { identity }: RevokedMember): Promise<boolean> {
   if (cluster.nodes.some(({ state }) => state !== 'running')) return false;
 
   const statuses = await Promise.all(
@@ -118,17 +118,17 @@ export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedM
  * Starts the revoked member, and writes one key to the cluster and one key to the member. Both sides then have data
  * that could leak to the other side even before the next audit, which writes further keys.
  */
-export async function startRevokedMember(cluster: OwnCluster, member: RevokedMember): Promise<void> {
+export async function startRevokedMember(cluster: ManagedCluster, member: RevokedMember): Promise<void> {
   const { node } = member;
   const prefixes = getKeyPrefixes(member);
   await node.start();
   await tryRequest(cluster, getFirstRunningNode(cluster), (client) =>
-    client.put(`${prefixes.secret}first`, true),
+    client.put(`${prefixes.secretKeyPrefix}first`, true),
   );
 
   /** Writes a key to the revoked member, and returns the encoded records of that key, or null after a failure. */
   const writeAndFetchRecords = async (): Promise<readonly string[] | null> => {
-    const key = `${prefixes.own}first`;
+    const key = `${prefixes.memberKeyPrefix}first`;
     const writeResult = await tryRequest(cluster, node, (client) => client.put(key, true));
     if (writeResult?.outcome !== 'ok') return null;
 
@@ -144,7 +144,7 @@ export async function startRevokedMember(cluster: OwnCluster, member: RevokedMem
   member.records.push(...records);
 }
 
-function createRevocationFault(cluster: OwnCluster): StepFault {
+function createRevocationFault(cluster: ManagedCluster): StepFault {
   const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'revocation',
@@ -180,11 +180,11 @@ function createRevocationFault(cluster: OwnCluster): StepFault {
  *
  * @param checks The list to which this function appends the evidence that the node was a working member.
  */
-async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
+async function addExtraMember(cluster: ManagedCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
   extraMemberCount += 1;
   const node = await cluster.startDetachedNode(`revoked${extraMemberCount}`);
   const encodedKeySeed = await node.runInStateDirectory('base64 <identity.key');
-  const identity = identityFromSeed(Buffer.from(encodedKeySeed, 'base64'));
+  const identity = createIdentityFromSeed(Buffer.from(encodedKeySeed, 'base64'));
   const member = { node, identity, records: [], isRetired: false };
 
   // In the hardened set-up (../cluster/bank.ts), a node can join only when the operator has admitted it.
@@ -198,7 +198,7 @@ async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Pro
 
 /** Checks that everything that must fail after the revocation works before the revocation. */
 async function checkMembership(
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   { node: extraNode, identity }: RevokedMember,
 ): Promise<readonly EvidenceCheck[]> {
   const regularNode = getFirstRunningNode(cluster);
@@ -228,7 +228,11 @@ async function checkMembership(
 }
 
 /** Writes a key to one node, and returns whether the key becomes readable on the other node in time. */
-async function canReplicate(cluster: OwnCluster, writer: LatticeNode, reader: LatticeNode): Promise<boolean> {
+async function canReplicate(
+  cluster: ManagedCluster,
+  writer: LatticeNode,
+  reader: LatticeNode,
+): Promise<boolean> {
   const key = `${TRIAL_KEY_PREFIX}revocation/before/${writer.name}/${reader.name}`;
   await pollUntilTrue(async () => {
     const writeResult = await tryRequest(cluster, writer, (client) => client.put(key, true));
@@ -246,7 +250,7 @@ async function canReplicate(cluster: OwnCluster, writer: LatticeNode, reader: La
  * In the hardened set-up (../cluster/bank.ts), the revocation is signed with the operator's key, so one node can
  * forward it to the others. Without that key, the operator must send the revocation to each node.
  */
-async function revokeMember(cluster: OwnCluster, member: RevokedMember): Promise<boolean> {
+async function revokeMember(cluster: ManagedCluster, member: RevokedMember): Promise<boolean> {
   const memberId = member.identity.id;
   if (cluster.bank !== null)
     return cluster.bank.sendMembershipChange('revoke', [memberId], [getFirstRunningNode(cluster)]);
@@ -267,7 +271,7 @@ async function revokeMember(cluster: OwnCluster, member: RevokedMember): Promise
  *
  * @throws FaultError if no node is running.
  */
-function getFirstRunningNode({ nodes }: OwnCluster): LatticeNode {
+function getFirstRunningNode({ nodes }: ManagedCluster): LatticeNode {
   const node = nodes.find(({ state }) => state === 'running');
   if (node === undefined) throw new FaultError('a revocation needs a node that runs');
   return node;
@@ -275,7 +279,7 @@ function getFirstRunningNode({ nodes }: OwnCluster): LatticeNode {
 
 /** Sends a request to the node with a temporary client. Returns null if the request fails. */
 function tryRequest<T>(
-  { apiToken }: OwnCluster,
+  { apiToken }: ManagedCluster,
   { url }: LatticeNode,
   send: (client: HttpNodeClient) => Promise<T>,
 ): Promise<T | null> {

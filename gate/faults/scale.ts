@@ -6,15 +6,15 @@ import { z } from 'zod';
 import { MAX_NODES, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { respondsToHealthCheck } from '../cluster/node-requests.ts';
-import type { OwnCluster } from './own-cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 /** The options that a scenario can give this fault. */
 const fields = {
   to: z.int().min(1).max(MAX_NODES).describe('the new number of nodes; the last ones start or stop'),
 };
 
-export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
+export const scaleFault: FaultKind<InferSpec<typeof fields>, ManagedCluster> = {
   name: 'scale',
   label: 'scaling',
   fields,
@@ -25,11 +25,11 @@ export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
     'one more': { to: nodes.length + 1 },
     'one fewer': { to: nodes.length - 1 },
   }),
-  findUnsupportedReason: whyNotOwn,
+  findUnsupportedReason: explainUnmanagedCluster,
   create: (spec, cluster) => createScaleFault(spec.to, cluster),
 };
 
-function createScaleFault(targetCount: number, cluster: OwnCluster): StepFault {
+function createScaleFault(targetCount: number, cluster: ManagedCluster): StepFault {
   const originalCount = cluster.nodes.length;
   const addedNodeCount = Math.max(0, targetCount - originalCount);
   const nodesToStop = cluster.nodes.slice(targetCount);
@@ -52,7 +52,7 @@ function createScaleFault(targetCount: number, cluster: OwnCluster): StepFault {
 }
 
 async function checkRespondingNodeCount(
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   expectedCount: number,
 ): Promise<readonly EvidenceCheck[]> {
   const runningNodes = cluster.nodes.filter((node) => node.state === 'running');

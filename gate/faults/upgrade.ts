@@ -13,7 +13,7 @@ import { respondsToHealthCheck } from '../cluster/node-requests.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../cluster/containers/image.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
-import { whyNotOwn } from './own-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 /** The options that a scenario can give this fault. */
 const fields = {
@@ -25,7 +25,7 @@ const fields = {
 /** The image to which this fault's example upgrades. gate/test/faults/next-image.ts builds the image. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
-export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
+export const upgradeFault: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
   name: 'upgrade',
   fields,
   effect: 'restarted',
@@ -39,7 +39,7 @@ export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
     const { backend } = cluster as Cluster;
     if (backend === 'processes') return 'processes run no image';
 
-    const clusterProblem = whyNotOwn(spec, cluster);
+    const clusterProblem = explainUnmanagedCluster(spec, cluster);
     if (clusterProblem !== null) return clusterProblem;
 
     if (spec.image === undefined)

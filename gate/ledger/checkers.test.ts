@@ -6,9 +6,9 @@ import { toOps } from '../../chaos/core/history/call.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
-import { layoutOf } from './layout.ts';
-import { completionOf, idOf, LEDGER, PAY } from './ops.ts';
-import type { Payment } from './ops.ts';
+import { createLedgerLayout } from './layout.ts';
+import { toCallOutcome, formatTransferId, LEDGER_EVENTS, PAY_CALL } from './operations.ts';
+import type { Payment } from './operations.ts';
 
 type Line = Op | Payment;
 
@@ -22,7 +22,12 @@ const CUT = {
 
 /** It is sent 10 ms before it ends, and has its own entry. */
 function payment(at: number, site: string, more: Partial<Payment> = {}): Payment {
-  const transfer = { id: idOf(site, EPOCH_MS + at + 10_000, at), from: 'ana', to: 'bia', amount: 1 };
+  const transfer = {
+    id: formatTransferId(site, EPOCH_MS + at + 10_000, at),
+    from: 'ana',
+    to: 'bia',
+    amount: 1,
+  };
   const times = { invokedAt: at - 10, endedAt: at, sentMs: EPOCH_MS + at - 10, finalMs: EPOCH_MS + at - 5 };
   return { ...transfer, ...times, outcome: 'settled', entry: at, hash: `h${at}`, ...more };
 }
@@ -42,7 +47,7 @@ const later = (one: Payment, more: Partial<Payment> = {}): Payment => ({
 const PAID = [
   ...STEADY,
   payment(21_000, 'north', { from: 'caio', outcome: 'no-funds' }),
-  payment(22_000, 'north', { id: idOf('north', EPOCH_MS, 1), outcome: 'expired' }),
+  payment(22_000, 'north', { id: formatTransferId('north', EPOCH_MS, 1), outcome: 'expired' }),
   payment(23_000, 'north', { amount: 10, purpose: 'whole-balance' }),
 ];
 
@@ -67,7 +72,7 @@ it.each<[string, string, Line]>([
   [
     'an audit that fails',
     'money-kept',
-    { ...LEDGER.audit.createOp({ problem: 'entry 3 is missing' }), time: 31_000 },
+    { ...LEDGER_EVENTS.audit.createOp({ problem: 'entry 3 is missing' }), time: 31_000 },
   ],
   [
     'a transfer that stays pending',
@@ -80,7 +85,7 @@ it.each<[string, string, Line]>([
 
 it.each<[string, string, Partial<Payment>]>([
   ['two final entries with one number', 'money-kept', { entry: 1_000 }],
-  ['a settlement after the deadline', 'in-time', { id: idOf('south', EPOCH_MS, 2) }],
+  ['a settlement after the deadline', 'in-time', { id: formatTransferId('south', EPOCH_MS, 2) }],
   ['an expiry before the deadline', 'in-time', { outcome: 'expired' }],
   ['a receipt from before the request', 'in-time', { finalMs: EPOCH_MS }],
   ['the rejection of a payer who had the money at that site', 'payments-go-on', { outcome: 'no-funds' }],
@@ -90,7 +95,10 @@ it.each<[string, string, Partial<Payment>]>([
 });
 
 describe('a payment that is confirmed after its deadline, with a receipt from before it', () => {
-  const late = payment(24_000, 'south', { id: idOf('south', EPOCH_MS + 25_000, 3), endedAt: 28_000 });
+  const late = payment(24_000, 'south', {
+    id: formatTransferId('south', EPOCH_MS + 25_000, 3),
+    endedAt: 28_000,
+  });
 
   it('passes if it was in doubt', () => {
     expect(verdicts({ paid: [...PAID, late, payment(27_000, 'south')] })).toEqual([]);
@@ -106,14 +114,14 @@ it('finds last balances that the record does not explain, and a record that nobo
   const wrong = balances('north-1', [['ana', 1_000, 0]], true);
   expect(verdicts({ extra: [wrong] })).toEqual(['money-kept fail']);
   const invented = {
-    id: idOf('north', EPOCH_MS, 9),
+    id: formatTransferId('north', EPOCH_MS, 9),
     from: 'ana',
     to: 'bia',
     amount: 1,
     outcome: 'expired',
     sequence: 1,
   };
-  expect(verdicts({ extra: [{ ...LEDGER.recorded.createOp([invented]), time: 30_000 }] })).toEqual([
+  expect(verdicts({ extra: [{ ...LEDGER_EVENTS.recorded.createOp([invented]), time: 30_000 }] })).toEqual([
     'money-kept fail',
   ]);
 });
@@ -133,7 +141,7 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
     ({ id, endedAt }) => id.startsWith('south') || endedAt <= 2_000 || endedAt >= 8_000,
   );
   const killed = (...names: string[]): readonly Op[] =>
-    names.map((name) => ({ ...LEDGER.process.createOp({ name, state: 'killed' }), time: 2_000 }));
+    names.map((name) => ({ ...LEDGER_EVENTS.process.createOp({ name, state: 'killed' }), time: 2_000 }));
 
   it.each<[string, FaultSpec, readonly Op[]]>([
     ['a cut between the sites', CUT, []],
@@ -187,7 +195,7 @@ function balances(
   isFinal?: true,
 ): Op {
   return {
-    ...LEDGER.balances.createOp({ process, status: 'serving', accounts, isConsistent: true, isFinal }),
+    ...LEDGER_EVENTS.balances.createOp({ process, status: 'serving', accounts, isConsistent: true, isFinal }),
     time: 30_000,
   };
 }
@@ -211,7 +219,7 @@ function verdicts({
     gone: 8_000,
   }) as ['begun', number][];
   const lines: readonly Line[] = [
-    { ...LEDGER.genesis.createOp({ issued, nodes: NODES, payEveryMs }), time: 0 },
+    { ...LEDGER_EVENTS.genesis.createOp({ issued, nodes: NODES, payEveryMs }), time: 0 },
     ...phases.map(([phase, time]) => ({
       ...FAULT_EVENT.createOp({ id: 0, phase, ...faultFacts(fault) }),
       time,
@@ -219,7 +227,7 @@ function verdicts({
     ...paid,
     later(FIRST),
     later(FIRST, { amount: 2, outcome: 'id-reused', entry: undefined }),
-    ...layoutOf(NODES).processes.map(({ name }) =>
+    ...createLedgerLayout(NODES).processes.map(({ name }) =>
       balances(
         name,
         Array.from(last, ([account, amount]) => [account, amount, 0] as const),
@@ -227,7 +235,7 @@ function verdicts({
       ),
     ),
     {
-      ...LEDGER.recorded.createOp(
+      ...LEDGER_EVENTS.recorded.createOp(
         paid.map(({ id, from, to, amount, outcome, entry = 0 }) => ({
           id,
           from,
@@ -239,7 +247,7 @@ function verdicts({
       ),
       time: 30_000,
     },
-    { ...LEDGER.audit.createOp({ problem: null }), time: 30_000 },
+    { ...LEDGER_EVENTS.audit.createOp({ problem: null }), time: 30_000 },
     ...extra,
   ];
   const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
@@ -260,12 +268,12 @@ function opsOfPayment({
 }: Payment): readonly Op[] {
   const call = {
     process: 0,
-    f: PAY.f,
+    f: PAY_CALL.f,
     node: '',
     input,
     output: { outcome, entry, hash, finalMs },
     invokedAt,
     endedAt,
   };
-  return toOps({ ...call, outcome: completionOf(outcome) });
+  return toOps({ ...call, outcome: toCallOutcome(outcome) });
 }

@@ -11,10 +11,16 @@
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
-import { paymentsGoOn } from './go-on.ts';
-import { partsOf, type Payment } from './ops.ts';
-import { inTime } from './in-time.ts';
-import { about, contentOf, Payments, summaryOf, type TransferCalls } from './payments.ts';
+import { livenessChecker } from './liveness-checker.ts';
+import { parseTransferId, type Payment } from './operations.ts';
+import { checkDeadlines } from './deadline-checker.ts';
+import {
+  createPaymentViolation,
+  formatTransferContent,
+  PaymentHistory,
+  formatDecision,
+  type TransferCalls,
+} from './payment-history.ts';
 
 export const LEDGER_CHECKERS: readonly Checker[] = [
   createChecker('no-overdraft', 'no balance of the ledger is ever below zero', checkNoOverdraft),
@@ -28,8 +34,12 @@ export const LEDGER_CHECKERS: readonly Checker[] = [
     'the ledger has each settled transfer exactly once, and no other money',
     checkMoneyIsConserved,
   ),
-  createChecker('in-time', 'no payment is accepted after its deadline, and none expires before it', inTime),
-  paymentsGoOn,
+  createChecker(
+    'in-time',
+    'no payment is accepted after its deadline, and none expires before it',
+    checkDeadlines,
+  ),
+  livenessChecker,
 ];
 
 /** A credit to an account or a debit from it. */
@@ -42,23 +52,23 @@ interface BalanceChange {
   readonly payment: Payment;
 }
 
-function createChecker(name: string, claim: string, check: (payments: Payments) => Finding): Checker {
+function createChecker(name: string, claim: string, check: (payments: PaymentHistory) => Finding): Checker {
   return {
     name,
     claim,
     begin: (_nodes, getSharedState) => {
       // The shared state receives every operation of the history, so the checker itself has nothing to collect.
-      const payments = getSharedState(Payments);
+      const payments = getSharedState(PaymentHistory);
       return { add: () => undefined, evaluate: () => check(payments) };
     },
   };
 }
 
 /** Checks that no process has reported a negative balance, and that the settled payments do not imply one. */
-function checkNoOverdraft(payments: Payments): Finding {
-  const violations = [...payments.negative, ...findImpliedOverdrafts(payments)];
+function checkNoOverdraft(payments: PaymentHistory): Finding {
+  const violations = [...payments.negativeBalanceViolations, ...findImpliedOverdrafts(payments)];
 
-  const outcomes = payments.decided.map(({ outcome }) => outcome);
+  const outcomes = payments.decidedPayments.map(({ outcome }) => outcome);
   const settledCount = outcomes.filter((outcome) => outcome === 'settled').length;
   // This matches the outcomes `no-funds` and `funds-unreachable`.
   const rejectedCount = outcomes.filter((outcome) => outcome.includes('funds')).length;
@@ -80,22 +90,24 @@ function checkNoOverdraft(payments: Payments): Finding {
  * Replays all payments to find the overdrafts that no process has reported. The replay computes the highest balance
  * that each account can have had, so a negative result proves an overdraft.
  */
-function findImpliedOverdrafts(payments: Payments): readonly Violation[] {
-  const changes = [...payments.ids.values()].flatMap(listBalanceChanges);
+function findImpliedOverdrafts(payments: PaymentHistory): readonly Violation[] {
+  const changes = [...payments.callsByTransferId.values()].flatMap(listBalanceChanges);
   // Of the changes with the same time, credits come first.
   const sortedChanges = changes.toSorted((a, b) =>
     a.time === b.time ? b.amount - a.amount : a.time - b.time,
   );
 
   const violations: Violation[] = [];
-  const maxBalances = new Map(payments.issued);
+  const maxBalances = new Map(payments.initialBalances);
   for (const { account, amount, payment } of sortedChanges) {
     const maxBalance = (maxBalances.get(account) ?? 0) + amount;
     maxBalances.set(account, maxBalance);
 
     const isDebit = amount < 0;
     if (isDebit && maxBalance < 0)
-      violations.push(about(payment, `was settled, which leaves ${account} with ${maxBalance} at most`));
+      violations.push(
+        createPaymentViolation(payment, `was settled, which leaves ${account} with ${maxBalance} at most`),
+      );
   }
   return violations;
 }
@@ -130,14 +142,14 @@ function listBalanceChanges({
 }
 
 /** Checks that the ledger decides each transfer id only once, however often clients repeat the id. */
-function checkOneOutcomePerId(payments: Payments): Finding {
+function checkOneOutcomePerId(payments: PaymentHistory): Finding {
   const violations = [
-    ...payments.contradictions,
-    ...[...payments.ids.values()].flatMap(findWrongReuseRefusals),
+    ...payments.changedDecisionViolations,
+    ...[...payments.callsByTransferId.values()].flatMap(findWrongReuseRefusals),
     ...findDuplicateRecords(payments),
   ];
 
-  const idCount = payments.ids.size;
+  const idCount = payments.callsByTransferId.size;
   const { repeated, reused, archived } = payments.counts;
   const detail = `${idCount} ids, ${repeated} repeats, ${archived} of forgotten ids, ${reused} with other content`;
   return requireCoverage(
@@ -154,19 +166,21 @@ function findWrongReuseRefusals({
   refusedCallsByContent,
 }: TransferCalls): readonly Violation[] {
   const isEveryContentRefused = refusedCallsByContent.size === callsByContent.size;
-  const decidedContent = decidedCall === undefined ? null : contentOf(decidedCall);
+  const decidedContent = decidedCall === undefined ? null : formatTransferContent(decidedCall);
 
   const violations: Violation[] = [];
   for (const [content, refusedCall] of refusedCallsByContent) {
     if (isEveryContentRefused || content === decidedContent)
-      violations.push(about(refusedCall, 'was refused as a reused id, although no other content had it'));
+      violations.push(
+        createPaymentViolation(refusedCall, 'was refused as a reused id, although no other content had it'),
+      );
   }
   return violations;
 }
 
 /** Finds the transfer ids that occur more than once in the ledger's exports. */
-function findDuplicateRecords(payments: Payments): readonly Violation[] {
-  const recordsById = Map.groupBy(payments.recorded, (record) => record.id);
+function findDuplicateRecords(payments: PaymentHistory): readonly Violation[] {
+  const recordsById = Map.groupBy(payments.recordedTransfers, (record) => record.id);
 
   const violations: Violation[] = [];
   for (const [id, records] of recordsById) {
@@ -177,10 +191,14 @@ function findDuplicateRecords(payments: Payments): readonly Violation[] {
 }
 
 /** Checks that the ledger has neither created nor lost money, and that its exports match what the clients have seen. */
-function checkMoneyIsConserved(payments: Payments): Finding {
-  const violations = [...payments.wrongSums, ...findForkedEntries(payments), ...checkExports(payments)];
+function checkMoneyIsConserved(payments: PaymentHistory): Finding {
+  const violations = [
+    ...payments.wrongTotalViolations,
+    ...findForkedEntries(payments),
+    ...checkExports(payments),
+  ];
 
-  const recordCount = payments.recorded.length;
+  const recordCount = payments.recordedTransfers.length;
   const finalReportCount = payments.finalReports.length;
   const detail = `${recordCount} outcomes on record explain the last balances of ${finalReportCount} processes`;
   return requireCoverage(
@@ -191,10 +209,10 @@ function checkMoneyIsConserved(payments: Payments): Finding {
 }
 
 /** Finds the entries for which clients have received receipts with different hashes, so that a chain has forked. */
-function findForkedEntries(payments: Payments): readonly Violation[] {
+function findForkedEntries(payments: PaymentHistory): readonly Violation[] {
   const paymentsByEntryName = Map.groupBy(
-    payments.decided,
-    (payment) => `entry ${payment.entry} of ${partsOf(payment.id).site}`,
+    payments.decidedPayments,
+    (payment) => `entry ${payment.entry} of ${parseTransferId(payment.id).site}`,
   );
 
   const violations: Violation[] = [];
@@ -203,14 +221,17 @@ function findForkedEntries(payments: Payments): readonly Violation[] {
     const conflictingPayment = entryPayments.find(({ hash }) => hash !== firstPayment?.hash);
     if (conflictingPayment !== undefined)
       violations.push(
-        about(conflictingPayment, `and ${firstPayment?.id} have receipts of two different ${entryName}`),
+        createPaymentViolation(
+          conflictingPayment,
+          `and ${firstPayment?.id} have receipts of two different ${entryName}`,
+        ),
       );
   }
   return violations;
 }
 
 /** Compares the ledger's exports with the history. The comparison needs exports that have passed the ledger's audit. */
-function checkExports(payments: Payments): readonly Violation[] {
+function checkExports(payments: PaymentHistory): readonly Violation[] {
   const auditResult = payments.audit?.value;
   if (auditResult === undefined) return [];
   if (auditResult.problem !== null)
@@ -224,21 +245,26 @@ function checkExports(payments: Payments): readonly Violation[] {
 }
 
 /** Finds the outcomes that a client has received, and that the exports lack. */
-function findUnrecordedPayments(payments: Payments): readonly Violation[] {
+function findUnrecordedPayments(payments: PaymentHistory): readonly Violation[] {
   const recordedSummaries = new Set(
-    payments.recorded.map((record) => `${record.id} ${summaryOf({ ...record, entry: record.sequence })}`),
+    payments.recordedTransfers.map(
+      (record) => `${record.id} ${formatDecision({ ...record, entry: record.sequence })}`,
+    ),
   );
 
-  return payments.decided
-    .filter((payment) => !recordedSummaries.has(`${payment.id} ${summaryOf(payment)}`))
-    .map((payment) => about(payment, `was ${summaryOf(payment)}, which is not on record`));
+  return payments.decidedPayments
+    .filter((payment) => !recordedSummaries.has(`${payment.id} ${formatDecision(payment)}`))
+    .map((payment) =>
+      createPaymentViolation(payment, `was ${formatDecision(payment)}, which is not on record`),
+    );
 }
 
 /** Finds the exported transfers that have an id of the test's clients, but were never sent with that content. */
-function findUnsentRecords(payments: Payments): readonly Violation[] {
-  const unsentRecords = payments.recorded.filter((record) => {
-    const wasSent = payments.ids.get(record.id)?.callsByContent.has(contentOf(record)) ?? false;
-    return partsOf(record.id).isOurs && !wasSent;
+function findUnsentRecords(payments: PaymentHistory): readonly Violation[] {
+  const unsentRecords = payments.recordedTransfers.filter((record) => {
+    const wasSent =
+      payments.callsByTransferId.get(record.id)?.callsByContent.has(formatTransferContent(record)) ?? false;
+    return parseTransferId(record.id).isFromTestPayer && !wasSent;
   });
   return unsentRecords.map(({ id }) =>
     createFinalViolation(payments, `nobody has sent ${id} as it is on record`),
@@ -246,9 +272,9 @@ function findUnsentRecords(payments: Payments): readonly Violation[] {
 }
 
 /** Finds the final balances that differ from the result of applying the exported transfers to the initial balances. */
-function findWrongFinalBalances(payments: Payments): readonly Violation[] {
-  const expectedBalances = new Map(payments.issued);
-  for (const { from, to, amount, outcome } of payments.recorded) {
+function findWrongFinalBalances(payments: PaymentHistory): readonly Violation[] {
+  const expectedBalances = new Map(payments.initialBalances);
+  for (const { from, to, amount, outcome } of payments.recordedTransfers) {
     if (outcome !== 'settled') continue;
     expectedBalances.set(from, (expectedBalances.get(from) ?? 0) - amount);
     expectedBalances.set(to, (expectedBalances.get(to) ?? 0) + amount);
@@ -270,7 +296,7 @@ function findWrongFinalBalances(payments: Payments): readonly Violation[] {
 
 /** Creates a violation that concerns the ledger's final state. Its time is the time of the ledger's audit. */
 function createFinalViolation(
-  payments: Payments,
+  payments: PaymentHistory,
   description: string,
   processName: string | null = null,
 ): Violation {

@@ -4,14 +4,14 @@
  * than `pending`. The run's history records all attempts of a payment as one call.
  */
 import type { History } from 'aethel-chaos/plugin';
-import { completionOf, PAY, type Payment, type Transfer } from './ops.ts';
-import type { LedgerProcess, Told } from './process.ts';
+import { toCallOutcome, PAY_CALL, type Payment, type Transfer } from './operations.ts';
+import type { LedgerProcess, PaymentResultWithReceipt } from './ledger-process.ts';
 
 /** A payment that has no final result yet. */
 interface PendingPayment {
   readonly transfer: Transfer;
   /** Passes the result to the caller of `pay`. */
-  readonly resolve: (result: Told) => void;
+  readonly resolve: (result: PaymentResultWithReceipt) => void;
   /** The number of requests in flight that contain this payment. */
   activeRequestCount: number;
 }
@@ -35,7 +35,7 @@ export class Gateway {
   readonly site: string;
   readonly processes: readonly LedgerProcess[];
   /** The process to which new payments and retries go by default. */
-  preferred: LedgerProcess;
+  preferredProcess: LedgerProcess;
   readonly #history: History;
   readonly #pendingPayments = new Set<PendingPayment>();
   /** The exponential moving average of the latency of steady payments. */
@@ -45,12 +45,12 @@ export class Gateway {
   constructor(history: History, processes: readonly [LedgerProcess, ...LedgerProcess[]]) {
     this.#history = history;
     this.processes = processes;
-    this.preferred = processes[0];
-    this.site = this.preferred.site;
+    this.preferredProcess = processes[0];
+    this.site = this.preferredProcess.site;
   }
 
   /** The transfers that have no final result yet. */
-  get open(): readonly Transfer[] {
+  get pendingTransfers(): readonly Transfer[] {
     return Array.from(this.#pendingPayments, ({ transfer }) => transfer);
   }
 
@@ -64,12 +64,12 @@ export class Gateway {
   pay(
     transfers: readonly Transfer[],
     purpose?: Payment['purpose'],
-    firstProcess = this.preferred,
-  ): Promise<readonly Told[]> {
+    firstProcess = this.preferredProcess,
+  ): Promise<readonly PaymentResultWithReceipt[]> {
     const batch: PendingPayment[] = [];
-    const recordedResults: Promise<Told>[] = [];
+    const recordedResults: Promise<PaymentResultWithReceipt>[] = [];
     for (const transfer of transfers) {
-      const { promise: pendingResult, resolve } = Promise.withResolvers<Told>();
+      const { promise: pendingResult, resolve } = Promise.withResolvers<PaymentResultWithReceipt>();
       recordedResults.push(this.#recordCall(transfer, purpose, pendingResult));
       batch.push({ transfer, resolve, activeRequestCount: 0 });
     }
@@ -84,15 +84,15 @@ export class Gateway {
   }
 
   /** Sends the pending payments that have no request in flight again, as one batch. */
-  retry(): void {
+  retryPendingPayments(): void {
     const idlePayments = [...this.#pendingPayments].filter((payment) => payment.activeRequestCount === 0);
     if (idlePayments.length === 0) return;
 
-    void this.#sendBatch(this.preferred, idlePayments.slice(0, MAX_BATCH_SIZE));
+    void this.#sendBatch(this.preferredProcess, idlePayments.slice(0, MAX_BATCH_SIZE));
   }
 
   /** Ends all pending payments with the outcome `pending`. */
-  giveUp(): void {
+  abandonPendingPayments(): void {
     for (const payment of this.#pendingPayments) payment.resolve({ outcome: 'pending' });
     this.#pendingPayments.clear();
   }
@@ -101,14 +101,14 @@ export class Gateway {
   async #recordCall(
     transfer: Transfer,
     purpose: Payment['purpose'],
-    pendingResult: Promise<Told>,
-  ): Promise<Told> {
+    pendingResult: Promise<PaymentResultWithReceipt>,
+  ): Promise<PaymentResultWithReceipt> {
     const request = { ...transfer, sentMs: Date.now(), purpose };
-    const call = this.#history.invoke({ f: PAY.f, value: request, node: `ledger-${this.site}` });
+    const call = this.#history.invoke({ f: PAY_CALL.f, value: request, node: `ledger-${this.site}` });
 
     const result = await pendingResult;
     const { receipt: _receipt, ...resultWithoutReceipt } = result;
-    call.complete(completionOf(result.outcome), resultWithoutReceipt);
+    call.complete(toCallOutcome(result.outcome), resultWithoutReceipt);
     return result;
   }
 
@@ -132,7 +132,7 @@ export class Gateway {
     const otherProcesses = this.processes.filter((candidate) => candidate !== firstProcess);
     for (const otherProcess of otherProcesses) {
       const hasCompletedPayment = await this.#sendBatch(otherProcess, batch);
-      if (hasCompletedPayment) this.preferred = otherProcess;
+      if (hasCompletedPayment) this.preferredProcess = otherProcess;
     }
   }
 

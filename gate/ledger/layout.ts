@@ -14,21 +14,21 @@ export interface LedgerLayout {
   /** The names of each site's witnesses, by the name of the site. */
   readonly witnesses: Readonly<Record<string, readonly string[]>>;
   /** The name of the node that is a witness of both sites. */
-  readonly shared: string;
-  readonly processes: readonly Placed[];
+  readonly sharedWitness: string;
+  readonly processes: readonly ProcessPlacement[];
 }
 
 /** The place of one process of the ledger. */
-export interface Placed {
+export interface ProcessPlacement {
   /** The name of the process, such as `north-1`. */
   readonly name: string;
   readonly site: string;
   /** The name of the node whose network connectivity the process shares. */
-  readonly home: string;
+  readonly homeNode: string;
 }
 
 /** The smallest cluster on which the ledger can run. */
-export const LEDGER_NODES_MIN = 5;
+export const MIN_LEDGER_NODES = 5;
 
 /** From this cluster size on, each site has three witnesses of its own instead of two. */
 const LARGE_CLUSTER_NODE_COUNT = 7;
@@ -44,7 +44,7 @@ const SHARED_NODE_INDEX = 4;
  * Places the ledger on these nodes. In a small cluster, a site has three witnesses, of which two decide. From seven
  * nodes on, a site has four witnesses, of which three decide. Any further nodes only replicate the data.
  */
-export function layoutOf(nodeNames: readonly string[]): LedgerLayout {
+export function createLedgerLayout(nodeNames: readonly string[]): LedgerLayout {
   const getNodeName = (index: number): string => nodeNames[index] ?? '';
   const ownWitnessCount = nodeNames.length < LARGE_CLUSTER_NODE_COUNT ? 2 : 3;
   const sharedNode = getNodeName(SHARED_NODE_INDEX);
@@ -60,24 +60,25 @@ export function layoutOf(nodeNames: readonly string[]): LedgerLayout {
 
   const processes = Object.entries(witnessesBySite).flatMap(([site, siteWitnesses]) => {
     const homeNodes = siteWitnesses.slice(0, PROCESSES_PER_SITE);
-    return homeNodes.map((node, i) => ({ name: `${site}-${i + 1}`, site, home: node }));
+    return homeNodes.map((node, i) => ({ name: `${site}-${i + 1}`, site, homeNode: node }));
   });
-  return { witnesses: witnessesBySite, shared: sharedNode, processes };
+  return { witnesses: witnessesBySite, sharedWitness: sharedNode, processes };
 }
 
 /** Splits the nodes into the witnesses that belong only to this site, and all other nodes. */
-export function sidesOf(
+export function separateSiteNodes(
   layout: LedgerLayout,
   site: string,
   nodeNames: readonly string[],
 ): [siteNodes: string[], otherNodes: string[]] {
   const siteWitnesses = layout.witnesses[site] ?? [];
-  const belongsToSite = (node: string): boolean => node !== layout.shared && siteWitnesses.includes(node);
+  const belongsToSite = (node: string): boolean =>
+    node !== layout.sharedWitness && siteWitnesses.includes(node);
   return [nodeNames.filter(belongsToSite), nodeNames.filter((node) => !belongsToSite(node))];
 }
 
 /** Returns whether partitions separate the two nodes at this time on both transports, P2P and HTTP. */
-export function areApart(
+export function areFullyPartitioned(
   faults: readonly FaultWindow[],
   nodeA: string,
   nodeB: string,

@@ -11,8 +11,8 @@ import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
 import { poll } from '../util/poll.ts';
 import type { GateContext } from '../context.ts';
-import type { LedgerProcess } from './process.ts';
-import type { Ledger } from './sites.ts';
+import type { LedgerProcess } from './ledger-process.ts';
+import type { Ledger } from './ledger.ts';
 
 /** The part of the response to `GET /sites` that lists the peer ids of each site's witnesses. */
 const SitesResponse = z.object({
@@ -61,7 +61,13 @@ async function ensureWitnesses(
     if (peerIds.every((id) => currentIds.includes(id))) return true;
 
     context.reportProgress(`the operator replaces a witness of ${site}`);
-    const { output } = await ledger.run(['configure', '--at', siteProcess.url, '--witnesses', ...peerIds]);
+    const { output } = await ledger.runCommand([
+      'configure',
+      '--at',
+      siteProcess.url,
+      '--witnesses',
+      ...peerIds,
+    ]);
     lastOutput = getLogTail(output);
     return null;
   };
@@ -82,7 +88,7 @@ async function ensureWitnesses(
 
 /** Fetches the peer ids of the witnesses of the process's site. Returns null if the process does not report them. */
 async function fetchWitnessIds(siteProcess: LedgerProcess): Promise<readonly string[] | null> {
-  const responseText = await siteProcess.ask('/sites');
+  const responseText = await siteProcess.sendRequest('/sites');
   const response = SitesResponse.safeParse(parseJsonOrText(responseText)).data;
   const ownSite = response?.sites.find(({ name }) => name === siteProcess.site);
   return ownSite?.witnesses ?? null;

@@ -21,10 +21,17 @@ import { LoopGroup } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { FaultWindows } from '../fault-windows.ts';
 import { Gateway } from './gateway.ts';
-import { areApart } from './layout.ts';
-import { idOf, LEDGER, partsOf, type Payment, Recorded, type Transfer } from './ops.ts';
-import type { LedgerProcess, Report, Told } from './process.ts';
-import { Ledger } from './sites.ts';
+import { areFullyPartitioned } from './layout.ts';
+import {
+  formatTransferId,
+  LEDGER_EVENTS,
+  parseTransferId,
+  type Payment,
+  RecordedTransfer,
+  type Transfer,
+} from './operations.ts';
+import type { LedgerProcess, AccountsReport, PaymentResultWithReceipt } from './ledger-process.ts';
+import { Ledger } from './ledger.ts';
 
 export interface PayersOptions {
   /** The path of the ledger's main module. The default is ledger/main.ts of this repository. */
@@ -34,15 +41,15 @@ export interface PayersOptions {
 }
 
 /** The accounts of the honest payers, which have so much money that they never run out. */
-export const HONEST = ['Aurora', 'Bonfim', 'Cerrado', 'Serra'] as const;
+export const HONEST_ACCOUNTS = ['Aurora', 'Bonfim', 'Cerrado', 'Serra'] as const;
 const CHEATER_ACCOUNTS = ['Gil', 'Rita', 'Tom'];
 /** An account without money, which these clients never use. */
-export const SPARE = 'Zeca';
+export const SPARE_ACCOUNT = 'Zeca';
 
 const INITIAL_BALANCES = Object.fromEntries([
-  ...HONEST.map((name) => [name, 1e9] as const),
+  ...HONEST_ACCOUNTS.map((name) => [name, 1e9] as const),
   ...CHEATER_ACCOUNTS.map((name) => [name, 1_000] as const),
-  [SPARE, 0],
+  [SPARE_ACCOUNT, 0],
 ]);
 
 /**
@@ -93,7 +100,7 @@ export class Payers {
   /** One gateway for each site. A gateway sends payments to the site's processes, and records them in the history. */
   readonly gateways: readonly Gateway[];
   /** The latest report of each process, by its name. A process that has stopped responding has no entry. */
-  readonly reports = new Map<string, Report>();
+  readonly reports = new Map<string, AccountsReport>();
   readonly #lab: RunContext;
   /** The loops that send new payments and read balances. */
   readonly #clientLoops: LoopGroup;
@@ -120,11 +127,11 @@ export class Payers {
     // considers exactly the faults that have begun and have not been lifted.
     const faultWindows = new FaultWindows();
     const arePartitionedNow = (nodeA: string, nodeB: string): boolean =>
-      areApart(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
+      areFullyPartitioned(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
     lab.history.addListener((op) => {
       this.#clock.add(op);
       faultWindows.add(op);
-      if (FAULT_EVENT.is(op)) ledger.cut(arePartitionedNow);
+      if (FAULT_EVENT.is(op)) ledger.applyPartitions(arePartitionedNow);
     });
   }
 
@@ -141,16 +148,16 @@ export class Payers {
     lab.reportProgress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
-      issued: INITIAL_BALANCES,
+      initialBalances: INITIAL_BALANCES,
       checkpointEvery: Math.ceil(OPERATIONS_PER_CHECKPOINT / slowdown),
       program,
       hasLowPriority: cluster.backend === 'containers',
       signal,
-      died: ({ node: processName, ...details }) =>
+      onDeath: ({ node: processName, ...details }) =>
         history.add(LAB_EVENTS.died.createOp(details, processName)),
     });
     history.add(
-      LEDGER.genesis.createOp({
+      LEDGER_EVENTS.genesis.createOp({
         issued: Object.entries(INITIAL_BALANCES),
         nodes: cluster.nodes.map(({ name }) => name),
         payEveryMs: slowdown * INTERVALS_MS.steadyPayment,
@@ -179,30 +186,33 @@ export class Payers {
     content: Omit<Transfer, 'id'>,
     purpose?: Payment['purpose'],
     firstProcess?: LedgerProcess,
-  ): Promise<Told & Transfer> {
+  ): Promise<PaymentResultWithReceipt & Transfer> {
     const transfer = this.#createTransfer(site, content);
     const results = await this.#getGateway(transfer).pay([transfer], purpose, firstProcess);
-    const result: Told = results[0] ?? { outcome: 'pending' };
+    const result: PaymentResultWithReceipt = results[0] ?? { outcome: 'pending' };
     return { ...transfer, ...result };
   }
 
   /** Kills or freezes a process, and records that in the history. */
-  async stop(target: LedgerProcess, state: 'killed' | 'frozen'): Promise<void> {
-    this.recordState(target, state);
+  async stopProcess(target: LedgerProcess, state: 'killed' | 'frozen'): Promise<void> {
+    this.recordProcessState(target, state);
     if (state === 'killed') await target.kill();
     else if (target.pid !== null) process.kill(target.pid, 'SIGSTOP');
   }
 
   /** Restarts a killed process or resumes a frozen process, and records that in the history. */
-  async resume(target: LedgerProcess): Promise<void> {
+  async resumeProcess(target: LedgerProcess): Promise<void> {
     await target.start();
-    this.recordState(target, 'started');
+    this.recordProcessState(target, 'started');
   }
 
   /** Records in the history that a fault has disabled a process, or that the process runs normally again. */
-  recordState({ name }: LedgerProcess, state: InferOp<typeof LEDGER.process>['value']['state']): void {
+  recordProcessState(
+    { name }: LedgerProcess,
+    state: InferOp<typeof LEDGER_EVENTS.process>['value']['state'],
+  ): void {
     this.#lab.reportProgress(`${name}: ${state}`);
-    this.#lab.history.add(LEDGER.process.createOp({ name, state }));
+    this.#lab.history.add(LEDGER_EVENTS.process.createOp({ name, state }));
   }
 
   /**
@@ -211,8 +221,9 @@ export class Payers {
    *
    * @throws LimitExceededError if that takes too long.
    */
-  async recover(): Promise<void> {
-    const listPendingTransfers = (): readonly Transfer[] => this.gateways.flatMap((gateway) => gateway.open);
+  async waitForRecovery(): Promise<void> {
+    const listPendingTransfers = (): readonly Transfer[] =>
+      this.gateways.flatMap((gateway) => gateway.pendingTransfers);
     const initiallyPending = new Set(listPendingTransfers());
     const countStillPending = (): number =>
       listPendingTransfers().filter((transfer) => initiallyPending.has(transfer)).length;
@@ -227,29 +238,29 @@ export class Payers {
   /** Ends a complete run. It stops the clients, spends one whole balance at each site, and reads the final state. */
   async finish(): Promise<void> {
     await this.#clientLoops.stop();
-    await this.recover();
+    await this.waitForRecovery();
 
     for (const [i, { site }] of this.gateways.entries()) {
-      const from = HONEST[i] ?? '';
-      const to = HONEST[i + 1] ?? '';
+      const from = HONEST_ACCOUNTS[i] ?? '';
+      const to = HONEST_ACCOUNTS[i + 1] ?? '';
       const report = await this.#waitForAgreement();
       const balance = report.accounts.find(({ name }) => name === from)?.balance ?? 1;
 
       // The payment is not awaited, because it has no time limit. The next line waits for its result with a limit.
       void this.pay(site, { from, to, amount: balance }, 'whole-balance');
-      await this.recover();
+      await this.waitForRecovery();
     }
 
     await this.#waitForAgreement();
     await this.#waitForArchives();
-    await this.readLast();
+    await this.readFinalState();
   }
 
   /**
    * Stops the clients, and records the final balances and every outcome in the ledger's exports and archives. A run
    * that ends early calls this method instead of `finish`. Only the first call has an effect.
    */
-  async readLast(): Promise<void> {
+  async readFinalState(): Promise<void> {
     if (this.#hasReadFinalState) return;
     this.#hasReadFinalState = true;
 
@@ -272,7 +283,7 @@ export class Payers {
 
   async #stopClients(): Promise<void> {
     await Promise.all([this.#clientLoops.stop(), this.#retryLoops.stop()]);
-    for (const gateway of this.gateways) gateway.giveUp();
+    for (const gateway of this.gateways) gateway.abandonPendingPayments();
   }
 
   /**
@@ -281,14 +292,14 @@ export class Payers {
    */
   async #warmUp(): Promise<void> {
     for (const gateway of this.gateways)
-      this.#retryLoops.startLoop(INTERVALS_MS.retry, 0, async () => gateway.retry());
+      this.#retryLoops.startLoop(INTERVALS_MS.retry, 0, async () => gateway.retryPendingPayments());
 
     // Each site's first process goes last, because that process gets the payments that follow.
-    const content = { from: HONEST[0], to: HONEST[1], amount: WARM_UP_AMOUNT };
+    const content = { from: HONEST_ACCOUNTS[0], to: HONEST_ACCOUNTS[1], amount: WARM_UP_AMOUNT };
     for (const processIndex of [1, 0]) {
       for (const { site, processes } of this.gateways)
         void this.pay(site, content, undefined, processes[processIndex]);
-      await this.recover();
+      await this.waitForRecovery();
     }
   }
 
@@ -318,7 +329,7 @@ export class Payers {
   #sendSteadyPayments(gateway: Gateway): void {
     const { random } = this.#lab;
     const batch = Array.from({ length: STEADY_BATCH_SIZE }, () => {
-      const [from = '', to = ''] = shuffle(HONEST, random);
+      const [from = '', to = ''] = shuffle(HONEST_ACCOUNTS, random);
       const amount = MIN_STEADY_AMOUNT + Math.floor(random() * STEADY_AMOUNT_RANGE);
       return this.#createTransfer(gateway.site, { from, to, amount });
     });
@@ -330,7 +341,7 @@ export class Payers {
     const { random } = this.#lab;
     const [from = '', to = ''] = shuffle(CHEATER_ACCOUNTS, random);
 
-    const preferredProcesses = this.gateways.map((gateway) => gateway.preferred);
+    const preferredProcesses = this.gateways.map((gateway) => gateway.preferredProcess);
     const targets = this.ledger.processes.filter((candidate) => {
       const isPreferred = preferredProcesses.includes(candidate);
       const probability = isPreferred
@@ -361,7 +372,8 @@ export class Payers {
     const gateway = this.#getGateway(original);
 
     // The amount of a pending honest payment is never changed, because the changed copy could take the id first.
-    const mayChangeAmount = CHEATER_ACCOUNTS.includes(original.from) || !gateway.open.includes(original);
+    const mayChangeAmount =
+      CHEATER_ACCOUNTS.includes(original.from) || !gateway.pendingTransfers.includes(original);
     const shouldChangeAmount = mayChangeAmount && random() < CHANGED_AMOUNT_PROBABILITY;
     const transfer = shouldChangeAmount ? { ...original, amount: original.amount + 1 } : original;
 
@@ -376,7 +388,7 @@ export class Payers {
     const deadlineMs = isLate ? Date.now() - LATE_PAYMENT_OVERDUE_MS : Date.now() + TIME_TO_DEADLINE_MS;
 
     this.#transferCount += 1;
-    const transfer = { id: idOf(site, deadlineMs, this.#transferCount), ...content };
+    const transfer = { id: formatTransferId(site, deadlineMs, this.#transferCount), ...content };
 
     this.#recentTransfers.push(transfer);
     if (this.#recentTransfers.length > MAX_REMEMBERED_TRANSFERS) this.#recentTransfers.shift();
@@ -384,8 +396,8 @@ export class Payers {
   }
 
   /** Waits until all processes have the same entries, and returns the report of one process. */
-  async #waitForAgreement(): Promise<Report> {
-    const haveSameEntries = (processReports: readonly Report[]): boolean => {
+  async #waitForAgreement(): Promise<AccountsReport> {
+    const haveSameEntries = (processReports: readonly AccountsReport[]): boolean => {
       const distinctHeads = new Set(processReports.map(formatChainHeads));
       return distinctHeads.size === 1;
     };
@@ -399,7 +411,7 @@ export class Payers {
   async #waitBrieflyForStableEntries(): Promise<void> {
     let previousHeads = '';
     const checkStability = async (): Promise<true | null> => {
-      const responses = await Promise.all(this.ledger.processes.map((target) => target.report()));
+      const responses = await Promise.all(this.ledger.processes.map((target) => target.fetchReport()));
       const headsPerProcess = responses.filter((report) => report !== null).map(formatChainHeads);
       const currentHeads = headsPerProcess[0] ?? '';
 
@@ -418,7 +430,9 @@ export class Payers {
   async #waitForArchives(): Promise<void> {
     let responsesWithAlarm: readonly string[] = [];
     const result = await this.#pollWithRecoveryLimit(async () => {
-      const responses = await Promise.all(this.ledger.processes.map((target) => target.ask('/health')));
+      const responses = await Promise.all(
+        this.ledger.processes.map((target) => target.sendRequest('/health')),
+      );
       responsesWithAlarm = responses.filter(hasAlarm);
       return responsesWithAlarm.length === 0 ? true : null;
     });
@@ -441,9 +455,9 @@ export class Payers {
    */
   async #waitForReports(
     description: string,
-    isConditionMet: (processReports: readonly Report[]) => boolean,
+    isConditionMet: (processReports: readonly AccountsReport[]) => boolean,
     formatErrorPrefix = () => '',
-  ): Promise<Report> {
+  ): Promise<AccountsReport> {
     const { processes } = this.ledger;
     const firstReport = await this.#pollWithRecoveryLimit(async () => {
       const responses = await Promise.all(processes.map((target) => this.#fetchAndRecordReport(target)));
@@ -457,7 +471,7 @@ export class Payers {
 
     const healthDescriptions = await Promise.all(
       processes.map(async (target) => {
-        const health = await target.ask('/health');
+        const health = await target.sendRequest('/health');
         return `${target.name} ${health}`;
       }),
     );
@@ -482,8 +496,8 @@ export class Payers {
   async #fetchAndRecordReport(
     target: LedgerProcess,
     options: { readonly isFinal?: true } = {},
-  ): Promise<Report | null> {
-    const report = await target.report();
+  ): Promise<AccountsReport | null> {
+    const report = await target.fetchReport();
     if (report === null) {
       this.reports.delete(target.name);
       return null;
@@ -495,7 +509,7 @@ export class Payers {
       return [name, balance, smallestShare] as const;
     });
     this.#lab.history.add(
-      LEDGER.balances.createOp({
+      LEDGER_EVENTS.balances.createOp({
         process: target.name,
         status: report.status,
         accounts,
@@ -511,25 +525,25 @@ export class Payers {
     const { history } = this.#lab;
 
     // The ledger's command `find` audits the exported files, and prints each outcome as one line of JSON.
-    const exportPaths = await this.ledger.export();
-    const { exitCode, output } = await this.ledger.run(['find', ...exportPaths]);
+    const exportPaths = await this.ledger.exportEntries();
+    const { exitCode, output } = await this.ledger.runCommand(['find', ...exportPaths]);
     const transfers = output
       .split('\n')
-      .map((line) => Recorded.safeParse(parseJsonOrText(line)).data)
+      .map((line) => RecordedTransfer.safeParse(parseJsonOrText(line)).data)
       .filter((transfer) => transfer !== undefined);
 
     for (let start = 0; start < transfers.length; start += TRANSFERS_PER_EVENT) {
       const page = transfers.slice(start, start + TRANSFERS_PER_EVENT);
-      history.add(LEDGER.recorded.createOp(page));
+      history.add(LEDGER_EVENTS.recorded.createOp(page));
     }
 
     const problem = exitCode === 0 ? null : getLogTail(output);
-    history.add(LEDGER.audit.createOp({ problem }));
+    history.add(LEDGER_EVENTS.audit.createOp({ problem }));
   }
 
   /** Returns the gateway to the site that the transfer's id names. */
   #getGateway({ id }: Transfer): Gateway {
-    const { site } = partsOf(id);
+    const { site } = parseTransferId(id);
     const gateway = this.gateways.find((candidate) => candidate.site === site);
     if (gateway === undefined) throw new RangeError(`no site decides ${id}`);
     return gateway;
@@ -537,16 +551,16 @@ export class Payers {
 }
 
 function canTakePayments(gateway: Gateway): boolean {
-  return gateway.open.length < MAX_PENDING_TRANSFERS;
+  return gateway.pendingTransfers.length < MAX_PENDING_TRANSFERS;
 }
 
 /** Returns whether a process serves requests and reaches all sites. A site that it cannot reach is marked `frozen`. */
-function isHealthy(report: Report): boolean {
+function isHealthy(report: AccountsReport): boolean {
   return report.status === 'serving' && report.sites.every((site) => !site.frozen);
 }
 
 /** Joins the hashes of the latest entries of all sites. Processes with the same result have the same entries. */
-function formatChainHeads(report: Report): string {
+function formatChainHeads(report: AccountsReport): string {
   return report.sites.map(({ hash }) => hash).join();
 }
 

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
 import type { Payers } from './payers.ts';
-import type { LedgerProcess } from './process.ts';
+import type { LedgerProcess } from './ledger-process.ts';
 
 interface ProcessFault {
   /** The schemas of the options that a step can give this fault. */
@@ -36,9 +36,9 @@ export const PROCESS_FAULTS = {
   'kill-ledger': {
     fields: {},
     unsupportedReason: null,
-    inject: (payers, target) => payers.stop(target, 'killed'),
+    inject: (payers, target) => payers.stopProcess(target, 'killed'),
     async heal(payers, target) {
-      await payers.resume(target);
+      await payers.resumeProcess(target);
       await target.waitUntilResponding();
     },
   },
@@ -49,8 +49,8 @@ export const PROCESS_FAULTS = {
       process.platform === 'win32'
         ? 'Windows cannot freeze the processes of the ledger; run the lab in WSL'
         : null,
-    inject: (payers, target) => payers.stop(target, 'frozen'),
-    heal: (payers, target) => payers.resume(target),
+    inject: (payers, target) => payers.stopProcess(target, 'frozen'),
+    heal: (payers, target) => payers.resumeProcess(target),
   },
 
   'shift-ledger-clock': {
@@ -58,7 +58,7 @@ export const PROCESS_FAULTS = {
     unsupportedReason: null,
     async inject(payers, target, fields) {
       const jumpMs = ClockJumpMs.parse(fields['jumpMs']);
-      payers.recordState(target, 'wrong-clock');
+      payers.recordProcessState(target, 'wrong-clock');
 
       const earliestExpectedMs = Date.now() + jumpMs;
       const reportedMs = await target.shiftClock(jumpMs);
@@ -69,7 +69,7 @@ export const PROCESS_FAULTS = {
     },
     async heal(payers, target) {
       await target.shiftClock(0);
-      payers.recordState(target, 'started');
+      payers.recordProcessState(target, 'started');
     },
   },
 

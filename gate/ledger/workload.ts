@@ -24,10 +24,10 @@ import { type GateContext, getOrCreateContext } from '../context.ts';
 import { OptInClaim } from '../settings.ts';
 import { waitForMoreWrites } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
-import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
-import { LEDGER, PAY } from './ops.ts';
+import { createLedgerLayout, MIN_LEDGER_NODES } from './layout.ts';
+import { LEDGER_EVENTS, PAY_CALL } from './operations.ts';
 import { replaceWipedWitnesses } from './operator.ts';
-import { Pauses } from './pauses.ts';
+import { PauseTracker } from './pause-tracker.ts';
 import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 
@@ -48,14 +48,14 @@ interface LedgerSession {
 }
 
 /** @param program The path of the ledger's main module. The default is ledger/main.ts of this repository. */
-export function ledgerWorkload(program?: string): TargetWorkload {
+export function createLedgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
     claims: { ledger: OptInClaim },
     actions: PROCESS_FAULTS,
     createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
     // A lane is a row in the timeline of a run's report.
-    lanes: [createOutcomeLane(PAY.f)],
+    lanes: [createOutcomeLane(PAY_CALL.f)],
     open: (lab, schedule) => createLedgerClients(lab, schedule, program),
   };
 }
@@ -87,7 +87,7 @@ function createLedgerClients(
 
   /** Reads the ledger's final state, and stops the ledger. `isRunComplete` is false if the run has ended early. */
   const stopLedger = async (isRunComplete: boolean): Promise<void> => {
-    await (isRunComplete ? session?.payers.finish() : session?.payers.readLast());
+    await (isRunComplete ? session?.payers.finish() : session?.payers.readFinalState());
     await session?.payers.close();
     session = null;
   };
@@ -111,7 +111,7 @@ function createLedgerClients(
         if (session === null) return waitForStepDuration();
 
         const { payers } = session;
-        const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.home));
+        const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.homeNode));
         try {
           for (const target of targets) {
             const checks = await fault.inject(payers, target, fields);
@@ -129,7 +129,7 @@ function createLedgerClients(
     async recover() {
       if (session === null) return;
       await replaceWipedWitnesses(context, session.payers.ledger);
-      await session.payers.recover();
+      await session.payers.waitForRecovery();
       session.recordPauses();
     },
 
@@ -144,12 +144,12 @@ function listHomeNodes(schedule: Schedule): readonly string[] {
   const usesLedger = scenarios.some(({ claims }) => 'ledger' in claims);
   if (!usesLedger) return [];
 
-  return layoutOf(schedule.nodes).processes.map((placement) => placement.home);
+  return createLedgerLayout(schedule.nodes).processes.map((placement) => placement.homeNode);
 }
 
 /** Explains why the ledger cannot run on this cluster. Returns null if it can. */
 function explainUnsuitableCluster({ cluster }: GateContext): string | null {
-  const hasEnoughRealNodes = cluster.backend !== 'simulated' && cluster.nodes.length >= LEDGER_NODES_MIN;
+  const hasEnoughRealNodes = cluster.backend !== 'simulated' && cluster.nodes.length >= MIN_LEDGER_NODES;
   return hasEnoughRealNodes ? null : 'the ledger needs five real nodes';
 }
 
@@ -161,7 +161,7 @@ function explainUnsuitableCluster({ cluster }: GateContext): string | null {
  */
 function startMeasuringPauses(context: GateContext, payers: Payers): () => void {
   const { history, recordMeasurement } = context;
-  const pauseTracker = new Pauses();
+  const pauseTracker = new PauseTracker();
   let measuredFrom = Infinity;
   let failureDescriptions: string[] = [];
 
@@ -181,7 +181,7 @@ function startMeasuringPauses(context: GateContext, payers: Payers): () => void 
       recordMeasurement({
         what: `longest pause at ${site}: ${failureDescriptions.join(', ')}`,
         from: measuredFrom,
-        ms: pauseTracker.longestMs(site, measuredFrom, history.now()),
+        ms: pauseTracker.computeLongestPauseMs(site, measuredFrom, history.now()),
         budgetMs: null,
         round: 0,
       });
@@ -193,7 +193,8 @@ function startMeasuringPauses(context: GateContext, payers: Payers): () => void 
 
 /** Describes the failure of a process or of nodes that begins with this operation. Returns null if none begins. */
 function describeFailure(op: Op): string | null {
-  if (LEDGER.process.is(op) && op.value.state !== 'started') return `${op.value.name} ${op.value.state}`;
+  if (LEDGER_EVENTS.process.is(op) && op.value.state !== 'started')
+    return `${op.value.name} ${op.value.state}`;
 
   if (FAULT_EVENT.is(op) && op.value.phase === 'begun') {
     const affectedNodes = op.value.spec.isolated ?? op.value.nodes;

@@ -10,10 +10,10 @@ import { createHash } from 'node:crypto';
 import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 import { getErrorMessage } from '../util/errors.ts';
 import { tryWaitUntil } from '../best-effort-wait.ts';
-import { readableIn, repeatsKeystream } from './capture.ts';
-import { isOnNamedLung } from './checkers/traffic.ts';
+import { findReadableSecrets, hasRepeatedKeystream } from './capture-analysis.ts';
+import { isSentOverReportedLung } from './checkers/traffic.ts';
 import type { TrafficCapture } from '../observations.ts';
-import { capture, type TrafficByLung } from './wire.ts';
+import { startCapture, type TrafficByLung } from './raw-network.ts';
 import type { Member } from '../member.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { GateContext } from '../context.ts';
@@ -59,7 +59,7 @@ function isComplete(result: TrafficCapture | null): boolean {
 /** Another attempt is pointless if the value took the right lung, and must not hide a secret that was readable. */
 function isConclusive(result: TrafficCapture): boolean {
   const readableSecrets = result.captured?.readable ?? [];
-  return isOnNamedLung(result) || readableSecrets.length > 0;
+  return isSentOverReportedLung(result) || readableSecrets.length > 0;
 }
 
 /** Writes one large value, and captures the traffic that replicates it. Returns null if the member reaches no node. */
@@ -87,7 +87,9 @@ async function measureOnce(context: GateContext, member: Member): Promise<Traffi
     return null;
   };
 
-  const stopCapture = await capture(context.cluster, nodeName, httpPeer.node.name).catch(handleCaptureError);
+  const stopCapture = await startCapture(context.cluster, nodeName, httpPeer.node.name).catch(
+    handleCaptureError,
+  );
   const store = client.createKeyValueClient();
   const writeResult = await store.put(key, value).catch(() => null);
   const hasArrived = await tryWaitUntil(context, isReadableOnAllReaders);
@@ -119,10 +121,10 @@ function createPseudoRandomValue(seed: number): string {
 function analyzeTraffic(traffic: TrafficByLung, secrets: ReadonlySet<string>): TrafficCapture['captured'] {
   const lungs = ['p2p', 'http'] as const;
   const readable = lungs.flatMap((lung) => {
-    const readableSecrets = readableIn(Buffer.concat(traffic[lung].streams), secrets);
+    const readableSecrets = findReadableSecrets(Buffer.concat(traffic[lung].streams), secrets);
     return readableSecrets.slice(0, MAX_REPORTED_SECRETS_PER_LUNG).map((text) => ({ lung, text }));
   });
 
   const analysis = { p2p: traffic.p2p.bytes, http: traffic.http.bytes, readable };
-  return repeatsKeystream(traffic.http.streams) ? { ...analysis, repeatsKeystream: true } : analysis;
+  return hasRepeatedKeystream(traffic.http.streams) ? { ...analysis, repeatsKeystream: true } : analysis;
 }

@@ -24,14 +24,14 @@ import { z } from 'zod';
 import { hasAllP2pLinks } from '../cluster/p2p-links.ts';
 import { BUDGETS_MS, RECOVERY_MEASUREMENT } from '../budgets.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
-import { budgets } from './checkers/budgets.ts';
-import { carried } from './checkers/carried.ts';
-import { modeHonesty } from './checkers/mode-honesty.ts';
-import { PROBED } from './checkers/probed.ts';
-import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
-import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
-import type { FaultInForce } from './measures.ts';
-import { Reactions } from './reactions.ts';
+import { budgetsChecker } from './checkers/budgets.ts';
+import { writeDeliveryChecker } from './checkers/write-delivery.ts';
+import { modeHonestyChecker } from './checkers/mode-honesty.ts';
+import { PROBE_CHECKERS } from './checkers/probe-checkers.ts';
+import { modeTrafficChecker, privateTrafficChecker } from './checkers/traffic.ts';
+import { measureActiveFault, measureHealedFault, waitUntilKillIsNoticed } from './measurements.ts';
+import type { MeasuredFault } from './measurements.ts';
+import { ReactionObserver } from './reaction-observer.ts';
 import { OptInClaim, ScenarioSettings } from '../settings.ts';
 import { getOrCreateContext } from '../context.ts';
 import { waitForMoreWrites, waitUntilOrThrow, waitForFactsOnAllNodes, writeNewFacts } from '../steps.ts';
@@ -45,7 +45,7 @@ const RETURN_TO_P2P_LIMIT_MS = 60_000;
 const COOL_DOWN_MS = 2_000;
 
 /** These checkers run only in the scenarios that list them among their claims. */
-const OPT_IN_CHECKERS = [budgets, ...PROBED];
+const OPT_IN_CHECKERS = [budgetsChecker, ...PROBE_CHECKERS];
 
 /** The claim `recovery` sets a time budget for each recovery. It is a duration, or `budget` for the standard value. */
 const RecoveryClaim = z
@@ -59,10 +59,10 @@ export const lungsWorkload: TargetWorkload = {
     recovery: RecoveryClaim,
   },
   createCheckers: (claims) => [
-    modeHonesty,
-    modeTraffic,
-    carried,
-    privateTraffic,
+    modeHonestyChecker,
+    modeTrafficChecker,
+    writeDeliveryChecker,
+    privateTrafficChecker,
     ...OPT_IN_CHECKERS.filter((checker) => isClaimed(checker, claims)),
   ],
   // A lane is a row in the timeline of a run's report. This lane shows the mode of each node.
@@ -87,7 +87,7 @@ export const lungsWorkload: TargetWorkload = {
 };
 
 function isClaimed(checker: Checker, claims: RunClaims): boolean {
-  const isNeededForRecoveryClaim = checker === budgets && 'recovery' in claims;
+  const isNeededForRecoveryClaim = checker === budgetsChecker && 'recovery' in claims;
   return checker.name in claims || isNeededForRecoveryClaim;
 }
 
@@ -101,14 +101,14 @@ function findLaneState(op: Op): string | null {
 /** The part of the workload that acts during one run. The chaos lab calls its methods in each phase of the run. */
 class LungClients implements WorkloadClients {
   readonly #context: GateContext;
-  readonly #reactionObserver: Reactions;
+  readonly #reactionObserver: ReactionObserver;
   /** The claims of the current scenario. */
   #claims: RunClaims;
 
   constructor(context: GateContext, claims: RunClaims) {
     this.#context = context;
     this.#claims = claims;
-    this.#reactionObserver = new Reactions(context);
+    this.#reactionObserver = new ReactionObserver(context);
   }
 
   /** Switches to the next scenario. If several scenarios share a cluster, each is one "chapter" of the run. */
@@ -126,15 +126,15 @@ class LungClients implements WorkloadClients {
     // A fault is measured only if it is alone, because the times of overlapping faults would mean nothing.
     const { id, spec, isAlone } = injection;
     const context = this.#context;
-    const reactionHooks = await this.#reactionObserver.watch(injection, this.#claims);
+    const reactionHooks = await this.#reactionObserver.prepareForFault(injection, this.#claims);
 
     // This wait begins before the injection, because Docker may report the exit of a killed node long after the other
     // nodes have noticed that exit.
-    const pendingNoticeTime = isAlone() ? untilNoticed(context, spec) : Promise.resolve(null);
+    const pendingNoticeTime = isAlone() ? waitUntilKillIsNoticed(context, spec) : Promise.resolve(null);
     // This prevents an unhandled rejection before `onActive` awaits the promise.
     pendingNoticeTime.catch(() => undefined);
 
-    let activeFault: FaultInForce | null = null;
+    let activeFault: MeasuredFault | null = null;
     return {
       onActive: async ({ begunAt, completeAt, hold: waitForFaultDuration }) => {
         const noticedAt = await pendingNoticeTime;
@@ -142,17 +142,17 @@ class LungClients implements WorkloadClients {
 
         await waitForFaultDuration();
         await reactionHooks.onActive();
-        if (isAlone()) measureInForce(context, activeFault);
+        if (isAlone()) measureActiveFault(context, activeFault);
       },
       onHealed: async (healedAt) => {
-        if (isAlone() && activeFault !== null) measureLifted(context, activeFault, healedAt);
+        if (isAlone() && activeFault !== null) measureHealedFault(context, activeFault, healedAt);
         await reactionHooks.onHealed();
       },
     };
   }
 
   recover(healedAt: number): Promise<void> {
-    return this.#reactionObserver.around(() => this.#waitForRecovery(healedAt));
+    return this.#reactionObserver.observeRecovery(() => this.#waitForRecovery(healedAt));
   }
 
   async coolDown(): Promise<void> {

@@ -8,7 +8,7 @@
  */
 import type { PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
-import { layoutOf, sidesOf } from '../ledger/layout.ts';
+import { createLedgerLayout, separateSiteNodes } from '../ledger/layout.ts';
 import { createCut } from '../scenarios/ledger.ts';
 import { createLedgerSteps } from './state-faults.ts';
 import type { FaultTarget, StateFault } from './state-faults.ts';
@@ -27,7 +27,7 @@ import type { FaultTarget, StateFault } from './state-faults.ts';
 export const CIRCUMSTANCES = ['minority', 'stale', 'cut-off', 'healthy'] as const;
 type Circumstance = (typeof CIRCUMSTANCES)[number];
 
-export interface Pair {
+export interface FaultPair {
   readonly first: StateFault;
   readonly second: StateFault;
   readonly circumstance: Circumstance;
@@ -68,7 +68,11 @@ const STEP_GAP_MS = 50;
  *
  * @param random Returns numbers with 0 ≤ x < 1. It chooses the victims, and details such as the size of a clock jump.
  */
-export function planPair(pair: Pair, nodes: readonly string[], random: () => number): readonly PlannedStep[] {
+export function planPair(
+  pair: FaultPair,
+  nodes: readonly string[],
+  random: () => number,
+): readonly PlannedStep[] {
   const { first, second, circumstance } = pair;
   const roles = chooseRoles(pair, nodes, random);
   const timeline = computeTimeline(pair, roles);
@@ -76,8 +80,8 @@ export function planPair(pair: Pair, nodes: readonly string[], random: () => num
   const runningNodes = circumstance === 'stale' ? nodes.filter((node) => node !== roles.neighbour) : nodes;
   const firstTarget: FaultTarget = { nodes, runningNodes, victim: roles.firstVictim, random };
   const secondTarget: FaultTarget = { nodes, runningNodes, victim: roles.secondVictim, random };
-  const firstPreparation = first.prepare?.(firstTarget) ?? [];
-  const secondPreparation = second.prepare?.(secondTarget) ?? [];
+  const firstPreparation = first.createPreparationSteps?.(firstTarget) ?? [];
+  const secondPreparation = second.createPreparationSteps?.(secondTarget) ?? [];
 
   return [
     ...scheduleSteps([...firstPreparation, ...secondPreparation], 0, STEP_GAP_MS),
@@ -91,15 +95,19 @@ export function planPair(pair: Pair, nodes: readonly string[], random: () => num
  * Picks the victims so that no site loses the records of two witnesses. That would amount to losing the site, which
  * needs the operator's command `recover` and may lose money.
  */
-function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: () => number): NodeRoles {
-  const layout = layoutOf(nodes);
+function chooseRoles(
+  { first, second }: FaultPair,
+  nodes: readonly string[],
+  random: () => number,
+): NodeRoles {
+  const layout = createLedgerLayout(nodes);
   const site = pickOne(Object.keys(layout.witnesses), random);
-  const [siteNodes, otherNodes] = sidesOf(layout, site, nodes);
+  const [siteNodes, otherNodes] = separateSiteNodes(layout, site, nodes);
   const [secondVictim = '', neighbour = ''] = shuffle(siteNodes, random);
 
   const mustSpareSharedWitness = first.losesRecords && second.losesRecords;
   const otherCandidates = mustSpareSharedWitness
-    ? otherNodes.filter((node) => node !== layout.shared)
+    ? otherNodes.filter((node) => node !== layout.sharedWitness)
     : otherNodes;
   const hasSameVictim = random() < 0.5;
   const firstVictim = hasSameVictim ? secondVictim : pickOne(otherCandidates, random);
@@ -107,7 +115,7 @@ function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: 
 }
 
 /** Places the second fault within the first fault if they can overlap, and otherwise right after the first fault. */
-function computeTimeline({ first, second }: Pair, { firstVictim, secondVictim }: NodeRoles): Timeline {
+function computeTimeline({ first, second }: FaultPair, { firstVictim, secondVictim }: NodeRoles): Timeline {
   // The lab verifies that each fault is active. It cannot do so on a machine that the second fault has stopped.
   const canOverlap = first.stops === 'nothing' && second.stops !== 'cluster' && firstVictim !== secondVictim;
 
@@ -147,7 +155,7 @@ function planCircumstance(
   }
 
   // The separation makes some nodes miss payments. The recovery cut then leaves the victim with only those nodes.
-  const sharedWitness = layoutOf(nodes).shared;
+  const sharedWitness = createLedgerLayout(nodes).sharedWitness;
   const isStale = circumstance === 'stale';
   const separation = isStale
     ? createOutage(nodes, neighbour)

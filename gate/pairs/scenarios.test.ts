@@ -3,9 +3,9 @@ import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { getStepEndMs, groupStepsByRound } from '../../chaos/core/nemesis/schedule.ts';
 import type { ScheduledFault, ScheduledStep } from '../../chaos/core/nemesis/schedule.ts';
 import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
-import { layoutOf } from '../ledger/layout.ts';
+import { createLedgerLayout } from '../ledger/layout.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
-import { ALL_PAIRS, pairsSample } from './scenarios.ts';
+import { ALL_PAIR_SCENARIOS, pairsSampleScenario } from './scenarios.ts';
 
 const LAYOUT = LATTICE_SCHEMA.createLayout(null);
 const SEEDS = fc.nat();
@@ -36,7 +36,7 @@ describe('all pairs', () => {
 
   it('lets the victim of each fault meet a stale neighbour, and nobody else', () => {
     fc.assert(
-      fc.property(SEEDS, fc.constantFrom(...ALL_PAIRS), (seed, scenario) => {
+      fc.property(SEEDS, fc.constantFrom(...ALL_PAIR_SCENARIOS), (seed, scenario) => {
         const [round = []] = planRounds(scenario, seed).filter((steps) => findFault(steps, 'kill'));
         const outage = findFault(round, 'kill');
         const cut = findFault(round, 'partition');
@@ -55,7 +55,7 @@ describe('all pairs', () => {
 
   it('lets the victim of each fault leave a minority, whose other node is already cut off from it', () => {
     fc.assert(
-      fc.property(SEEDS, fc.constantFrom(...ALL_PAIRS), (seed, scenario) => {
+      fc.property(SEEDS, fc.constantFrom(...ALL_PAIR_SCENARIOS), (seed, scenario) => {
         const [round = []] = planRounds(scenario, seed);
         const [minority, meeting] = round
           .filter((step) => step.do === 'fault')
@@ -64,8 +64,11 @@ describe('all pairs', () => {
         if (minority === undefined || meeting === undefined || lastFault === undefined)
           throw new Error('no such round');
 
-        const { shared } = layoutOf(LAYOUT.nodes);
-        expect([minority.spec.isolated?.[1], meeting.spec.isolated]).toEqual([shared, [shared]]);
+        const { sharedWitness } = createLedgerLayout(LAYOUT.nodes);
+        expect([minority.spec.isolated?.[1], meeting.spec.isolated]).toEqual([
+          sharedWitness,
+          [sharedWitness],
+        ]);
         expect(meeting.at).toBeLessThan(lastFault.at);
         expect(getStepEndMs(lastFault)).toBeLessThan(getStepEndMs(minority));
         expect(getStepEndMs(minority)).toBeLessThan(getStepEndMs(meeting));
@@ -74,7 +77,7 @@ describe('all pairs', () => {
   });
 
   it('never takes the records of two witnesses of one site', () => {
-    const sites = Object.values(layoutOf(LAYOUT.nodes).witnesses);
+    const sites = Object.values(createLedgerLayout(LAYOUT.nodes).witnesses);
     fc.assert(
       fc.property(SEEDS, (seed) => {
         for (const round of planAllRounds(seed)) {
@@ -93,14 +96,16 @@ describe('the sample of pairs', () => {
   it('has every fault once', () => {
     fc.assert(
       fc.property(SEEDS, (seed) => {
-        expect(planRounds(pairsSample, seed).flatMap(listFaults).toSorted()).toEqual(KINDS.toSorted());
+        expect(planRounds(pairsSampleScenario, seed).flatMap(listFaults).toSorted()).toEqual(
+          KINDS.toSorted(),
+        );
       }),
     );
   });
 
   it('has every fault that the cluster supports, and no other', () => {
     const missing = ['clock', 'disk-full', 'power-loss'];
-    const rounds = planRounds(pairsSample, 1, ({ kind }) => (missing.includes(kind) ? 'no' : null));
+    const rounds = planRounds(pairsSampleScenario, 1, ({ kind }) => (missing.includes(kind) ? 'no' : null));
     expect(new Set(rounds.flatMap(listFaults))).toEqual(
       new Set(KINDS.filter((kind) => !missing.includes(kind))),
     );
@@ -118,7 +123,7 @@ function planRounds(
 }
 
 function planAllRounds(seed: number): readonly (readonly ScheduledStep[])[] {
-  return ALL_PAIRS.flatMap((scenario) => planRounds(scenario, seed));
+  return ALL_PAIR_SCENARIOS.flatMap((scenario) => planRounds(scenario, seed));
 }
 
 function listFaultSteps(round: readonly ScheduledStep[]): readonly ScheduledFault[] {

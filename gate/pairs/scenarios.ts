@@ -10,11 +10,11 @@ import type { PlanContext, PlannedStep, Scenario } from 'aethel-chaos/plugin';
 import { shuffle } from '../util/random.ts';
 import { LEDGER_SETTINGS, requireLedgerNodes } from '../scenarios/ledger.ts';
 import { CIRCUMSTANCES, planPair } from './pair.ts';
-import type { Pair } from './pair.ts';
+import type { FaultPair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
 import type { StateFault } from './state-faults.ts';
 
-type FaultCombination = Omit<Pair, 'circumstance'>;
+type FaultCombination = Omit<FaultPair, 'circumstance'>;
 
 /**
  * The pace of the test clients. It is slow, because a machine with two cores must have time left to start nodes and to
@@ -47,7 +47,7 @@ const COMMON_DEFINITION = {
  * The scenario that the gate runs for every change. It shuffles the faults that the cluster supports and splits them
  * into pairs, so that each fault occurs.
  */
-export const pairsSample = defineScenario({
+export const pairsSampleScenario = defineScenario({
   ...COMMON_DEFINITION,
   name: 'pairs',
   description:
@@ -71,7 +71,7 @@ export const pairsSample = defineScenario({
  * These scenarios together run every ordered pair of faults. There is one scenario for each second fault, and each
  * scenario gets a cluster of its own.
  */
-export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
+export const ALL_PAIR_SCENARIOS: readonly Scenario[] = STATE_FAULTS.map((second) =>
   defineScenario({
     ...COMMON_DEFINITION,
     name: `pairs-${second.name}`,

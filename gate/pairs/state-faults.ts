@@ -7,7 +7,7 @@
  */
 import type { StepBody } from 'aethel-chaos/plugin';
 import { pickOne } from '../util/random.ts';
-import { layoutOf } from '../ledger/layout.ts';
+import { createLedgerLayout } from '../ledger/layout.ts';
 import { PROCESS_FAULTS } from '../ledger/process-faults.ts';
 import type { ProcessFaultName } from '../ledger/process-faults.ts';
 
@@ -31,7 +31,7 @@ export interface StateFault {
   /** Whether the victim loses records. */
   readonly losesRecords: boolean;
   /** Returns the steps that must run before either fault of the pair, such as saving a backup. */
-  prepare?(target: FaultTarget): readonly StepBody[];
+  createPreparationSteps?(target: FaultTarget): readonly StepBody[];
   /** Returns the steps that inject the fault. They all run at the same time. */
   createSteps(target: FaultTarget): readonly StepBody[];
 }
@@ -75,7 +75,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     holdMs: BRIEF_FAULT_MS,
     stops: 'machine',
     losesRecords: true,
-    prepare: ({ victim }) => [{ spec: { kind: 'save-backup', nodes: [victim] } }],
+    createPreparationSteps: ({ victim }) => [{ spec: { kind: 'save-backup', nodes: [victim] } }],
     createSteps: (target) => [
       { spec: { kind: 'restore-backup', nodes: [target.victim] } },
       ...createLedgerSteps('kill-ledger', target, [target.victim]),
@@ -86,7 +86,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     holdMs: BRIEF_FAULT_MS,
     stops: 'nothing',
     losesRecords: false,
-    prepare: () => [{ spec: { kind: 'extra-member' } }],
+    createPreparationSteps: () => [{ spec: { kind: 'extra-member' } }],
     createSteps: () => [{ spec: { kind: 'revocation' } }],
   },
   {
@@ -116,7 +116,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     losesRecords: false,
     createSteps(target) {
       // All ledger processes of a site share one archive, as in compose/ledger.yml, so they all get a full disk.
-      const witnessesOfEachSite = Object.values(layoutOf(target.nodes).witnesses);
+      const witnessesOfEachSite = Object.values(createLedgerLayout(target.nodes).witnesses);
       const victimSiteNodes =
         witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
       return [
@@ -152,7 +152,7 @@ export function createLedgerSteps(
   affectedNodes: readonly string[],
   fields: Readonly<Record<string, unknown>> = {},
 ): readonly StepBody[] {
-  const hostNodes = layoutOf(nodes).processes.map((ledgerProcess) => ledgerProcess.home);
+  const hostNodes = createLedgerLayout(nodes).processes.map((ledgerProcess) => ledgerProcess.homeNode);
   const affectedHosts = hostNodes.filter(
     (node) => affectedNodes.includes(node) && runningNodes.includes(node),
   );

@@ -5,7 +5,7 @@
  */
 import type { Target } from 'aethel-chaos/plugin';
 import { LATTICE } from '../target.ts';
-import { ALL_PAIRS } from './scenarios.ts';
+import { ALL_PAIR_SCENARIOS } from './scenarios.ts';
 
 export default {
   ...LATTICE,
@@ -14,7 +14,7 @@ export default {
   // ordinary gate.
   hasFixedGate: false,
   omitsDiagnosis: false,
-  gate: ALL_PAIRS.map((scenario) => ({ scenario })),
+  gate: ALL_PAIR_SCENARIOS.map((scenario) => ({ scenario })),
   // Several faults need each node to have its own clock and disk, which only containers provide.
   backends: ['containers'],
 } satisfies Target;

@@ -5,8 +5,8 @@
  * share no code with the node, and so cannot share its bugs.
  */
 import type { LatticeCluster } from '../cluster/cluster.ts';
-import type { Generated } from './generate.ts';
-import { FOREIGN_KEY, SCOPE } from './variants.ts';
+import type { GeneratedRequest } from './request-generator.ts';
+import { KEY_OUTSIDE_PREFIX, SAMPLE_PREFIX } from './variants.ts';
 
 export interface Caller {
   /** Describes the caller in reports. */
@@ -23,7 +23,7 @@ export interface Caller {
  * A permission that a request needs. Every role grants `status`. `read:` and `write:` are followed by a key or a key
  * prefix, and an empty prefix stands for all keys.
  */
-export type Right = 'status' | 'operate' | `${'read' | 'write'}:${string}`;
+export type AccessRight = 'status' | 'operate' | `${'read' | 'write'}:${string}`;
 
 /** These roles grant every right, because `write` includes `read`. */
 const FULL_ACCESS_ROLES = ['write', 'operate'];
@@ -31,7 +31,10 @@ const FULL_ACCESS_ROLES = ['write', 'operate'];
 const REMOTE_CLIENT_HEADERS = { 'x-forwarded-for': '192.0.2.1' };
 
 /** Lists the authorised and unauthorised callers for a cluster. The first caller has every right. */
-export function callersOf({ apiToken, bank }: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
+export function listCallers({
+  apiToken,
+  bank,
+}: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
   // `bank` is set if the cluster has the hardened configuration, in which even reads need a token.
   const publicRoles = bank ? [] : ['read'];
   const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
@@ -55,7 +58,13 @@ export function callersOf({ apiToken, bank }: Pick<LatticeCluster, 'apiToken' | 
 }
 
 /** Lists all rights that a valid request needs. */
-export function rightsFor({ route, tag, method, path, body = '' }: Generated): readonly Right[] {
+export function listRequiredRights({
+  route,
+  tag,
+  method,
+  path,
+  body = '',
+}: GeneratedRequest): readonly AccessRight[] {
   const queryString = path.split('?')[1];
   const query = new URLSearchParams(queryString);
 
@@ -69,18 +78,18 @@ export function rightsFor({ route, tag, method, path, body = '' }: Generated): r
   if (tag !== 'Keys' || isStateSummary) return ['status'];
 
   if (method === 'GET' || method === 'HEAD') {
-    const isLimitedToPrefix = path.includes(encodeURIComponent(SCOPE));
-    return [isLimitedToPrefix ? `read:${SCOPE}` : 'read:'];
+    const isLimitedToPrefix = path.includes(encodeURIComponent(SAMPLE_PREFIX));
+    return [isLimitedToPrefix ? `read:${SAMPLE_PREFIX}` : 'read:'];
   }
 
-  const writtenPrefix = body.includes(FOREIGN_KEY) ? FOREIGN_KEY : SCOPE;
+  const writtenPrefix = body.includes(KEY_OUTSIDE_PREFIX) ? KEY_OUTSIDE_PREFIX : SAMPLE_PREFIX;
   const writeRight = `write:${writtenPrefix}` as const;
   const requestsSignatures = query.get('signatures') === '1';
   return requestsSignatures ? [writeRight, 'read:'] : [writeRight];
 }
 
 /** Returns whether one of the caller's roles grants the right. */
-export function hasRight({ roles }: Caller, right: Right): boolean {
+export function hasRight({ roles }: Caller, right: AccessRight): boolean {
   if (right === 'status') return roles.length > 0;
 
   const [neededAction, key = ''] = right.split(':');

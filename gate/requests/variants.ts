@@ -8,15 +8,15 @@
 import { REQUEST_KEY_PREFIX } from '../cluster/bank.ts';
 
 /** The keywords of JSON Schema that this file understands. */
-export interface Schema {
+export interface JsonSchema {
   readonly type?: string;
   readonly description?: string;
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
-  readonly anyOf?: readonly Schema[];
-  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
-  readonly items?: Schema;
+  readonly items?: JsonSchema;
   readonly minItems?: number;
   readonly maxItems?: number;
   readonly minimum?: number;
@@ -32,21 +32,21 @@ export type Variant = readonly [description: string, value: unknown, isValid: bo
 type JsonWithRawText = JSON & { rawJSON(text: string): object };
 
 /** The prefix of the keys in generated requests. The sender replaces the zeros with the six digits of a unique id. */
-export const SCOPE = `${REQUEST_KEY_PREFIX}000000/`;
-export const KEY = `${SCOPE}key`;
+export const SAMPLE_PREFIX = `${REQUEST_KEY_PREFIX}000000/`;
+export const SAMPLE_KEY = `${SAMPLE_PREFIX}key`;
 /** A key outside of the prefix above. A token that is limited to a prefix may not access this key. */
-export const FOREIGN_KEY = `${REQUEST_KEY_PREFIX.slice(0, -1)}-foreign`;
+export const KEY_OUTSIDE_PREFIX = `${REQUEST_KEY_PREFIX.slice(0, -1)}-foreign`;
 
 /**
  * Valid values by field name, for fields whose schema does not fully describe what is valid. A free-form string field
  * that is not listed here gets no valid variant.
  */
 const SAMPLES_BY_FIELD: Readonly<Record<string, unknown>> = {
-  key: KEY,
-  prefix: SCOPE,
-  start: KEY,
-  end: KEY,
-  after: KEY,
+  key: SAMPLE_KEY,
+  prefix: SAMPLE_PREFIX,
+  start: SAMPLE_KEY,
+  end: SAMPLE_KEY,
+  after: SAMPLE_KEY,
   value: 'changed',
   name: 'not-found',
   w: '1',
@@ -61,7 +61,7 @@ const SAMPLES_BY_TYPE: Readonly<Record<string, unknown>> = { boolean: false, str
 const KEY_VARIANTS: readonly Variant[] = [
   ['has 512 bytes', createKeyOfSize(512), true],
   ['has 513 bytes', createKeyOfSize(513), false],
-  ['is not valid UTF-8', `${KEY}\uD800`, false],
+  ['is not valid UTF-8', `${SAMPLE_KEY}\uD800`, false],
 ];
 
 /**
@@ -92,16 +92,16 @@ const EXTRA_VARIANTS_BY_FIELD: Readonly<Record<string, readonly Variant[]>> = {
  *
  * @param fieldName The name of the field or parameter that has this schema, or an empty string if there is none.
  */
-export function sampleOf(schema: Schema, fieldName: string): unknown {
+export function createSample(schema: JsonSchema, fieldName: string): unknown {
   const { anyOf, properties = {}, required = [], items, type = '' } = schema;
   const firstAlternative = anyOf?.[0];
-  if (firstAlternative !== undefined) return sampleOf(firstAlternative, fieldName);
+  if (firstAlternative !== undefined) return createSample(firstAlternative, fieldName);
 
   if (type === 'object') {
-    const entries = required.map((name) => [name, sampleOf(properties[name] ?? {}, name)]);
+    const entries = required.map((name) => [name, createSample(properties[name] ?? {}, name)]);
     return Object.fromEntries(entries);
   }
-  if (items !== undefined) return [sampleOf(items, '')];
+  if (items !== undefined) return [createSample(items, '')];
 
   const valueFromSchema = schema.const ?? schema.enum?.[0] ?? schema.minimum;
   return SAMPLES_BY_FIELD[fieldName] ?? valueFromSchema ?? SAMPLES_BY_TYPE[type];
@@ -112,14 +112,14 @@ export function sampleOf(schema: Schema, fieldName: string): unknown {
  *
  * @param fieldName The name of the field or parameter that has this schema, or an empty string if there is none.
  */
-export function* variantsOf(schema: Schema, fieldName: string): Generator<Variant> {
+export function* generateVariants(schema: JsonSchema, fieldName: string): Generator<Variant> {
   const { anyOf, type, items } = schema;
   if (anyOf !== undefined) {
     yield* generateUnionVariants(anyOf, fieldName);
     return;
   }
 
-  const sample = sampleOf(schema, fieldName);
+  const sample = createSample(schema, fieldName);
   if (type !== undefined) {
     const valueOfWrongType = type === 'string' ? 1 : JSON.stringify(sample);
     yield ['has the wrong type', valueOfWrongType, false];
@@ -135,11 +135,11 @@ export function* variantsOf(schema: Schema, fieldName: string): Generator<Varian
   yield* EXTRA_VARIANTS_BY_FIELD[fieldName] ?? [];
 }
 
-function* generateUnionVariants(alternatives: readonly Schema[], fieldName: string): Generator<Variant> {
+function* generateUnionVariants(alternatives: readonly JsonSchema[], fieldName: string): Generator<Variant> {
   for (const [i, alternative] of alternatives.entries()) {
     if (alternative.type === 'null') continue;
 
-    for (const [description, value, isValid] of variantsOf(alternative, fieldName)) {
+    for (const [description, value, isValid] of generateVariants(alternative, fieldName)) {
       const fullDescription = i === 0 ? description : `(form ${i + 1}) ${description}`;
       yield [fullDescription, value, isValid];
     }
@@ -147,7 +147,7 @@ function* generateUnionVariants(alternatives: readonly Schema[], fieldName: stri
 }
 
 function* generateObjectVariants(
-  { properties = {}, required = [] }: Schema,
+  { properties = {}, required = [] }: JsonSchema,
   sample: object,
 ): Generator<Variant> {
   yield ['is a valid example', sample, true];
@@ -156,7 +156,7 @@ function* generateObjectVariants(
     yield [`lacks ${fieldName}`, { ...sample, [fieldName]: undefined }, false];
 
   for (const [fieldName, fieldSchema] of Object.entries(properties)) {
-    for (const [description, value, isValid] of variantsOf(fieldSchema, fieldName)) {
+    for (const [description, value, isValid] of generateVariants(fieldSchema, fieldName)) {
       yield [`${fieldName} ${description}`, { ...sample, [fieldName]: value }, isValid];
     }
   }
@@ -166,38 +166,41 @@ function* generateObjectVariants(
     yield ['has ttl_ms and expires_at', { ...sample, ttl_ms: 60_000, expires_at: 2 ** 47 }, false];
   }
   if ('key' in properties) {
-    const forbiddenKeys = ['.', '..', `\0aethel/${KEY}`];
+    const forbiddenKeys = ['.', '..', `\0aethel/${SAMPLE_KEY}`];
     for (const key of forbiddenKeys)
       yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
   }
 }
 
 /** The API's arrays of objects are batches of writes, in which each item needs a different key. */
-function* generateArrayVariants({ minItems, maxItems }: Schema, itemSchema: Schema): Generator<Variant> {
+function* generateArrayVariants(
+  { minItems, maxItems }: JsonSchema,
+  itemSchema: JsonSchema,
+): Generator<Variant> {
   // The last alternative for an item of a batch is a delete. The keys do not exist, so long batches write nothing.
   const deleteSchema = itemSchema.anyOf?.at(-1) ?? itemSchema;
   const createArray = (length: number): unknown[] =>
-    Array.from({ length }, (_, i) => createItem(deleteSchema, `${SCOPE}${i}`));
+    Array.from({ length }, (_, i) => createItem(deleteSchema, `${SAMPLE_PREFIX}${i}`));
   yield* createBoundaryVariants(minItems, maxItems, 'has length', createArray);
 
   // Each variant of an item comes second in its array, after a valid item.
-  const validItem = createItem(itemSchema, `${SCOPE}first`);
-  for (const [description, value, isValid] of variantsOf(itemSchema, '')) {
+  const validItem = createItem(itemSchema, `${SAMPLE_PREFIX}first`);
+  for (const [description, value, isValid] of generateVariants(itemSchema, '')) {
     yield [`[1] ${description}`, [validItem, value], isValid];
   }
 
   if (typeof validItem !== 'object') return;
   yield ['has a key twice', [validItem, validItem], false];
-  yield ['[1] has another prefix', [validItem, createItem(itemSchema, FOREIGN_KEY)], true];
+  yield ['[1] has another prefix', [validItem, createItem(itemSchema, KEY_OUTSIDE_PREFIX)], true];
 }
 
 /** Returns a valid item for an array. If the item is an object, it gets this key. */
-function createItem(itemSchema: Schema, key: string): unknown {
-  const sample = sampleOf(itemSchema, '');
+function createItem(itemSchema: JsonSchema, key: string): unknown {
+  const sample = createSample(itemSchema, '');
   return typeof sample === 'object' ? { ...sample, key } : sample;
 }
 
-function* generateStringVariants(schema: Schema, fieldName: string): Generator<Variant> {
+function* generateStringVariants(schema: JsonSchema, fieldName: string): Generator<Variant> {
   const { minLength, maxLength, pattern, description = '' } = schema;
   const sample = SAMPLES_BY_FIELD[fieldName];
   const isSampleValid = typeof sample === 'string' && new RegExp(pattern ?? '').test(sample);
@@ -223,7 +226,7 @@ function* generateStringVariants(schema: Schema, fieldName: string): Generator<V
     yield* createBoundaryVariants(Number(rangeMatch[1]), Number(rangeMatch[2]), 'is', String);
 }
 
-function createNumberRangeVariants({ minimum, maximum }: Schema, fieldName: string): readonly Variant[] {
+function createNumberRangeVariants({ minimum, maximum }: JsonSchema, fieldName: string): readonly Variant[] {
   const variants = createBoundaryVariants(minimum, maximum, 'is', (number) => number);
   const isExpiryField = ['ttl_ms', 'expires_at'].includes(fieldName);
   if (!isExpiryField) return variants;
@@ -259,7 +262,7 @@ function createBoundaryVariants(
 
 /** Returns a key that ends in 100 two-byte characters, which exposes a node that counts characters instead of bytes. */
 function createKeyOfSize(sizeBytes: number): string {
-  return SCOPE.padEnd(sizeBytes - 200, 'k') + 'é'.repeat(100);
+  return SAMPLE_PREFIX.padEnd(sizeBytes - 200, 'k') + 'é'.repeat(100);
 }
 
 /** Returns a variant for each JSON spelling of a number, such as `1e2`, `1E2` and `1e+2`, and for its negation. */

@@ -13,11 +13,11 @@ import { poll } from '../util/poll.ts';
 import { getOrCreateContext } from '../context.ts';
 import type { GateContext } from '../context.ts';
 import { LoopGroup } from '../loops.ts';
-import { probed } from '../lungs/checkers/probed.ts';
+import { createProbeChecker } from '../lungs/checkers/probe-checkers.ts';
 import type { Member } from '../member.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
-import { callersOf } from './callers.ts';
-import { DENIED, Pass } from './pass.ts';
+import { listCallers } from './callers.ts';
+import { DENIED_OUTCOME, RequestPass } from './request-pass.ts';
 
 /** At this pace, sending all requests takes about three minutes. */
 const BURST_INTERVAL_MS = 1_000;
@@ -27,14 +27,14 @@ const FINAL_SEND_TIMING = { everyMs: 100, budgetMs: 30_000 };
 
 /** The ids P6, P7 and P10 name the guarantees that the checkers test (see ../promises.ts). */
 export const REQUEST_CHECKERS: readonly Checker[] = [
-  probed('bad-input', 'an invalid request gets a 4xx error response and changes nothing', 'P7'),
-  probed(
+  createProbeChecker('bad-input', 'an invalid request gets a 4xx error response and changes nothing', 'P7'),
+  createProbeChecker(
     'write-access',
     'writes and operator requests succeed for authorised clients, and only for those',
     'P6',
   ),
   omitPromisesIfReadsArePublic(
-    probed('read-access', 'reads succeed for authorised clients, and only for those', 'P10'),
+    createProbeChecker('read-access', 'reads succeed for authorised clients, and only for those', 'P10'),
   ),
 ];
 
@@ -50,7 +50,7 @@ export const requestsWorkload: TargetWorkload = {
 
 function createClients(context: GateContext): WorkloadClients {
   const { cluster, members, history, random, recorder, time, signal } = context;
-  const requestPass = new Pass(callersOf(cluster), random);
+  const requestPass = new RequestPass(listCallers(cluster), random);
   const loops = new LoopGroup(time);
 
   const sendRequests = async ({ node, client }: Member, maxCount: number): Promise<void> => {
@@ -64,7 +64,7 @@ function createClients(context: GateContext): WorkloadClients {
   const sendRemainingRequests = async (): Promise<true | null> => {
     const twoSendersPerNode = [...members, ...members];
     await waitForAll(twoSendersPerNode.map((member) => sendRequests(member, Infinity)));
-    return requestPass.open.length === 0 ? true : null;
+    return requestPass.pendingProbes.length === 0 ? true : null;
   };
 
   return {
@@ -77,7 +77,8 @@ function createClients(context: GateContext): WorkloadClients {
 
       // Requests without a response are recorded too, so that the checkers do not pass on incomplete results.
       const firstNodeName = members[0]?.node.name ?? '';
-      for (const probe of requestPass.open) history.add(LATTICE_EVENTS.probe.createOp(probe, firstNodeName));
+      for (const probe of requestPass.pendingProbes)
+        history.add(LATTICE_EVENTS.probe.createOp(probe, firstNodeName));
     },
   };
 }
@@ -99,7 +100,7 @@ function omitPromisesIfReadsArePublic(checker: Checker): Checker {
 
           // Backups do not count, because they are restricted to operators even if reads are public.
           const isBackup = op.value.what.includes('/backup');
-          const expectsDenial = op.value.wanted.includes(DENIED);
+          const expectsDenial = op.value.wanted.includes(DENIED_OUTCOME);
           if (expectsDenial && !isBackup) areReadsRestricted = true;
         },
         evaluate() {

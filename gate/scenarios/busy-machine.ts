@@ -5,7 +5,7 @@ import { defineScenario } from 'aethel-chaos/plugin';
 const TOTAL_HOG_COUNT = 40;
 const MAX_HOGS_PER_NODE = 16;
 
-export const busyMachine = defineScenario({
+export const busyMachineScenario = defineScenario({
   name: 'busy-machine',
   description: 'keeps the machine at a load average of 40 for a minute: all nodes converge afterwards',
   // The cluster must recover within this many milliseconds after the overload.

@@ -8,13 +8,13 @@
 import { fileURLToPath } from 'node:url';
 import { BadFileError, MAX_NODES, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
 import type { GateEntry, Scenario, ScenarioSource } from 'aethel-chaos/plugin';
-import { busyMachine } from './busy-machine.ts';
-import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
+import { busyMachineScenario } from './busy-machine.ts';
+import { ALL_PAIR_SCENARIOS, pairsSampleScenario } from '../pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
-import { ledger, ledgerFailures, ledgerRandom } from './ledger.ts';
-import { liar } from './liar.ts';
-import { random } from './random.ts';
-import { rollingUpgrade } from './rolling-upgrade.ts';
+import { ledgerSampleScenario, ledgerFailuresScenario, ledgerRandomScenario } from './ledger.ts';
+import { maliciousMemberScenario } from './malicious-member.ts';
+import { randomFaultsScenario } from './random-faults.ts';
+import { createRollingUpgradeScenario } from './rolling-upgrade.ts';
 
 /** The scenarios of the quick gate, which runs unless the user requests the full gate. */
 const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
@@ -64,20 +64,20 @@ export const GATE: readonly GateEntry[] = [
   ),
   // The payment scenarios get new clusters. They keep two cores so busy that no CPU time remains for what earlier
   // scenarios leave running, such as the process of a revoked member.
-  { scenario: ledger },
-  { scenario: pairsSample },
+  { scenario: ledgerSampleScenario },
+  { scenario: pairsSampleScenario },
 ];
 
 /** The scenarios that run only when the user names them. */
 const OPTIONAL_SCENARIOS = [
   ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(readShippedScenario),
-  busyMachine,
-  ledgerFailures,
-  ledgerRandom,
-  liar,
-  ...ALL_PAIRS,
-  random,
-  rollingUpgrade(null),
+  busyMachineScenario,
+  ledgerFailuresScenario,
+  ledgerRandomScenario,
+  maliciousMemberScenario,
+  ...ALL_PAIR_SCENARIOS,
+  randomFaultsScenario,
+  createRollingUpgradeScenario(null),
 ];
 
 const ALL_SCENARIOS = [...GATE.map(({ scenario }) => scenario), ...OPTIONAL_SCENARIOS];
@@ -93,7 +93,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
  *
  * @throws BadFileError if the file is invalid or the name is taken.
  */
-export function readOwnScenario(
+export function readUserScenario(
   file: string,
   nodeCount: number | null = MAX_NODES,
   source?: ScenarioSource,

@@ -15,7 +15,7 @@ import type { PlanContext, PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
 import { toPortSelection } from '../cluster/lungs.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
-import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
+import { createLedgerLayout, MIN_LEDGER_NODES, separateSiteNodes } from '../ledger/layout.ts';
 
 /** A step with a duration, which has not been assigned to a round or a start time yet. */
 type Failure = StepBody & Pick<PlannedStep, 'holdMs'>;
@@ -34,7 +34,7 @@ export const LEDGER_SETTINGS = {
   'status-every': '500ms',
 };
 
-export const ledgerFailures = defineScenario({
+export const ledgerFailuresScenario = defineScenario({
   name: 'ledger-failures',
   description:
     'fails each node, transport, ledger process and link between sites in turn: both sites keep settling payments',
@@ -47,7 +47,7 @@ export const ledgerFailures = defineScenario({
 });
 
 /** The gate runs this scenario for every change. It injects one random failure from each category. */
-export const ledger = defineScenario({
+export const ledgerSampleScenario = defineScenario({
   name: 'ledger',
   description:
     'clients overspend and reuse payment ids during a sample of ' +
@@ -61,7 +61,7 @@ export const ledger = defineScenario({
   },
 });
 
-export const ledgerRandom = defineScenario({
+export const ledgerRandomScenario = defineScenario({
   name: 'ledger-random',
   isRandom: true,
   description: 'injects random faults for --duration, while clients send payments to the ledger',
@@ -79,7 +79,7 @@ export function createCut(nodes: readonly string[], isolatedNodes: readonly stri
 
 /** Throws ScenarioUnsupportedError if the cluster has too few nodes for the ledger. */
 export function requireLedgerNodes({ layout }: PlanContext): void {
-  if (layout.nodes.length < LEDGER_NODES_MIN)
+  if (layout.nodes.length < MIN_LEDGER_NODES)
     throw new ScenarioUnsupportedError(
       'the ledger needs five real nodes; use --nodes 5 or more, with --cluster processes or --cluster containers',
     );
@@ -109,13 +109,13 @@ function planRandomRounds(context: PlanContext): readonly PlannedStep[] {
 /** Picks a random failure of one or three ledger processes, and a random partition or power loss of a whole site. */
 function pickLedgerFailures(context: PlanContext, failures: ReturnType<typeof createFailuresByCategory>) {
   const { random, layout, findUnsupportedReason } = context;
-  const { witnesses, processes } = layoutOf(layout.nodes);
+  const { witnesses, processes } = createLedgerLayout(layout.nodes);
 
   const siteWitnesses = pickOne(Object.values(witnesses), random);
   const powerLoss = { spec: { kind: 'power-loss', nodes: siteWitnesses }, holdMs: RESTART_DURATION_MS };
 
   const threeProcesses = shuffle(processes, random).slice(0, 3);
-  const homeNodes = threeProcesses.map((ledgerProcess) => ledgerProcess.home);
+  const homeNodes = threeProcesses.map((ledgerProcess) => ledgerProcess.homeNode);
   const tripleKill = { action: 'kill-ledger', nodes: homeNodes, fields: {} };
   const processFailure = pickOne([...failures.processFailures, tripleKill], random);
 
@@ -130,8 +130,8 @@ function pickLedgerFailures(context: PlanContext, failures: ReturnType<typeof cr
 function createFailuresByCategory(context: PlanContext) {
   requireLedgerNodes(context);
   const { nodes } = context.layout;
-  const layout = layoutOf(nodes);
-  const homeNodes = layout.processes.map((ledgerProcess) => ledgerProcess.home);
+  const layout = createLedgerLayout(nodes);
+  const homeNodes = layout.processes.map((ledgerProcess) => ledgerProcess.homeNode);
 
   const nodeFailures = nodes.flatMap((node) => [
     toFailure({ spec: { kind: 'kill', nodes: [node] } }),
@@ -147,14 +147,14 @@ function createFailuresByCategory(context: PlanContext) {
     createIsolation(nodes, nodes, lung),
     ...nodes.map((node) => createIsolation(nodes, [node], lung)),
   ]);
-  const linkFailures = [createIsolation(nodes, [layout.shared], 'both'), ...singleLungFailures];
+  const linkFailures = [createIsolation(nodes, [layout.sharedWitness], 'both'), ...singleLungFailures];
 
   const processFailures = homeNodes.flatMap((node) =>
     ['kill-ledger', 'freeze-ledger'].map((action) => toFailure({ action, nodes: [node], fields: {} })),
   );
 
   const sitePartitions = Object.keys(layout.witnesses).map((site) => {
-    const [siteNodes] = sidesOf(layout, site, nodes);
+    const [siteNodes] = separateSiteNodes(layout, site, nodes);
     return toFailure(createCut(nodes, siteNodes));
   });
 

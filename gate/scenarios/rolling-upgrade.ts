@@ -14,7 +14,7 @@ const UPGRADE_INTERVAL_MS = 6_000;
  * @param oldImage The image from which the nodes start, which the user names with `--var from=IMAGE`. With null, the
  *   scenario can check and replay a recorded run, but cannot plan a new run.
  */
-export function rollingUpgrade(oldImage: string | null): Scenario {
+export function createRollingUpgradeScenario(oldImage: string | null): Scenario {
   const scenario = defineScenario({
     name: 'rolling-upgrade',
     description:
@@ -47,5 +47,5 @@ function createScenarioFromVariables(variables: Readonly<Record<string, string>>
         `variables: ${Object.keys(unknownVariables).join(', ')}`,
     );
 
-  return rollingUpgrade(oldImage);
+  return createRollingUpgradeScenario(oldImage);
 }

@@ -2,7 +2,7 @@ import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { getStepEndMs, groupStepsByRound, Schedule } from '../../chaos/core/nemesis/schedule.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { SCENARIOS } from './index.ts';
-import { rollingUpgrade } from './rolling-upgrade.ts';
+import { createRollingUpgradeScenario } from './rolling-upgrade.ts';
 import { ScenarioUnsupportedError } from '../../chaos/core/run-context.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
@@ -18,7 +18,7 @@ function scheduleOf(
     readonly rounds?: number;
   } = {},
 ): Schedule {
-  const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
+  const scenario = name === 'rolling-upgrade' ? createRollingUpgradeScenario('old:1') : SCENARIOS.get(name);
   const { findUnsupportedReason = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
   const schedule = scenario?.createSchedule({
     layout: LATTICE_SCHEMA.createLayout(nodes.length),

@@ -8,57 +8,57 @@ import { z } from 'zod';
 import { defineCall } from 'aethel-chaos/plugin';
 import { ShortText, Timestamp } from '../history-fields.ts';
 
-export const key = z.string().max(512);
+export const StoreKey = z.string().max(512);
 /** The label of a value, or null for a delete. */
-export const label = ShortText.nullable();
+export const ValueLabel = ShortText.nullable();
 
 /** What a node returned for one key. */
-export const Found = z.strictObject({
+export const ReadResult = z.strictObject({
   /**
    * The key's current values, or an empty list if the key has no value. Concurrent writes leave several values, and the
    * winner of that conflict comes first.
    */
-  values: listOf(label),
+  values: createListSchema(ValueLabel),
   /** Whether the node reported a conflict. */
   conflict: z.boolean(),
   /** Whether the first value has an expiry time. */
   expires: z.boolean().optional(),
 });
-export type Found = z.infer<typeof Found>;
+export type ReadResult = z.infer<typeof ReadResult>;
 
 /** Describes the failed attempts of a call. The outcome of every call may include these fields. */
-const Tries = z.strictObject({
+const RetryInfo = z.strictObject({
   /** This is set if an attempt got no response or a 5xx response. */
   retried: z.literal(true).optional(),
   /** The times of the first and the last 5xx response. This is set only if there were several such responses. */
   refused: z.tuple([Timestamp, Timestamp]).readonly().optional(),
 });
-export type Tries = z.infer<typeof Tries>;
+export type RetryInfo = z.infer<typeof RetryInfo>;
 
-const CallFailure = Tries.extend({
+const CallFailure = RetryInfo.extend({
   /** The HTTP status of the response, or 0 if there was no response. */
   status: z.int().min(0).max(999).optional(),
 });
 
 /** The option `w` of a write: how many nodes must have stored the write before the client gets a response. */
-const Acks = z.union([z.enum(['majority', 'all']), z.int().min(1).max(1_000)]);
-export type Acks = z.infer<typeof Acks>;
+const AckRequirement = z.union([z.enum(['majority', 'all']), z.int().min(1).max(1_000)]);
+export type AckRequirement = z.infer<typeof AckRequirement>;
 
 const TimeToLiveMs = z.int().positive();
 
-export const STORE = {
+export const STORE_CALLS = {
   /** A put or a delete of one key. */
   write: defineStoreCall('write', {
     input: {
-      key,
-      value: label,
+      key: StoreKey,
+      value: ValueLabel,
       ttlMs: TimeToLiveMs.optional(),
-      w: Acks.optional(),
+      w: AckRequirement.optional(),
       /**
        * Makes the write conditional. A label requires that the key still has the version that was written with that
        * label. Null requires that the key has no value.
        */
-      expects: label.optional(),
+      expects: ValueLabel.optional(),
     },
     output: {
       /** The number of nodes that have stored the write, according to the response. */
@@ -69,22 +69,22 @@ export const STORE = {
   /** An atomic write of several keys. */
   batch: defineStoreCall('batch', {
     input: {
-      entries: createKeyedListSchema(label),
+      entries: createKeyedListSchema(ValueLabel),
       /** This is set for a delete by prefix. `entries` then lists all keys that may exist under the prefix. */
-      prefix: key.optional(),
+      prefix: StoreKey.optional(),
       ttlMs: TimeToLiveMs.optional(),
-      w: Acks.optional(),
+      w: AckRequirement.optional(),
     },
     output: { acks: z.number().optional() },
   }),
 
-  read: defineStoreCall('read', { input: { key }, output: { found: Found } }),
+  read: defineStoreCall('read', { input: { key: StoreKey }, output: { found: ReadResult } }),
 
   /** A read that also returns a Merkle proof of its result. */
   prove: defineStoreCall('prove', {
-    input: { key },
+    input: { key: StoreKey },
     output: {
-      found: Found,
+      found: ReadResult,
       proof: z.unknown(),
       /** The id of the node, which must have signed the proof. */
       signer: ShortText,
@@ -95,9 +95,9 @@ export const STORE = {
   list: defineStoreCall('list', {
     input: {
       /** All keys that may have been written in the range, in the order in which the listing must return them. */
-      keys: listOf(key),
+      keys: createListSchema(StoreKey),
     },
-    output: { listed: createKeyedListSchema(Found) },
+    output: { listed: createKeyedListSchema(ReadResult) },
   }),
 
   /**
@@ -107,13 +107,13 @@ export const STORE = {
   watch: defineStoreCall('watch', {
     input: {
       /** The keys that this round covers. */
-      keys: listOf(key),
+      keys: createListSchema(StoreKey),
       /** The time at which the client connected to the node. */
       openedAt: Timestamp,
     },
     output: {
       /** The changes since `liveAt`, followed by the value of each of the `keys` in the client's local copy. */
-      events: createKeyedListSchema(label),
+      events: createKeyedListSchema(ValueLabel),
       /** The time from which `events` includes every change. */
       liveAt: Timestamp,
       /** Whether the client continued from its previous position, without receiving a new snapshot. */
@@ -123,14 +123,14 @@ export const STORE = {
 };
 
 /** Creates the schema of a list that is long enough for one batch, or for one page of a node's final state. */
-export function listOf<T extends z.ZodType>(itemSchema: T) {
+export function createListSchema<T extends z.ZodType>(itemSchema: T) {
   return z.array(itemSchema).max(1_000).readonly();
 }
 
 /** Creates the schema of a list of `[key, item]` pairs. */
 function createKeyedListSchema<T extends z.ZodType>(itemSchema: T) {
-  const pairSchema = z.tuple([key, itemSchema]).readonly();
-  return listOf(pairSchema);
+  const pairSchema = z.tuple([StoreKey, itemSchema]).readonly();
+  return createListSchema(pairSchema);
 }
 
 /** Defines a type of call, and adds the fields that all calls of the store have. */
@@ -141,7 +141,7 @@ function defineStoreCall<Input extends z.ZodRawShape, Output extends z.ZodRawSha
   return defineCall(`store.${name}`, {
     // `caller` names the client if it used other credentials than the gate's main token.
     input: z.strictObject({ ...input, caller: ShortText.optional() }),
-    output: z.strictObject({ ...Tries.shape, ...output }),
+    output: z.strictObject({ ...RetryInfo.shape, ...output }),
     failure: CallFailure,
   });
 }

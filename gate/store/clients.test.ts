@@ -7,16 +7,16 @@ import { NODES } from '../../chaos/test/support/small-schedule.ts';
 import type { Checker } from '../../chaos/core/checker.ts';
 import { Op } from '../../chaos/core/history/op.ts';
 import { run } from '../../chaos/core/run/run.ts';
-import { readOwnScenario } from '../scenarios/index.ts';
-import { convergence } from './checkers/convergence.ts';
-import { honestRoot } from './checkers/honest-root.ts';
-import { proofs } from './checkers/proofs.ts';
+import { readUserScenario } from '../scenarios/index.ts';
+import { convergenceChecker } from './checkers/convergence.ts';
+import { honestRootChecker } from './checkers/honest-root.ts';
+import { proofsChecker } from './checkers/proofs.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 import { LATTICE } from '../target.ts';
 import type { InferOp } from '../../chaos/core/history/op.ts';
 import { LAB_EVENTS } from '../../chaos/core/history/events.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
-import { STORE } from './calls.ts';
+import { STORE_CALLS } from './calls.ts';
 
 let lines: readonly Op[] = [];
 
@@ -25,7 +25,7 @@ beforeAll(async () => {
   writeFileSync(file, '{ name: cut, steps: [{ isolate: first, after: 0ms, for: 3s }] }');
   const { directory } = await run({
     target: LATTICE,
-    scenario: readOwnScenario(file),
+    scenario: readUserScenario(file),
     backend: 'simulated',
     nodes: NODES.length,
     rounds: 1,
@@ -46,9 +46,9 @@ describe('the clients', () => {
   it('give every checker enough to pass', () => {
     const checkers = [
       ...MODEL_CHECKERS.filter((one) => one.needsRealNodes !== true),
-      honestRoot,
-      proofs,
-      convergence,
+      honestRootChecker,
+      proofsChecker,
+      convergenceChecker,
     ];
     expect(checkers.filter((one) => judge(one, lines, NODES).verdict !== 'pass')).toEqual([]);
   });
@@ -56,7 +56,7 @@ describe('the clients', () => {
   it('do not pause for the heal', () => {
     const healedAt = lines.find((op) => LAB_EVENTS.mark.is(op) && op.value === 'healed')?.time ?? NaN;
     const isNear = ({ time: at }: Op): boolean => at > healedAt && at < healedAt + 500;
-    const writes = lines.filter((op) => isNear(op) && op.type === 'invoke' && op.f === STORE.write.f);
+    const writes = lines.filter((op) => isNear(op) && op.type === 'invoke' && op.f === STORE_CALLS.write.f);
     expect(writes.some(({ value }) => !JSON.stringify(value).includes('fact/'))).toBe(true);
   });
 });
@@ -64,24 +64,24 @@ describe('the clients', () => {
 describe('the root', () => {
   it('is verified with tombstones in it', () => {
     const spoil = withEntries((entries) => entries.filter(({ records }) => records[0]?.value !== null));
-    expect(detailOf(honestRoot, spoil)).toMatch(/^node2 reports the Merkle root/);
+    expect(detailOf(honestRootChecker, spoil)).toMatch(/^node2 reports the Merkle root/);
   });
 
   it('must be the same in all answers', () => {
     expect(
-      detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { told: ['00'] }) : op)),
+      detailOf(honestRootChecker, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { told: ['00'] }) : op)),
     ).toMatch(/root \(hash of all data\) 00,/);
   });
 
   it('covers what the listing shows, and as many keys as the node says', () => {
     expect(
       detailOf(
-        honestRoot,
+        honestRootChecker,
         withEntries((entries) => entries.map((entry) => ({ ...entry, listed: [] }))),
       ),
     ).toMatch(/^the key listing of node2 /);
     expect(
-      detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { counts: [1] }) : op)),
+      detailOf(honestRootChecker, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { counts: [1] }) : op)),
     ).toMatch(/reports that it stores 1 keys/);
   });
 });
@@ -91,14 +91,16 @@ describe('convergence', () => {
     const spoil = withEntries((entries) =>
       entries.map((entry) => ({ ...entry, records: entry.records.toReversed() })),
     );
-    expect(detailOf(convergence, spoil)).toMatch(/different states/);
+    expect(detailOf(convergenceChecker, spoil)).toMatch(/different states/);
   });
 
   it('fails if the roots differ, unless they were equal before', () => {
     const spoil: Spoil = (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { root: op.node }) : op);
-    expect(detailOf(convergence, spoil)).toBe('pass');
+    expect(detailOf(convergenceChecker, spoil)).toBe('pass');
     expect(
-      detailOf(convergence, (op) => (LAB_EVENTS.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op))),
+      detailOf(convergenceChecker, (op) =>
+        LAB_EVENTS.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op),
+      ),
     ).toMatch(/different states/);
   });
 });
@@ -119,8 +121,8 @@ describe('a proof', () => {
     ],
   ])('fails with %s', (_, change, text) => {
     expect(
-      detailOf(proofs, (op) =>
-        op.type === 'ok' && op.f === STORE.prove.f ? changed(op, change(Object(op.value))) : op,
+      detailOf(proofsChecker, (op) =>
+        op.type === 'ok' && op.f === STORE_CALLS.prove.f ? changed(op, change(Object(op.value))) : op,
       ),
     ).toMatch(text);
   });

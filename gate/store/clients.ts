@@ -10,12 +10,12 @@
  * hangs does not block the other scripts. It only skips its own turns, so the load drops when the machine is slow.
  */
 import { waitForAll } from '../util/errors.ts';
-import { Generator } from './generator.ts';
-import { Abandoned, Session } from './session.ts';
+import { OperationGenerator } from './generator.ts';
+import { Abandoned, ScriptSession } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
 import type { Script } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
-import { WATCH_PREFIX, Watcher } from './watch.ts';
+import { WATCH_PREFIX, WatchClient } from './watch.ts';
 import { LoopGroup } from '../loops.ts';
 import type { ClientDependencies } from '../loops.ts';
 
@@ -34,8 +34,8 @@ export class StoreClients {
   readonly #stopController = new AbortController();
   /** The scripts that are running, by name. */
   readonly #runningScripts = new Map<string, Promise<unknown>>();
-  readonly #generator: Generator;
-  readonly #watcher: Watcher;
+  readonly #generator: OperationGenerator;
+  readonly #watcher: WatchClient;
   /** Each execution of a script and each bulk write takes the next number, which makes its keys unique. */
   #lastPrefixNumber = 0;
 
@@ -43,8 +43,8 @@ export class StoreClients {
     this.#dependencies = dependencies;
     this.#facts = facts;
     this.#loops = new LoopGroup(dependencies.time);
-    this.#generator = new Generator(dependencies);
-    this.#watcher = new Watcher(dependencies, this.#generator);
+    this.#generator = new OperationGenerator(dependencies);
+    this.#watcher = new WatchClient(dependencies, this.#generator);
   }
 
   /**
@@ -58,9 +58,9 @@ export class StoreClients {
 
     this.#facts.start();
     const getOperationIntervalMs = pacer.createIntervalGetter((pace) => pace.operationEveryMs);
-    this.#loops.startLoop(getOperationIntervalMs, 0, async () => this.#generator.step());
+    this.#loops.startLoop(getOperationIntervalMs, 0, async () => this.#generator.startNextCalls());
 
-    const watchScript: Script = (session) => this.#watcher.turn(session);
+    const watchScript: Script = (session) => this.#watcher.runRound(session);
     const scriptWarmUps = Object.entries(SCRIPTS).map(([name, script]) => this.#warmUp(name, script));
     const watchWarmUp = this.#warmUp(WATCH_PREFIX, watchScript);
     await Promise.all([...scriptWarmUps, watchWarmUp]);
@@ -80,8 +80,8 @@ export class StoreClients {
   }
 
   /** Checks that the watch client catches up with the final state. Call this after the state has stopped changing. */
-  readFinal(): Promise<void> {
-    return this.#watcher.finish();
+  checkFinalWatchState(): Promise<void> {
+    return this.#watcher.checkFinalState();
   }
 
   #startScriptRotation(): void {
@@ -142,7 +142,7 @@ export class StoreClients {
     const prefix = `${name}${this.#takePrefixNumber()}/`;
     const signal = AbortSignal.any([this.#stopController.signal, this.#dependencies.signal]);
     try {
-      await script(new Session(this.#dependencies, { prefix, isHurried: isWarmUp, signal }));
+      await script(new ScriptSession(this.#dependencies, { prefix, isWarmUp, signal }));
       return true;
     } catch (error) {
       if (error instanceof Abandoned) return false;

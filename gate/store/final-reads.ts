@@ -6,8 +6,8 @@
  * tombstones, so this file also downloads a backup, which contains all current records.
  */
 import { LatticeError } from '../../client/index.ts';
-import { greatestFirst } from '../../node/protocol/state/merge.ts';
-import { isExpiry } from '../../node/protocol/state/expiry.ts';
+import { compareWinnerFirst } from '../../node/protocol/state/merge.ts';
+import { isExpiryTombstone } from '../../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { NodeClient } from '../cluster/client.ts';
@@ -15,7 +15,7 @@ import { parseJsonOrText } from '../util/json.ts';
 import { poll } from '../util/poll.ts';
 import { extractLabel } from '../keys.ts';
 import type { Member } from '../member.ts';
-import { foundOf } from './recorder.ts';
+import { toReadResult } from './recorder.ts';
 import type { ClientDependencies } from '../loops.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { FinalEntry } from '../observations.ts';
@@ -45,7 +45,11 @@ interface Listing {
  * Waits until all values with a short time-to-live have expired on the first node. A timeout is not an error here,
  * because the checkers report values that expire too late.
  */
-export async function untilExpired({ members, time, signal }: ClientDependencies): Promise<void> {
+export async function waitForShortLivedValuesToExpire({
+  members,
+  time,
+  signal,
+}: ClientDependencies): Promise<void> {
   const [member] = members;
 
   // This uses a backup because a listing would miss the values that have lost a conflict.
@@ -54,7 +58,7 @@ export async function untilExpired({ members, time, signal }: ClientDependencies
     const records = backup?.records ?? [];
     return records.some(hasShortTtl) ? null : true;
   };
-  await poll(() => checkExpiry().catch(unanswered), { ...EXPIRY_POLL_TIMING, time, signal });
+  await poll(() => checkExpiry().catch(ignoreFailedRequest), { ...EXPIRY_POLL_TIMING, time, signal });
 }
 
 /**
@@ -62,15 +66,18 @@ export async function untilExpired({ members, time, signal }: ClientDependencies
  *
  * @returns False if the node does not respond.
  */
-export async function readFinal({ history }: ClientDependencies, { node, client }: Member): Promise<boolean> {
-  const state = await fetchState(client).catch(unanswered);
+export async function recordFinalState(
+  { history }: ClientDependencies,
+  { node, client }: Member,
+): Promise<boolean> {
+  const state = await fetchState(client).catch(ignoreFailedRequest);
   if (state === null) return false;
 
   const { backup, listing } = state;
   const recordsByKey = Map.groupBy(backup.records, ({ key }) => key);
   const toFinalEntry = (key: string): FinalEntry => {
     const records = recordsByKey.get(key) ?? [];
-    const winnerFirst = records.toSorted(greatestFirst);
+    const winnerFirst = records.toSorted(compareWinnerFirst);
     return { key, records: winnerFirst.map(summarizeRecord), listed: listing.entriesByKey.get(key) ?? [] };
   };
 
@@ -92,7 +99,7 @@ export async function readFinal({ history }: ClientDependencies, { node, client 
 }
 
 /** A handler for `catch` that returns null if a request to a node has failed, and rethrows all other errors. */
-export function unanswered(error: unknown): null {
+export function ignoreFailedRequest(error: unknown): null {
   if (error instanceof LatticeError || error instanceof NodeUnreachableError) return null;
   throw error;
 }
@@ -130,7 +137,7 @@ async function fetchListing(client: NodeClient): Promise<Listing> {
     const entriesByKey = new Map<string, FinalEntry['listed']>();
     for await (const entry of store.list()) {
       const earlierEntries = entriesByKey.get(entry.key) ?? [];
-      entriesByKey.set(entry.key, [...earlierEntries, { ...foundOf(entry), version: entry.version }]);
+      entriesByKey.set(entry.key, [...earlierEntries, { ...toReadResult(entry), version: entry.version }]);
       if (earlierEntries.length > 0) break;
     }
 
@@ -153,6 +160,6 @@ async function fetchListing(client: NodeClient): Promise<Listing> {
 function summarizeRecord(record: SignedRecord): FinalEntry['records'][number] {
   const { id, value, expiresAt } = record;
   const label = value === null ? null : extractLabel(parseJsonOrText(value));
-  const involvesExpiry = expiresAt !== undefined || isExpiry(record);
+  const involvesExpiry = expiresAt !== undefined || isExpiryTombstone(record);
   return involvesExpiry ? { id, value: label, expiry: true } : { id, value: label };
 }

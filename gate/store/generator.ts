@@ -11,8 +11,8 @@
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
  */
-import { KEY_BYTES_MAX } from '../../node/http/schemas.ts';
-import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from '../../sim/generated-values.ts';
+import { MAX_KEY_BYTES } from '../../node/http/schemas.ts';
+import { generateNumberText, generateText, generateTtlMs, MAX_TTL_MS } from '../../sim/generated-values.ts';
 import { waitForAll } from '../util/errors.ts';
 import { pickOne } from '../util/random.ts';
 import { HOT_PREFIX, LARGE_VALUE_SUFFIX, MAX_SIZE_VALUE_SUFFIX, NUMBER_SEPARATOR } from '../keys.ts';
@@ -20,14 +20,14 @@ import type { ClientDependencies } from '../loops.ts';
 import type { Member, OtherCaller } from '../member.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import { hasRight } from '../requests/callers.ts';
-import type { Acks } from './calls.ts';
-import type { WriteOptions, Written } from './recorder.ts';
+import type { AckRequirement } from './calls.ts';
+import type { WriteOptions, AcknowledgedPut } from './recorder.ts';
 
 /** A time-to-live of 30 days, which outlives every run. */
 export const LONG_TTL_MS = 30 * 86_400_000;
 
 /** A value either expires within seconds or outlives the run, so that the final state is stable while it is read. */
-const TTL_RANGES_MS = { short: { min: 1, max: 2_000 }, long: { min: LONG_TTL_MS, max: TTL_MAX_MS } };
+const TTL_RANGES_MS = { short: { min: 1, max: 2_000 }, long: { min: LONG_TTL_MS, max: MAX_TTL_MS } };
 
 const HOT_PAIR_COUNT = 3;
 /** A pair is retired after a random number of writes, between one and this number. */
@@ -70,10 +70,10 @@ interface HotPair {
   readonly number: number;
   remainingWrites: number;
   /** Conditional writes refer to these puts. */
-  readonly acknowledgedPuts: (Written & { readonly key: string })[];
+  readonly acknowledgedPuts: (AcknowledgedPut & { readonly key: string })[];
 }
 
-export class Generator {
+export class OperationGenerator {
   readonly #dependencies: ClientDependencies;
   readonly #hotPairs: HotPair[];
   /** Maps each pending call to the name of its queue, which consists of the call's node and its `w`. */
@@ -91,7 +91,7 @@ export class Generator {
   }
 
   /** Picks a hot key, and starts one or more concurrent calls for it. */
-  step(): void {
+  startNextCalls(): void {
     const { members, random } = this.#dependencies;
     const runningMembers = members.filter(({ node }) => node.state === 'running');
     const pair = pickOne(this.#hotPairs, random);
@@ -180,7 +180,7 @@ export class Generator {
     member: Member,
     pair: HotPair,
     keyIndex: KeyIndex,
-    requiredAcks: Acks | undefined,
+    requiredAcks: AckRequirement | undefined,
   ): Promise<unknown> {
     const { recorder, random } = this.#dependencies;
     const keys = this.#getOrCreateKeys(pair.number);
@@ -189,14 +189,14 @@ export class Generator {
     const labelSuffix = this.#pickLabelSuffix();
     const ackOption = requiredAcks === undefined ? {} : { w: requiredAcks };
     const ttlRange = this.#pickWeighted(CHOICES.ttl);
-    const ttlOption = ttlRange === null ? {} : { ttlMs: drawTtlMs(random, TTL_RANGES_MS[ttlRange]) };
+    const ttlOption = ttlRange === null ? {} : { ttlMs: generateTtlMs(random, TTL_RANGES_MS[ttlRange]) };
     const earlierPuts = pair.acknowledgedPuts.filter((put) => put.key === key);
     const conditionOption = this.#pickCondition(earlierPuts);
     pair.remainingWrites -= 1;
 
     switch (kind) {
       case 'put': {
-        const label = recorder.label() + labelSuffix;
+        const label = recorder.createLabel() + labelSuffix;
         const result = await recorder.put(
           member,
           key,
@@ -215,8 +215,8 @@ export class Generator {
         return recorder.batch(member, keysToPut, {
           ...ackOption,
           ...ttlOption,
-          deleted: keysToDelete,
-          ending: labelSuffix,
+          keysToDelete,
+          labelSuffix,
         });
       }
       case 'delete-prefix':
@@ -227,7 +227,7 @@ export class Generator {
   /** The suffix of a label selects the kind of value that is written (see ../keys.ts). */
   #pickLabelSuffix(): string {
     const suffix = this.#pickWeighted(CHOICES.labelSuffix);
-    return suffix === NUMBER_SEPARATOR ? suffix + drawNumberText(this.#dependencies.random) : suffix;
+    return suffix === NUMBER_SEPARATOR ? suffix + generateNumberText(this.#dependencies.random) : suffix;
   }
 
   /** A pair's keys are generated at their first use, which may be a listing that precedes the pair's creation. */
@@ -241,7 +241,7 @@ export class Generator {
   }
 
   /** Returns a value for the option `w`, or undefined to leave the option out. */
-  #pickRequiredAcks(): Acks | undefined {
+  #pickRequiredAcks(): AckRequirement | undefined {
     const { members, random } = this.#dependencies;
     const choice = this.#pickWeighted(CHOICES.w);
     if (choice === 'none') return undefined;
@@ -250,13 +250,13 @@ export class Generator {
   }
 
   /** Returns the option that makes a write conditional, or no option for an unconditional write. */
-  #pickCondition(earlierPuts: readonly Written[]): WriteOptions {
+  #pickCondition(earlierPuts: readonly AcknowledgedPut[]): WriteOptions {
     const condition = this.#pickWeighted(CHOICES.condition);
     if (condition === 'none') return {};
-    if (condition === 'absent' || earlierPuts.length === 0) return { over: null };
+    if (condition === 'absent' || earlierPuts.length === 0) return { expectedWrite: null };
 
     const candidates = condition === 'latest' ? earlierPuts.slice(-1) : earlierPuts;
-    return { over: pickOne(candidates, this.#dependencies.random) };
+    return { expectedWrite: pickOne(candidates, this.#dependencies.random) };
   }
 
   #pickWeighted<Choices extends WeightedChoices<unknown>>(choices: Choices): Choices[number][1] {
@@ -282,7 +282,7 @@ function formatPairPrefix(pairNumber: number): string {
 }
 
 function generateKeyPair(prefix: string, random: () => number): KeyPair {
-  const generateKey = (): string => prefix + drawText(random, KEY_BYTES_MAX - prefix.length);
+  const generateKey = (): string => prefix + generateText(random, MAX_KEY_BYTES - prefix.length);
   const first = generateKey();
   const second = generateKey();
   if (first === second) return [`${prefix}a`, `${prefix}b`];

@@ -12,29 +12,29 @@ import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, KeyValueClient } from '../cluster/client.ts';
 import { extractLabel, PAGE_SIZE, createValueFromLabel } from '../keys.ts';
 import type { Member, OtherCaller } from '../member.ts';
-import { STORE } from './calls.ts';
-import type { Acks, Found, Tries } from './calls.ts';
+import { STORE_CALLS } from './calls.ts';
+import type { AckRequirement, ReadResult, RetryInfo } from './calls.ts';
 
 export interface WriteOptions {
   readonly ttlMs?: number;
   /** How many nodes must have stored the write before the node responds. */
-  readonly w?: Acks;
+  readonly w?: AckRequirement;
   /**
    * Makes the write conditional. The node must accept the write only if the key still has the version of this earlier
    * write. With null, the node must accept the write only if the key has no value.
    */
-  readonly over?: Written | null;
+  readonly expectedWrite?: AcknowledgedPut | null;
 }
 
 export interface BatchOptions extends Pick<WriteOptions, 'ttlMs' | 'w'> {
   /** A suffix for the labels of the batch, which selects the kind of value that is written. */
-  readonly ending?: string;
+  readonly labelSuffix?: string;
   /** Further keys, which the same batch deletes. */
-  readonly deleted?: readonly string[];
+  readonly keysToDelete?: readonly string[];
 }
 
 /** A put that the node has acknowledged. The times are milliseconds on the history's clock. */
-export interface Written {
+export interface AcknowledgedPut {
   readonly label: string;
   readonly version: string;
   readonly invokedAt: number;
@@ -45,7 +45,7 @@ export interface Written {
  * The outcome of a call that did not succeed, in the terms of Jepsen. `fail` means that the call certainly had no
  * effect. `info` means that it is unknown whether the call had an effect.
  */
-export type NotDone = 'fail' | 'info';
+export type UnsuccessfulOutcome = 'fail' | 'info';
 
 /** How long a node may wait for the acknowledgements that the option `w` requires. */
 const ACK_TIMEOUT_MS = 3_000;
@@ -58,16 +58,16 @@ interface FailedAttempt {
 }
 
 /** A client for one node. It makes one call at a time, so that each failed attempt can be attributed to its call. */
-export interface Client {
+export interface PooledClient {
   readonly store: KeyValueClient;
   /** The failed attempts of the current call. */
-  readonly failures: FailedAttempt[];
+  readonly failedAttempts: FailedAttempt[];
 }
 
 /** The methods for reads and writes do not throw if a request fails. They return `fail` or `info` instead. */
-export class Recorder {
+export class CallRecorder {
   readonly #history: History;
-  readonly #idleClients = new Map<Member, Client[]>();
+  readonly #idleClients = new Map<Member, PooledClient[]>();
   #labelCount = 0;
   /** Resolves when the current pause ends. It is null while calls are not paused. */
   #pauseEnded: Promise<unknown> | null = null;
@@ -77,7 +77,7 @@ export class Recorder {
   }
 
   /** Delays all new calls until `work` has settled, and returns the result of `work`. */
-  async pausedFor<T>(work: Promise<T>): Promise<T> {
+  async pauseDuring<T>(work: Promise<T>): Promise<T> {
     this.#pauseEnded = work.catch(() => undefined);
     return work.finally(() => {
       this.#pauseEnded = null;
@@ -89,7 +89,7 @@ export class Recorder {
   }
 
   /** Returns a label that no other write has. */
-  label(): string {
+  createLabel(): string {
     this.#labelCount += 1;
     return `v${this.#labelCount}`;
   }
@@ -98,14 +98,14 @@ export class Recorder {
     member: Member,
     key: string,
     options: WriteOptions = {},
-    label = this.label(),
-  ): Promise<Written | NotDone> {
+    label = this.createLabel(),
+  ): Promise<AcknowledgedPut | UnsuccessfulOutcome> {
     const invokedAt = this.#history.now();
     const input = { key, value: label, ...toHistoryFields(options) };
 
     // The history does not need the version, so the version is not part of the call's recorded output.
     let version = '';
-    const result = await this.call(member, STORE.write, input, async ({ store }) => {
+    const result = await this.recordCall(member, STORE_CALLS.write, input, async ({ store }) => {
       const response = await store.put(key, createValueFromLabel(label), toClientOptions(options));
       version = response.version;
       return { acks: response.acks };
@@ -118,7 +118,7 @@ export class Recorder {
   /** Deletes a key. The call counts as failed, with status 404, if the key has no value. */
   delete(member: Member, key: string, options: WriteOptions = {}) {
     const input = { key, value: null, ...toHistoryFields(options) };
-    return this.call(member, STORE.write, input, async ({ store, failures: failedAttempts }) => {
+    return this.recordCall(member, STORE_CALLS.write, input, async ({ store, failedAttempts }) => {
       const response = await store.delete(key, toClientOptions(options));
       if (response !== null) return { acks: response.acks };
 
@@ -130,13 +130,13 @@ export class Recorder {
 
   /** Atomically writes a new value to each of the keys. */
   batch(member: Member, keys: readonly string[], options: BatchOptions = {}) {
-    const { deleted: keysToDelete = [], ending: labelSuffix = '', ...writeOptions } = options;
-    const puts = keys.map((key) => [key, this.label() + labelSuffix] as const);
+    const { keysToDelete = [], labelSuffix = '', ...writeOptions } = options;
+    const puts = keys.map((key) => [key, this.createLabel() + labelSuffix] as const);
     const deletes = keysToDelete.map((key) => [key, null] as const);
     const entries = [...puts, ...deletes];
     const ttlField = writeOptions.ttlMs === undefined ? {} : { ttl_ms: writeOptions.ttlMs };
 
-    return this.call(member, STORE.batch, { entries, ...writeOptions }, async ({ store }) => {
+    return this.recordCall(member, STORE_CALLS.batch, { entries, ...writeOptions }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
           label === null ? { key, delete: true } : { key, value: createValueFromLabel(label), ...ttlField },
@@ -150,25 +150,25 @@ export class Recorder {
   /** @param possibleKeys All keys that may have been written under the prefix. The history records them as deleted. */
   deletePrefix(member: Member, prefix: string, possibleKeys: readonly string[]) {
     const entries = possibleKeys.map((key) => [key, null] as const);
-    return this.call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
+    return this.recordCall(member, STORE_CALLS.batch, { entries, prefix }, async ({ store }) => {
       await store.deletePrefix(prefix);
       return {};
     });
   }
 
   get(member: Member, key: string) {
-    return this.call(member, STORE.read, { key }, async ({ store }) => {
+    return this.recordCall(member, STORE_CALLS.read, { key }, async ({ store }) => {
       const entry = await store.get(key);
-      return { found: foundOf(entry) };
+      return { found: toReadResult(entry) };
     });
   }
 
   /** @param possibleKeys All keys that may have been written in the range, in the order of the listing. */
   list(member: Member, range: Range, possibleKeys: readonly string[]) {
-    return this.call(member, STORE.list, { keys: possibleKeys }, async ({ store }) => {
-      const listed: [string, Found][] = [];
+    return this.recordCall(member, STORE_CALLS.list, { keys: possibleKeys }, async ({ store }) => {
+      const listed: [string, ReadResult][] = [];
       for await (const entry of store.list(range)) {
-        listed.push([entry.key, foundOf(entry)]);
+        listed.push([entry.key, toReadResult(entry)]);
         // One surplus entry is enough to show a bug. Stopping here keeps an endless listing from hanging the test.
         if (listed.length > possibleKeys.length) break;
       }
@@ -178,10 +178,10 @@ export class Recorder {
 
   /** Reads a key together with a Merkle proof of the result. */
   prove(member: Member, key: string) {
-    return this.call(member, STORE.prove, { key }, async () => {
+    return this.recordCall(member, STORE_CALLS.prove, { key }, async () => {
       const { entry, proof } = await member.client.fetchProof(key);
       const status = await member.client.fetchStatus();
-      return { found: foundOf(entry), proof, signer: status.peer_id };
+      return { found: toReadResult(entry), proof, signer: status.peer_id };
     });
   }
 
@@ -190,12 +190,12 @@ export class Recorder {
    *
    * @param perform Sends the requests, and returns the output to record.
    */
-  async call<Input, Output extends object>(
+  async recordCall<Input, Output extends object>(
     member: Member | OtherCaller,
     callType: CallType<Input, Output, unknown>,
     input: NoInfer<Input>,
-    perform: (client: Client) => Promise<NoInfer<Output>>,
-  ): Promise<Output | NotDone> {
+    perform: (client: PooledClient) => Promise<NoInfer<Output>>,
+  ): Promise<Output | UnsuccessfulOutcome> {
     if (this.#pauseEnded !== null) await this.#pauseEnded;
 
     const idleClients = this.#idleClients.get(member) ?? [];
@@ -211,7 +211,7 @@ export class Recorder {
     });
     try {
       const output = await perform(client);
-      call.complete('ok', { ...output, ...summarizeFailedAttempts(client.failures) });
+      call.complete('ok', { ...output, ...summarizeFailedAttempts(client.failedAttempts) });
       return output;
     } catch (error) {
       const isFailedRequest = error instanceof LatticeError || error instanceof NodeUnreachableError;
@@ -219,15 +219,15 @@ export class Recorder {
 
       const { outcome, status } = classifyError(error);
       const message = error.message.slice(0, MAX_ERROR_MESSAGE_LENGTH);
-      call.complete(outcome, { status, ...summarizeFailedAttempts(client.failures) }, message);
+      call.complete(outcome, { status, ...summarizeFailedAttempts(client.failedAttempts) }, message);
       return outcome;
     } finally {
-      client.failures.length = 0;
+      client.failedAttempts.length = 0;
       idleClients.push(client);
     }
   }
 
-  #createClient({ client }: Member): Client {
+  #createClient({ client }: Member): PooledClient {
     const failedAttempts: FailedAttempt[] = [];
     const store = client.createKeyValueClient({
       pageSize: PAGE_SIZE,
@@ -235,7 +235,7 @@ export class Recorder {
         failedAttempts.push({ time: this.#history.now(), status });
       },
     });
-    return { store, failures: failedAttempts };
+    return { store, failedAttempts };
   }
 }
 
@@ -244,7 +244,7 @@ export class Recorder {
  *
  * @param entry The entry, or null if the key has no value.
  */
-export function foundOf(entry: FoundEntry | null): Found {
+export function toReadResult(entry: FoundEntry | null): ReadResult {
   if (entry === null) return { values: [], conflict: false };
 
   // The siblings are the concurrent writes that have lost a conflict.
@@ -254,7 +254,10 @@ export function foundOf(entry: FoundEntry | null): Found {
   return { values, conflict: entry.conflict, expires: entry.expires_at !== undefined };
 }
 
-function classifyError(error: LatticeError | NodeUnreachableError): { outcome: NotDone; status: number } {
+function classifyError(error: LatticeError | NodeUnreachableError): {
+  outcome: UnsuccessfulOutcome;
+  status: number;
+} {
   if (!(error instanceof LatticeError)) return { outcome: 'fail', status: 0 };
 
   // The node reports `accepted` if it has made the write despite the error, for example without enough
@@ -264,23 +267,23 @@ function classifyError(error: LatticeError | NodeUnreachableError): { outcome: N
   return { outcome: mayHaveTakenEffect ? 'info' : 'fail', status: error.status };
 }
 
-function toHistoryFields({ over: expectedWrite, ...otherOptions }: WriteOptions) {
+function toHistoryFields({ expectedWrite, ...otherOptions }: WriteOptions) {
   const conditionField = expectedWrite === undefined ? {} : { expects: expectedWrite?.label ?? null };
   return { ...otherOptions, ...conditionField };
 }
 
-function toClientOptions({ over: expectedWrite, ...otherOptions }: WriteOptions): PutOptions {
+function toClientOptions({ expectedWrite, ...otherOptions }: WriteOptions): PutOptions {
   const timeoutOption = otherOptions.w === undefined ? {} : { timeoutMs: ACK_TIMEOUT_MS };
   return { ...otherOptions, ...toConditionOption(expectedWrite), ...timeoutOption };
 }
 
-function toConditionOption(expectedWrite: Written | null | undefined): PutOptions {
+function toConditionOption(expectedWrite: AcknowledgedPut | null | undefined): PutOptions {
   if (expectedWrite === undefined) return {};
   if (expectedWrite === null) return { ifNoneMatch: '*' };
   return { ifMatch: expectedWrite.version };
 }
 
-function summarizeFailedAttempts(failedAttempts: readonly FailedAttempt[]): Tries {
+function summarizeFailedAttempts(failedAttempts: readonly FailedAttempt[]): RetryInfo {
   if (failedAttempts.length === 0) return {};
 
   const refusalTimes = failedAttempts.filter(({ status }) => status > 0).map(({ time }) => time);

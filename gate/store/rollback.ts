@@ -15,11 +15,11 @@ import { promisify } from 'node:util';
 import { getErrorMessage } from '../util/errors.ts';
 import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 import type { GateContext } from '../context.ts';
-import type { OwnCluster } from '../faults/own-cluster.ts';
-import { ask, recorder } from '../lungs/probes/probe.ts';
+import type { ManagedCluster } from '../faults/managed-cluster.ts';
+import { sendProbeRequest, createProbeRecorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
 import { waitForEqualRoots } from '../steps.ts';
-import { untilExpired } from './final-reads.ts';
+import { waitForShortLivedValuesToExpire } from './final-reads.ts';
 
 /** The value and the expiry time of a key, or null if the key has no value. */
 type KeyState = { readonly value: number; readonly expires_at: number | undefined } | null;
@@ -46,11 +46,11 @@ const BACKUP_FILE_NAME = 'backup.aethel';
 const MAX_ERROR_LENGTH = 300;
 
 /** Runs the test. The writes and the commands go to the node of `member`. */
-export function rollBack(context: GateContext, member: Member): Promise<void> {
+export function testRollback(context: GateContext, member: Member): Promise<void> {
   const directory = mkdtempSync(path.join(tmpdir(), 'aethel-rollback-'));
   const rollback = backUpAndRollBack(context, member, directory);
   return context.recorder
-    .pausedFor(rollback)
+    .pauseDuring(rollback)
     .finally(() => rmSync(directory, { recursive: true, force: true }));
 }
 
@@ -63,7 +63,7 @@ async function backUpAndRollBack(context: GateContext, member: Member, directory
 
   // `bank` is set if the cluster has the hardened configuration, whose TLS certificate the command line must trust.
   writeFileSync(path.join(directory, CA_FILE_NAME), cluster.bank?.caCertificate ?? '');
-  await untilExpired(context);
+  await waitForShortLivedValuesToExpire(context);
 
   const oldEntries = transitions.flatMap(({ key, oldState }) =>
     oldState === null ? [] : [{ key, ...oldState }],
@@ -90,10 +90,10 @@ async function writeEntries(
   entries: readonly object[],
 ): Promise<void> {
   const request = { method: 'POST', body: JSON.stringify({ entries }) };
-  const { status } = await ask(context, member, '/api/lattice/state', request);
+  const { status } = await sendProbeRequest(context, member, '/api/lattice/state', request);
 
   // The write is only a preparation. If such a "control" fails, the test is inconclusive instead of failed.
-  const recordProbe = recorder(context, member, CHECKER_NAME);
+  const recordProbe = createProbeRecorder(context, member, CHECKER_NAME);
   recordProbe({ what: description, wanted: ['200'], found: status, isControl: true });
 
   await waitForEqualRoots(context);
@@ -111,13 +111,13 @@ async function runCommand(
   if (cluster.apiToken !== null) env.AETHEL_API_TOKEN = cluster.apiToken;
   if (cluster.bank) env.AETHEL_CLI_CA_FILE = CA_FILE_NAME;
 
-  const command = [(cluster as OwnCluster).programPath, ...args, '--at', member.node.url];
+  const command = [(cluster as ManagedCluster).programPath, ...args, '--at', member.node.url];
   const outcome = await promisify(execFile)(process.execPath, command, { cwd: directory, env, signal }).then(
     () => 'done',
     (error: unknown) => secrets.redact(getErrorMessage(error)).slice(-MAX_ERROR_LENGTH),
   );
 
-  const recordProbe = recorder(context, member, CHECKER_NAME);
+  const recordProbe = createProbeRecorder(context, member, CHECKER_NAME);
   recordProbe({ what: `aethel ${args.join(' ')}`, wanted: ['done'], found: outcome });
 }
 
@@ -133,7 +133,7 @@ async function recordRestoredStates(
     actualStates.set(key, { value: Number(value), expires_at });
   }
 
-  const recordProbe = recorder(context, reader, CHECKER_NAME);
+  const recordProbe = createProbeRecorder(context, reader, CHECKER_NAME);
   for (const { key, oldState, newState } of transitions) {
     recordProbe({
       what: `the restored state of the key ${key}, which was changed to ${JSON.stringify(newState)} after the backup`,

@@ -9,17 +9,17 @@ import { waitForAll } from '../util/errors.ts';
 import { shuffle } from '../util/random.ts';
 import type { Range } from '../../client/index.ts';
 import type { Member } from '../member.ts';
-import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
+import type { BatchOptions, UnsuccessfulOutcome, WriteOptions, AcknowledgedPut } from './recorder.ts';
 import type { ClientDependencies } from '../loops.ts';
 
 /** This error ends a session early. The checkers still evaluate the calls that the session has made. */
 export class Abandoned extends Error {}
 
-export interface SessionOptions {
+export interface ScriptSessionOptions {
   /** The prefix of the session's keys, which ends with a slash. */
   readonly prefix: string;
   /** Whether the session belongs to the warm-up before the first fault. Such a session skips all pauses. */
-  readonly isHurried: boolean;
+  readonly isWarmUp: boolean;
   /** This signal is aborted when the test clients stop. */
   readonly signal: AbortSignal;
 }
@@ -30,76 +30,76 @@ const NODE_STATE_POLL_INTERVAL_MS = 50;
 /** A pause is split into waits of at most this length, because an abort does not end a wait in the simulator. */
 const MAX_SINGLE_WAIT_MS = 250;
 
-export class Session {
-  readonly modules: ClientDependencies;
+export class ScriptSession {
+  readonly dependencies: ClientDependencies;
   readonly prefix: string;
   readonly signal: AbortSignal;
-  readonly isHurried: boolean;
+  readonly isWarmUp: boolean;
   /** A random selection of the nodes that were running when the session began, each with its client. */
-  readonly nodes: readonly Member[];
+  readonly members: readonly Member[];
   /** The member that receives most of a script's calls. */
-  readonly here: Member;
+  readonly mainMember: Member;
   /** A second member. It is the same as the first member if only one node is running. */
-  readonly there: Member;
+  readonly otherMember: Member;
 
   /** @throws Abandoned if no node is running. */
-  constructor(dependencies: ClientDependencies, options: SessionOptions) {
-    this.modules = dependencies;
-    this.isHurried = options.isHurried;
+  constructor(dependencies: ClientDependencies, options: ScriptSessionOptions) {
+    this.dependencies = dependencies;
+    this.isWarmUp = options.isWarmUp;
     this.prefix = options.prefix;
     this.signal = options.signal;
 
     const runningMembers = dependencies.members.filter(({ node }) => node.state === 'running');
-    this.nodes = shuffle(runningMembers, dependencies.random).slice(0, MAX_SESSION_MEMBERS);
+    this.members = shuffle(runningMembers, dependencies.random).slice(0, MAX_SESSION_MEMBERS);
 
-    const [firstMember, secondMember] = this.nodes;
+    const [firstMember, secondMember] = this.members;
     if (firstMember === undefined) throw new Abandoned();
-    this.here = firstMember;
-    this.there = secondMember ?? firstMember;
+    this.mainMember = firstMember;
+    this.otherMember = secondMember ?? firstMember;
   }
 
   /** Returns the full key for a name, by adding the session's prefix. */
-  key(name = 'key'): string {
+  toKey(name = 'key'): string {
     return this.prefix + name;
   }
 
   /** Writes a value, and abandons the session if the write fails. */
-  async put(member: Member, key: string, options?: WriteOptions): Promise<Written> {
+  async put(member: Member, key: string, options?: WriteOptions): Promise<AcknowledgedPut> {
     const result = await this.tryPut(member, key, options);
     if (result === 'fail') throw new Abandoned();
     return result;
   }
 
   /** Writes a value. Like the other writes below, this returns `fail` if the write certainly had no effect. */
-  tryPut(member: Member, key: string, options?: WriteOptions): Promise<Written | 'fail'> {
-    return this.#write(member, () => this.modules.recorder.put(member, key, options));
+  tryPut(member: Member, key: string, options?: WriteOptions): Promise<AcknowledgedPut | 'fail'> {
+    return this.#write(member, () => this.dependencies.recorder.put(member, key, options));
   }
 
   delete(member: Member, key: string, options?: WriteOptions) {
-    return this.#write(member, () => this.modules.recorder.delete(member, key, options));
+    return this.#write(member, () => this.dependencies.recorder.delete(member, key, options));
   }
 
   batch(member: Member, keys: readonly string[], options?: BatchOptions) {
-    return this.#write(member, () => this.modules.recorder.batch(member, keys, options));
+    return this.#write(member, () => this.dependencies.recorder.batch(member, keys, options));
   }
 
   /** @param possibleKeys All keys that may have been written under the prefix. */
   deletePrefix(member: Member, prefix: string, possibleKeys: readonly string[]) {
-    return this.#write(member, () => this.modules.recorder.deletePrefix(member, prefix, possibleKeys));
+    return this.#write(member, () => this.dependencies.recorder.deletePrefix(member, prefix, possibleKeys));
   }
 
   get(member: Member, key: string) {
-    return this.#read(member, () => this.modules.recorder.get(member, key));
+    return this.#read(member, () => this.dependencies.recorder.get(member, key));
   }
 
   /** @param possibleKeys All keys that may have been written in the range, in the order of the listing. */
   list(member: Member, range: Range, possibleKeys: readonly string[]) {
-    return this.#read(member, () => this.modules.recorder.list(member, range, possibleKeys));
+    return this.#read(member, () => this.dependencies.recorder.list(member, range, possibleKeys));
   }
 
   /** Reads a key together with a Merkle proof of the result. */
   prove(member: Member, key: string) {
-    return this.#read(member, () => this.modules.recorder.prove(member, key));
+    return this.#read(member, () => this.dependencies.recorder.prove(member, key));
   }
 
   /**
@@ -107,12 +107,12 @@ export class Session {
    *
    * @param durationMs The default is a random time of up to one second.
    */
-  async pause(durationMs = 1_000 * this.modules.random()): Promise<void> {
-    if (this.isHurried) return;
+  async pause(durationMs = 1_000 * this.dependencies.random()): Promise<void> {
+    if (this.isWarmUp) return;
 
     let remainingMs = durationMs;
     while (remainingMs > 0 && !this.signal.aborted) {
-      await this.modules.time.wait(Math.min(remainingMs, MAX_SINGLE_WAIT_MS), this.signal);
+      await this.dependencies.time.wait(Math.min(remainingMs, MAX_SINGLE_WAIT_MS), this.signal);
       remainingMs -= MAX_SINGLE_WAIT_MS;
     }
   }
@@ -120,29 +120,29 @@ export class Session {
   /**
    * Waits for concurrent operations. If an operation throws, this method still waits for the others before it throws.
    */
-  async together<T>(operations: readonly Promise<T>[]): Promise<readonly T[]> {
+  async waitForAll<T>(operations: readonly Promise<T>[]): Promise<readonly T[]> {
     return waitForAll(operations);
   }
 
   /** @throws Abandoned if the test clients are stopping. */
-  async reach({ node }: Member): Promise<void> {
+  async waitUntilRunning({ node }: Member): Promise<void> {
     while (node.state !== 'running' && !this.signal.aborted) {
-      await this.modules.time.wait(NODE_STATE_POLL_INTERVAL_MS, this.signal);
+      await this.dependencies.time.wait(NODE_STATE_POLL_INTERVAL_MS, this.signal);
     }
     if (this.signal.aborted) throw new Abandoned();
   }
 
   /** Performs a write, and abandons the session if the write's outcome is unknown (`info`). */
-  async #write<T>(member: Member, performWrite: () => Promise<T | NotDone>): Promise<T | 'fail'> {
-    await this.reach(member);
+  async #write<T>(member: Member, performWrite: () => Promise<T | UnsuccessfulOutcome>): Promise<T | 'fail'> {
+    await this.waitUntilRunning(member);
     const result = await performWrite();
     if (result === 'info') throw new Abandoned();
     return result;
   }
 
   /** Performs a read, and abandons the session unless the read succeeds. */
-  async #read<T>(member: Member, performRead: () => Promise<T | NotDone>): Promise<T> {
-    await this.reach(member);
+  async #read<T>(member: Member, performRead: () => Promise<T | UnsuccessfulOutcome>): Promise<T> {
+    await this.waitUntilRunning(member);
     const result = await performRead();
     if (result === 'info' || result === 'fail') throw new Abandoned();
     return result;

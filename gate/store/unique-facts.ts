@@ -32,7 +32,7 @@ interface TrackedFact extends Fact {
 }
 
 /** The history records an event whenever a node's replication lag crosses one of these thresholds. */
-export const BEHIND_MS = [250, 1_000] as const;
+export const LAG_THRESHOLDS_MS = [250, 1_000] as const;
 /** A fact that has been missing for this long is overdue. It has exceeded all time limits for replication. */
 const OVERDUE_AGE_MS = 2_000;
 /** The delay between two polls for a missing fact is this fraction of the fact's age. */
@@ -75,7 +75,7 @@ export class UniqueFacts {
     return [...this.#factsByWriter.values()].flat();
   }
 
-  factsOf(writerName: string): readonly Fact[] {
+  getFactsByWriter(writerName: string): readonly Fact[] {
     return this.#factsByWriter.get(writerName) ?? [];
   }
 
@@ -83,7 +83,7 @@ export class UniqueFacts {
   start(): void {
     const { members, pacer } = this.#dependencies;
     const getIntervalMs = pacer.createIntervalGetter((pace) => pace.facts.writeEveryMs);
-    this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.writeOne(member));
+    this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.writeFact(member));
     this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.#rereadLatestFact(member));
 
     if (this.#isPolling) return;
@@ -111,7 +111,7 @@ export class UniqueFacts {
    * @param label The label that determines the value (see ../keys.ts). The default is a new label for a small value.
    * @returns The fact, or null if the write was not acknowledged.
    */
-  async writeOne(
+  async writeFact(
     member: Member,
     options: Pick<WriteOptions, 'w'> = {},
     label?: string,
@@ -136,7 +136,7 @@ export class UniqueFacts {
   }
 
   /** Returns whether these facts, and all earlier facts of their writers, are readable on all other running nodes. */
-  areSeen(facts: readonly Fact[]): boolean {
+  areReadableOnAllNodes(facts: readonly Fact[]): boolean {
     return facts.every((fact) => {
       const nodes = this.#dependencies.members.map((member) => member.node);
       const readers = nodes.filter((node) => node.name !== fact.node && node.state === 'running');
@@ -158,7 +158,7 @@ export class UniqueFacts {
     const { members, random, recorder } = this.#dependencies;
     const readerName = member.node.name;
     const writerName = random() < 0.5 ? readerName : pickOne(members, random).node.name;
-    const fact = this.factsOf(writerName).findLast(
+    const fact = this.getFactsByWriter(writerName).findLast(
       ({ seenAt }) => writerName === readerName || seenAt.has(readerName),
     );
     if (fact === undefined) return;
@@ -208,7 +208,7 @@ export class UniqueFacts {
     const { history, members } = this.#dependencies;
     const ackTimes = members.map(({ node }) => this.#getOldestMissingAckTime(readerName, node.name));
     const lagMs = history.now() - Math.min(...ackTimes);
-    const exceededThresholdMs = BEHIND_MS.findLast((thresholdMs) => lagMs > thresholdMs) ?? 0;
+    const exceededThresholdMs = LAG_THRESHOLDS_MS.findLast((thresholdMs) => lagMs > thresholdMs) ?? 0;
 
     if (exceededThresholdMs === this.#recordedLagMsByReader.get(readerName)) return;
     history.add(LATTICE_EVENTS.behind.createOp(exceededThresholdMs, readerName));
@@ -241,7 +241,7 @@ export class UniqueFacts {
  * @returns The delay (`ms`) and the time of the fact's acknowledgement (`from`), or undefined if there is no delay to
  *   measure.
  */
-export function longestUnseen(
+export function findLongestReplicationDelay(
   facts: readonly Fact[],
   readerNames: readonly string[],
   now: number,

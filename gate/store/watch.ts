@@ -16,11 +16,11 @@ import { poll } from '../util/poll.ts';
 import { HOT_PREFIX, extractLabel } from '../keys.ts';
 import type { ClientDependencies } from '../loops.ts';
 import type { Member } from '../member.ts';
-import { STORE } from './calls.ts';
-import { unanswered } from './final-reads.ts';
-import type { Generator } from './generator.ts';
+import { STORE_CALLS } from './calls.ts';
+import { ignoreFailedRequest } from './final-reads.ts';
+import type { OperationGenerator } from './generator.ts';
 import { Abandoned } from './session.ts';
-import type { Session } from './session.ts';
+import type { ScriptSession } from './session.ts';
 
 /** The prefix of the keys that this client writes itself. */
 export const WATCH_PREFIX = `${HOT_PREFIX}watch/`;
@@ -46,9 +46,9 @@ interface RoundSummary {
   readonly isResumed: boolean;
 }
 
-export class Watcher {
+export class WatchClient {
   readonly #dependencies: ClientDependencies;
-  readonly #generator: Pick<Generator, 'hotKeys'>;
+  readonly #generator: Pick<OperationGenerator, 'hotKeys'>;
   /** The member that the client connected to last, or null before the first round. */
   #lastMember: Member | null = null;
   #cursor = '';
@@ -62,7 +62,7 @@ export class Watcher {
   /** The time from which `#events` includes every change. It is Infinity until a snapshot has arrived completely. */
   #eventsCompleteSince = Infinity;
 
-  constructor(dependencies: ClientDependencies, generator: Pick<Generator, 'hotKeys'>) {
+  constructor(dependencies: ClientDependencies, generator: Pick<OperationGenerator, 'hotKeys'>) {
     this.#dependencies = dependencies;
     this.#generator = generator;
   }
@@ -73,10 +73,10 @@ export class Watcher {
    * @throws Abandoned if the round could not be completed. During the warm-up, this error is also thrown if the stream
    *   started with a snapshot, so that the warm-up continues until a stream has been resumed.
    */
-  async turn(session: Session): Promise<void> {
+  async runRound(session: ScriptSession): Promise<void> {
     const { history, random } = this.#dependencies;
-    const keepsNode = session.isHurried || random() < SAME_NODE_PROBABILITY;
-    const member = keepsNode && this.#lastMember !== null ? this.#lastMember : session.here;
+    const keepsNode = session.isWarmUp || random() < SAME_NODE_PROBABILITY;
+    const member = keepsNode && this.#lastMember !== null ? this.#lastMember : session.mainMember;
     // Simulated nodes have no HTTP API, and so cannot be watched.
     if (member.client.http === null) return;
 
@@ -84,18 +84,18 @@ export class Watcher {
     // because the snapshots of a large copy are expensive and should be rarer.
     await session.pause(1_000 * random() + this.#copy.size);
     // The warm-up skips pauses, so it makes a change that the client misses.
-    if (session.isHurried) await session.put(member, session.key('missed'));
+    if (session.isWarmUp) await session.put(member, session.toKey('missed'));
 
     const oldMarkers = this.#existingMarkers.splice(0);
     for (const oldMarker of oldMarkers) await session.delete(member, oldMarker);
 
-    await session.reach(member);
+    await session.waitUntilRunning(member);
     const openedAt = history.now();
     await this.#watchDuring(member, () => this.#writeAndAwaitMarker(session, member, oldMarkers, openedAt));
   }
 
   /** Connects once more, and records a failure unless the local copy becomes equal to the node's final state. */
-  async finish(): Promise<void> {
+  async checkFinalState(): Promise<void> {
     const member = this.#lastMember;
     const openedAt = this.#dependencies.history.now();
     if (member === null) return;
@@ -112,7 +112,7 @@ export class Watcher {
     };
 
     await this.#watchDuring(member, async () => {
-      const result = await poll(() => compareWithNode().catch(unanswered), FINAL_STATE_POLL_TIMING);
+      const result = await poll(() => compareWithNode().catch(ignoreFailedRequest), FINAL_STATE_POLL_TIMING);
       if (result === null)
         this.#recordFailure(
           member,
@@ -124,7 +124,7 @@ export class Watcher {
 
   /** Performs the part of a round during which the client is connected. */
   async #writeAndAwaitMarker(
-    session: Session,
+    session: ScriptSession,
     member: Member,
     oldMarkers: readonly string[],
     openedAt: number,
@@ -134,9 +134,9 @@ export class Watcher {
     // These reads show the checkers which values the node has, and therefore which values the copy must have.
     const { hotKeys } = this.#generator;
     const keysToRead = hotKeys.filter(() => this.#dependencies.random() < 0.5);
-    await session.together(keysToRead.map((key) => session.get(member, key)));
+    await session.waitForAll(keysToRead.map((key) => session.get(member, key)));
 
-    const marker = session.key('marker');
+    const marker = session.toKey('marker');
     const markerWrite = await session.put(member, marker);
     this.#existingMarkers.push(marker);
 
@@ -152,7 +152,7 @@ export class Watcher {
     } else {
       this.#recordFailure(member, openedAt, `did not deliver the write of the key ${marker} in time`);
     }
-    if (session.isHurried && !isResumed) throw new Abandoned();
+    if (session.isWarmUp && !isResumed) throw new Abandoned();
   }
 
   /** Receives changes from the member's node for as long as `action` runs. */
@@ -218,7 +218,7 @@ export class Watcher {
     const currentValues = keys.map((key) => [key, this.#copy.get(key) ?? null]);
     const events = [...receivedEvents, ...currentValues];
 
-    const invocation = { f: STORE.watch.f, value: { keys, openedAt }, node: node.name };
+    const invocation = { f: STORE_CALLS.watch.f, value: { keys, openedAt }, node: node.name };
     const call = this.#dependencies.history.invoke(invocation, markerInvokedAt);
     const completedAt = call.complete('ok', { events, liveAt: this.#eventsCompleteSince, isResumed });
 
@@ -228,7 +228,7 @@ export class Watcher {
   }
 
   #recordFailure({ node }: Member, openedAt: number, message: string): void {
-    const invocation = { f: STORE.watch.f, value: { keys: [], openedAt }, node: node.name };
+    const invocation = { f: STORE_CALLS.watch.f, value: { keys: [], openedAt }, node: node.name };
     const call = this.#dependencies.history.invoke(invocation);
     call.complete('fail', null, message);
   }

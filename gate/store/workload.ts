@@ -12,33 +12,33 @@ import { FACT_PREFIX } from '../keys.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import { OptInClaim, ScenarioSettings } from '../settings.ts';
-import { BEHIND_MS } from './unique-facts.ts';
+import { LAG_THRESHOLDS_MS } from './unique-facts.ts';
 import {
   pauseUntilRootsAreEqual,
   waitForSteadyState,
   readAllFinalStates,
   readStatesAfterEarlyEnd,
 } from '../steps.ts';
-import { STORE } from './calls.ts';
-import { availability } from './checkers/availability.ts';
-import { convergence } from './checkers/convergence.ts';
-import { honestRoot } from './checkers/honest-root.ts';
-import { noFailedWrites } from './checkers/no-failed-writes.ts';
-import { proofs } from './checkers/proofs.ts';
+import { STORE_CALLS } from './calls.ts';
+import { availabilityChecker } from './checkers/availability.ts';
+import { convergenceChecker } from './checkers/convergence.ts';
+import { honestRootChecker } from './checkers/honest-root.ts';
+import { noFailedWritesChecker } from './checkers/no-failed-writes.ts';
+import { proofsChecker } from './checkers/proofs.ts';
 import { StoreClients } from './clients.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 
 export const storeWorkload: TargetWorkload = {
   name: 'store',
   // A scenario can switch on this optional checker.
-  claims: { [noFailedWrites.name]: OptInClaim },
+  claims: { [noFailedWritesChecker.name]: OptInClaim },
   createCheckers: (claims) => [
     ...MODEL_CHECKERS,
-    convergence,
-    honestRoot,
-    proofs,
-    availability,
-    ...(noFailedWrites.name in claims ? [noFailedWrites] : []),
+    convergenceChecker,
+    honestRootChecker,
+    proofsChecker,
+    availabilityChecker,
+    ...(noFailedWritesChecker.name in claims ? [noFailedWritesChecker] : []),
   ],
   // The report's timeline has one such lane for each node, coloured by the node's replication lag.
   lanes: [
@@ -47,8 +47,8 @@ export const storeWorkload: TargetWorkload = {
       description: 'A node is behind while it lacks a write that another node has acknowledged.',
       legend: {
         0: { colour: 'green', meaning: 'up to date' },
-        [BEHIND_MS[0]]: { colour: 'amber', meaning: 'over 0.25 s behind' },
-        [BEHIND_MS[1]]: { colour: 'red', meaning: 'over 1 s behind' },
+        [LAG_THRESHOLDS_MS[0]]: { colour: 'amber', meaning: 'over 0.25 s behind' },
+        [LAG_THRESHOLDS_MS[1]]: { colour: 'red', meaning: 'over 1 s behind' },
       },
       findState: (op) => (LATTICE_EVENTS.behind.is(op) ? String(op.value) : null),
     },
@@ -58,7 +58,7 @@ export const storeWorkload: TargetWorkload = {
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
     findWrittenKey: (call) =>
-      STORE.write.is(call) && call.input.key.startsWith(FACT_PREFIX) ? call.input.key : null,
+      STORE_CALLS.write.is(call) && call.input.key.startsWith(FACT_PREFIX) ? call.input.key : null,
     findSeenKey: (op) => (LATTICE_EVENTS.seen.is(op) ? op.value : null),
   },
   open(lab, schedule) {
@@ -83,7 +83,7 @@ export const storeWorkload: TargetWorkload = {
       async readFinal(isRunComplete) {
         if (!isRunComplete) return readStatesAfterEarlyEnd(context);
         await readAllFinalStates(context);
-        await clients.readFinal();
+        await clients.checkFinalWatchState();
       },
       // All workloads share the context. This workload closes it, because it is opened first and so is closed last.
       close: () => closeContext(context),

@@ -1,10 +1,10 @@
 /** Splits the recorded calls of the store's test clients into writes of single keys, which the checkers evaluate. */
 import type { Call } from 'aethel-chaos/plugin';
-import { STORE } from './calls.ts';
-import type { Acks } from './calls.ts';
+import { STORE_CALLS } from './calls.ts';
+import type { AckRequirement } from './calls.ts';
 
 /** The write of one key by a put, a delete or a batch. */
-export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
+export interface KeyWrite extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
   readonly key: string;
   /** The label of the value, which no other write has, or null for a delete. */
   readonly value: string | null;
@@ -19,7 +19,7 @@ export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
     readonly prefix?: string | undefined;
     readonly ttlMs?: number | undefined;
     /** How many nodes had to store the write before the response. */
-    readonly w?: Acks | undefined;
+    readonly w?: AckRequirement | undefined;
     /** For a conditional write, the label of the value that the key must have, or null if it must have no value. */
     readonly expects?: string | null | undefined;
     /** How many nodes have stored the write, according to the response. */
@@ -32,8 +32,8 @@ export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
 }
 
 /** Returns one write for a put or a delete, one write for each key of a batch, and no write for any other call. */
-export function writesOf(call: Call | null): readonly Write[] {
-  if (!STORE.write.is(call) && !STORE.batch.is(call)) return [];
+export function listKeyWrites(call: Call | null): readonly KeyWrite[] {
+  if (!STORE_CALLS.write.is(call) && !STORE_CALLS.batch.is(call)) return [];
 
   const { node, input, output, outcome, invokedAt } = call;
   const isOutcomeUnknown = outcome === 'info';

@@ -1,6 +1,6 @@
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { PROMISES } from '../promises.ts';
-import { ALL_PAIRS } from '../pairs/scenarios.ts';
+import { ALL_PAIR_SCENARIOS } from '../pairs/scenarios.ts';
 import { GATE } from '../scenarios/index.ts';
 import { LATTICE } from '../target.ts';
 import { listCheckers } from '../../chaos/core/run/history-evaluator.ts';
@@ -13,7 +13,7 @@ describe('the mutants', () => {
   it.each(MUTANTS)(
     'name a scenario of the gate or the pairs, and a checker of their promise in it: $name',
     (mutant) => {
-      const checkers = [...GATE.map(({ scenario }) => scenario), ...ALL_PAIRS]
+      const checkers = [...GATE.map(({ scenario }) => scenario), ...ALL_PAIR_SCENARIOS]
         .filter(({ name }) => name === mutant.scenario)
         .flatMap((scenario) => listCheckers(LATTICE, scenario));
       const checker = checkers.find(({ name }) => name === mutant.caughtBy);

@@ -151,11 +151,11 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       {
         point: 'carried-since',
-        code: () => "const carriedSince = state.carriedSince ?? (mode === 'P2P' ? nowMs : null);",
+        code: () => "const p2pModeSinceMs = state.p2pModeSinceMs ?? (mode === 'P2P' ? nowMs : null);",
       },
       {
         point: 'wait-before-return',
-        code: () => "if (isFailback && state.carriedSince !== null) return 'HTTP';",
+        code: () => "if (isFailback && state.p2pModeSinceMs !== null) return 'HTTP';",
       },
     ],
     scenario: 'p2p-cut',
@@ -291,7 +291,7 @@ export const MUTANTS: readonly Mutant[] = [
         code: () => `
           const known = new Set<Uint8Array>();
           const listPsks = (): readonly Uint8Array[] => {
-            for (const { psk } of acceptedOf(getKeys())) known.add(psk);
+            for (const { psk } of listAcceptedKeys(getKeys())) known.add(psk);
             return [...known];
           };`,
       },

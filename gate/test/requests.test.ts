@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { RequestHandler } from 'express';
-import { disk } from '../../node/config/exposure.ts';
+import { realFileSystem } from '../../node/config/exposure.ts';
 import { readTokens } from '../../node/config/token-file.ts';
 import { CALLS } from '../../node/http/openapi/calls.ts';
 import { apiServer } from '../../test/support/api-server.ts';
@@ -14,9 +14,9 @@ import { BankSetup } from '../cluster/bank.ts';
 import { HttpNodeClient } from '../cluster/client.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { Probe } from '../observations.ts';
-import { callersOf } from '../requests/callers.ts';
-import { generateRequests } from '../requests/generate.ts';
-import { Pass } from '../requests/pass.ts';
+import { listCallers } from '../requests/callers.ts';
+import { generateRequests } from '../requests/request-generator.ts';
+import { RequestPass } from '../requests/request-pass.ts';
 import { REQUEST_CHECKERS } from '../requests/workload.ts';
 
 /** In a node, the core refuses reserved keys. */
@@ -46,7 +46,7 @@ it('says nothing about privacy where reads are open', async () => {
 });
 
 it('fails open reads in a bank, and a wrong limit', async () => {
-  const verdicts = await verdictsOf(bank, { closedReads: false, valueBytesMax: 65_537 });
+  const verdicts = await verdictsOf(bank, { readsNeedToken: false, maxValueBytes: 65_537 });
   expect(verdicts).toMatchObject({ 'read-access': 'fail P10', 'bad-input': 'fail P7' });
 });
 
@@ -73,12 +73,19 @@ async function verdictsOf(
 ): Promise<object> {
   const file = path.join(newDirectory(), 'api.tokens');
   writeFileSync(file, bank.tokensFileContent, { mode: 0o600 });
-  const apiTokens = secured && readTokens(file, { complain: () => undefined, warn: () => undefined }, disk);
-  const server = apiServer(modules, { apiTokens, closedReads: secured !== null, waitMaxMs: 1, ...options });
+  const apiTokens =
+    secured &&
+    readTokens(file, { reportProblem: () => undefined, reportWarning: () => undefined }, realFileSystem);
+  const server = apiServer(modules, {
+    apiTokens,
+    readsNeedToken: secured !== null,
+    maxLongPollMs: 1,
+    ...options,
+  });
   const port = await server.listen();
   const apiToken = secured?.apiToken ?? null;
   const client = new HttpNodeClient(() => `http://127.0.0.1:${port}`, apiToken, { timeoutMs: 10_000 });
-  const pass = new Pass(callersOf({ apiToken, bank: secured }), createSeededRandom(1));
+  const pass = new RequestPass(listCallers({ apiToken, bank: secured }), createSeededRandom(1));
   const checkers = new CheckerSet(REQUEST_CHECKERS, ['a']);
   const record = (probe: Probe): void =>
     checkers.add({ ...LATTICE_EVENTS.probe.createOp(probe, 'a'), time: 0 });
@@ -88,7 +95,7 @@ async function verdictsOf(
     client.close();
     await server.close();
   }
-  pass.open.forEach(record);
+  pass.pendingProbes.forEach(record);
   const results = checkers.evaluate();
   return Object.fromEntries(results.map((one) => [one.checker, `${one.verdict} ${one.promises?.join()}`]));
 }

@@ -7,7 +7,7 @@
  */
 import type { Book } from './book.ts';
 import { sum } from './schema.ts';
-import { channelOf, EXCHANGES_MAX, inTransit } from './state.ts';
+import { getChannel, MAX_OPEN_REQUESTS, listGrantsInTransit } from './state.ts';
 
 /** An account and its balance, in the form in which the HTTP API returns it. */
 export interface Account {
@@ -25,12 +25,12 @@ export interface Account {
  *
  * @param accountNames The accounts to compute. The default is every account that occurs in any book.
  */
-export function accountsOf(
+export function computeAccounts(
   books: readonly Book[],
   accountNames: Iterable<string> = listAccountNames(books),
 ): readonly Account[] {
   const grantsInTransit = books.flatMap((donor) =>
-    books.flatMap((requester) => inTransit(donor.state, requester.state)),
+    books.flatMap((requester) => listGrantsInTransit(donor.state, requester.state)),
   );
   const grantsByAccount = Map.groupBy(grantsInTransit, (grant) => grant.account);
 
@@ -50,7 +50,7 @@ export function accountsOf(
  * matching grant. That money is then counted twice. A book may also lag so far behind that the donor's book no longer
  * lists all the grants that seem to be in transit.
  */
-export function areConsistent(books: readonly Book[]): boolean {
+export function areBooksConsistent(books: readonly Book[]): boolean {
   return books.every((donor) => books.every((requester) => isChannelConsistent(donor, requester)));
 }
 
@@ -71,10 +71,10 @@ export function computeAgeMs(books: readonly Book[], nowMs: number): number | nu
 }
 
 function isChannelConsistent(donor: Book, requester: Book): boolean {
-  const grantCount = channelOf(donor.state, requester.state.site).granted;
-  const creditCount = channelOf(requester.state, donor.state.site).credited;
+  const grantCount = getChannel(donor.state, requester.state.site).granted;
+  const creditCount = getChannel(requester.state, donor.state.site).credited;
   const uncreditedCount = grantCount - creditCount;
-  return uncreditedCount >= 0 && uncreditedCount <= EXCHANGES_MAX;
+  return uncreditedCount >= 0 && uncreditedCount <= MAX_OPEN_REQUESTS;
 }
 
 function listAccountNames(books: readonly Book[]): ReadonlySet<string> {

@@ -8,10 +8,10 @@
  * segment once the deadlines of all its transfers have passed and enough newer segments exist. This limits both the
  * memory that a site needs and the time that it takes to start.
  */
-import { configOf, Draft, type Base } from './draft.ts';
-import { deadlineOf, sum } from './schema.ts';
-import type { Decision, Entry, Genesis, Sealed } from './schema.ts';
-import { oldestOf, type Segment, type State } from './state.ts';
+import { toSiteConfig, Draft, type DraftBase } from './draft.ts';
+import { parseDeadlineMs, sum } from './schema.ts';
+import type { Decision, Entry, Genesis, SealedEntry } from './schema.ts';
+import { getOldestRetainedSequence, type Segment, type SiteState } from './state.ts';
 
 /**
  * The size of a segment is measured as a weight, to which each operation adds 1 and each entry adds this value. An
@@ -27,8 +27,8 @@ const MIN_RETAINED_SEGMENTS = 5;
 const MAX_RETAINED_WEIGHT = 250_000;
 
 /** The data from which a book can be created. A checkpoint stores it as JSON. */
-export interface Snapshot {
-  readonly state: State;
+export interface BookSnapshot {
+  readonly state: SiteState;
   readonly shares: readonly (readonly [account: string, share: number])[];
   /**
    * The time of the last entry, in ms since the epoch. It is missing before the first entry, and in the checkpoints of
@@ -38,33 +38,33 @@ export interface Snapshot {
 }
 
 /** An entry as the book retains it. The parsed operations are left out, because they would double the memory. */
-export type Kept = Pick<Entry, 'sequence' | 'hash' | 'time' | 'sealed'>;
+export type RetainedEntry = Pick<Entry, 'sequence' | 'hash' | 'time' | 'sealed'>;
 
 /** The place in the chain where the outcome of a transfer is recorded. */
-export interface Place {
-  readonly entry: Kept;
+export interface DecisionLocation {
+  readonly entry: RetainedEntry;
   /** The position of the decision among the entry's operations. */
   readonly index: number;
 }
 
-export class Book implements Base {
+export class Book implements DraftBase {
   readonly genesis: Genesis;
   /** The site's share of each account, in centavos, keyed by the account's name. */
   readonly shares: Map<string, number>;
-  state: State;
+  state: SiteState;
   /** The time of the last entry in ms since the epoch, or undefined if that time is unknown. */
   time: number | undefined;
   /** The entries that the book has not forgotten, oldest first. The list stays empty unless the book tracks ids. */
-  readonly entries: Kept[] = [];
+  readonly entries: RetainedEntry[] = [];
   /** Maps transfer ids to their decisions. The map's insertion order is the order of the chain. */
-  readonly #decisionLocations = new Map<string, Place>();
+  readonly #decisionLocations = new Map<string, DecisionLocation>();
   readonly #tracksIds: boolean;
 
   /**
    * @param tracksIds Whether the book retains entries and their transfer ids. A process passes false for the chains of
    *   other sites. Such a book does not notice when an entry repeats the id of an earlier entry.
    */
-  constructor(genesis: Genesis, snapshot: Snapshot, tracksIds: boolean) {
+  constructor(genesis: Genesis, snapshot: BookSnapshot, tracksIds: boolean) {
     this.genesis = genesis;
     this.state = snapshot.state;
     this.#tracksIds = tracksIds;
@@ -72,7 +72,7 @@ export class Book implements Base {
     this.time = snapshot.time;
   }
 
-  get snapshot(): Snapshot {
+  get snapshot(): BookSnapshot {
     return { state: this.state, shares: [...this.shares], time: this.time };
   }
 
@@ -82,9 +82,9 @@ export class Book implements Base {
   }
 
   /** The retained entries up to the last checkpoint, with one list for each segment. */
-  get closedSegments(): readonly (readonly Kept[])[] {
+  get closedSegments(): readonly (readonly RetainedEntry[])[] {
     const { segments, tail: openSegment } = this.state;
-    const oldestSequence = oldestOf(this.state);
+    const oldestSequence = getOldestRetainedSequence(this.state);
 
     return segments.map((segment, index) => {
       const nextSegment = segments[index + 1] ?? openSegment;
@@ -93,12 +93,12 @@ export class Book implements Base {
   }
 
   /** Finds where a transfer was decided. Returns undefined if it is undecided, or if the book has forgotten it. */
-  placeOf(id: string): Place | undefined {
+  findDecisionLocation(id: string): DecisionLocation | undefined {
     return this.#decisionLocations.get(id);
   }
 
-  isUsed(id: string): boolean {
-    return this.placeOf(id) !== undefined || deadlineOf(id) <= this.state.forgottenUntil;
+  isTransferIdUsed(id: string): boolean {
+    return this.findDecisionLocation(id) !== undefined || parseDeadlineMs(id) <= this.state.forgottenUntil;
   }
 
   /**
@@ -121,7 +121,7 @@ export class Book implements Base {
     const { sequence, previous: previousHash, hash, time, key, operations } = entry;
     const { head, tail: openSegment } = this.state;
     const isNextEntry = sequence === head.sequence + 1 && previousHash === head.hash;
-    if (!isNextEntry) return `it does not follow entry ${head.sequence}`;
+    if (!isNextEntry) return `its sequence number or previous hash does not continue from entry ${head.sequence}`;
 
     // The operations are checked in a draft, which does not change the book.
     const draft = new Draft(this, time);
@@ -129,12 +129,13 @@ export class Book implements Base {
     for (const operation of operations) {
       const problem = draft.add(operation);
       if (problem !== null) return problem;
-      if (operation.type === 'transfer') latestDeadline = Math.max(latestDeadline, deadlineOf(operation.id));
+      if (operation.type === 'transfer')
+        latestDeadline = Math.max(latestDeadline, parseDeadlineMs(operation.id));
     }
     // The key is checked after the operations, because an entry that replaces the key is signed with the new key.
-    if (key !== draft.state.key) return 'it lacks the signature of its site';
+    if (key !== draft.state.key) return 'it is not signed with the current key of its site';
 
-    for (const [account, share] of draft.shares) this.shares.set(account, share);
+    for (const [account, share] of draft.changedShares) this.shares.set(account, share);
     const weight = openSegment.weight + ENTRY_WEIGHT + operations.length;
     this.state = {
       ...draft.state,
@@ -142,7 +143,7 @@ export class Book implements Base {
       tail: { ...openSegment, weight, deadline: latestDeadline },
     };
     this.time = time;
-    this.remember(entry);
+    this.retainEntry(entry);
 
     if (weight >= this.genesis.checkpoint_every) this.#closeSegment(time);
     return null;
@@ -152,7 +153,7 @@ export class Book implements Base {
    * Retains an entry and its transfer ids without applying it. A snapshot contains no entries, so whoever creates a
    * book from a checkpoint calls this method for each entry of the checkpoint's segments, in the order of the chain.
    */
-  remember({ sequence, hash, time, sealed, operations }: Entry): void {
+  retainEntry({ sequence, hash, time, sealed, operations }: Entry): void {
     if (!this.#tracksIds) return;
 
     const entry = { sequence, hash, time, sealed };
@@ -165,7 +166,7 @@ export class Book implements Base {
   /** Closes the open segment, begins a new one, and forgets the old segments that are no longer needed. */
   #closeSegment(nowMs: number): void {
     const { head, tail: openSegment, forgottenUntil } = this.state;
-    const previousOldestSequence = oldestOf(this.state);
+    const previousOldestSequence = getOldestRetainedSequence(this.state);
 
     const closedSegments = [...this.state.segments, openSegment];
     const forgottenCount = countForgettableSegments(closedSegments, nowMs);
@@ -177,7 +178,7 @@ export class Book implements Base {
       forgottenUntil: Math.max(forgottenUntil, ...forgottenDeadlines),
     };
 
-    const oldestSequence = oldestOf(this.state);
+    const oldestSequence = getOldestRetainedSequence(this.state);
     this.entries.splice(0, oldestSequence - previousOldestSequence);
     for (const [id, { entry }] of this.#decisionLocations) {
       // mutation point: ledger-checkpoint
@@ -194,11 +195,11 @@ export class Book implements Base {
  * @param firstSiteState The state of the first site in the genesis, which records the sites that were added later. If
  *   it is omitted, the result covers only the original sites.
  */
-export function beginnings(
+export function createInitialSnapshots(
   genesis: Genesis,
   genesisHash: string,
-  firstSiteState?: State,
-): readonly Snapshot[] {
+  firstSiteState?: SiteState,
+): readonly BookSnapshot[] {
   const emptyChainState = {
     head: { sequence: 0, hash: genesisHash },
     epoch: 0,
@@ -221,7 +222,7 @@ export function beginnings(
 
   const addSiteOrders = firstSiteState?.added ?? [];
   const addedSiteSnapshots = addSiteOrders.map((signedOrder) => ({
-    state: { site: signedOrder.order.name, ...configOf(signedOrder), ...emptyChainState },
+    state: { site: signedOrder.order.name, ...toSiteConfig(signedOrder), ...emptyChainState },
     shares: [],
   }));
 
@@ -229,7 +230,7 @@ export function beginnings(
 }
 
 /** Parses the operation at this index of a stored entry. The operation must be the decision of a transfer. */
-export function decisionAt({ operations }: Sealed, index: number): Decision {
+export function parseDecision({ operations }: SealedEntry, index: number): Decision {
   return JSON.parse(operations[index] ?? '') as Decision;
 }
 

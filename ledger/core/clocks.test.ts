@@ -14,7 +14,7 @@ it.each(LARGE_ERRORS_MS)(
     const transfer = world.submit(NORTH, world.transfer(NORTH, 1));
     world.run(2_000);
     expect(world.outcomeAt(NORTH, transfer.id)).toBeUndefined();
-    expect(world.process(NORTH).statusAt(world.now)).toEqual({
+    expect(world.process(NORTH).getStatus(world.now)).toEqual({
       status: 'wrong-clock',
       reason: expect.stringContaining(errorMs > 0 ? 'ahead of' : 'behind'),
     });
@@ -86,7 +86,7 @@ it('expires nothing on a chain that is dated in the future, and goes on after a 
   setAllClocks(world, 0);
   world.run(4_000);
   expect(world.pay(NORTH, 1)).toBeUndefined();
-  expect(world.process(NORTH).statusAt(world.now).status).toBe('wrong-clock');
+  expect(world.process(NORTH).getStatus(world.now).status).toBe('wrong-clock');
 
   const after = world.process(NORTH).book?.state.head.hash;
   world.order(NORTH, { type: 'recover', after, public_key: keyOf('new'), witnesses: ['n1', 'n2', 'n5'] });

@@ -12,7 +12,7 @@
  * @see Lamport and Melliar-Smith 1985: if fewer than half of the clocks are wrong, the median lies between two correct
  *   clocks.
  */
-import { quorumOf } from './state.ts';
+import { getQuorumSize } from './state.ts';
 
 /**
  * The result of reading a witness's clock. At some moment between the request and the response, that clock showed a
@@ -86,7 +86,7 @@ export class WitnessClocks {
     const disagreeingTimes = witnessTimes.filter((time) => Math.abs(time - wallMs) > CLOCK_TOLERANCE_MS);
 
     const agreeingCount = witnessTimes.length - disagreeingTimes.length;
-    if (agreeingCount >= quorumOf(witnesses.length)) {
+    if (agreeingCount >= getQuorumSize(witnesses.length)) {
       const medianMs = computeLowerMedian([wallMs, ...witnessTimes]);
       return { type: 'agreed', timeMs: Math.round(medianMs) };
     }

@@ -10,55 +10,55 @@
  * @see O'Neil 1986, "The escrow transactional method"
  * @see Balegas et al. 2015, arxiv.org/abs/1503.09052
  */
-import { deadlineOf, homeOf, ISSUED_MAX, SITES_MAX } from './schema.ts';
+import { parseDeadlineMs, parseDecidingSite, MAX_ISSUED_CENTAVOS, MAX_SITES } from './schema.ts';
 import type { Decision, Exchange, Genesis, Operation, SignedOrder } from './schema.ts';
-import { channelOf, EXCHANGES_MAX, type Channel, type State } from './state.ts';
+import { getChannel, MAX_OPEN_REQUESTS, type Channel, type SiteState } from './state.ts';
 
 /** The number of accounts is limited because every checkpoint lists all of them, at about 25 bytes each. */
 const MAX_ACCOUNTS = 100_000;
 
 /** The read-only view of a site's book on which a draft builds. */
-export interface Base {
+export interface DraftBase {
   readonly genesis: Genesis;
-  readonly state: State;
+  readonly state: SiteState;
   /** The site's share of each account, in centavos, keyed by the account's name. */
   readonly shares: ReadonlyMap<string, number>;
   /** Returns whether the transfer id has an outcome, or is so old that its outcome may have been forgotten. */
-  isUsed(id: string): boolean;
+  isTransferIdUsed(id: string): boolean;
 }
 
 /** The next entry of a site. Each method that checks an operation returns the rule that it breaks, or null. */
 export class Draft {
   readonly operations: Operation[] = [];
   /** The new value of each share that the operations have changed, keyed by the account's name. */
-  readonly shares = new Map<string, number>();
+  readonly changedShares = new Map<string, number>();
   /** The time of the entry, in ms since the epoch. */
   readonly time: number;
   /** The site's state after the operations that have been added so far. */
-  state: State;
-  readonly #base: Base;
+  state: SiteState;
+  readonly #base: DraftBase;
   readonly #decidedIds = new Set<string>();
 
-  constructor(base: Base, time: number) {
+  constructor(base: DraftBase, time: number) {
     this.#base = base;
     this.state = base.state;
     this.time = time;
   }
 
   /** Returns the site's share of the account after the operations that have been added so far. */
-  shareOf(account: string): number {
-    return this.shares.get(account) ?? this.#base.shares.get(account) ?? 0;
+  getShare(account: string): number {
+    return this.changedShares.get(account) ?? this.#base.shares.get(account) ?? 0;
   }
 
   canPay(account: string, amount: number): boolean {
     // mutation point: ledger-funds-check
-    return amount <= this.shareOf(account);
+    return amount <= this.getShare(account);
   }
 
   /** Returns whether the entry's time is after the deadline that the transfer id contains. */
-  isLate(id: string): boolean {
+  isPastDeadline(id: string): boolean {
     // mutation point: ledger-deadline
-    return this.time > deadlineOf(id);
+    return this.time > parseDeadlineMs(id);
   }
 
   /**
@@ -79,12 +79,12 @@ export class Draft {
   }
 
   #applyDecision({ id, from, to, amount, outcome }: Decision): string | null {
-    if (homeOf(id) !== this.state.site) return `${id} belongs to another site`;
-    if (this.#decidedIds.has(id) || this.#base.isUsed(id)) return `${id} was decided before`;
+    if (parseDecidingSite(id) !== this.state.site) return `${id} belongs to another site`;
+    if (this.#decidedIds.has(id) || this.#base.isTransferIdUsed(id)) return `${id} was decided before`;
 
     if (outcome === 'settled') {
-      if (this.isLate(id)) return `${id} is accepted after its deadline`;
-      if (!this.canPay(from, amount)) return `${id} overdraws ${from}, whose share is ${this.shareOf(from)}`;
+      if (this.isPastDeadline(id)) return `${id} is accepted after its deadline`;
+      if (!this.canPay(from, amount)) return `${id} overdraws ${from}, whose share is ${this.getShare(from)}`;
       this.#addToShare(from, -amount);
       this.#addToShare(to, amount);
     }
@@ -96,7 +96,7 @@ export class Draft {
   /** Applies a request, grant or credit, which are the steps that move money between this site and another site. */
   #applyExchange(exchange: Exchange): string | null {
     const { type, peer, account, amount } = exchange;
-    const channel = channelOf(this.state, peer);
+    const channel = getChannel(this.state, peer);
     const problem = this.#findExchangeProblem(exchange, channel);
     if (problem !== null) return problem;
 
@@ -117,7 +117,7 @@ export class Draft {
 
     const isNextInSequence = number === getLastExchangeNumber(channel, type) + 1;
     if (peer === this.state.site || !isNextInSequence) return `${label} is repeated or out of order`;
-    if (type === 'request' && openRequests.length >= EXCHANGES_MAX) return `${label} is one too many`;
+    if (type === 'request' && openRequests.length >= MAX_OPEN_REQUESTS) return `${label} is one too many`;
     if (type === 'credit' && openRequests[0]?.account !== account) return `${label} answers no request`;
     if (type === 'grant' && !this.canPay(account, amount)) return `${label} overdraws ${account}`;
     return null;
@@ -130,7 +130,7 @@ export class Draft {
     if (order.site !== state.site) return `the order is for ${order.site}`;
     if (order.number !== nextOrderNumber) return `the next order has the number ${nextOrderNumber}`;
 
-    let stateChanges: Partial<State> = {};
+    let stateChanges: Partial<SiteState> = {};
     switch (order.type) {
       case 'open-accounts': {
         const accountCount = this.#base.shares.size + order.names.length;
@@ -141,7 +141,7 @@ export class Draft {
       }
       case 'issue': {
         const totalIssued = state.issued + order.amount;
-        if (totalIssued > ISSUED_MAX) return `a site issues at most ${ISSUED_MAX} centavos`;
+        if (totalIssued > MAX_ISSUED_CENTAVOS) return `a site issues at most ${MAX_ISSUED_CENTAVOS} centavos`;
         this.#addToShare(order.account, order.amount);
         stateChanges = { issued: totalIssued };
         break;
@@ -155,10 +155,10 @@ export class Draft {
       case 'recover':
         if (order.after !== state.head.hash) return `the chain has gone on to entry ${state.head.sequence}`;
         if (order.public_key === state.key) return 'a recovery needs a new key';
-        stateChanges = { ...configOf({ order, signature }), epoch: order.number };
+        stateChanges = { ...toSiteConfig({ order, signature }), epoch: order.number };
         break;
       case 'configure':
-        stateChanges = configOf({ order, signature });
+        stateChanges = toSiteConfig({ order, signature });
         break;
     }
 
@@ -174,12 +174,12 @@ export class Draft {
 
     if (this.state.site !== firstSiteName) return `only ${firstSiteName} adds sites`;
     if (allSites.some(({ name }) => name === newSiteName)) return `there is a site ${newSiteName} already`;
-    if (allSites.length >= SITES_MAX) return `a ledger has at most ${SITES_MAX} sites`;
+    if (allSites.length >= MAX_SITES) return `a ledger has at most ${MAX_SITES} sites`;
     return null;
   }
 
   #addToShare(account: string, amount: number): void {
-    this.shares.set(account, this.shareOf(account) + amount);
+    this.changedShares.set(account, this.getShare(account) + amount);
   }
 }
 
@@ -189,7 +189,9 @@ type SiteConfigOrder = SignedOrder & {
 };
 
 /** Returns the fields of a site's state that an `add-site`, `configure` or `recover` order sets. */
-export function configOf(signedOrder: SiteConfigOrder): Pick<State, 'key' | 'witnesses' | 'authority'> {
+export function toSiteConfig(
+  signedOrder: SiteConfigOrder,
+): Pick<SiteState, 'key' | 'witnesses' | 'authority'> {
   const { public_key: key, witnesses } = signedOrder.order;
   return { key, witnesses, authority: signedOrder };
 }
@@ -215,7 +217,7 @@ function applyExchangeToChannel(channel: Channel, exchange: Exchange): Channel {
       // A credit completes the oldest open request.
       return { ...channel, requests: channel.requests.slice(1), credited: exchange.number };
     case 'grant': {
-      const recentGrants = [...channel.grants, exchange].slice(-EXCHANGES_MAX);
+      const recentGrants = [...channel.grants, exchange].slice(-MAX_OPEN_REQUESTS);
       return { ...channel, grants: recentGrants, granted: exchange.number };
     }
   }

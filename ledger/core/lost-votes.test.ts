@@ -2,7 +2,7 @@
 import { pickRandom } from '../../chaos/core/util/random.ts';
 import { keyOf, World } from '../test/support/ledger-world.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
-import { BLANK_REGISTER, Proposer, type Reading } from './proposer.ts';
+import { BLANK_REGISTER, Proposer, type RegisterReading } from './proposer.ts';
 
 const NORTH = 0;
 const NORTH_2 = 1;
@@ -24,9 +24,9 @@ it.each(['an old copy', 'nothing'])(
     for (const at of [NORTH, NORTH_2]) world.restart(at);
     world.run(2_000);
     expect(world.pay(NORTH, 100)).toBeUndefined();
-    expect(world.process(NORTH).statusAt(world.now)).toEqual({
+    expect(world.process(NORTH).getStatus(world.now)).toEqual({
       status: 'paused',
-      reason: expect.stringContaining('1 of 3 witnesses have lost their votes. Start the other'),
+      reason: expect.stringContaining('1 of 3 witnesses have lost their votes because their nodes lost data. Start the other'),
     });
 
     // The world keeps the first payment's entry, so it notices if any other entry takes its place.
@@ -60,7 +60,7 @@ it('refuses service after two losses at once, until the operator recovers the si
   world.pay(NORTH, 30);
   for (const witness of ['n1', 'n2']) world.loseRecords(witness);
   expect(world.pay(NORTH, 1, 10_000)).toBeUndefined();
-  expect(world.process(NORTH).statusAt(world.now)).toEqual({
+  expect(world.process(NORTH).getStatus(world.now)).toEqual({
     status: 'paused',
     reason: expect.stringContaining('the order `recover`'),
   });
@@ -149,23 +149,27 @@ it('takes a recovery that is repeated with the incarnations that its first try l
 
 it("discards a promise from before a loss when it sees a rival's mark", () => {
   const proposer = new Proposer(() => 0.5);
-  const blank: Reading = {
+  const blank: RegisterReading = {
     register: BLANK_REGISTER,
     version: null,
     isVote: false,
     incarnation: '',
     isLost: false,
   };
-  proposer.use(new Map(['a', 'b', 'c'].map((name) => [name, ''])));
+  proposer.setRegisters(new Map(['a', 'b', 'c'].map((name) => [name, ''])));
   proposer.prepare(0, 2_000);
-  proposer.answered('a', blank, 0);
-  const promise = proposer.calls(0)[0]?.write?.register ?? BLANK_REGISTER;
-  proposer.answered('a', { ...blank, register: promise, isVote: true }, 0);
+  proposer.handleCallResult('a', blank, 0);
+  const promise = proposer.startCalls(0)[0]?.write?.register ?? BLANK_REGISTER;
+  proposer.handleCallResult('a', { ...blank, register: promise, isVote: true }, 0);
   expect(proposer.hasBallot).toBe(true);
 
   // Witness a has lost that promise, and a rival with a lower ballot has restored its register.
   const lower = `${'1000'.padStart(16, '0')}.${'0'.repeat(16)}`;
-  proposer.answered('b', { ...blank, register: { promised: lower, accepted: null, restoration: lower } }, 0);
+  proposer.handleCallResult(
+    'b',
+    { ...blank, register: { promised: lower, accepted: null, restoration: lower } },
+    0,
+  );
   expect(proposer.hasBallot).toBe(false);
 });
 

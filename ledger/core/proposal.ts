@@ -12,27 +12,27 @@ import type { Book } from './book.ts';
 import { Draft } from './draft.ts';
 import { sum } from './schema.ts';
 import type { Operation, Outcome, Transfer } from './schema.ts';
-import { channelOf, EXCHANGES_MAX, inTransit } from './state.ts';
+import { getChannel, MAX_OPEN_REQUESTS, listGrantsInTransit } from './state.ts';
 
 /** A transfer that has been submitted, but has no outcome yet. */
-export interface Waiting {
+export interface PendingTransfer {
   readonly transfer: Transfer;
   /** Maps the name of each peer to the number of requests that this site had sent to it when the transfer arrived. */
-  readonly requestsBefore: ReadonlyMap<string, number>;
+  readonly requestCountsAtArrival: ReadonlyMap<string, number>;
 }
 
 /** Everything that a proposal depends on. */
-export interface Situation {
+export interface ProposalContext {
   /** The book of this site, which is the result of applying its chain. */
   readonly book: Book;
   /** The books of all other sites. */
   readonly peers: readonly Book[];
   /** The books of the peers that currently respond to requests. */
-  readonly reachable: readonly Book[];
+  readonly reachablePeers: readonly Book[];
   /** The transfers to decide, oldest first. None of their ids has been used in the chain. */
-  readonly waiting: Iterable<Waiting>;
+  readonly pendingTransfers: Iterable<PendingTransfer>;
   /** The time of the entry, in ms since the epoch. */
-  readonly now: number;
+  readonly entryTimeMs: number;
 }
 
 /** The requests that the site must send before it can decide a transfer. */
@@ -50,8 +50,8 @@ const MAX_TRANSFER_BYTES = 56_000;
 const MAX_ESCAPE_BYTES = 26;
 
 /** Creates the draft of the site's next entry. The draft has no operations if the site has nothing to do. */
-export function propose(context: Situation): Draft {
-  const builder = new DraftBuilder(new Draft(context.book, context.now));
+export function createProposal(context: ProposalContext): Draft {
+  const builder = new DraftBuilder(new Draft(context.book, context.entryTimeMs));
   addCredits(builder, context);
   const accountsNeedingFunds = addTransfers(builder, context);
   addGrants(builder, context, accountsNeedingFunds);
@@ -78,13 +78,13 @@ class DraftBuilder {
 }
 
 /** Credits the grants that peers have made to this site. */
-function addCredits(builder: DraftBuilder, { book, peers }: Situation): void {
+function addCredits(builder: DraftBuilder, { book, peers }: ProposalContext): void {
   for (const peer of peers) {
     const peerName = peer.state.site;
-    for (const grant of inTransit(peer.state, book.state)) {
+    for (const grant of listGrantsInTransit(peer.state, book.state)) {
       // Another process of this site may have written the request, and this process may have read the peer's grant
       // before it has read that request.
-      const [oldestRequest] = channelOf(builder.draft.state, peerName).requests;
+      const [oldestRequest] = getChannel(builder.draft.state, peerName).requests;
       const matchesRequest =
         oldestRequest?.number === grant.number && oldestRequest.account === grant.account;
       if (matchesRequest) builder.addUnlessFull({ ...grant, type: 'credit', peer: peerName });
@@ -97,11 +97,11 @@ function addCredits(builder: DraftBuilder, { book, peers }: Situation): void {
  *
  * @returns The accounts for which this site is collecting money from its peers.
  */
-function addTransfers(builder: DraftBuilder, context: Situation): ReadonlySet<string> {
+function addTransfers(builder: DraftBuilder, context: ProposalContext): ReadonlySet<string> {
   const accountsNeedingFunds = new Set<string>();
-  if (context.book.isFull(context.now)) return accountsNeedingFunds;
+  if (context.book.isFull(context.entryTimeMs)) return accountsNeedingFunds;
 
-  for (const pendingTransfer of context.waiting) {
+  for (const pendingTransfer of context.pendingTransfers) {
     if (builder.usedBytes > MAX_TRANSFER_BYTES) break;
 
     const { transfer } = pendingTransfer;
@@ -120,8 +120,8 @@ function addTransfers(builder: DraftBuilder, context: Situation): ReadonlySet<st
 /** Requests money of an account from each of the peers, unless a request for that account is already open there. */
 function addRequests(builder: DraftBuilder, account: string, { peerNames, amount }: FundsRequest): void {
   for (const peer of peerNames) {
-    const { credited: creditedCount, requests: openRequests } = channelOf(builder.draft.state, peer);
-    if (openRequests.length >= EXCHANGES_MAX) continue;
+    const { credited: creditedCount, requests: openRequests } = getChannel(builder.draft.state, peer);
+    if (openRequests.length >= MAX_OPEN_REQUESTS) continue;
     if (openRequests.some((request) => request.account === account)) continue;
 
     const number = creditedCount + openRequests.length + 1;
@@ -132,7 +132,7 @@ function addRequests(builder: DraftBuilder, account: string, { peerNames, amount
 /** Responds with a grant to each request that a peer has sent to this site. */
 function addGrants(
   builder: DraftBuilder,
-  context: Situation,
+  context: ProposalContext,
   accountsNeedingFunds: ReadonlySet<string>,
 ): void {
   const { draft } = builder;
@@ -140,15 +140,15 @@ function addGrants(
 
   for (const peer of context.peers) {
     const peerName = peer.state.site;
-    for (const request of channelOf(peer.state, siteName).requests) {
+    for (const request of getChannel(peer.state, siteName).requests) {
       const { number, account } = request;
-      const nextGrantNumber = channelOf(draft.state, peerName).granted + 1;
+      const nextGrantNumber = getChannel(draft.state, peerName).granted + 1;
       if (number !== nextGrantNumber) continue;
 
       // If two sites collect the money of the same account, the site whose name sorts first keeps its share. Otherwise
       // they would swap their shares for ever.
       const shouldKeepShare = accountsNeedingFunds.has(account) && siteName < peerName;
-      const amount = shouldKeepShare ? 0 : computeGrantAmount(request.amount, draft.shareOf(account));
+      const amount = shouldKeepShare ? 0 : computeGrantAmount(request.amount, draft.getShare(account));
       builder.addUnlessFull({ type: 'grant', peer: peerName, number, account, amount });
     }
   }
@@ -171,38 +171,42 @@ function computeGrantAmount(requestedAmount: number, share: number): number {
  * A transfer is rejected for lack of funds only after every reachable peer has responded to a request that was sent
  * after the transfer arrived. The reason is that a peer may have just settled a payment to the payer.
  */
-function planTransfer(pendingTransfer: Waiting, draft: Draft, context: Situation): Outcome | FundsRequest {
+function planTransfer(
+  pendingTransfer: PendingTransfer,
+  draft: Draft,
+  context: ProposalContext,
+): Outcome | FundsRequest {
   const { id, from: payer, amount } = pendingTransfer.transfer;
-  if (draft.isLate(id)) return 'expired';
+  if (draft.isPastDeadline(id)) return 'expired';
   if (draft.canPay(payer, amount)) return 'settled';
 
   const computeFundsAt = (peer: Book): number => computePeerFunds(peer, payer, context);
   const hasResponded = (peer: Book): boolean => {
     const peerName = peer.state.site;
-    const earlierRequestCount = pendingTransfer.requestsBefore.get(peerName) ?? 0;
-    return channelOf(draft.state, peerName).credited > earlierRequestCount;
+    const earlierRequestCount = pendingTransfer.requestCountsAtArrival.get(peerName) ?? 0;
+    return getChannel(draft.state, peerName).credited > earlierRequestCount;
   };
 
-  const shortfall = amount - draft.shareOf(payer);
-  const reachableFunds = sum(context.reachable.map(computeFundsAt));
+  const shortfall = amount - draft.getShare(payer);
+  const reachableFunds = sum(context.reachablePeers.map(computeFundsAt));
   if (reachableFunds >= shortfall) {
-    const peersWithFunds = context.reachable.filter((peer) => computeFundsAt(peer) > 0);
+    const peersWithFunds = context.reachablePeers.filter((peer) => computeFundsAt(peer) > 0);
     return { peerNames: peersWithFunds.map((peer) => peer.state.site), amount: shortfall };
   }
 
   // A payment that cannot succeed requests an amount of 0, so that the shares stay where they are.
-  const awaitedPeers = context.reachable.filter((peer) => !hasResponded(peer));
+  const awaitedPeers = context.reachablePeers.filter((peer) => !hasResponded(peer));
   if (awaitedPeers.length > 0) return { peerNames: awaitedPeers.map((peer) => peer.state.site), amount: 0 };
 
   // The book of an unreachable peer is out of date, so the outcome `no-funds` might be untrue.
-  const hasUnreachablePeers = context.reachable.length < context.peers.length;
+  const hasUnreachablePeers = context.reachablePeers.length < context.peers.length;
   return hasUnreachablePeers ? 'funds-unreachable' : 'no-funds';
 }
 
 /** Computes how much of an account's money a peer holds, including the grants that it has yet to credit. */
-function computePeerFunds(peer: Book, account: string, { book, peers }: Situation): number {
+function computePeerFunds(peer: Book, account: string, { book, peers }: ProposalContext): number {
   const allBooks = [book, ...peers];
-  const incomingGrants = allBooks.flatMap((donor) => inTransit(donor.state, peer.state));
+  const incomingGrants = allBooks.flatMap((donor) => listGrantsInTransit(donor.state, peer.state));
   const accountGrants = incomingGrants.filter((grant) => grant.account === account);
   const incomingAmount = sum(accountGrants.map((grant) => grant.amount));
 

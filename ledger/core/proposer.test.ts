@@ -1,5 +1,5 @@
 /** The acceptor's rules, which the proposer applies to each register. */
-import { BLANK_REGISTER, Proposer, type Reading, type Register } from './proposer.ts';
+import { BLANK_REGISTER, Proposer, type RegisterReading, type Register } from './proposer.ts';
 import type { Entry } from './schema.ts';
 
 const LOW_BALLOT = `${'1'.padStart(16, '0')}.${'0'.repeat(16)}`;
@@ -13,21 +13,22 @@ it.each([
   ],
 ])('%s', (_, acceptedSequence, writtenSequences) => {
   const proposer = new Proposer(() => 0.5);
-  proposer.use(new Map(['a', 'b', 'c'].map((name) => [name, ''])));
+  proposer.setRegisters(new Map(['a', 'b', 'c'].map((name) => [name, ''])));
   proposer.prepare(0, 2_000);
-  for (const name of ['a', 'b']) proposer.answered(name, createReading(BLANK_REGISTER), 0);
-  for (const { acceptor, write } of proposer.calls(0))
-    if (write !== null) proposer.answered(acceptor, { ...createReading(write.register), isVote: true }, 0);
+  for (const name of ['a', 'b']) proposer.handleCallResult(name, createReading(BLANK_REGISTER), 0);
+  for (const { acceptor, write } of proposer.startCalls(0))
+    if (write !== null)
+      proposer.handleCallResult(acceptor, { ...createReading(write.register), isVote: true }, 0);
   expect(proposer.isPrepared).toBe(true);
   proposer.propose(createEntry(5));
 
   const accepted = { ballot: LOW_BALLOT, entry: createEntry(acceptedSequence) };
-  proposer.answered('c', createReading({ promised: LOW_BALLOT, accepted, restoration: '' }), 0);
-  const calls = proposer.calls(0).filter(({ acceptor }) => acceptor === 'c');
+  proposer.handleCallResult('c', createReading({ promised: LOW_BALLOT, accepted, restoration: '' }), 0);
+  const calls = proposer.startCalls(0).filter(({ acceptor }) => acceptor === 'c');
   expect(calls.map(({ write }) => write?.register.accepted?.entry.sequence)).toEqual(writtenSequences);
 });
 
-function createReading(register: Register): Reading {
+function createReading(register: Register): RegisterReading {
   return { register, version: '1', isVote: false, incarnation: '', isLost: false };
 }
 

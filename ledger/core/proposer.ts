@@ -27,7 +27,7 @@
  * @see Michael, Ports, Sharma and Szekeres 2017, "Recovering shared objects without stable storage"
  */
 import type { Entry } from './schema.ts';
-import { quorumOf } from './state.ts';
+import { getQuorumSize } from './state.ts';
 
 /** The state of one acceptor. Ballots are compared as strings, so the empty string is lower than every ballot. */
 export interface Register {
@@ -42,7 +42,7 @@ export interface Register {
 export const BLANK_REGISTER: Register = { promised: '', accepted: null, restoration: '' };
 
 /** The result of reading a register at its witness. */
-export interface Reading {
+export interface RegisterReading {
   readonly register: Register;
   /** The version of the register's key, or null if the key has no value. */
   readonly version: string | null;
@@ -73,7 +73,7 @@ interface RegisterWrite {
 }
 
 /** An instruction to write a register and then to read it. The result goes to `Proposer.handleCallResult`. */
-export interface Call {
+export interface RegisterCall {
   readonly type: 'call';
   /** The name of the register. */
   readonly acceptor: string;
@@ -91,7 +91,7 @@ interface LossHistory {
 /** What the proposer knows about one acceptor. */
 interface AcceptorStatus {
   /** The result of the last call, or null if the register's content is unknown. */
-  reading: Reading | null;
+  reading: RegisterReading | null;
   /** When the call that is in progress began, or null if no call is in progress. */
   callStartedAt: number | null;
   hasLastCallFailed: boolean;
@@ -127,7 +127,7 @@ const BALLOT_PART_DIGITS = 16;
 /** The Paxos proposer of one process. In all methods, `now` is the time on a monotonic clock, in ms. */
 export class Proposer {
   /** The number of ballots that this proposer has taken. */
-  ballots = 0;
+  ballotCount = 0;
   readonly #random: () => number;
   /** The status of each acceptor, keyed by the name of its register. */
   readonly #acceptors = new Map<string, AcceptorStatus>();
@@ -171,12 +171,12 @@ export class Proposer {
   }
 
   /** The number of witnesses whose last call has not failed. */
-  get reachable(): number {
+  get reachableWitnessCount(): number {
     return this.#listAcceptors().filter((acceptor) => !acceptor.hasLastCallFailed).length;
   }
 
   /** The names of the registers that have no vote until they are restored. */
-  get lost(): readonly string[] {
+  get lostRegisterNames(): readonly string[] {
     return this.#registerNames.filter((name) => this.#lossHistories.get(name)?.isLost === true);
   }
 
@@ -185,19 +185,22 @@ export class Proposer {
    * write shows which it is.
    */
   get needsRestoration(): boolean {
-    return this.lost.length > 0 || this.#listAcceptors().some(({ reading }) => reading?.version === null);
+    return (
+      this.lostRegisterNames.length > 0 ||
+      this.#listAcceptors().some(({ reading }) => reading?.version === null)
+    );
   }
 
   /** The number of witnesses that can vote, because they are reachable and their registers are not lost. */
-  get voters(): number {
-    const lostNames = this.lost;
+  get voterCount(): number {
+    const lostNames = this.lostRegisterNames;
     const canVote = (name: string): boolean =>
       !lostNames.includes(name) && this.#acceptors.get(name)?.hasLastCallFailed === false;
     return this.#registerNames.filter(canVote).length;
   }
 
   /** The newest entry that any register has accepted, or null if there is none. That entry may already be final. */
-  get newest(): Entry | null {
+  get newestAcceptedEntry(): Entry | null {
     return this.#findNewestAccepted()?.entry ?? null;
   }
 
@@ -208,10 +211,10 @@ export class Proposer {
    * @param firstIncarnations Maps the name of each register to the incarnation that its witness had when it became a
    *   witness. In that incarnation, a missing register is new and not lost.
    */
-  use(firstIncarnations: ReadonlyMap<string, string>): void {
+  setRegisters(firstIncarnations: ReadonlyMap<string, string>): void {
     const names = [...firstIncarnations.keys()];
     const haveRegistersChanged = names.join() !== this.#registerNames.join();
-    if (haveRegistersChanged) this.release();
+    if (haveRegistersChanged) this.releaseBallot();
     this.#firstIncarnations = firstIncarnations;
     this.#registerNames = names;
 
@@ -234,7 +237,7 @@ export class Proposer {
     const higherRounds = promisedBallots.map((ballot) => parseRound(ballot) + 1);
     const round = Math.max(wallMs, ...higherRounds);
     this.#ballot = formatBallot(round, this.#random());
-    this.ballots += 1;
+    this.ballotCount += 1;
   }
 
   /**
@@ -245,7 +248,7 @@ export class Proposer {
   }
 
   /** Notifies the proposer that the chain has a new last entry, no matter which process has proposed it. */
-  advanced(entryHash: string): void {
+  handleChainAdvanced(entryHash: string): void {
     // A rival may have to finish this proposer's abandoned entry first. The backoff then continues, so that the rival
     // has time for an entry of its own.
     if (entryHash !== this.#backoff.abandonedEntryHash) this.#backoff = NO_BACKOFF;
@@ -254,13 +257,13 @@ export class Proposer {
   }
 
   /** Gives up the ballot, together with any proposal. */
-  release(): void {
+  releaseBallot(): void {
     this.#ballot = null;
     this.#proposal = null;
   }
 
   /** Discards the readings of all registers, so that the next calls read them again. */
-  forget(): void {
+  discardReadings(): void {
     for (const acceptor of this.#listAcceptors()) acceptor.reading = null;
   }
 
@@ -269,7 +272,7 @@ export class Proposer {
    *
    * @param reading What the call has read, or null if the call has failed.
    */
-  answered(name: string, reading: Reading | null, now: number): void {
+  handleCallResult(name: string, reading: RegisterReading | null, now: number): void {
     const hasFailed = reading === null;
     const callStartedAt = this.#acceptors.get(name)?.callStartedAt ?? now;
     const shouldDelayNextCall = hasFailed || reading.isLost;
@@ -286,7 +289,7 @@ export class Proposer {
 
     const hasNewLoss = this.#recordLosses(name, reading);
     if (this.#ballot !== null && this.#isFencedBy(reading.register)) this.#backOff(now);
-    if (hasNewLoss) this.release();
+    if (hasNewLoss) this.releaseBallot();
   }
 
   /**
@@ -294,7 +297,7 @@ export class Proposer {
    *
    * @returns Whether the reading reveals a loss, or a rival's restoration mark, that was not known before.
    */
-  #recordLosses(name: string, reading: Reading): boolean {
+  #recordLosses(name: string, reading: RegisterReading): boolean {
     const previous = this.#lossHistories.get(name) ?? {
       incarnation: this.#getFirstIncarnation(name),
       restoration: '',
@@ -322,7 +325,7 @@ export class Proposer {
 
     const backoffMs = baseMs * (1 + this.#random());
     this.#backoff = { endsAt: now + backoffMs, abandonedEntryHash: this.#proposal?.hash ?? '' };
-    this.release();
+    this.releaseBallot();
   }
 
   /**
@@ -331,8 +334,8 @@ export class Proposer {
    *
    * @param mayRestore Whether lost registers may be written. If false, they are only read.
    */
-  calls(now: number, mayRestore = true): readonly Call[] {
-    const newCalls: Call[] = [];
+  startCalls(now: number, mayRestore = true): readonly RegisterCall[] {
+    const newCalls: RegisterCall[] = [];
     for (const name of this.#registerNames) {
       const acceptor = this.#acceptors.get(name);
       if (acceptor === undefined) continue;
@@ -353,7 +356,7 @@ export class Proposer {
   }
 
   /** Applies the acceptor's rule to a reading. Returns null if the register need not, or must not, be written. */
-  #computeNextWrite(name: string, reading: Reading): RegisterWrite | null {
+  #computeNextWrite(name: string, reading: RegisterReading): RegisterWrite | null {
     const { register, version, isVote, isLost } = reading;
     const ballot = this.#ballot;
     const proposal = this.#proposal;
@@ -376,7 +379,7 @@ export class Proposer {
       register: {
         promised: ballot,
         accepted: proposal === null ? previouslyAccepted : { ballot, entry: proposal },
-        restoration: this.lost.length > 0 ? ballot : register.restoration,
+        restoration: this.lostRegisterNames.length > 0 ? ballot : register.restoration,
       },
       version,
       incarnation: reading.incarnation ?? this.#getFirstIncarnation(name),
@@ -412,7 +415,7 @@ export class Proposer {
     const voters = this.#listAcceptors().filter(
       ({ reading }) => reading?.isVote === true && isMatch(reading.register),
     );
-    return voters.length >= quorumOf(this.#registerNames.length);
+    return voters.length >= getQuorumSize(this.#registerNames.length);
   }
 
   /** Lists the acceptors that decide the next entry. */

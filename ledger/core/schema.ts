@@ -7,15 +7,15 @@
  */
 import { z } from 'zod';
 
-export const SITES_MAX = 16;
+export const MAX_SITES = 16;
 /**
  * The most money that the genesis may create, and that each site may issue later. This limit keeps the sum of all money
  * below 2^53, so that it is always exact as a JavaScript number.
  */
-export const ISSUED_MAX = Math.floor(Number.MAX_SAFE_INTEGER / (SITES_MAX + 1));
+export const MAX_ISSUED_CENTAVOS = Math.floor(Number.MAX_SAFE_INTEGER / (MAX_SITES + 1));
 
-const SiteName = z.string().regex(/^[a-z][a-z0-9]{0,19}$/, 'must be 1–20 lower-case letters and digits');
-const AccountName = z.string().regex(/^[A-Za-z0-9][\w-]{0,31}$/, 'must be 1–32 letters, digits, _ and -');
+const SiteName = z.string().regex(/^[a-z][a-z0-9]{0,19}$/, 'must be 1–20 lower-case letters and digits, starting with a letter');
+const AccountName = z.string().regex(/^[A-Za-z0-9][\w-]{0,31}$/, 'must be 1–32 letters, digits, _ and -, starting with a letter or digit');
 const Centavos = z.int().min(0);
 const Hash = z.string().regex(/^[0-9a-f]{64}$/);
 const PositiveInteger = z.int().min(1);
@@ -47,21 +47,21 @@ export const Genesis = z
     operator_key: PublicKey,
     /** Roughly the number of operations between two checkpoints of a site. book.ts has the exact measure. */
     checkpoint_every: z.int().min(1).max(40_000),
-    sites: z.array(SiteDefinition).min(1).max(SITES_MAX),
+    sites: z.array(SiteDefinition).min(1).max(MAX_SITES),
     /** The `shares` of an account have one amount for each site, in the order of `sites`. */
     accounts: z.array(z.strictObject({ name: AccountName, shares: z.array(Centavos) })).max(10_000),
   })
   .refine(
     ({ sites, accounts }) => hasDistinctNames(sites) && hasDistinctNames(accounts),
-    'names must be distinct',
+    'no two sites, and no two accounts, may have the same name',
   )
   .refine(
     ({ sites, accounts }) => accounts.every(({ shares }) => shares.length === sites.length),
     'each account needs one share for each site',
   )
   .refine(
-    ({ accounts }) => sum(accounts.flatMap(({ shares }) => shares)) <= ISSUED_MAX,
-    `the sum of all money must be at most ${ISSUED_MAX}`,
+    ({ accounts }) => sum(accounts.flatMap(({ shares }) => shares)) <= MAX_ISSUED_CENTAVOS,
+    `the sum of all money must be at most ${MAX_ISSUED_CENTAVOS}`,
   );
 export type Genesis = z.infer<typeof Genesis>;
 
@@ -125,7 +125,7 @@ export const Transfer = z.strictObject({
     .string()
     .regex(
       /^[a-z][a-z0-9]{0,19}\.[1-9]\d{9}\.[\w-]{1,64}$/,
-      'must be SITE.DEADLINE.NAME, as north.1798761600.rent',
+      'must be SITE.DEADLINE.NAME with the deadline in Unix seconds, such as north.1798761600.rent',
     ),
   from: AccountName,
   to: AccountName,
@@ -168,7 +168,7 @@ export const Operation = z.discriminatedUnion('type', [
 export type Operation = z.infer<typeof Operation>;
 
 /** The part of an entry that its site signs. */
-export const Header = z.strictObject({
+export const EntryHeader = z.strictObject({
   site: SiteName,
   /** The entry's position in the site's chain. */
   sequence: PositiveInteger,
@@ -182,35 +182,35 @@ export const Header = z.strictObject({
   /** The key with which the entry is signed. */
   key: PublicKey,
 });
-export type Header = z.infer<typeof Header>;
+export type EntryHeader = z.infer<typeof EntryHeader>;
 
 /**
  * An entry in its signed and stored form. The header and each operation are kept as JSON text, so that their hashes can
  * be verified without a canonical encoding.
  */
-export const Sealed = z.strictObject({
+export const SealedEntry = z.strictObject({
   header: z.string(),
   signature: z.string(),
   operations: z.array(z.string()),
 });
-export type Sealed = z.infer<typeof Sealed>;
+export type SealedEntry = z.infer<typeof SealedEntry>;
 
 /**
  * A parsed entry whose signatures and Merkle root have been verified. Whether `key` really belongs to the site can only
  * be checked against the earlier entries of the chain.
  */
-export interface Entry extends Header {
+export interface Entry extends EntryHeader {
   /** The hash of the entry's header. */
   readonly hash: string;
   readonly operations: readonly Operation[];
-  readonly sealed: Sealed;
+  readonly sealed: SealedEntry;
 }
 
 /** The fields from which a new entry is created and signed. */
 export type EntryBody = Pick<Entry, 'site' | 'sequence' | 'previous' | 'time' | 'key' | 'operations'>;
 
 /** Returns the name of the site that decides the transfer with this id. */
-export function homeOf(id: string): string {
+export function parseDecidingSite(id: string): string {
   return id.slice(0, id.indexOf('.'));
 }
 
@@ -218,7 +218,7 @@ export function homeOf(id: string): string {
  * Returns the last moment at which a site may accept the transfer with this id, in ms since the epoch. The result is
  * NaN if the string is not a transfer id.
  */
-export function deadlineOf(id: string): number {
+export function parseDeadlineMs(id: string): number {
   const [, deadlineSeconds] = id.split('.', 2);
   return 1_000 * Number(deadlineSeconds);
 }
@@ -228,13 +228,13 @@ export function isSameTransfer(a: Transfer, b: Transfer): boolean {
 }
 
 /** Returns whether the entry contains a `recover` order. An order is always the only operation of its entry. */
-export function isRecovery(entry: Entry): boolean {
+export function isRecoveryEntry(entry: Entry): boolean {
   const [operation] = entry.operations;
   return operation?.type === 'order' && operation.order.type === 'recover';
 }
 
 /** Returns whether the entry contains a `configure` order. */
-export function isConfiguration(entry: Entry): boolean {
+export function isConfigurationEntry(entry: Entry): boolean {
   const [operation] = entry.operations;
   return operation?.type === 'order' && operation.order.type === 'configure';
 }

@@ -1,9 +1,9 @@
 import { pickRandom } from '../../chaos/core/util/random.ts';
 import { keyOf, replayed, World } from '../test/support/ledger-world.ts';
 import { integerFromEnv, volume } from '../../chaos/test/support/volume.ts';
-import { accountsOf, computeAgeMs } from './balances.ts';
+import { computeAccounts, computeAgeMs } from './balances.ts';
 import type { Book } from './book.ts';
-import { deadlineOf, sum, type Transfer } from './schema.ts';
+import { parseDeadlineMs, sum, type Transfer } from './schema.ts';
 
 const NORTH = 0;
 const NORTH_2 = 1;
@@ -75,7 +75,7 @@ it('lets a payment expire that came while it had no quorum', () => {
   world.down.add('n1').add('n2');
   const { id } = world.submit(NORTH, world.transfer(NORTH, 1, 2));
   world.run(5_000);
-  expect(world.process(NORTH).statusAt(world.now).status).toBe('paused');
+  expect(world.process(NORTH).getStatus(world.now).status).toBe('paused');
   world.down.clear();
   world.run(1_000);
   expect(world.outcomeAt(NORTH, id)).toBe('expired');
@@ -100,7 +100,7 @@ it('does not start on a chain that lacks an entry, even if all later ones are go
   world.restart(NORTH);
   world.run(5_000);
   expect(world.process(NORTH).hasStarted).toBe(false);
-  expect(world.process(NORTH).statusAt(world.now)).toEqual({
+  expect(world.process(NORTH).getStatus(world.now)).toEqual({
     status: 'incomplete',
     reason: expect.stringContaining('Entry 1 of north'),
   });
@@ -121,11 +121,11 @@ it('forgets an id only after its deadline, and never decides it again', () => {
   world.submit(NORTH, first);
   world.run(1_000);
   const { book } = world.process(NORTH);
-  expect([book?.placeOf(first.id), book?.isUsed(first.id), book?.shares.get('ana')]).toEqual([
-    undefined,
-    true,
-    79,
-  ]);
+  expect([
+    book?.findDecisionLocation(first.id),
+    book?.isTransferIdUsed(first.id),
+    book?.shares.get('ana'),
+  ]).toEqual([undefined, true, 79]);
   expect(book?.entries).toHaveLength(10);
 });
 
@@ -219,10 +219,10 @@ it('keeps all money and gives each id one outcome, under any rivals, losses, kil
     expect({
       seed,
       ids: new Set(decided.map(({ id }) => id)).size,
-      late: settled.filter(({ id, time }) => time > deadlineOf(id)),
-      open: sent.filter(([at, { id }]) => world.process(at).book?.isUsed(id) !== true),
+      late: settled.filter(({ id, time }) => time > parseDeadlineMs(id)),
+      open: sent.filter(([at, { id }]) => world.process(at).book?.isTransferIdUsed(id) !== true),
       balances: [replayed(world), ...world.processes.map(({ books }) => [...books.values()])].map((books) =>
-        accountsOf(books).map(({ balance, shares }) =>
+        computeAccounts(books).map(({ balance, shares }) =>
           Math.min(...Object.values(shares)) < 0 ? NaN : balance,
         ),
       ),

@@ -17,29 +17,29 @@
  * - clocks.ts determines the time of an entry.
  */
 import assert from 'node:assert/strict';
-import { beginnings, Book, type Kept, type Snapshot } from './book.ts';
+import { createInitialSnapshots, Book, type RetainedEntry, type BookSnapshot } from './book.ts';
 import { CLOCK_TOLERANCE_MS, WitnessClocks, type ClockReport, type ClockVerdict } from './clocks.ts';
 import { Draft } from './draft.ts';
-import { propose, type Waiting } from './proposal.ts';
-import { Proposer, type Call, type Reading } from './proposer.ts';
-import { isConfiguration, isRecovery } from './schema.ts';
+import { createProposal, type PendingTransfer } from './proposal.ts';
+import { Proposer, type RegisterCall, type RegisterReading } from './proposer.ts';
+import { isConfigurationEntry, isRecoveryEntry } from './schema.ts';
 import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
-import { channelOf, getFirstIncarnation, quorumOf, type State } from './state.ts';
+import { getChannel, getFirstIncarnation, getQuorumSize, type SiteState } from './state.ts';
 
-export interface SiteModules {
+export interface SiteDependencies {
   /** The ledger's initial configuration. */
   readonly genesis: Genesis;
   readonly genesisHash: string;
   /** Returns whether this process has the private key that belongs to this public key. */
   readonly hasKey: (publicKey: string) => boolean;
   /** Creates an entry and signs it with the site's key. */
-  readonly seal: (body: EntryBody) => Entry;
+  readonly signEntry: (body: EntryBody) => Entry;
   /** Returns a random number from 0 up to, but not including, 1. */
   readonly random: () => number;
 }
 
 /** An event that the state machine processes. */
-export type Input =
+export type SiteInput =
   /** Clients have submitted transfers. The caller has checked that they are for this site and their accounts exist. */
   | { readonly type: 'submit'; readonly transfers: readonly Transfer[] }
   /** The operator has sent an order, whose signature the caller has verified. It replaces any pending order. */
@@ -51,7 +51,7 @@ export type Input =
   /** This entry of the site's own chain is missing, and no checkpoint makes up for it. */
   | { readonly type: 'gap'; readonly sequence: number }
   /** A `call` effect has ended. `reading` is null if the call has failed. */
-  | { readonly type: 'answered'; readonly acceptor: string; readonly reading: Reading | null }
+  | { readonly type: 'answered'; readonly acceptor: string; readonly reading: RegisterReading | null }
   /** A `read-clock` effect has succeeded. */
   | { readonly type: 'clock'; readonly witness: string; readonly report: ClockReport }
   /** A `publish` effect has succeeded. */
@@ -62,10 +62,10 @@ export type Input =
   | { readonly type: 'tick' };
 
 /** An action that the caller of `step` must perform. */
-export type Effect =
-  | Call
+export type SiteEffect =
+  | RegisterCall
   /** Stores a final entry in the lattice, on at least `copies` nodes. */
-  | { readonly type: 'publish'; readonly entry: Kept; readonly copies: number }
+  | { readonly type: 'publish'; readonly entry: RetainedEntry; readonly copies: number }
   /** Reads the entries of this site's chain that follow the last applied entry. */
   | { readonly type: 'read'; readonly site: string }
   /** Requests the time of this witness. */
@@ -75,8 +75,8 @@ export type Effect =
   /** Archives the entries of these segments of the site's own chain, and stores the snapshot as a checkpoint. */
   | {
       readonly type: 'checkpoint';
-      readonly snapshot: Snapshot;
-      readonly segments: readonly (readonly Kept[])[];
+      readonly snapshot: BookSnapshot;
+      readonly segments: readonly (readonly RetainedEntry[])[];
     };
 
 /**
@@ -89,16 +89,16 @@ export type Effect =
  * - `no-key`: The process lacks the private key that the chain requires.
  * - `forked`: The chain has continued with different entries than this process has. It never decides payments again.
  */
-export type Status =
+export type SiteStatus =
   | { readonly status: 'serving' }
   | {
       readonly status: 'starting' | 'paused' | 'incomplete' | 'wrong-clock' | 'no-key' | 'forked';
       readonly reason: string;
     };
 
-export const TICK_MS = 150;
+export const TICK_INTERVAL_MS = 150;
 /** The limit on transfers without an outcome. It corresponds to a few seconds of full load. */
-export const WAITING_MAX = 20_000;
+export const MAX_PENDING_TRANSFERS = 20_000;
 
 /**
  * How often the process reads the chain of a peer (another site) and its own chain. These polls are most of the load
@@ -142,13 +142,13 @@ export class Site {
    */
   readonly books = new Map<string, Book>();
   /** For each site whose chain has an invalid next entry, a description of the problem. */
-  readonly troubles = new Map<string, string>();
+  readonly chainProblems = new Map<string, string>();
   readonly proposer: Proposer;
   /** Whether the process has reached the end of its chain once, so that its book has all payments before its start. */
   hasStarted = false;
-  readonly #dependencies: SiteModules;
+  readonly #dependencies: SiteDependencies;
   /** The transfers that have no outcome yet, keyed by id, oldest first. */
-  readonly #pendingTransfers = new Map<string, Waiting>();
+  readonly #pendingTransfers = new Map<string, PendingTransfer>();
   /** For each peer with an open request, how often its chain has been read since its last response. */
   readonly #readsWithoutResponse = new Map<string, number>();
   /** For each site, when a tick last began a read of its chain. */
@@ -161,7 +161,7 @@ export class Site {
   #wallClockOffsetMs = 0;
   #pendingOrder: SignedOrder | null = null;
   /** The effects of the current step. */
-  #effects: Effect[] = [];
+  #effects: SiteEffect[] = [];
   /** The highest sequence number of any entry that the process has read and that is signed with the site's key. */
   #highestSeenSequence = 0;
   /** The sequence number from the last `gap` input. */
@@ -183,7 +183,7 @@ export class Site {
   /** When the process, while idle, last began an attempt to restore a lost register. */
   #restorationStartedAt = -Infinity;
 
-  constructor(dependencies: SiteModules, name: string) {
+  constructor(dependencies: SiteDependencies, name: string) {
     this.#dependencies = dependencies;
     this.name = name;
     this.proposer = new Proposer(dependencies.random);
@@ -196,7 +196,7 @@ export class Site {
   }
 
   /** The number of submitted transfers that have no outcome yet. */
-  get waiting(): number {
+  get pendingTransferCount(): number {
     return this.#pendingTransfers.size;
   }
 
@@ -227,40 +227,40 @@ export class Site {
   }
 
   /** Returns whether the transfer with this id has been submitted to this process, and has no outcome yet. */
-  isWaiting(id: string): boolean {
+  isTransferPending(id: string): boolean {
     return this.#pendingTransfers.has(id);
   }
 
-  statusAt(now: number): Status {
+  getStatus(now: number): SiteStatus {
     const state = this.book?.state;
-    if (state === undefined) return { status: 'starting', reason: `No order has added a site ${this.name}.` };
+    if (state === undefined) return { status: 'starting', reason: `This process knows no site named ${this.name}. Check --site, or add the site with \`add-site\`.` };
 
     if (this.#forkSequence !== null) {
-      const reason = `The lattice has another entry ${this.#forkSequence}. Stop this process.`;
+      const reason = `The nodes store a different version of entry ${this.#forkSequence} than this process has, ` + "so the site's history has forked. Stop this process.";
       return { status: 'forked', reason };
     }
 
     const isStuck = now - this.#workPendingSince > STUCK_TIMEOUT_MS;
     if (isStuck && this.#isBehind(state)) {
       const sequence = Math.max(this.#missingSequence, state.head.sequence + 1);
-      const defaultReason = `Entry ${sequence} of ${this.name} is missing or damaged.`;
-      return { status: 'incomplete', reason: this.troubles.get(this.name) ?? defaultReason };
+      const defaultReason = `Entry ${sequence} of ${this.name} is missing or damaged on the nodes. ` + 'Restore the entry from an export or archive, as ledger/README.md describes.';
+      return { status: 'incomplete', reason: this.chainProblems.get(this.name) ?? defaultReason };
     }
 
-    const quorumSize = quorumOf(state.witnesses.length);
-    if (this.proposer.reachable < quorumSize) {
-      const reason = `Only ${this.proposer.reachable} of ${state.witnesses.length} witnesses answer.`;
+    const quorumSize = getQuorumSize(state.witnesses.length);
+    if (this.proposer.reachableWitnessCount < quorumSize) {
+      const reason = `Only ${this.proposer.reachableWitnessCount} of ${state.witnesses.length} witnesses (the nodes that vote ` + 'on payments) respond, and a majority is needed. Check those nodes, the network and --nodes.';
       return { status: 'paused', reason };
     }
-    if (this.proposer.voters < quorumSize)
+    if (this.proposer.voterCount < quorumSize)
       return { status: 'paused', reason: this.#describeLostVotes(state) };
 
-    if (!this.hasStarted) return { status: 'starting', reason: 'The site is reading its chain.' };
+    if (!this.hasStarted) return { status: 'starting', reason: 'The process is still loading the entries of its site.' };
     if (!this.#dependencies.hasKey(state.key)) {
-      return { status: 'no-key', reason: `No key file has ${state.key}.` };
+      return { status: 'no-key', reason: `This process lacks the private key for the site's public key ${state.key}. ` + 'Copy the key file into the directory given as --dir.' };
     }
     if (this.getEntryTime(now) === null) return this.#describeClockProblem(now);
-    if (isStuck) return { status: 'paused', reason: 'The next entry has not become final.' };
+    if (isStuck) return { status: 'paused', reason: 'The witness nodes have not confirmed the next ledger entry in time. ' + 'Check their health and the network, and retry with the same transfer ids.' };
     return { status: 'serving' };
   }
 
@@ -270,7 +270,7 @@ export class Site {
    * @param now The time on a monotonic clock, which is used for all intervals and timeouts.
    * @param wallMs The wall clock, in ms since the epoch. It is used for entries only if the witnesses confirm it.
    */
-  step(input: Input, now: number, wallMs: number): readonly Effect[] {
+  step(input: SiteInput, now: number, wallMs: number): readonly SiteEffect[] {
     this.#wallClockOffsetMs = wallMs - now;
     this.#clocks.advance(now);
     this.#handleInput(input, now);
@@ -284,7 +284,7 @@ export class Site {
         this.#effects.push({ type: 'read', site: this.name });
       }
 
-      const registerCalls = this.proposer.calls(now, this.#mayRestoreRegisters(book.state));
+      const registerCalls = this.proposer.startCalls(now, this.#mayRestoreRegisters(book.state));
       this.#effects.push(...registerCalls);
     }
 
@@ -303,34 +303,34 @@ export class Site {
   }
 
   /** Returns the status that explains why the clocks do not allow a new entry. */
-  #describeClockProblem(now: number): Status {
+  #describeClockProblem(now: number): SiteStatus {
     const verdict = this.#evaluateClocks(now);
     if (verdict.type === 'unknown') {
-      return { status: 'starting', reason: 'Too few witnesses have reported their clocks.' };
+      return { status: 'starting', reason: 'Too few witness nodes have reported their time yet. If this lasts, check that they are reachable.' };
     }
 
     if (verdict.type === 'disputed') {
       const direction = verdict.aheadMs > 0 ? 'ahead of' : 'behind';
       const seconds = Math.round(Math.abs(verdict.aheadMs) / 1_000);
-      const reason = `This process's clock is about ${seconds} s ${direction} its witnesses. Correct the wrong clock.`;
+      const reason = `This process's clock is about ${seconds} s ${direction} the clocks of its witness nodes. ` + 'Correct the clock that is wrong.';
       return { status: 'wrong-clock', reason };
     }
 
     const seconds = Math.round((this.#getLastEntryTime() - verdict.timeMs) / 1_000);
-    const remedy = 'If the clocks are right, wait that long or give the order `recover`.';
+    const remedy = 'Check the clocks. If they are right, wait that long or send the order `recover` (see ledger/README.md).';
     return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
-  #describeLostVotes({ witnesses }: State): string {
-    const lostCount = this.proposer.lost.length;
-    const canRestore = witnesses.length - lostCount >= quorumOf(witnesses.length);
+  #describeLostVotes({ witnesses }: SiteState): string {
+    const lostCount = this.proposer.lostRegisterNames.length;
+    const canRestore = witnesses.length - lostCount >= getQuorumSize(witnesses.length);
     const remedy = canRestore
-      ? 'Start the other witnesses, which restore them.'
-      : 'Too few are left to restore them. The operator must give the order `recover`.';
-    return `${lostCount} of ${witnesses.length} witnesses have lost their votes. ${remedy}`;
+      ? 'Start the other witness nodes, from which the votes are restored automatically.'
+      : 'Too few intact witnesses are left to restore the votes. ' + 'The operator must give the order `recover` (see ledger/README.md).';
+    return `${lostCount} of ${witnesses.length} witnesses have lost their votes because their nodes lost data. ` + `${remedy}`;
   }
 
-  #handleInput(input: Input, now: number): void {
+  #handleInput(input: SiteInput, now: number): void {
     switch (input.type) {
       case 'submit':
         this.#enqueueTransfers(input.transfers);
@@ -350,7 +350,7 @@ export class Site {
         return;
       case 'answered': {
         const reading = this.#ignoreLossKnownToOrder(input.acceptor, input.reading);
-        this.proposer.answered(input.acceptor, reading, now);
+        this.proposer.handleCallResult(input.acceptor, reading, now);
         return;
       }
       case 'clock':
@@ -378,7 +378,7 @@ export class Site {
    * registers. One of those registers may have been lost since the first attempt. It counts as blank instead of lost if
    * the new order lists the current incarnation of its witness (the name that a store gets at each loss of records).
    */
-  #ignoreLossKnownToOrder(registerName: string, reading: Reading | null): Reading | null {
+  #ignoreLossKnownToOrder(registerName: string, reading: RegisterReading | null): RegisterReading | null {
     const order = this.#pendingOrder?.order;
     if (reading?.isLost !== true || order?.type !== 'recover') return reading;
 
@@ -425,11 +425,11 @@ export class Site {
 
     this.#registersReadAt = now;
     // At the end of this step, the proposer reads every register for which it has no reading.
-    this.proposer.forget();
+    this.proposer.discardReadings();
   }
 
   #hasOpenRequestTo(peer: string): boolean {
-    return this.book !== undefined && channelOf(this.book.state, peer).requests.length > 0;
+    return this.book !== undefined && getChannel(this.book.state, peer).requests.length > 0;
   }
 
   /**
@@ -440,12 +440,12 @@ export class Site {
     const { book } = this;
     assert(book !== undefined, 'a site takes transfers only after its start');
 
-    const requestsBefore = new Map(
+    const requestCountsAtArrival = new Map(
       book.state.channels.map((channel) => [channel.peer, channel.credited + channel.requests.length]),
     );
     for (const transfer of transfers) {
-      const isNewId = !this.#pendingTransfers.has(transfer.id) && !book.isUsed(transfer.id);
-      if (isNewId) this.#pendingTransfers.set(transfer.id, { transfer, requestsBefore });
+      const isNewId = !this.#pendingTransfers.has(transfer.id) && !book.isTransferIdUsed(transfer.id);
+      if (isNewId) this.#pendingTransfers.set(transfer.id, { transfer, requestCountsAtArrival });
     }
   }
 
@@ -468,8 +468,9 @@ export class Site {
       if (isAfterGap) break;
 
       const isContested = candidates.some((candidate) => candidate.hash !== entry.hash);
-      const problem = isContested ? 'it has a rival' : this.#applyEntry(book, entry);
-      if (problem !== null) this.troubles.set(site, `Entry ${sequence} of ${site} is wrong: ${problem}.`);
+      const problem = isContested ? 'two different entries have this number' : this.#applyEntry(book, entry);
+      if (problem !== null)
+        this.chainProblems.set(site, `Entry ${sequence} of ${site} is invalid: ${problem}.`);
     }
 
     const previousReadCount = this.#readsWithoutResponse.get(site) ?? 0;
@@ -494,7 +495,7 @@ export class Site {
       if (operation.type === 'credit') this.#readsWithoutResponse.delete(operation.peer);
     }
     // A recovery abandons any later entries that were signed with the old key.
-    if (isRecovery(entry)) this.#highestSeenSequence = 0;
+    if (isRecoveryEntry(entry)) this.#highestSeenSequence = 0;
   }
 
   #handlePeerEntry(entry: Entry): void {
@@ -521,20 +522,20 @@ export class Site {
    * @param entry The entry that was applied, or null if the book was loaded from a checkpoint.
    */
   #handleBookAdvanced(book: Book, entry: Entry | null): void {
-    this.troubles.delete(book.state.site);
+    this.chainProblems.delete(book.state.site);
     const hasAddedUnknownSite = book.state.added.some(({ order }) => !this.books.has(order.name));
     if (hasAddedUnknownSite) this.#addMissingBooks(book.state);
     if (book !== this.book) return;
 
     this.#isLastWriter = this.proposer.isChosen;
     this.#workPendingSince = Infinity;
-    this.proposer.advanced(book.state.head.hash);
+    this.proposer.handleChainAdvanced(book.state.head.hash);
     this.#effects.push({ type: 'advanced', entry });
     if (!book.isAtCheckpoint) return;
 
     // The skipped entries of a loaded checkpoint may have decided pending transfers, and other ids may now be too old.
     for (const id of this.#pendingTransfers.keys()) {
-      if (book.isUsed(id)) this.#pendingTransfers.delete(id);
+      if (book.isTransferIdUsed(id)) this.#pendingTransfers.delete(id);
     }
     this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.closedSegments });
   }
@@ -544,9 +545,9 @@ export class Site {
    *
    * @param firstSiteState The state of the first site in the genesis, which records the sites that were added later.
    */
-  #addMissingBooks(firstSiteState?: State): void {
+  #addMissingBooks(firstSiteState?: SiteState): void {
     const { genesis, genesisHash } = this.#dependencies;
-    for (const snapshot of beginnings(genesis, genesisHash, firstSiteState)) {
+    for (const snapshot of createInitialSnapshots(genesis, genesisHash, firstSiteState)) {
       const { site } = snapshot.state;
       const tracksIds = site === this.name;
       if (!this.books.has(site)) this.books.set(site, new Book(genesis, snapshot, tracksIds));
@@ -606,14 +607,14 @@ export class Site {
   }
 
   /** Makes the witnesses of this state the voters for the next entry. */
-  #setWitnesses(genesis: Genesis, state: State): void {
+  #setWitnesses(genesis: Genesis, state: SiteState): void {
     const firstIncarnations = new Map<string, string>();
     for (const witness of state.witnesses) {
       const registerName = formatRegisterName(state.epoch, witness);
       firstIncarnations.set(registerName, getFirstIncarnation(genesis, state, witness));
     }
 
-    this.proposer.use(firstIncarnations);
+    this.proposer.setRegisters(firstIncarnations);
     this.#witnesses = state.witnesses;
   }
 
@@ -621,8 +622,8 @@ export class Site {
    * Finds an entry that a witness has already accepted as the next entry of the chain. Such an entry may be final, so
    * Paxos requires proposing it instead of a new entry.
    */
-  #findUnfinishedEntry({ head }: State): Entry | null {
-    const acceptedEntry = this.proposer.newest;
+  #findUnfinishedEntry({ head }: SiteState): Entry | null {
+    const acceptedEntry = this.proposer.newestAcceptedEntry;
     return acceptedEntry?.sequence === head.sequence + 1 ? acceptedEntry : null;
   }
 
@@ -655,13 +656,13 @@ export class Site {
    * - A process that is behind still uses the former witnesses, which lack the votes that came after the order.
    * - The new witnesses may lack the vote for the order itself, until they have accepted the entry after it.
    */
-  #mayRestoreRegisters({ head }: State): boolean {
-    const acceptedEntry = this.proposer.newest;
+  #mayRestoreRegisters({ head }: SiteState): boolean {
+    const acceptedEntry = this.proposer.newestAcceptedEntry;
     if (acceptedEntry === null) return head.sequence === 0;
 
     const isLastEntry = acceptedEntry.hash === head.hash;
     const isNextEntry = acceptedEntry.previous === head.hash;
-    return isLastEntry || (isNextEntry && !isConfiguration(acceptedEntry));
+    return isLastEntry || (isNextEntry && !isConfigurationEntry(acceptedEntry));
   }
 
   /** Restores lost registers, or else gives up the ballot after a while. A restoration needs a ballot but no entry. */
@@ -675,7 +676,7 @@ export class Site {
     if (needsRestoration && isAttemptRunning) {
       proposer.prepare(now, this.getAgreedTime(now) ?? 0);
     } else if (now - this.#lastBusyAt > IDLE_TIMEOUT_MS) {
-      proposer.release();
+      proposer.releaseBallot();
     }
   }
 
@@ -708,12 +709,18 @@ export class Site {
   /** Drafts an entry that decides pending transfers and exchanges money with other sites. */
   #draftPayments(book: Book, entryTime: number): Draft {
     const peers = [...this.books.values()].filter((candidate) => candidate !== book);
-    const reachable = peers.filter((peer) => this.isReachable(peer.state.site));
-    return propose({ book, peers, reachable, waiting: this.#pendingTransfers.values(), now: entryTime });
+    const reachablePeers = peers.filter((peer) => this.isReachable(peer.state.site));
+    return createProposal({
+      book,
+      peers,
+      reachablePeers,
+      pendingTransfers: this.#pendingTransfers.values(),
+      entryTimeMs: entryTime,
+    });
   }
 
   #signDraft({ state, time, operations }: Draft): Entry {
-    return this.#dependencies.seal({
+    return this.#dependencies.signEntry({
       site: state.site,
       sequence: state.head.sequence + 1,
       previous: state.head.hash,
@@ -729,13 +736,13 @@ export class Site {
     if (entry === undefined || this.#isPublishing || this.#publishedSequence >= entry.sequence) return;
 
     this.#isPublishing = true;
-    this.#effects.push({ type: 'publish', entry, copies: quorumOf(witnessCount) });
+    this.#effects.push({ type: 'publish', entry, copies: getQuorumSize(witnessCount) });
   }
 
   /** Returns whether the site's own chain has a final entry that this process has not applied. */
-  #isBehind({ head }: State): boolean {
+  #isBehind({ head }: SiteState): boolean {
     // If a witness has accepted an entry, the entry before that one must be final.
-    const acceptedSequence = this.proposer.newest?.sequence ?? 0;
+    const acceptedSequence = this.proposer.newestAcceptedEntry?.sequence ?? 0;
     const highestFinalSequence = Math.max(this.#highestSeenSequence, acceptedSequence - 1);
     return highestFinalSequence > head.sequence;
   }
@@ -747,9 +754,9 @@ function formatRegisterName(epoch: number, witness: string): string {
 }
 
 /** Selects, among entries with the same sequence number, the entries that may belong to the chain with this state. */
-function selectCandidateEntries(state: State, entries: readonly Entry[]): readonly Entry[] {
+function selectCandidateEntries(state: SiteState, entries: readonly Entry[]): readonly Entry[] {
   // A recovery takes precedence over anything that the site's old processes may still have written.
-  const recoveries = entries.filter((entry) => isRecovery(entry) && entry.previous === state.head.hash);
+  const recoveries = entries.filter((entry) => isRecoveryEntry(entry) && entry.previous === state.head.hash);
   if (recoveries.length > 0) return recoveries;
 
   // Anybody can sign an entry with a key of their own. Only an order of the operator brings a new key into a chain.
@@ -760,7 +767,7 @@ function selectCandidateEntries(state: State, entries: readonly Entry[]): readon
 }
 
 /** Compares two states of one site. A later epoch is newer even if its chain is shorter. */
-function isNewerState(state: State, otherState: State): boolean {
+function isNewerState(state: SiteState, otherState: SiteState): boolean {
   if (state.epoch !== otherState.epoch) return state.epoch > otherState.epoch;
   return state.head.sequence > otherState.head.sequence;
 }

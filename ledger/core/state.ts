@@ -9,12 +9,12 @@ import type { Exchange, Genesis, Order, SignedOrder } from './schema.ts';
  * A site may have at most this many open requests for money to one peer (another site). The peer therefore needs to
  * remember only this many of its most recent grants.
  */
-export const EXCHANGES_MAX = 200;
+export const MAX_OPEN_REQUESTS = 200;
 
 /** An order of the operator that has added a site to the ledger. */
 type SignedAddSiteOrder = SignedOrder & { readonly order: Extract<Order, { type: 'add-site' }> };
 
-export interface State {
+export interface SiteState {
   /** The name of the site. */
   readonly site: string;
   /** The last entry of the chain. Sequence 0 stands for the genesis, which is the ledger's initial configuration. */
@@ -77,20 +77,20 @@ export interface Segment {
 }
 
 /** Returns the site's channel with a peer. The channel is empty if the two sites have exchanged nothing yet. */
-export function channelOf({ channels }: State, peer: string): Channel {
+export function getChannel({ channels }: SiteState, peer: string): Channel {
   const emptyChannel = { peer, requests: [], credited: 0, grants: [], granted: 0 };
   return channels.find((channel) => channel.peer === peer) ?? emptyChannel;
 }
 
 /** Lists the grants from `donor` to `requester` that the requester has not credited, according to these two states. */
-export function inTransit(donor: State, requester: State): readonly Exchange[] {
-  const lastCreditedNumber = channelOf(requester, donor.site).credited;
-  const { grants } = channelOf(donor, requester.site);
+export function listGrantsInTransit(donor: SiteState, requester: SiteState): readonly Exchange[] {
+  const lastCreditedNumber = getChannel(requester, donor.site).credited;
+  const { grants } = getChannel(donor, requester.site);
   return grants.filter((grant) => grant.number > lastCreditedNumber);
 }
 
 /** Returns the sequence number of the oldest entry that the site still remembers. */
-export function oldestOf({ segments, tail }: State): number {
+export function getOldestRetainedSequence({ segments, tail }: SiteState): number {
   const oldestSegment = segments[0] ?? tail;
   return oldestSegment.from;
 }
@@ -101,7 +101,11 @@ export function oldestOf({ segments, tail }: State): number {
  *
  * @returns The incarnation, or an empty string if no earlier loss of records was recorded for the witness.
  */
-export function getFirstIncarnation(genesis: Genesis, { site, authority }: State, witness: string): string {
+export function getFirstIncarnation(
+  genesis: Genesis,
+  { site, authority }: SiteState,
+  witness: string,
+): string {
   const siteDefinition = authority?.order ?? genesis.sites.find(({ name }) => name === site);
   if (siteDefinition === undefined || !('incarnations' in siteDefinition)) return '';
   return siteDefinition.incarnations?.[witness] ?? '';
@@ -111,7 +115,7 @@ export function getFirstIncarnation(genesis: Genesis, { site, authority }: State
  * Returns the size of a majority of the witnesses. Any two majorities have a witness in common. If the number of
  * witnesses is even, they have two in common, so the site stays safe even if the disk of one witness is rolled back.
  */
-export function quorumOf(witnessCount: number): number {
+export function getQuorumSize(witnessCount: number): number {
   // mutation point: ledger-quorum
   return Math.floor(witnessCount / 2) + 1;
 }

@@ -4,11 +4,11 @@ import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } f
 import { join } from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
-import { idOf } from '../../gate/ledger/ops.ts';
-import type { LedgerProcess } from '../../gate/ledger/process.ts';
-import { Ledger } from '../../gate/ledger/sites.ts';
+import { formatTransferId } from '../../gate/ledger/operations.ts';
+import type { LedgerProcess } from '../../gate/ledger/ledger-process.ts';
+import { Ledger } from '../../gate/ledger/ledger.ts';
 import { LatticeClient } from '../../client/index.ts';
-import { archivedLines } from '../archive.ts';
+import { readArchivedLines } from '../archive.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { checkCommand, needs } from '../../chaos/test/support/requirements.ts';
 
@@ -88,13 +88,15 @@ it(
     await getProcess('north-2').kill();
     await restart(north);
     await pay(north, 3);
-    await until(async () => (await north.ask('/health')).includes('The archive cannot be written'));
+    await until(async () => (await north.sendRequest('/health')).includes('The archive cannot be written'));
     expect((await fetch(`${north.url}/health`)).status).toBe(200);
-    expect(await north.ask('/metrics')).toContain('aethel_ledger_archive_failing 1');
+    expect(await north.sendRequest('/metrics')).toContain('aethel_ledger_archive_failing 1');
     expect(north.log).toMatch(/"level":"error","message":"the archive cannot be written"/);
 
     rmSync(getArchive());
-    await until(async () => (await north.ask('/metrics')).includes('aethel_ledger_archive_failing 0'));
+    await until(async () =>
+      (await north.sendRequest('/metrics')).includes('aethel_ledger_archive_failing 0'),
+    );
     await expectSoundAudit();
     await until(async () => !(await listLattice()).some(({ key }) => key.includes('/backlog/')));
     expect(readdirSync(getArchive()).filter((name) => name.endsWith('.part'))).toEqual([]);
@@ -130,7 +132,7 @@ it(
     await fillNodes();
     await until(async () => {
       await north.pay([createTransfer(north)], 500);
-      return /"paused".*A node is full.*AETHEL_STATE_BYTES_MAX/.test(await north.ask('/health'));
+      return /"paused".*A node is full.*AETHEL_STATE_BYTES_MAX/.test(await north.sendRequest('/health'));
     });
   },
   TEST_MS,
@@ -181,7 +183,12 @@ needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2
 
 /** An entry with one payment counts as 21 operations, so every third entry has a checkpoint. */
 async function startLedger(program?: string): Promise<void> {
-  ledger = await Ledger.start({ cluster, issued: { ana: 0, bia: 1_000_000 }, checkpointEvery: 60, program });
+  ledger = await Ledger.start({
+    cluster,
+    initialBalances: { ana: 0, bia: 1_000_000 },
+    checkpointEvery: 60,
+    program,
+  });
 }
 
 /** The north has 13 entries, of which the other nodes have seen 4. @returns its successor, which does not run yet */
@@ -193,22 +200,22 @@ async function loseNorth(): Promise<LedgerProcess> {
   const others = cluster.nodes.slice(2);
   await Promise.all(others.map((node) => node.kill()));
   await pay(north, 9);
-  await until(async () => [...archivedLines([getArchive()], 'north')].filter(Boolean).length === 12);
+  await until(async () => [...readArchivedLines([getArchive()], 'north')].filter(Boolean).length === 12);
 
   await Promise.all([north, getProcess('north-2'), ...cluster.nodes.slice(0, 2)].map((one) => one.kill()));
   await Promise.all(others.map((node) => node.start()));
-  return ledger.add({ name: 'heir', site: 'north', home: 'node3' }, ['node3', 'node4', 'node5']);
+  return ledger.addProcess({ name: 'heir', site: 'north', homeNode: 'node3' }, ['node3', 'node4', 'node5']);
 }
 
 /** Follows the steps in the ledger's README. */
 async function recover(heir: LedgerProcess): Promise<void> {
   const { hash } = await readNorthHead(heir);
   await until(async () => (await readNorthHead(getProcess('south-1'))).hash === hash);
-  const key = (await ledger.run(['keygen'], '', 'north')).output.trim();
+  const key = (await ledger.runCommand(['keygen'], '', 'north')).output.trim();
   const witnesses = [2, 3, 4].map(getUrl);
   const words = ['recover', '--at', heir.url, '--after', hash, `--key=${key}`, '--witnesses', ...witnesses];
-  expect((await ledger.run(words)).output).toContain('carried out');
-  await heir.untilServing();
+  expect((await ledger.runCommand(words)).output).toContain('carried out');
+  await heir.waitUntilServing();
 }
 
 /** Each payment gets an entry of its own. */
@@ -233,12 +240,12 @@ async function payUntilRemoved(at: LedgerProcess, sequence: number): Promise<voi
 
 function createTransfer({ site }: LedgerProcess, leftMs = DEADLINE_MS) {
   sentCount += 1;
-  return { id: idOf(site, Date.now() + leftMs, sentCount), from: 'bia', to: 'ana', amount: 1 };
+  return { id: formatTransferId(site, Date.now() + leftMs, sentCount), from: 'bia', to: 'ana', amount: 1 };
 }
 
 /** @returns the output of the audit */
 async function expectSoundAudit(): Promise<string> {
-  const { output } = await ledger.run(['audit', ...(await ledger.export())]);
+  const { output } = await ledger.runCommand(['audit', ...(await ledger.exportEntries())]);
   expect(output).toMatch(new RegExp(`^sound: \\d+ entries with ${settledCount} settled`, 'm'));
   return output;
 }
@@ -267,14 +274,14 @@ async function listLattice() {
 
 async function readNorthHead(at: LedgerProcess): Promise<{ sequence: number; hash: string }> {
   const [, sequence, hash = ''] =
-    /"name":"north","sequence":(\d+),"hash":"(\w+)"/.exec(await at.ask('/sites')) ?? [];
+    /"name":"north","sequence":(\d+),"hash":"(\w+)"/.exec(await at.sendRequest('/sites')) ?? [];
   return { sequence: Number(sequence), hash };
 }
 
 async function restart(one: LedgerProcess): Promise<void> {
   await one.kill();
   await one.start();
-  await one.untilServing();
+  await one.waitUntilServing();
 }
 
 async function until(holds: () => Promise<boolean>): Promise<void> {

@@ -2,13 +2,13 @@
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
 import { LatticeClient, LatticeError } from '../../client/index.ts';
 import { createArchiveFile } from '../archive.ts';
-import { Chains, isBehindPage, PAGE } from '../chains.ts';
-import { beginnings, Book, type Snapshot } from '../core/book.ts';
+import { ChainStore, isNextEntryMissing, ENTRIES_PER_PAGE } from '../chain-store.ts';
+import { createInitialSnapshots, Book, type BookSnapshot } from '../core/book.ts';
 import type { Entry } from '../core/schema.ts';
-import { oldestOf } from '../core/state.ts';
-import { newKey } from '../directory.ts';
-import { Keys, publicKeyOf } from '../keys.ts';
-import { Nodes } from '../nodes.ts';
+import { getOldestRetainedSequence } from '../core/state.ts';
+import { generatePrivateKey } from '../config-directory.ts';
+import { LedgerSigner, derivePublicKey } from '../signer.ts';
+import { NodeClients } from '../node-clients.ts';
 
 const TIME = 1_800_000_000_000;
 const RING_SIZE = 32;
@@ -31,7 +31,10 @@ it('overwrites no entry when a site remembers more than its ring has pools', asy
   const entries = await append(2 * RING_SIZE + 5);
   await chains.publish(entries[0] as Entry, 1);
 
-  const pages = [await chains.read(client, 'north', 1), await chains.read(client, 'north', PAGE + 1)];
+  const pages = [
+    await chains.readPage(client, 'north', 1),
+    await chains.readPage(client, 'north', ENTRIES_PER_PAGE + 1),
+  ];
   expect(pages.flatMap((page) => page.entries.map(({ hash }) => hash))).toEqual(
     entries.map(({ hash }) => hash),
   );
@@ -50,13 +53,13 @@ it('needs no further keys and no tombstones as the chain grows, and a reader fin
     /^aethel_state_tombstones 0$/m,
   );
 
-  expect(isBehindPage(beginning.state, await chains.read(client, 'north', 1))).toBe(true);
-  const restored = (await chains.restore(client, beginning.state)) as Book;
+  expect(isNextEntryMissing(beginning.state, await chains.readPage(client, 'north', 1))).toBe(true);
+  const restored = (await chains.restoreFromCheckpoint(client, beginning.state)) as Book;
   expect([restored.state.head, restored.entries[0]?.sequence]).toEqual([
     book.state.head,
-    oldestOf(book.state),
+    getOldestRetainedSequence(book.state),
   ]);
-  expect(isBehindPage(book.state, await chains.read(client, 'north', 73))).toBe(false);
+  expect(isNextEntryMissing(book.state, await chains.readPage(client, 'north', 73))).toBe(false);
 }, 120_000);
 
 it('notices an overwritten entry, but not that a node lacks the newest one', async () => {
@@ -96,11 +99,11 @@ describe('a foreign value in the keys of a site', () => {
     await chains.publishArchived(entries, 1);
     const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
 
-    const page = await chains.read(reader, 'north', 1);
+    const page = await chains.readPage(reader, 'north', 1);
     expect(page.entries.map(({ hash }) => hash)).toEqual(entries.map(({ hash }) => hash));
     expect(await chains.scrub(book.entries, book.state)).toEqual({ lost: [], contested: [] });
     expect(await keepCheckpoint()).toBe('kept');
-    expect(await chains.restore(reader, beginning.state)).toBeInstanceOf(Book);
+    expect(await chains.restoreFromCheckpoint(reader, beginning.state)).toBeInstanceOf(Book);
   });
 
   // Any other kind of error ends the process.
@@ -113,7 +116,7 @@ describe('a foreign value in the keys of a site', () => {
     addSiblingsToResponses(json);
     const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
 
-    await expect(chains.read(reader, 'north', 1)).rejects.toBeInstanceOf(LatticeError);
+    await expect(chains.readPage(reader, 'north', 1)).rejects.toBeInstanceOf(LatticeError);
   });
 });
 
@@ -131,17 +134,17 @@ function addSiblingsToResponses(json: string): void {
 
 /** A new ledger, in which every third entry ends a segment. Its checkpoints have several parts. */
 function createSite() {
-  const privateKey = newKey();
-  const key = publicKeyOf(privateKey);
-  const keys = new Keys({
+  const privateKey = generatePrivateKey();
+  const key = derivePublicKey(privateKey);
+  const keys = new LedgerSigner({
     version: 2,
     operator_key: key,
     checkpoint_every: 60,
     sites: [{ name: 'north', public_key: key, witnesses: ['a', 'b', 'c'] }],
     accounts: Array.from({ length: 3_000 }, (_, i) => ({ name: `a${i}`, shares: [1_000] })),
   });
-  const chains = new Chains(keys, new Nodes({ urls: [cluster.nodes[0]?.url ?? ''] }), 'north');
-  const [beginning] = beginnings(keys.genesis, keys.genesisHash) as [Snapshot];
+  const chains = new ChainStore(keys, new NodeClients({ urls: [cluster.nodes[0]?.url ?? ''] }), 'north');
+  const [beginning] = createInitialSnapshots(keys.genesis, keys.genesisHash) as [BookSnapshot];
   const book = new Book(keys.genesis, beginning, true);
 
   const append = async (count: number): Promise<readonly Entry[]> => {
@@ -153,7 +156,7 @@ function createSite() {
       const operations = [
         { type: 'transfer', id, from: 'a0', to: 'a1', amount: 1, outcome: 'settled' } as const,
       ];
-      const entry = keys.seal(
+      const entry = keys.sealEntry(
         { site: 'north', sequence, previous: book.state.head.hash, time, key, operations },
         privateKey,
       );
@@ -167,7 +170,7 @@ function createSite() {
     const payload = JSON.stringify(book.snapshot);
     const signed = { payload, signature: keys.sign('checkpoint', payload, privateKey) };
     // The number of witnesses decides the number of copies.
-    return chains.keepCheckpoint({ ...book.state, witnesses: ['a'] }, signed, true);
+    return chains.ensureCheckpointStored({ ...book.state, witnesses: ['a'] }, signed, true);
   };
   const prefix = `ledger/north/${keys.genesisHash.slice(0, 16)}/`;
   return { chains, book, beginning, append, keepCheckpoint, prefix };

@@ -1,9 +1,9 @@
 /** A witness on a real node loses its store, and the lattice returns an old copy of its register. */
 import { poll } from '../../chaos/core/util/poll.ts';
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
-import { idOf } from '../../gate/ledger/ops.ts';
-import type { LedgerProcess } from '../../gate/ledger/process.ts';
-import { Ledger } from '../../gate/ledger/sites.ts';
+import { formatTransferId } from '../../gate/ledger/operations.ts';
+import type { LedgerProcess } from '../../gate/ledger/ledger-process.ts';
+import { Ledger } from '../../gate/ledger/ledger.ts';
 import { LatticeClient } from '../../client/index.ts';
 
 const WAIT_MS = 30_000;
@@ -16,7 +16,7 @@ let payments = 0;
 beforeAll(async () => {
   const main = process.env['BUILT_NODE'] ?? '';
   cluster = await openCluster('processes', { nodes: 5, runId: `lost-votes-${process.pid}`, main });
-  ledger = await Ledger.start({ cluster, issued: { ana: 1_000, bia: 1_000 } });
+  ledger = await Ledger.start({ cluster, initialBalances: { ana: 1_000, bia: 1_000 } });
 }, LONG_MS);
 
 afterAll(async () => {
@@ -38,13 +38,15 @@ it(
     await getNode(1).runInStateDirectory?.('rm store/data.mdb');
     await Promise.all([getNode(2).start(), getNode(1).start()]);
     await north.start();
-    await waitUntil(async () => /"serving"|lost their votes/.test(await north.ask('/health')));
-    expect(await north.ask('/health')).toContain('1 of 3 witnesses have lost their votes');
+    await waitUntil(async () => /"serving"|lost their votes/.test(await north.sendRequest('/health')));
+    expect(await north.sendRequest('/health')).toContain('1 of 3 witnesses have lost their votes');
     expect(await pay(north, 'ana', 500)).toBe('pending');
 
     await Promise.all([3, 4, 5].map((number) => getNode(number).start()));
-    await north.untilServing();
-    await waitUntil(async () => (await north.ask('/metrics')).includes('aethel_ledger_registers_lost 0'));
+    await north.waitUntilServing();
+    await waitUntil(async () =>
+      (await north.sendRequest('/metrics')).includes('aethel_ledger_registers_lost 0'),
+    );
     await getNode(5).kill();
     expect(await pay(north, 'ana', 500)).toBe('funds-unreachable');
     expect(await pay(north, 'bia', 1)).toBe('settled');
@@ -60,7 +62,7 @@ it(
     await getNode(2).kill();
     await getNode(2).runInStateDirectory?.('rm store/data.mdb');
     await getNode(2).start();
-    ledger = await Ledger.start({ cluster, issued: { ana: 1_000, bia: 1_000 } });
+    ledger = await Ledger.start({ cluster, initialBalances: { ana: 1_000, bia: 1_000 } });
     expect(await pay(ledger.processes[0] as LedgerProcess, 'ana', 1)).toBe('settled');
   },
   LONG_MS,
@@ -68,7 +70,7 @@ it(
 
 async function pay(at: LedgerProcess, from: 'ana' | 'bia', amount: number): Promise<string | undefined> {
   payments += 1;
-  const id = idOf(at.site, Date.now() + 50_000, payments);
+  const id = formatTransferId(at.site, Date.now() + 50_000, payments);
   const [response] = await at.pay([{ id, from, to: from === 'ana' ? 'bia' : 'ana', amount }], WAIT_MS);
   return response?.outcome;
 }

@@ -5,9 +5,9 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { idOf, type Transfer } from '../../gate/ledger/ops.ts';
-import { LedgerProcess, type Told } from '../../gate/ledger/process.ts';
-import { Ledger } from '../../gate/ledger/sites.ts';
+import { formatTransferId, type Transfer } from '../../gate/ledger/operations.ts';
+import { LedgerProcess, type PaymentResultWithReceipt } from '../../gate/ledger/ledger-process.ts';
+import { Ledger } from '../../gate/ledger/ledger.ts';
 import { LatticeClient, type Json } from '../../client/index.ts';
 
 interface StoredEntry {
@@ -35,7 +35,11 @@ beforeAll(async () => {
   cluster = await openCluster('processes', { nodes: 5, runId: `ledger-test-${process.pid}`, main });
   lattice = new LatticeClient({ endpoints: urlOf(4) });
   // An entry with one operation counts as 21, so every third has a checkpoint.
-  ledger = await Ledger.start({ cluster, issued: { ana: 1_000, bia: 1_000_000 }, checkpointEvery: 60 });
+  ledger = await Ledger.start({
+    cluster,
+    initialBalances: { ana: 1_000, bia: 1_000_000 },
+    checkpointEvery: 60,
+  });
   [north, north2, south, south2] = ledger.processes as [
     LedgerProcess,
     LedgerProcess,
@@ -50,7 +54,7 @@ afterAll(async () => {
 });
 
 it('answers bad input with a problem, and changes nothing', async () => {
-  const before = (await north.report())?.sites;
+  const before = (await north.fetchReport())?.sites;
   const good = transferAt(north, 1);
   const post = async (body: unknown, token = north.options.token, target = '/transfers') => {
     const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
@@ -85,7 +89,7 @@ it('answers bad input with a problem, and changes nothing', async () => {
     await post(order, token, '/orders'),
   ]).toEqual([401, 400, 401]);
   expect((await fetch(`${north.url}/metrics`)).status).toBe(401);
-  expect((await north.report())?.sites).toEqual(before);
+  expect((await north.fetchReport())?.sites).toEqual(before);
 });
 
 it('takes a new payer while strangers hold idle connections', async () => {
@@ -111,9 +115,9 @@ it(
     expect([await pay(north, rent), await pay(north2, rent)]).toEqual([paid, paid]);
     expect((await pay(north2, { ...rent, amount: 701 })).outcome).toBe('id-reused');
     const refused = await pay(south, { ...transferAt(south, 301), from: 'ana', to: 'bia' });
-    const check = (text: string) => ledger.run(['receipt', '-'], text);
+    const check = (text: string) => ledger.runCommand(['receipt', '-'], text);
     const time = new Date(paid.finalMs ?? 0).toISOString();
-    expect(JSON.parse(await north.ask(`/transfers/${rent.id}`))).toMatchObject({
+    expect(JSON.parse(await north.sendRequest(`/transfers/${rent.id}`))).toMatchObject({
       accepted_at: time,
       final_at: time,
     });
@@ -134,11 +138,13 @@ it(
       JSON.stringify({ ...refused, outcome: 'settled', reason: 'no-funds' }),
     ])
       expect((await check(forged)).exitCode).toBe(1);
-    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({
+    expect(JSON.parse(await north.sendRequest('/accounts/ana'))).toMatchObject({
       balance: 300,
       age_ms: expect.any(Number),
     });
-    expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
+    expect(await north2.sendRequest('/metrics')).toContain(
+      'aethel_ledger_transfers_total{outcome="settled"} 1',
+    );
   },
   LONG_MS,
 );
@@ -153,8 +159,8 @@ it.each([45_000, -25_000])(
     await north2.kill();
     await wrong.start();
     try {
-      await until(async () => /"wrong-clock"|"serving"/.test(await wrong.ask('/health')));
-      expect(await wrong.ask('/transfers', transferAt(north, 1, 40_000))).toMatch(/wrong-clock.*503/);
+      await until(async () => /"wrong-clock"|"serving"/.test(await wrong.sendRequest('/health')));
+      expect(await wrong.sendRequest('/transfers', transferAt(north, 1, 40_000))).toMatch(/wrong-clock.*503/);
       expect(await pay(wrong, rent)).toEqual(paid);
       expect((await pay(wrong, { ...rent, to: 'nobody' })).outcome).toBe('id-reused');
     } finally {
@@ -167,7 +173,7 @@ it.each([45_000, -25_000])(
 
 it('refuses only the invalid transfers of a batch', async () => {
   const invalid = createInvalidTransfers();
-  const response = await north.ask(
+  const response = await north.sendRequest(
     `/transfers?wait_ms=${WAIT_MS}`,
     [...invalid, transferAt(north, 1)],
     WAIT_MS,
@@ -199,10 +205,11 @@ it(
     await cluster.nodes[0]?.kill();
     for (const one of [north, north2]) expect((await pay(one, transferAt(one, 1))).outcome).toBe('settled');
     await until(
-      async () => (await north.report())?.sites[0]?.hash === (await north2.report())?.sites[0]?.hash,
+      async () =>
+        (await north.fetchReport())?.sites[0]?.hash === (await north2.fetchReport())?.sites[0]?.hash,
     );
     await cluster.nodes[1]?.kill();
-    await until(async () => (await north.report())?.status === 'paused');
+    await until(async () => (await north.fetchReport())?.status === 'paused');
     const rent = transferAt(north, 1, 1_000);
     expect((await north.pay([rent], 2_500))[0]?.outcome).toBe('pending');
     await Promise.all(cluster.nodes.slice(0, 2).map((node) => node.start()));
@@ -214,14 +221,14 @@ it(
 it(
   'lets no standby on other nodes pay',
   async () => {
-    const standby = await ledger.add({ name: 'standby', site: 'north', home: 'node3' }, [
+    const standby = await ledger.addProcess({ name: 'standby', site: 'north', homeNode: 'node3' }, [
       'node3',
       'node4',
       'node5',
     ]);
     await standby.start();
-    await until(async () => (await standby.ask('/health')).includes('Only 1 of 3 witnesses'));
-    expect(await standby.ask('/transfers', transferAt(north, 1))).toContain('"status":503');
+    await until(async () => (await standby.sendRequest('/health')).includes('Only 1 of 3 witnesses'));
+    expect(await standby.sendRequest('/transfers', transferAt(north, 1))).toContain('"status":503');
     await ledger.processes.pop()?.kill();
   },
   LONG_MS,
@@ -252,13 +259,13 @@ it(
     const { key, sequence, value } = (await listEntries()).at(-2) as StoredEntry;
     await lattice.delete(key, { w: 'all' });
     await north.start();
-    await until(async () => (await north.ask('/health')).includes('"incomplete"'));
-    expect(await north.ask('/transfers', transferAt(north, 1))).toMatch(
+    await until(async () => (await north.sendRequest('/health')).includes('"incomplete"'));
+    expect(await north.sendRequest('/transfers', transferAt(north, 1))).toMatch(
       new RegExp(`503.*Entry ${sequence} of north is missing`),
     );
     expect(await lattice.get(key)).toBeNull();
     await lattice.put(`${await prefixOf()}entry/${String(sequence).padStart(12, '0')}`, value);
-    await north.untilServing();
+    await north.waitUntilServing();
     await restart(north2);
   },
   LONG_MS,
@@ -272,7 +279,7 @@ it(
     const serve = (genesis: string) => {
       writeFileSync(file, genesis);
       return ledger
-        .run(['serve', '--site', 'north', '--nodes', urlOf(0)], '', 'north')
+        .runCommand(['serve', '--site', 'north', '--nodes', urlOf(0)], '', 'north')
         .finally(() => writeFileSync(file, text));
     };
     expect(await serve(text.replace('"bia"', '"caio"'))).toEqual({
@@ -284,7 +291,7 @@ it(
       output: expect.stringContaining('release 1.0'),
     });
     const twice = `east=${[urlOf(0), urlOf(0).replace('127.0.0.1', 'localhost'), urlOf(1)].join()}`;
-    expect(await ledger.run(['init', '--sites', twice], '', 'other')).toEqual({
+    expect(await ledger.runCommand(['init', '--sites', twice], '', 'other')).toEqual({
       exitCode: 2,
       output: expect.stringContaining('different nodes'),
     });
@@ -308,15 +315,15 @@ it(
       '--witnesses',
       ...[0, 2, 4].map(urlOf),
     );
-    const west = await ledger.add({ name: 'west-1', site: 'west', home: 'node1' }, [
+    const west = await ledger.addProcess({ name: 'west-1', site: 'west', homeNode: 'node1' }, [
       'node1',
       'node3',
       'node5',
     ]);
     await west.start();
-    await west.untilServing();
+    await west.waitUntilServing();
     const spent = await pay(west, { ...transferAt(west, 50), from: 'caio' });
-    expect((await ledger.run(['receipt', '-'], JSON.stringify(spent))).output).toContain('paid 50');
+    expect((await ledger.runCommand(['receipt', '-'], JSON.stringify(spent))).output).toContain('paid 50');
     expect((await pay(south, { ...transferAt(south, 1), from: 'caio' })).outcome).toBe('no-funds');
   },
   LONG_MS,
@@ -331,16 +338,16 @@ it(
     await cluster.nodes[3]?.kill();
     await until(async () => {
       await south.pay([transferAt(south, 1, 1_000)], 500);
-      return (await south.report())?.status === 'paused';
+      return (await south.fetchReport())?.status === 'paused';
     });
     await cluster.nodes[3]?.start();
-    await south.untilServing();
+    await south.waitUntilServing();
     const mistyped = ['configure', '--at', south.url, '--witnesses', urlOf(3), urlOf(4), 'typo'];
-    expect((await ledger.run(mistyped)).output).toContain('a new witness answers at none');
+    expect((await ledger.runCommand(mistyped)).output).toContain('a new witness node does not respond at any URL');
     await order(south, 'configure', '--key', await keygen('south'), '--witnesses', ...[2, 3, 4].map(urlOf));
     await cluster.nodes[3]?.kill();
     const paid = await pay(south2, transferAt(south2, 1));
-    expect((await ledger.run(['receipt', '-'], JSON.stringify(paid))).output).toContain('paid 1');
+    expect((await ledger.runCommand(['receipt', '-'], JSON.stringify(paid))).output).toContain('paid 1');
     await cluster.nodes[3]?.start();
   },
   LONG_MS,
@@ -359,8 +366,8 @@ it(
     await until(async () => !(await listEntries()).some(({ sequence }) => sequence === 1));
     await restart(north);
     expect((await pay(north, old)).outcome).toBe('archived');
-    const sources = await ledger.export();
-    const { output } = await ledger.run([
+    const sources = await ledger.exportEntries();
+    const { output } = await ledger.runCommand([
       'find',
       ...sources,
       '--ids',
@@ -374,14 +381,14 @@ it(
         .split('\n')
         .map((line) => JSON.parse(line) as unknown),
     ).toMatchObject([{ ...old, outcome: 'settled' }, { outcome: 'none' }, { outcome: 'unknown' }]);
-    expect(await ledger.run(['audit', ...sources])).toEqual({
+    expect(await ledger.runCommand(['audit', ...sources])).toEqual({
       exitCode: 0,
       output: expect.stringMatching(/^caio 0$[^]*^sound/m),
     });
     for (const source of sources.slice(0, 3))
       expect([
         source,
-        (await ledger.run(['audit', ...sources.filter((one) => one !== source)])).exitCode,
+        (await ledger.runCommand(['audit', ...sources.filter((one) => one !== source)])).exitCode,
       ]).toEqual([source, 1]);
   },
   LONG_MS,
@@ -390,16 +397,16 @@ it(
 it(
   'recovers a site that is lost for good, with its money',
   async () => {
-    const share = (await north.report())?.accounts.find(({ name }) => name === 'bia')?.shares['north'];
+    const share = (await north.fetchReport())?.accounts.find(({ name }) => name === 'bia')?.shares['north'];
     await Promise.all([north.kill(), north2.kill(), ...cluster.nodes.slice(0, 2).map((node) => node.kill())]);
-    const heir = await ledger.add({ name: 'heir', site: 'north', home: 'node3' }, [
+    const heir = await ledger.addProcess({ name: 'heir', site: 'north', homeNode: 'node3' }, [
       'node3',
       'node4',
       'node5',
     ]);
     await heir.start();
     const headAt = async (one: LedgerProcess): Promise<string> =>
-      /"name":"north","sequence":\d+,"hash":"(\w+)"/.exec(await one.ask('/sites'))?.[1] ?? one.name;
+      /"name":"north","sequence":\d+,"hash":"(\w+)"/.exec(await one.sendRequest('/sites'))?.[1] ?? one.name;
     await until(async () => (await headAt(heir)) === (await headAt(south)));
     await order(
       heir,
@@ -411,7 +418,7 @@ it(
       '--witnesses',
       ...[2, 3, 4].map(urlOf),
     );
-    await heir.untilServing();
+    await heir.waitUntilServing();
     expect((await pay(heir, transferAt(heir, share ?? 0))).outcome).toBe('settled');
     await until(async () => (await headAt(heir)) === (await headAt(south)));
   },
@@ -421,37 +428,37 @@ it(
 /** From Bia to Ana. */
 function transferAt({ site }: LedgerProcess, amount: number, leftMs = 20_000): Transfer {
   ids += 1;
-  return { id: idOf(site, Date.now() + leftMs, ids), from: 'bia', to: 'ana', amount };
+  return { id: formatTransferId(site, Date.now() + leftMs, ids), from: 'bia', to: 'ana', amount };
 }
 
 function createInvalidTransfers(): readonly Transfer[] {
   const changes = [
     { id: transferAt(south, 1).id },
-    { id: idOf('north', Date.now() + 600_000, 0) },
+    { id: formatTransferId('north', Date.now() + 600_000, 0) },
     ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
   ];
   return changes.map((change) => ({ ...transferAt(north, 1), ...change }));
 }
 
-async function pay(at: LedgerProcess, transfer: Transfer): Promise<Told> {
+async function pay(at: LedgerProcess, transfer: Transfer): Promise<PaymentResultWithReceipt> {
   return (await at.pay([transfer], WAIT_MS))[0] ?? { outcome: 'pending' };
 }
 
 async function order(at: LedgerProcess, ...words: readonly string[]): Promise<void> {
-  expect(await ledger.run([...words, '--at', at.url])).toEqual({
+  expect(await ledger.runCommand([...words, '--at', at.url])).toEqual({
     exitCode: 0,
     output: expect.stringContaining('carried out'),
   });
 }
 
 async function keygen(site: string): Promise<string> {
-  return (await ledger.run(['keygen'], '', site)).output.trim();
+  return (await ledger.runCommand(['keygen'], '', site)).output.trim();
 }
 
 async function restart(one: LedgerProcess): Promise<void> {
   await one.kill();
   await one.start();
-  await one.untilServing();
+  await one.waitUntilServing();
 }
 
 async function until(holds: () => Promise<boolean>, budgetMs = WAIT_MS): Promise<void> {
@@ -463,7 +470,7 @@ function urlOf(node: number): string {
 }
 
 async function prefixOf(): Promise<string> {
-  return `ledger/north/${/"ledger":"(\w{16})/.exec(await south.ask('/sites'))?.[1]}/`;
+  return `ledger/north/${/"ledger":"(\w{16})/.exec(await south.sendRequest('/sites'))?.[1]}/`;
 }
 
 /** The entries in the north's ring, oldest first. */

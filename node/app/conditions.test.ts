@@ -3,7 +3,7 @@ import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { talk } from '../../test/support/talk.ts';
-import { ofNode } from '../cli/doctor.ts';
+import { checkNodeConditions } from '../cli/doctor.ts';
 import { HttpProblem } from '../errors.ts';
 import type { StatusResponse } from '../http/schemas.ts';
 import { ConditionWatch } from '../observe/condition-watch.ts';
@@ -12,7 +12,7 @@ import { NodeMetrics } from '../observe/metrics.ts';
 import type { LogFields } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { BatchThread } from '../signing/batch-thread.ts';
-import { checksOf, type CheckedParts } from './conditions.ts';
+import { createHealthChecks, type HealthCheckDependencies } from './conditions.ts';
 
 type Parts = ReturnType<typeof healthy>;
 
@@ -21,7 +21,7 @@ const DAY_MS = 86_400_000;
 const STARTED_AT = Date.now();
 const set = Object.assign;
 const failing = (part: keyof Parts) => (parts: Parts) => set(parts[part], { failure: 'EIO' });
-const members = (report: object) => (parts: Parts) => set(parts.core.members(), report);
+const members = (report: object) => (parts: Parts) => set(parts.core.getMembersReport(), report);
 const certificate = (leftMs: number) => (parts: Parts) =>
   set(parts.settings.config, {
     certificates: [{ subject: 'CN=a', fromMs: 0, untilMs: STARTED_AT + leftMs }],
@@ -36,8 +36,8 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   store: ({ driver }) => set(driver, { failure: new Error('EIO') }),
   identity: ({ core }) => set(core, { retirement: 'a copy runs' }),
   members: members({ isMember: false }),
-  clock: ({ core }) => set(core.clock(), { isSane: false }),
-  lungs: ({ core }) => set(core.mode(), { mode: 'NONE' }),
+  clock: ({ core }) => set(core.getClockReport(), { isSane: false }),
+  lungs: ({ core }) => set(core.getModeReport(), { mode: 'NONE' }),
   catching_up: ({ core }) => set(core, { initialSync: 'running' }),
   recovering: ({ core }) => set(core, { countsForQuorum: false }),
   member_list: ({ core }) =>
@@ -45,17 +45,17 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
       getRecoveryReport: () => ({ stage: 'member_list', received: 0, needed: 1, awaited: [PEER] }),
     }),
   member_file: failing('memberFile'),
-  memory_quota: ({ core }) => set(core.usage().memory, { bytes: 99 }),
-  store_quota: ({ core }) => set(core.usage().store, { bytes: 99 }),
-  disk: ({ reserve }) => set(reserve, { isNearlyFull: true }),
-  missing_records: ({ core }) => set(core.usage(), { isShort: true }),
+  memory_quota: ({ core }) => set(core.getSpaceUsage().memory, { bytes: 99 }),
+  store_quota: ({ core }) => set(core.getSpaceUsage().store, { bytes: 99 }),
+  disk: ({ diskReserve }) => set(diskReserve, { isNearlyFull: true }),
+  missing_records: ({ core }) => set(core.getSpaceUsage(), { isShort: true }),
   damaged_values: ({ core }) => set(core.damagedValues, { unreachable: 1 }),
   store_set_aside: (parts) => set(parts, { setAside: ['.'] }),
-  member_healing: ({ core }) => set(core.peers()[0], { isHealing: true }),
+  member_healing: ({ core }) => set(core.getPeerReports()[0], { isHealing: true }),
   threads: failing('verifier'),
   certificate_expiring: certificate(1.5 * DAY_MS),
   certificate_invalid: certificate(-DAY_MS),
-  lost_protection: ({ lostProtections }) => set(lostProtections(), ['TLS']),
+  lost_protection: ({ listLostProtections }) => set(listLostProtections(), ['TLS']),
   test_settings: ({ config }) => set(config.test, { limitsSeed: 0 }),
   reload: failing('settings'),
   second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
@@ -67,7 +67,7 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   absent_members: members({ reachable: 1 }),
   expiry: ({ core }) => set(core, { expirySuspension: 'no clock' }),
   tombstones: ({ core }) => set(core, { awaitedByTombstones: () => [PEER] }),
-  sync: ({ core }) => set(core.peers()[0], { root: 'other' }),
+  sync: ({ core }) => set(core.getPeerReports()[0], { root: 'other' }),
   slow_disk: ({ incidents }) => incidents.observeFlush(3),
   addresses: failing('addresses'),
   restart_needed: ({ settings }) => set(settings, { unapplied: ['AETHEL_ZONE'] }),
@@ -81,15 +81,15 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   refused_clients: ({ incidents }) => incidents.observeProblem(new HttpProblem('unauthorized', 'No.')),
 };
 
-it.each(checksOf({} as CheckedParts))(
+it.each(createHealthChecks({} as HealthCheckDependencies))(
   '$name shows in /ready, the log, a metric, doctor and the manual',
   async (check) => {
     const { name, blocksReadiness = false } = check;
     const { clock, parts, watch, logged } = wholeTable();
-    const api = set(new FakeLattice(), { conditions: () => watch.current() });
+    const api = set(new FakeLattice(), { listConditions: () => watch.evaluate() });
     const metrics = new NodeMetrics(
-      { status: () => api.status(), checks: () => watch.checks },
-      { withProcess: false },
+      { getStatus: () => api.getStatus(), listChecks: () => watch.checks },
+      { includeProcessMetrics: false },
     );
     expect(Object.keys(CAUSES)).toContain(name);
     for (let n = 0; n < 15; n += 1) {
@@ -109,10 +109,10 @@ it.each(checksOf({} as CheckedParts))(
         ? [503, { reasons: [detail] }]
         : [200, { warnings: [`${String(detail)}. ${String(remedy)}`] }],
     );
-    expect((await metrics.text()).match(/^aethel_(not_ready|degraded)\{.* 1$/gm)).toEqual([
+    expect((await metrics.scrape()).match(/^aethel_(not_ready|degraded)\{.* 1$/gm)).toEqual([
       blocksReadiness ? `aethel_not_ready{reason="${name}"} 1` : `aethel_degraded{condition="${name}"} 1`,
     ]);
-    const problems = ofNode(status.body as StatusResponse).filter(({ isFine }) => !isFine);
+    const problems = checkNodeConditions(status.body as StatusResponse).filter(({ isFine }) => !isFine);
     expect(problems).toMatchObject([{ text: detail, advice: remedy }]);
     expect(readFileSync(new URL('../../docs/how-to/monitor.md', import.meta.url), 'utf8')).toContain(
       `\`${name}\``,
@@ -125,7 +125,7 @@ it('a refusal is a warning only if it repeats, and ends by itself', () => {
   const counts = [0, 0, 0, 80_000].map((ms) => {
     refused('peer', null)(parts);
     clock.pass(ms);
-    return watch.current().length;
+    return watch.evaluate().length;
   });
   expect(counts).toEqual([0, 0, 1, 0]);
 });
@@ -134,13 +134,13 @@ it('a refused node is no warning once it is a member', () => {
   const { parts, watch } = wholeTable();
   refused('peer', PEER)(parts);
   set(parts.core, { counting: () => [PEER] });
-  expect(watch.current()).toEqual([]);
+  expect(watch.evaluate()).toEqual([]);
 });
 
 it('a member with another root is no warning while it confirms more records', () => {
   const { clock, parts, logged } = wholeTable();
   for (let stableSerial = 0; stableSerial < 10; stableSerial += 1) {
-    set(parts.core.peers()[0], { root: 'other', stableSerial });
+    set(parts.core.getPeerReports()[0], { root: 'other', stableSerial });
     clock.pass(30_000);
   }
   expect(logged).toEqual([]);
@@ -151,7 +151,7 @@ it('a thread that cannot start is a warning', () => {
   const verifier = new BatchThread({ logger, program: new URL('about:blank') });
   const { texts } = watching('threads', { verifier });
   expect(texts()).toEqual([]);
-  verifier.wake();
+  verifier.start();
   expect(texts()).toEqual([expect.stringMatching(/^a verifier thread died.* \(.*URL/)]);
 });
 
@@ -162,7 +162,9 @@ describe('a second lung', () => {
     clock.pass(30_000);
     expect([logged, texts()]).toEqual([[], []]);
     clock.pass(300_000);
-    expect(texts()).toEqual([expect.stringMatching(/^HTTP reaches no member, .*proxy\.test:3128/)]);
+    expect(texts()).toEqual([
+      expect.stringMatching(/^no other member is reachable over HTTP, .*proxy\.test:3128/),
+    ]);
     reached.http = true;
     clock.pass(10_000);
     expect([logged, texts()]).toEqual([['Degraded', 'Condition ended'], []]);
@@ -171,7 +173,9 @@ describe('a second lung', () => {
   it.each([
     [
       { p2p: false, http: true },
-      ['P2P reaches no member, but HTTP does: if HTTP fails, this node is isolated'],
+      [
+        'no other member is reachable over P2P, so replication depends on HTTP alone: if HTTP fails too, this node will be isolated',
+      ],
     ],
     [{ p2p: false, http: false }, []],
     [{ p2p: null, http: true }, []],
@@ -210,13 +214,15 @@ function watching(condition: string, parts: object) {
   const log = (message: string): void => {
     logged.push(message);
   };
-  const checks = checksOf(parts as CheckedParts).filter(({ name }) => name === condition);
+  const checks = createHealthChecks(parts as HealthCheckDependencies).filter(
+    ({ name }) => name === condition,
+  );
   const watch = new ConditionWatch(
     { clock, logger: { error: log, warn: log, info: log, debug: log } },
     checks,
   );
   watch.start();
-  return { clock, logged, texts: () => watch.current().map(({ text }) => text) };
+  return { clock, logged, texts: () => watch.evaluate().map(({ text }) => text) };
 }
 
 function wholeTable() {
@@ -227,7 +233,10 @@ function wholeTable() {
     logged.push(fields);
   };
   const logger = { error: log, warn: log, info: log, debug: log };
-  const watch = new ConditionWatch({ clock, logger }, checksOf(parts as unknown as CheckedParts));
+  const watch = new ConditionWatch(
+    { clock, logger },
+    createHealthChecks(parts as unknown as HealthCheckDependencies),
+  );
   watch.start();
   return { clock, parts, watch, logged };
 }
@@ -246,30 +255,30 @@ function healthy(clock: HandClock) {
       test: { limitsSeed: null, failpoints: false },
     },
     core: {
-      retirement: null,
+      writeStopReason: null,
       damagedValues: { lost: 0, unreachable: 0 },
       initialSync: 'done',
       countsForQuorum: true,
       getRecoveryReport: always(null),
-      state: { root: always('root') },
-      members: always({ isMember: true, counted: 2, reachable: 2, majority: 2, suspects: [] }),
-      peers: always([{ id: PEER, root: 'root', stableSerial: 1, p2p: alive, http: alive }] as const),
-      clock: always({ isSane: true, offsetMs: 90_000, against: 'peers' }),
-      mode: always({ mode: 'P2P' }),
-      usage: always({ memory: { bytes: 0, bytesMax: 100 }, store: { bytes: 0, bytesMax: 100 } }),
-      howToFreeSpace: always('Delete keys.'),
-      awaitedByTombstones: always([]),
-      counting: always([]),
+      state: { getRoot: always('root') },
+      getMembersReport: always({ isMember: true, counted: 2, reachable: 2, majority: 2, suspects: [] }),
+      getPeerReports: always([{ id: PEER, root: 'root', stableSerial: 1, p2p: alive, http: alive }] as const),
+      getClockReport: always({ isSane: true, offsetMs: 90_000, against: 'peers' }),
+      getModeReport: always({ mode: 'P2P' }),
+      getSpaceUsage: always({ memory: { bytes: 0, maxBytes: 100 }, store: { bytes: 0, maxBytes: 100 } }),
+      getFreeSpaceAdvice: always('Delete keys.'),
+      listMembersDelayingCollection: always([]),
+      listCountedMembers: always([]),
     },
-    driver: { acceptsWrites: true },
-    lungs: { http: { answering: [PEER], proxiesInUse: always([]) } },
-    settings: { config: { certificates: [] }, unapplied: [] },
+    driver: { isAcceptingWrites: true },
+    lungs: { http: { respondingPeers: [PEER], listProxiesInUse: always([]) } },
+    settings: { config: { certificates: [] }, namesNeedingRestart: [] },
     incidents: new Incidents(clock),
-    setAside: [],
-    lostProtections: always<string[]>([]),
+    damagedStoreFiles: [],
+    listLostProtections: always<string[]>([]),
     stateWatch: {},
-    leaving: {},
-    reserve: {},
+    departure: {},
+    diskReserve: {},
     verifier: {},
     logger: {},
     audit: {},

@@ -13,19 +13,19 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Config } from '../config/config.ts';
-import { findTestSettings } from '../config/test-settings.ts';
-import { expiring, notValid } from '../config/tls.ts';
-import type { Check } from '../observe/condition-watch.ts';
+import { listActiveTestSettings } from '../config/test-settings.ts';
+import { describeExpiringCertificate, describeInvalidCertificate } from '../config/tls.ts';
+import type { HealthCheck } from '../observe/condition-watch.ts';
 import type { Incidents } from '../observe/incidents.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
-import { describeClock } from '../protocol/upkeep/own-clock.ts';
-import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
+import { describeClockProblem } from '../protocol/upkeep/own-clock.ts';
+import { NEARLY_FULL_RATIO } from '../runtime/disk-reserve.ts';
 import type { Driver } from '../runtime/driver.ts';
-import type { Leaving } from '../runtime/leaving.ts';
+import type { ClusterDeparture } from '../runtime/cluster-departure.ts';
 import type { Lungs } from './lungs.ts';
-import { isAlone, summaryOf, type OpenState } from './open-state.ts';
+import { isStandaloneNode, formatTruncatedList, type NodeState } from './node-state.ts';
 
 /** A module whose failure does not stop the node. */
 interface FailureReporter {
@@ -34,15 +34,15 @@ interface FailureReporter {
 }
 
 /** The modules of a node that the health checks inspect. */
-export interface CheckedParts extends OpenState {
+export interface HealthCheckDependencies extends NodeState {
   readonly driver: Driver;
-  readonly leaving: Leaving;
+  readonly departure: ClusterDeparture;
   readonly lungs: Lungs;
   /** The current settings. Their `failure` is the reason why the last reload failed. */
   readonly settings: FailureReporter & {
     readonly config: Config;
     /** The names of the changed settings that take effect only after a restart. */
-    readonly unapplied: readonly string[];
+    readonly namesNeedingRestart: readonly string[];
   };
   /** Recent refusals and slow flushes. */
   readonly incidents: Incidents;
@@ -60,7 +60,7 @@ export interface CheckedParts extends OpenState {
   /** The discovery of members by DNS, or null if no DNS name is configured. */
   readonly discovery: FailureReporter | null;
   /** Lists the security features that the node had at an earlier time, and no longer has. */
-  readonly lostProtections: () => readonly string[];
+  readonly listLostProtections: () => readonly string[];
 }
 
 /**
@@ -79,15 +79,18 @@ const SYNC_GRACE_MS = 60_000;
 const MAX_LISTED_MEMBERS = 5;
 
 const SALVAGE_REMEDY =
-  'stop the nodes, copy the intact records to a backup with `aethel salvage`, and load that backup with `aethel restore --replace` (see docs/how-to/recover.md)';
+  'stop the nodes, copy the intact records to a backup with `aethel salvage`, and load that backup with `aethel ' +
+  'restore --replace` (see docs/how-to/recover.md)';
 const RENEWAL_REMEDY =
-  'Renew the certificate and replace its file; no restart is needed. If `aethel tls init` created the certificate, run that command again to renew it.';
+  'Renew the certificate and replace its file; no restart is needed. If `aethel tls init` created the ' +
+  'certificate, run that command again to renew it.';
 const OFFLINE_MEMBERS_REMEDY =
-  'Start the offline members, or check the network. If a member is permanently gone, remove it with `aethel member forget ID`.';
+  'Start the offline members, or check the network. If a member is permanently gone, remove it with `aethel ' +
+  'member forget ID`.';
 
 /** Creates all health checks. The checks that block readiness come first, followed by the warnings. */
-export function checksOf(dependencies: CheckedParts): readonly Check[] {
-  const blockingChecks = createReadinessChecks(dependencies).map((check): Check => ({
+export function createHealthChecks(dependencies: HealthCheckDependencies): readonly HealthCheck[] {
+  const blockingChecks = createReadinessChecks(dependencies).map((check): HealthCheck => ({
     ...check,
     blocksReadiness: true,
   }));
@@ -103,17 +106,17 @@ export function checksOf(dependencies: CheckedParts): readonly Check[] {
 }
 
 /** Creates the checks for conditions in which the node is not ready, and clients should use another node. */
-function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
-  const { config, core, driver, loss, leaving, stateWatch } = dependencies;
+function createReadinessChecks(dependencies: HealthCheckDependencies): readonly HealthCheck[] {
+  const { config, core, driver, loss, departure, stateWatch } = dependencies;
   return [
     {
       name: 'stopping',
-      find: () => (driver.acceptsWrites ? null : 'stopping'),
+      findProblem: () => (driver.isAcceptingWrites ? null : 'stopping'),
       remedy: 'This node is shutting down. Send requests to another node.',
     },
     {
       name: 'healing',
-      find: () => {
+      findProblem: () => {
         if (!core.isHealing) return null;
 
         const peers = listReachablePeers(core);
@@ -121,33 +124,37 @@ function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
         const outlook = areAllPeersHealing
           ? 'every reachable member has lost records too'
           : 'it is waiting to fetch them from a member that it was in contact with before the loss';
-        return `healing: this node has lost records (${summaryOf(loss?.lost ?? [])}); ${outlook}`;
+        return `healing: this node has lost records (${formatTruncatedList(loss?.lost ?? [])}); ${outlook}`;
       },
       remedy: () =>
-        `Start an undamaged member that was in the cluster before the loss; new nodes cannot restore the records. If there is no such member, ${SALVAGE_REMEDY}. ` +
-        `To continue without the lost records instead, create the empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart this node.`,
+        'Start an undamaged member that was in the cluster before the loss; new nodes cannot restore the records. ' +
+        `If there is no such member, ${SALVAGE_REMEDY}. To continue without the lost records instead, create the ` +
+        `empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart this node.`,
     },
     {
       name: 'store',
-      find: () => {
+      findProblem: () => {
         const error = stateWatch.failure ?? driver.failure;
         return describeIfPresent('store', error?.message);
       },
       remedy:
-        'Check the free space and permissions of the state directory, and look for disk errors in the kernel log. If the state directory has disappeared, put it back before you stop the node (see docs/how-to/recover.md).',
+        'Check the free space and permissions of the state directory, and look for disk errors in the kernel ' +
+        'log. If the state directory has disappeared, put it back before you stop the node (see ' +
+        'docs/how-to/recover.md).',
     },
     {
       name: 'identity',
-      find: () => describeIfPresent('identity', core.retirement),
+      findProblem: () => describeIfPresent('identity', core.writeStopReason),
       remedy:
-        'Two processes are running with the same node key, usually because a state directory was copied. Stop one of them, and empty its state directory so that it gets a new key (see docs/how-to/recover.md).',
+        'Two processes are running with the same node key, usually because a state directory was copied. Stop ' +
+        'one of them, and empty its state directory so that it gets a new key (see docs/how-to/recover.md).',
     },
     {
       name: 'members',
-      find: () => {
-        if (leaving.isUnderWay) return 'members: this node is leaving the cluster';
+      findProblem: () => {
+        if (departure.isInProgress) return 'members: this node is leaving the cluster';
         // A healing node may have lost the record of its own admission, so it cannot know whether it is a member.
-        if (core.isHealing || core.members().isMember) return null;
+        if (core.isHealing || core.getMembersReport().isMember) return null;
         return 'members: this node is not a cluster member, because the operator has revoked it or has not admitted it';
       },
       remedy:
@@ -155,13 +162,14 @@ function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
     },
     {
       name: 'clock',
-      find: () => (core.clock().isSane ? null : `clock: ${describeClock(core.clock())}`),
+      findProblem: () =>
+        core.getClockReport().isSane ? null : `clock: ${describeClockProblem(core.getClockReport())}`,
       remedy: 'Correct the clock of this machine, for example with NTP.',
     },
     {
       name: 'lungs',
-      find: () => {
-        const isIsolated = !isAlone(config) && core.mode().mode === 'NONE';
+      findProblem: () => {
+        const isIsolated = !isStandaloneNode(config) && core.getModeReport().mode === 'NONE';
         return isIsolated ? 'this node cannot reach any other cluster member over P2P or HTTP' : null;
       },
       remedy:
@@ -170,12 +178,13 @@ function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
     },
     {
       name: 'catching_up',
-      find: () => {
+      findProblem: () => {
         if (core.initialSync === 'done' || core.isHealing) return null;
         return 'catching up: other members may have records that this node has not fetched since it started';
       },
       remedy:
-        'Wait for the node to catch up, and start any members that are offline. If a member is permanently gone, remove it with `aethel member forget ID`.',
+        'Wait for the node to catch up, and start any members that are offline. If a member is permanently gone, ' +
+        'remove it with `aethel member forget ID`.',
     },
   ];
 }
@@ -184,7 +193,7 @@ function createReadinessChecks(dependencies: CheckedParts): readonly Check[] {
  * Creates the checks for a node that is recovering from a loss of records, or is waiting for the member list. They do
  * not block readiness, because such a node serves reads and unconditional writes.
  */
-function createRecoveryChecks({ config, core, memberFile }: CheckedParts): readonly Check[] {
+function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependencies): readonly HealthCheck[] {
   const describeRemedy = (): string => {
     const awaitedIds = core.getRecoveryReport()?.awaited.slice(0, MAX_LISTED_MEMBERS) ?? [];
     const members = awaitedIds.length > 0 ? `these members: ${awaitedIds.join(' ')}` : 'the other members';
@@ -192,18 +201,22 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
 
     // A node that waits although it counts for quorums is new, and has lost nothing.
     if (core.countsForQuorum) {
-      return `${remedy} Alternatively, run \`aethel member admit\` for this new node again while it is running. If this node is the only member, admit a second member.`;
+      return (
+        `${remedy} Alternatively, run \`aethel member admit\` for this new node again while it is running. If this ` +
+        'node is the only member, admit a second member.'
+      );
     }
     return (
-      `${remedy} To stop waiting instead, create the empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart this node. ` +
-      'If you remove a member or stop waiting, confirmed writes and revocations may be missing afterwards (see docs/how-to/recover.md).'
+      `${remedy} To stop waiting instead, create the empty file ${join(config.stateDir, ACCEPT_LOSS_FILE)} and ` +
+      'restart this node. If you remove a member or stop waiting, confirmed writes and revocations may be missing ' +
+      'afterwards (see docs/how-to/recover.md).'
     );
   };
 
   return [
     {
       name: 'recovering',
-      find: () => {
+      findProblem: () => {
         if (core.countsForQuorum) return null;
 
         const report = core.getRecoveryReport();
@@ -211,17 +224,20 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
           report?.stage === 'records'
             ? `it has caught up with ${report.received} of the ${report.needed} members that it needs`
             : 'it is waiting for other members to send the member list';
-        return `this node has lost records, so it does not count towards write quorums and refuses conditional writes until it has recovered; ${progress}`;
+        return (
+          'this node has lost records, so it does not count towards write quorums and refuses conditional writes ' +
+          `until it has recovered; ${progress}`
+        );
       },
       remedy: describeRemedy,
     },
     {
       name: 'member_list',
-      afterMs: STARTUP_GRACE_MS,
-      find: () => {
+      minDurationMs: STARTUP_GRACE_MS,
+      findProblem: () => {
         const report = core.getRecoveryReport();
         // A node that the operator has not admitted reports the condition `members` instead.
-        if (report?.stage !== 'member_list' || !core.members().isMember) return null;
+        if (report?.stage !== 'member_list' || !core.getMembersReport().isMember) return null;
         return (
           'this node accepts no records from other members until it has received the cluster’s member list; ' +
           `${report.received} of the ${report.needed} members that it needs have sent their lists`
@@ -231,7 +247,8 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
     },
     {
       name: 'member_file',
-      find: () => describeIfPresent('this node cannot save its copy of the member list', memberFile.failure),
+      findProblem: () =>
+        describeIfPresent('this node cannot save its copy of the member list', memberFile.failure),
       remedy: 'Check free space and the permissions of members.json in the state directory.',
     },
   ];
@@ -241,18 +258,18 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
  * Creates the warnings about a lack of space. A full node stays ready, because all nodes hold the same records and fill
  * up together, and clients must still be able to send them deletes.
  */
-function createCapacityChecks({ core, reserve }: CheckedParts): readonly Check[] {
-  const createQuotaCheck = (resource: 'memory' | 'store', settingName: string): Check => ({
+function createCapacityChecks({ core, diskReserve }: HealthCheckDependencies): readonly HealthCheck[] {
+  const createQuotaCheck = (resource: 'memory' | 'store', settingName: string): HealthCheck => ({
     name: `${resource}_quota`,
-    find: () => {
-      const { bytes, bytesMax } = core.usage()[resource];
-      const isNearlyFull = bytes >= NEARLY_FULL * bytesMax;
+    findProblem: () => {
+      const { bytes, maxBytes } = core.getSpaceUsage()[resource];
+      const isNearlyFull = bytes >= NEARLY_FULL_RATIO * maxBytes;
       if (!isNearlyFull) return null;
 
-      const percent = Math.round((100 * bytes) / bytesMax);
+      const percent = Math.round((100 * bytes) / maxBytes);
       return `records use ${percent} % of the limit ${settingName}; at 100 %, this node refuses writes`;
     },
-    remedy: () => `${core.howToFreeSpace()} Alternatively, raise ${settingName}.`,
+    remedy: () => `${core.getFreeSpaceAdvice()} Alternatively, raise ${settingName}.`,
   });
 
   return [
@@ -260,31 +277,33 @@ function createCapacityChecks({ core, reserve }: CheckedParts): readonly Check[]
     createQuotaCheck('store', 'AETHEL_STORE_BYTES_MAX'),
     {
       name: 'disk',
-      find: () =>
-        reserve.isNearlyFull
+      findProblem: () =>
+        diskReserve.isNearlyFull
           ? 'the disk is nearly full, so writes may be refused with HTTP status 507'
           : null,
-      remedy: () => `${core.howToFreeSpace()} Alternatively, enlarge the disk.`,
+      remedy: () => `${core.getFreeSpaceAdvice()} Alternatively, enlarge the disk.`,
     },
     {
       name: 'missing_records',
-      find: () => {
-        if (!core.usage().isShort) return null;
+      findProblem: () => {
+        if (!core.getSpaceUsage().lacksSpace) return null;
         return 'this node is out of space, and other members have records that are missing here';
       },
       remedy:
-        'Delete keys, enlarge the disk, or raise the limit that was reached (AETHEL_STATE_BYTES_MAX or AETHEL_STORE_BYTES_MAX). The node then fetches the missing records. Until then, reads and backups at this node are incomplete.',
+        'Delete keys, enlarge the disk, or raise the limit that was reached (AETHEL_STATE_BYTES_MAX or ' +
+        'AETHEL_STORE_BYTES_MAX). The node then fetches the missing records. Until then, reads and backups at ' +
+        'this node are incomplete.',
     },
   ];
 }
 
 /** Creates the warnings about damaged stores, at this node and at other members. */
-function createDamageChecks(dependencies: CheckedParts): readonly Check[] {
+function createDamageChecks(dependencies: HealthCheckDependencies): readonly HealthCheck[] {
   const { core } = dependencies;
   return [
     {
       name: 'damaged_values',
-      find: () => {
+      findProblem: () => {
         const damagedCount = core.damagedValues.lost + core.damagedValues.unreachable;
         return damagedCount > 0
           ? `${damagedCount} values are damaged on this node’s disk and cannot be read`
@@ -293,54 +312,67 @@ function createDamageChecks(dependencies: CheckedParts): readonly Check[] {
       remedy: () => {
         const hasDamagedPage = core.damagedValues.unreachable > 0;
         if (!hasDamagedPage) {
-          return 'Check the disk for errors. The node tries to fetch the values from other members. If the warning stays, run `aethel list` to see the affected keys, and write those keys again.';
+          return (
+            'Check the disk for errors. The node tries to fetch the values from other members. If the warning ' +
+            'stays, run `aethel list` to see the affected keys, and write those keys again.'
+          );
         }
         return (
-          'A page of the database is damaged. Run `aethel backup` before you stop the node; the command lists the affected keys. ' +
-          'If other members have the data, then restart the node. Otherwise, stop the node and load the backup with `aethel restore --replace` (see docs/how-to/recover.md).'
+          'A page of the database is damaged. Run `aethel backup` before you stop the node; the command lists the ' +
+          'affected keys. If other members have the data, then restart the node. Otherwise, stop the node and load ' +
+          'the backup with `aethel restore --replace` (see docs/how-to/recover.md).'
         );
       },
     },
     {
       name: 'store_set_aside',
-      find: () => {
+      findProblem: () => {
         if (core.isHealing) return null;
 
-        const remainingFiles = dependencies.setAside.filter((file) => existsSync(file));
+        const remainingFiles = dependencies.damagedStoreFiles.filter((file) => existsSync(file));
         if (remainingFiles.length === 0) return null;
-        return `this node has replaced a damaged database file; writes that had not reached another member may exist only in ${remainingFiles.join(', ')}`;
+        return (
+          'this node has replaced a damaged database file; writes that had not reached another member may exist ' +
+          `only in ${remainingFiles.join(', ')}`
+        );
       },
-      remedy: `To recover those writes, ${SALVAGE_REMEDY}. If you have already done so, or do not need the writes, delete the damaged file.`,
+      remedy:
+        `To recover those writes, ${SALVAGE_REMEDY}. If you have already done so, or do not need the writes, ` +
+        'delete the damaged file.',
     },
     {
       name: 'member_healing',
-      find: () => {
+      findProblem: () => {
         if (core.isHealing) return null;
 
         const healingPeers = listReachablePeers(core).filter((peer) => peer.isHealing);
         if (healingPeers.length === 0) return null;
         const healingIds = healingPeers.map((peer) => peer.id);
-        return `these members have lost records, which may be missing on this node too: ${summaryOf(healingIds)}`;
+        return (
+          'these members have lost records, which may be missing on this node too: ' +
+          `${formatTruncatedList(healingIds)}`
+        );
       },
       remedy:
-        'Those members normally fetch the records again by themselves. If the warning stays, run `aethel doctor` on them.',
+        'Those members normally fetch the records again by themselves. If the warning stays, run `aethel doctor` ' +
+        'on them.',
     },
   ];
 }
 
 /** Creates the warnings about unsafe settings, and about parts of the node that have stopped working or soon will. */
-function createOperationChecks(dependencies: CheckedParts): readonly Check[] {
+function createOperationChecks(dependencies: HealthCheckDependencies): readonly HealthCheck[] {
   const { core, lungs, settings, verifier, logger, audit, traces, discovery } = dependencies;
   return [
     {
       name: 'threads',
-      find: () => verifier.failure,
+      findProblem: () => verifier.failure,
       remedy: 'Check the process’s limits on memory, threads and open files, then restart the node.',
     },
     {
       name: 'lost_protection',
-      find: () => {
-        const protectionNames = dependencies.lostProtections();
+      findProblem: () => {
+        const protectionNames = dependencies.listLostProtections();
         if (protectionNames.length === 0) return null;
         return describeIfPresent(
           'security features that were enabled earlier are off, and this node now runs without',
@@ -348,13 +380,14 @@ function createOperationChecks(dependencies: CheckedParts): readonly Check[] {
         );
       },
       remedy:
-        'Restart the node with its former settings. With Docker Compose, check COMPOSE_FILE in .env, and do not pass -f, which overrides it. If the change is ' +
-        'intended, delete the file `protections` in the node’s state directory, and restart the node.',
+        'Restart the node with its former settings. With Docker Compose, check COMPOSE_FILE in .env, and do not ' +
+        'pass -f, which overrides it. If the change is intended, delete the file `protections` in the node’s state ' +
+        'directory, and restart the node.',
     },
     {
       name: 'test_settings',
-      find: () => {
-        const testSettings = findTestSettings(dependencies.config.test);
+      findProblem: () => {
+        const testSettings = listActiveTestSettings(dependencies.config.test);
         if (testSettings.length === 0) return null;
         return testSettings.map(({ name, risk }) => `the test setting ${name} is on: ${risk}`).join('; ');
       },
@@ -362,43 +395,45 @@ function createOperationChecks(dependencies: CheckedParts): readonly Check[] {
     },
     {
       name: 'certificate_expiring',
-      find: () => expiring(settings.config.certificates),
+      findProblem: () => describeExpiringCertificate(settings.config.certificates),
       remedy: RENEWAL_REMEDY,
     },
     {
       name: 'certificate_invalid',
-      find: () => notValid(settings.config.certificates),
+      findProblem: () => describeInvalidCertificate(settings.config.certificates),
       remedy: RENEWAL_REMEDY,
     },
     {
       name: 'reload',
-      find: () =>
+      findProblem: () =>
         describeIfPresent(
           'the last reload of the settings failed, so the old settings remain in effect',
           settings.failure,
         ),
       remedy:
-        'Correct the errors that the log or `aethel config check` reports, then send SIGHUP to the node to reload its settings. Until then, a restart may fail.',
+        'Correct the errors that the log or `aethel config check` reports, then send SIGHUP to the node to ' +
+        'reload its settings. Until then, a restart may fail.',
     },
     {
       name: 'second_lung',
-      afterMs: NETWORK_GRACE_MS,
-      find: () => describeFailedLung(core, lungs),
+      minDurationMs: NETWORK_GRACE_MS,
+      findProblem: () => describeFailedLung(core, lungs),
       remedy:
-        'Allow TCP connections between the members on both the HTTP port (8000 by default) and the P2P port (9000 by default).',
+        'Allow TCP connections between the members on both the HTTP port (8000 by default) and the P2P port ' +
+        '(9000 by default).',
     },
     {
       name: 'discovery',
-      afterMs: NETWORK_GRACE_MS,
-      find: () => (discovery?.failure ? `AETHEL_DISCOVERY_DNS ${discovery.failure}` : null),
+      minDurationMs: NETWORK_GRACE_MS,
+      findProblem: () => (discovery?.failure ? `AETHEL_DISCOVERY_DNS ${discovery.failure}` : null),
       remedy:
         'Check the host name in AETHEL_DISCOVERY_DNS, and the records that the DNS server returns for it.',
     },
     {
       // A suspect is a member that may have admitted nodes that do not exist.
       name: 'invented_members',
-      find: () => {
-        const { suspects } = core.members();
+      findProblem: () => {
+        const { suspects } = core.getMembersReport();
         if (suspects.length === 0) return null;
         return suspects
           .map(
@@ -408,84 +443,108 @@ function createOperationChecks(dependencies: CheckedParts): readonly Check[] {
           .join('; ');
       },
       remedy: () => {
-        const ids = core.members().suspects.map(({ id }) => id);
-        return `Those members count towards the majority, so writes with w=majority fail. If they do not exist, revoke the member that admitted them by running this command on each node: aethel member revoke ${ids.join(' ')}`;
+        const ids = core.getMembersReport().suspects.map(({ id }) => id);
+        return (
+          'Those members count towards the majority, so writes with w=majority fail. If they do not exist, revoke ' +
+          'the member that admitted them by running this command on each node: aethel member revoke ' +
+          `${ids.join(' ')}`
+        );
       },
     },
     {
       name: 'log',
-      find: () => describeIfPresent('log lines cannot be written', logger.failure),
+      findProblem: () => describeIfPresent('log lines cannot be written', logger.failure),
       remedy:
-        'Check that the program that collects the node’s standard output is still reading. If AETHEL_LOG_FILE is set, check the free space and permissions for that file.',
+        'Check that the program that collects the node’s standard output is still reading. If AETHEL_LOG_FILE is ' +
+        'set, check the free space and permissions for that file.',
     },
     {
       name: 'audit_log',
-      find: () => describeIfPresent('the latest entry of the audit log could not be written', audit.failure),
+      findProblem: () =>
+        describeIfPresent('the latest entry of the audit log could not be written', audit.failure),
       remedy:
         'Check free space and the permissions of audit.jsonl. The missing entries are in the node’s regular log.',
     },
     {
       name: 'traces',
-      find: () => describeIfPresent('traces are lost because they cannot be exported', traces?.failure),
+      findProblem: () =>
+        describeIfPresent('traces are lost because they cannot be exported', traces?.failure),
       remedy: 'Check that the trace collector at AETHEL_TRACES_URL is running and reachable.',
     },
   ];
 }
 
 /** Creates the warnings about work that is delayed, mostly because the node is waiting for other members. */
-function createDelayedWorkChecks({ core, settings, incidents, addresses }: CheckedParts): readonly Check[] {
+function createDelayedWorkChecks({
+  core,
+  settings,
+  incidents,
+  addresses,
+}: HealthCheckDependencies): readonly HealthCheck[] {
   return [
     {
       name: 'absent_members',
-      afterMs: NETWORK_GRACE_MS,
-      find: () => {
-        const { counted: memberCount, reachable: reachableCount, majority } = core.members();
+      minDurationMs: NETWORK_GRACE_MS,
+      findProblem: () => {
+        const { counted: memberCount, reachable: reachableCount, majority } = core.getMembersReport();
         if (reachableCount >= memberCount) return null;
 
         const refusedQuorums = reachableCount < majority ? 'w=majority and w=all' : 'w=all';
-        return `only ${reachableCount} of ${memberCount} members are reachable, so writes with ${refusedQuorums} are refused`;
+        return (
+          `only ${reachableCount} of ${memberCount} members are reachable, so writes with ${refusedQuorums} are ` +
+          'refused'
+        );
       },
       remedy: `Run \`aethel members\` to see which members are offline. ${OFFLINE_MEMBERS_REMEDY}`,
     },
     {
       name: 'expiry',
-      afterMs: STARTUP_GRACE_MS,
-      find: () =>
-        describeIfPresent('expiry is suspended, so values outlive their time-to-live', core.expirySuspension),
-      remedy: `Check this machine’s clock. A node expires values only while it is ready and other members confirm its time. ${OFFLINE_MEMBERS_REMEDY}`,
+      minDurationMs: STARTUP_GRACE_MS,
+      findProblem: () =>
+        describeIfPresent(
+          'expiry is suspended, so values outlive their time-to-live',
+          core.expirySuspensionReason,
+        ),
+      remedy:
+        'Check this machine’s clock. A node expires values only while it is ready and other members confirm its ' +
+        `time. ${OFFLINE_MEMBERS_REMEDY}`,
     },
     {
       // A tombstone is the record of a delete. It can be discarded only after all members have received it.
       name: 'tombstones',
-      afterMs: SYNC_GRACE_MS,
-      find: () => {
-        const awaitedIds = core.awaitedByTombstones().slice(0, MAX_LISTED_MEMBERS);
+      minDurationMs: SYNC_GRACE_MS,
+      findProblem: () => {
+        const awaitedIds = core.listMembersDelayingCollection().slice(0, MAX_LISTED_MEMBERS);
         if (awaitedIds.length === 0) return null;
-        return `deleted keys keep using space, because their deletion markers (tombstones) cannot be purged while these members are offline: ${awaitedIds.join(' ')}`;
+        return (
+          'deleted keys keep using space, because their deletion markers (tombstones) cannot be purged while these ' +
+          `members are offline: ${awaitedIds.join(' ')}`
+        );
       },
       remedy: OFFLINE_MEMBERS_REMEDY,
     },
     {
       name: 'sync',
-      afterMs: SYNC_GRACE_MS,
+      minDurationMs: SYNC_GRACE_MS,
       restartsOnChange: true,
-      find: () => describeLaggingPeer(core),
+      findProblem: () => describeLaggingPeer(core),
       remedy:
         'Look for lines tagged [RECONCILIATION] in this node’s log, and run `aethel doctor` on that member.',
     },
     {
       name: 'slow_disk',
-      find: () =>
+      findProblem: () =>
         describeIfPresent(
           'the disk is slow, which delays writes and reads. Last slow flush',
-          incidents.last('slow_flush')?.detail,
+          incidents.findLatest('slow_flush')?.detail,
         ),
       remedy:
-        'Check the health of the disk, and whether other programs are using it heavily. In the meantime, send requests to another node.',
+        'Check the health of the disk, and whether other programs are using it heavily. In the meantime, send ' +
+        'requests to another node.',
     },
     {
       name: 'addresses',
-      find: () =>
+      findProblem: () =>
         describeIfPresent(
           "this node cannot save the other members' addresses, so it may not find those members after a restart",
           addresses.failure,
@@ -494,9 +553,9 @@ function createDelayedWorkChecks({ core, settings, incidents, addresses }: Check
     },
     {
       name: 'restart_needed',
-      find: () => {
-        if (settings.unapplied.length === 0) return null;
-        return `these changed settings take effect only after a restart: ${settings.unapplied.join(', ')}`;
+      findProblem: () => {
+        if (settings.namesNeedingRestart.length === 0) return null;
+        return `these changed settings take effect only after a restart: ${settings.namesNeedingRestart.join(', ')}`;
       },
       remedy:
         'Restart the node. Alternatively, undo the changes and send SIGHUP to the node to reload its settings.',
@@ -504,24 +563,24 @@ function createDelayedWorkChecks({ core, settings, incidents, addresses }: Check
   ];
 }
 
-type IncidentKind = Parameters<Incidents['last']>[0];
+type IncidentKind = Parameters<Incidents['findLatest']>[0];
 
 /** Creates the warnings about peers, messages and clients that the node has recently refused. */
-function createRefusalChecks({ core, incidents }: CheckedParts): readonly Check[] {
+function createRefusalChecks({ core, incidents }: HealthCheckDependencies): readonly HealthCheck[] {
   /** Returns the summary followed by the latest incident of this kind, or null if there was no recent incident. */
   const describeIncident = (kind: IncidentKind, summary: string): string | null =>
-    describeIfPresent(summary, incidents.last(kind)?.detail);
+    describeIfPresent(summary, incidents.findLatest(kind)?.detail);
 
   return [
     {
       name: 'refused_members',
-      find: () => {
-        const incident = incidents.last('outsider');
+      findProblem: () => {
+        const incident = incidents.findLatest('outsider');
         const refusedPeer = incident?.peer ?? null;
         // A healing node may have lost the record of the peer's admission.
         if (refusedPeer === null || core.isHealing) return null;
 
-        const hasBeenAdmittedSince = core.counting().includes(refusedPeer);
+        const hasBeenAdmittedSince = core.listCountedMembers().includes(refusedPeer);
         if (hasBeenAdmittedSince) return null;
         return describeIfPresent(
           'this node refuses to accept another node as a cluster member',
@@ -529,51 +588,57 @@ function createRefusalChecks({ core, incidents }: CheckedParts): readonly Check[
         );
       },
       remedy:
-        'If that node does not belong to the cluster, stop it. Otherwise, admit it with `aethel member admit ID`, check its clock, and check that the cluster has not reached AETHEL_MEMBERS_MAX.',
+        'If that node does not belong to the cluster, stop it. Otherwise, admit it with `aethel member admit ' +
+        'ID`, check its clock, and check that the cluster has not reached AETHEL_MEMBERS_MAX.',
     },
     {
       name: 'refused_strangers',
-      find: () =>
+      findProblem: () =>
         describeIncident(
           'stranger',
           'this node refuses connections from a node that has a different cluster key, topic or cluster name',
         ),
       remedy:
-        'If that node should be a member, give it the same cluster key, AETHEL_P2P_TOPIC and AETHEL_CLUSTER_NAME as this node. See docs/how-to/secure.md.',
+        'If that node should be a member, give it the same cluster key, AETHEL_P2P_TOPIC and AETHEL_CLUSTER_NAME ' +
+        'as this node. See docs/how-to/secure.md.',
     },
     {
       name: 'refused_records',
-      find: () => describeIncident('record', 'this node refuses records that another member sends'),
+      findProblem: () => describeIncident('record', 'this node refuses records that another member sends'),
       remedy:
-        'If the records have timestamps in the future, correct the clocks of the machines. If a member keeps sending invalid signatures, revoke it with `aethel member revoke ID`.',
+        'If the records have timestamps in the future, correct the clocks of the machines. If a member keeps ' +
+        'sending invalid signatures, revoke it with `aethel member revoke ID`.',
     },
     {
       name: 'refused_messages',
-      find: () => describeIncident('message', 'this node refuses messages that another member sends'),
+      findProblem: () => describeIncident('message', 'this node refuses messages that another member sends'),
       remedy:
         'Check the load on this node and its disk, and check that the other member runs a compatible version.',
     },
     {
       name: 'message_size',
-      find: () =>
+      findProblem: () =>
         describeIncident(
           'size_limit',
           'large messages between members are being dropped, so some records may not be replicated',
         ),
       remedy:
-        'If there is a proxy between the members, raise its size limit for request bodies. Also check the MTU of the network.',
+        'If there is a proxy between the members, raise its size limit for request bodies. Also check the MTU of ' +
+        'the network.',
     },
     {
       name: 'overloaded',
-      find: () => describeIncident('overload', 'this node is overloaded and refuses client requests'),
+      findProblem: () => describeIncident('overload', 'this node is overloaded and refuses client requests'),
       remedy:
         'Spread the clients over more nodes, or reduce the number and size of their concurrent requests.',
     },
     {
       name: 'refused_clients',
-      find: () => describeIncident('unauthorized', 'client requests are repeatedly refused as unauthorized'),
+      findProblem: () =>
+        describeIncident('unauthorized', 'client requests are repeatedly refused as unauthorized'),
       remedy:
-        'Check the clients’ API tokens or TLS certificates, and that AETHEL_HTTP_NAMES includes the host name that they use.',
+        'Check the clients’ API tokens or TLS certificates, and that AETHEL_HTTP_NAMES includes the host name ' +
+        'that they use.',
     },
   ];
 }
@@ -585,29 +650,32 @@ function createRefusalChecks({ core, incidents }: CheckedParts): readonly Check[
  * @returns The description, or null if no such peer exists.
  */
 function describeLaggingPeer(core: ReadView): string | null {
-  const { activeView } = core.members();
+  const { activeView } = core.getMembersReport();
   const activePeers = listReachablePeers(core).filter((peer) => isInActiveView(activeView, peer.id));
-  const differingPeers = activePeers.filter(({ root }) => root !== null && root !== core.state.root());
+  const differingPeers = activePeers.filter(({ root }) => root !== null && root !== core.state.getRoot());
 
   const [slowestPeer] = differingPeers.toSorted((a, b) => a.stableSerial - b.stableSerial);
   if (slowestPeer === undefined) return null;
   const { id, stableSerial: confirmedCount } = slowestPeer;
-  return `replication to member ${id} is stalled: the member responds, but its data still differs from this node’s; it has confirmed ${confirmedCount} records`;
+  return (
+    `replication to member ${id} is stalled: the member responds, but its data still differs from this node’s; it ` +
+    `has confirmed ${confirmedCount} records`
+  );
 }
 
 /** Describes the problem if only one of the two lungs reaches other members. Otherwise returns null. */
 function describeFailedLung(core: ReadView, { http, p2p }: Lungs): string | null {
   // Members outside the active view are rarely polled, so their last response may be out of date.
-  const { activeView } = core.members();
-  const isHttpWorking = http.answering.some((peer) => isInActiveView(activeView, peer));
+  const { activeView } = core.getMembersReport();
+  const isHttpWorking = http.respondingPeers.some((peer) => isInActiveView(activeView, peer));
   if (p2p === null) return null;
 
-  const isP2pWorking = core.peers().some((peer) => peer.p2p.state === 'alive');
+  const isP2pWorking = core.getPeerReports().some((peer) => peer.p2p.state === 'alive');
   if (isHttpWorking === isP2pWorking) return null;
 
   const failedLung = isHttpWorking ? 'P2P' : 'HTTP';
   const workingLung = isHttpWorking ? 'HTTP' : 'P2P';
-  const proxyHint = isHttpWorking ? '' : formatProxyHint(http.proxiesInUse());
+  const proxyHint = isHttpWorking ? '' : formatProxyHint(http.listProxiesInUse());
   return (
     `no other member is reachable over ${failedLung}, so replication depends on ${workingLung} alone: ` +
     `if ${workingLung} fails too, this node will be isolated${proxyHint}`
@@ -625,7 +693,7 @@ function formatProxyHint(proxies: readonly string[]): string {
 
 /** Lists the peers that at least one lung currently reaches. */
 function listReachablePeers(core: ReadView): readonly PeerReport[] {
-  return core.peers().filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
+  return core.getPeerReports().filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
 }
 
 /**

@@ -4,8 +4,8 @@ import { deriveTimings } from './core-options.ts';
 const DEFAULTS = { heartbeatIntervalMs: 250, suspicionMs: 1000, httpPollIntervalMs: 10_000 };
 
 it("uses the core's own defaults when nothing is set", () => {
-  const { restBeatMs, ...detector } = deriveTimings(DEFAULTS);
-  expect(CORE_DEFAULTS.policy.restBeatMs).toBe(restBeatMs);
+  const { idleHeartbeatMs, ...detector } = deriveTimings(DEFAULTS);
+  expect(CORE_DEFAULTS.policy.idleHeartbeatMs).toBe(idleHeartbeatMs);
   expect(CORE_DEFAULTS.detector).toMatchObject(detector);
 });
 
@@ -19,11 +19,11 @@ it.each([
 ])(
   'derives the timings from a heartbeat of %d ms and a suspicion of %d ms',
   (heartbeatIntervalMs, suspicionMs, ...derived) => {
-    const { restBeatMs, suspectMs, restingSuspectMs } = deriveTimings({
+    const { idleHeartbeatMs, suspectMs, idleSuspectMs } = deriveTimings({
       ...DEFAULTS,
       heartbeatIntervalMs,
       suspicionMs,
     });
-    expect([restBeatMs, suspectMs, restingSuspectMs]).toEqual(derived);
+    expect([idleHeartbeatMs, suspectMs, idleSuspectMs]).toEqual(derived);
   },
 );

@@ -6,9 +6,9 @@
  * The failure detector marks a silent peer first as suspect, and as dead once the suspicion timeout has passed.
  */
 import type { Config } from '../config/config.ts';
-import { memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
+import { getMemoryLimitBytes, computeDefaultMaxStateBytes } from '../config/memory.ts';
 import { CORE_DEFAULTS, type CoreOptions } from '../protocol/defaults.ts';
-import { smallLimitsOf, withSmallLimits } from '../protocol/small-limits.ts';
+import { generateSmallLimits, applySmallLimits } from '../protocol/small-limits.ts';
 
 /** The part of the configuration on which the core's options depend. */
 type CoreSettings = Pick<
@@ -17,13 +17,13 @@ type CoreSettings = Pick<
   | 'suspicionMs'
   | 'httpPollIntervalMs'
   | 'memberAbsenceMs'
-  | 'membersMax'
-  | 'fullMeshMax'
+  | 'maxMembers'
+  | 'maxFullMeshMembers'
   | 'operator'
   | 'zone'
-  | 'stateBytesMax'
-  | 'storeBytesMax'
-  | 'memoryMax'
+  | 'maxStateBytes'
+  | 'maxStoreBytes'
+  | 'maxMemoryBytes'
   | 'test'
 >;
 
@@ -31,13 +31,13 @@ type TimingSettings = Pick<CoreSettings, 'heartbeatIntervalMs' | 'suspicionMs' |
 
 interface DerivedTimings {
   /** The interval between the heartbeats of an idle node. */
-  readonly restBeatMs: number;
+  readonly idleHeartbeatMs: number;
   /** How long a peer may be silent before it is suspect. */
   readonly suspectMs: number;
   /** How long an idle peer, whose heartbeats are further apart, may be silent before it is suspect. */
-  readonly restingSuspectMs: number;
+  readonly idleSuspectMs: number;
   /** For how long one successful poll counts as proof that a member is alive over HTTP. */
-  readonly httpWarmMs: number;
+  readonly httpDeadMs: number;
 }
 
 /** An idle node's heartbeat interval is up to this many times as long as the normal interval. */
@@ -57,25 +57,25 @@ const TOLERATED_IDLE_HEARTBEAT_INTERVALS = 1.4;
 const TOLERATED_POLL_INTERVALS = 2.5;
 
 /** Combines the core's defaults with the operator's settings, and with the limit that this machine's memory imposes. */
-export function coreOptionsOf(settings: CoreSettings): CoreOptions {
-  const { stateBytesMax, storeBytesMax } = settings;
-  const machineMemoryBytes = memoryLimitBytes(settings.memoryMax);
+export function createCoreOptions(settings: CoreSettings): CoreOptions {
+  const { maxStateBytes, maxStoreBytes } = settings;
+  const machineMemoryBytes = getMemoryLimitBytes(settings.maxMemoryBytes);
   const timings = deriveTimings(settings);
-  const storeLimit: Pick<CoreOptions, 'storeBytesMax'> = storeBytesMax === null ? {} : { storeBytesMax };
+  const storeLimit: Pick<CoreOptions, 'maxStoreBytes'> = maxStoreBytes === null ? {} : { maxStoreBytes };
 
   const options: CoreOptions = {
     ...CORE_DEFAULTS,
-    stateBytesMax: stateBytesMax ?? stateBytesMaxOf(machineMemoryBytes),
+    maxStateBytes: maxStateBytes ?? computeDefaultMaxStateBytes(machineMemoryBytes),
     ...storeLimit,
     policy: {
       ...CORE_DEFAULTS.policy,
       beatMs: settings.heartbeatIntervalMs,
-      restBeatMs: timings.restBeatMs,
-      warmPollMs: settings.httpPollIntervalMs,
+      idleHeartbeatMs: timings.idleHeartbeatMs,
+      keepAlivePollMs: settings.httpPollIntervalMs,
       absenceMs: settings.memberAbsenceMs,
       admission: 'key',
-      membersMax: settings.membersMax,
-      fullMeshMax: settings.fullMeshMax,
+      maxMembers: settings.maxMembers,
+      fullMeshMax: settings.maxFullMeshMembers,
       operator: settings.operator,
       zone: settings.zone,
     },
@@ -83,15 +83,15 @@ export function coreOptionsOf(settings: CoreSettings): CoreOptions {
       ...CORE_DEFAULTS.detector,
       suspicionMs: settings.suspicionMs,
       suspectMs: timings.suspectMs,
-      restingSuspectMs: timings.restingSuspectMs,
-      httpWarmMs: timings.httpWarmMs,
+      idleSuspectMs: timings.idleSuspectMs,
+      httpDeadMs: timings.httpDeadMs,
     },
   };
 
   // A test can replace the limits with small ones that are generated from a seed.
   const { limitsSeed } = settings.test;
   if (limitsSeed === null) return options;
-  return withSmallLimits(options, smallLimitsOf(limitsSeed));
+  return applySmallLimits(options, generateSmallLimits(limitsSeed));
 }
 
 /** Computes the failure detector's timings from the three durations that the operator configures. */
@@ -116,9 +116,9 @@ export function deriveTimings(settings: TimingSettings): DerivedTimings {
   const allowedIdleSilenceMs = Math.min(maxSilenceMs, desiredIdleSilenceMs);
 
   return {
-    restBeatMs: idleIntervalMs,
+    idleHeartbeatMs: idleIntervalMs,
     suspectMs: allowedSilenceMs,
-    restingSuspectMs: allowedIdleSilenceMs,
-    httpWarmMs: httpPollIntervalMs * TOLERATED_POLL_INTERVALS,
+    idleSuspectMs: allowedIdleSilenceMs,
+    httpDeadMs: httpPollIntervalMs * TOLERATED_POLL_INTERVALS,
   };
 }

@@ -4,7 +4,7 @@
  * they would be after SIGKILL.
  */
 import { endProcess } from '../system/end-process.ts';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 
 /** The time that the thread pool of Node.js gets to write the last log lines. The value is an estimate. */
@@ -18,7 +18,7 @@ export function crash(logger: Logger & { flush(): void }, error: unknown): never
     logger.flush();
     blockThread(LOG_FLUSH_WAIT_MS);
   } finally {
-    endProcess(EXIT.crash);
+    endProcess(EXIT_CODE.crash);
   }
 }
 

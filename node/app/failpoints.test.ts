@@ -2,14 +2,19 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { ConfigError } from '../errors.ts';
-import { FAILPOINT_LOG, FAILPOINTS_FILE } from '../protocol/failpoints.ts';
+import { FAILPOINT_LOG_MESSAGES, FAILPOINTS_FILE } from '../protocol/failpoints.ts';
 import { armFailpoints } from './failpoints.ts';
 
 it('performs one action each time that the armed point is reached, and logs it first', async () => {
   const { reach, happened } = start(stateWith('after-flush sleep:0 crash:0\n'));
   await reach('before-flush');
   for (let times = 0; times < 3; times += 1) await reach('after-flush');
-  expect(happened).toEqual([FAILPOINT_LOG.on, FAILPOINT_LOG.fires, FAILPOINT_LOG.fires, 'killed']);
+  expect(happened).toEqual([
+    FAILPOINT_LOG_MESSAGES.enabled,
+    FAILPOINT_LOG_MESSAGES.triggered,
+    FAILPOINT_LOG_MESSAGES.triggered,
+    'killed',
+  ]);
 });
 
 it('arms one line at each start, and nothing after the last', async () => {
@@ -29,7 +34,7 @@ it('ignores a file that is written after the start', async () => {
   const { reach, happened } = start(directory);
   writeFileSync(join(directory, FAILPOINTS_FILE), 'before-flush crash:0');
   await reach('before-flush');
-  expect(happened).toEqual([FAILPOINT_LOG.on]);
+  expect(happened).toEqual([FAILPOINT_LOG_MESSAGES.enabled]);
 });
 
 it.each(['nowhere crash:0', 'before-flush', 'before-flush crash', 'before-flush panic:1'])(

@@ -20,7 +20,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError } from '../errors.ts';
 import type { Logger } from '../ports.ts';
-import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE, type ReachFailpoint } from '../protocol/failpoints.ts';
+import {
+  FAILPOINT_LOG_MESSAGES,
+  FAILPOINTS,
+  FAILPOINTS_FILE,
+  type FailpointHook,
+} from '../protocol/failpoints.ts';
 
 const FAILPOINT_NAMES = Object.keys(FAILPOINTS);
 const LINE_PATTERN = new RegExp(`^(${FAILPOINT_NAMES.join('|')})( (sleep|crash):\\d{1,6})+$`);
@@ -35,13 +40,13 @@ export function armFailpoints(
   stateDir: string,
   logger: Pick<Logger, 'warn'>,
   kill: () => void = killThisProcess,
-): ReachFailpoint {
+): FailpointHook {
   const line = takeFirstLine(join(stateDir, FAILPOINTS_FILE));
   if (line !== '' && !LINE_PATTERN.test(line)) {
     const problem = `the file ${FAILPOINTS_FILE} needs lines like "before-flush sleep:300 crash:300"`;
     throw new ConfigError([{ name: 'AETHEL_TEST_FAILPOINTS', problem }]);
   }
-  logger.warn(FAILPOINT_LOG.on, { tag: 'STARTUP', armed: line });
+  logger.warn(FAILPOINT_LOG_MESSAGES.enabled, { tag: 'STARTUP', armed: line });
 
   const [armedPoint, ...remainingActions] = line.split(' ');
   return async (point) => {
@@ -49,7 +54,7 @@ export function armFailpoints(
     const action = remainingActions.shift();
     if (action === undefined) return;
 
-    logger.warn(FAILPOINT_LOG.fires, { point, action });
+    logger.warn(FAILPOINT_LOG_MESSAGES.triggered, { point, action });
     const [actionType, delayMs] = action.split(':');
     await sleep(Number(delayMs));
     if (actionType === 'crash') kill();

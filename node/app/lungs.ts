@@ -4,16 +4,16 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Config } from '../config/config.ts';
-import { fingerprintOf } from '../config/key-file.ts';
-import { scopedKeysOf } from '../config/scope.ts';
-import { DuplicateIdDetector } from '../lungs/http/duplicate-ids.ts';
+import { computeKeyFingerprint } from '../config/key-file.ts';
+import { deriveScopedKeys } from '../config/scope.ts';
+import { DuplicateIdDetector } from '../lungs/http/duplicate-id-detector.ts';
 import { HttpLung } from '../lungs/http/http-lung.ts';
-import { memberKeyOf, type MemberKeys } from '../lungs/http/member.ts';
-import type { Health } from '../lungs/overload.ts';
+import { deriveMemberKey, type MemberKeys } from '../lungs/http/member-protocol.ts';
+import type { HealthMultiplierSource } from '../lungs/overload.ts';
 import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
 import { PrivateNetwork } from '../lungs/p2p/private-network/private-network.ts';
 import type { NodeMetrics } from '../observe/metrics.ts';
-import type { ClusterKeys, Identity, Logger, ToldMember } from '../ports.ts';
+import type { ClusterKeys, Identity, Logger, MemberAddresses } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { RestartingLung } from '../runtime/restarting-lung.ts';
 import { systemClock as clock } from './machine.ts';
@@ -23,24 +23,24 @@ const P2P_RETRY_DELAY_MS = 5_000;
 /** The length of the random id that distinguishes this process from any other process with the same identity. */
 const INSTANCE_ID_BYTES = 16;
 
-export interface LungsModules {
+export interface LungsDependencies {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly metrics: NodeMetrics;
   /** Returns the factor by which this node currently lengthens its timeouts because it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
   /** Returns the port on which this node listens for HTTP. */
-  readonly httpPort: () => number;
+  readonly getHttpPort: () => number;
   /** Lists the members that this node knows, with their addresses, when another member requests them. */
-  readonly listMembers: () => readonly ToldMember[];
+  readonly listMembers: () => readonly MemberAddresses[];
   /** Returns whether the cluster's operator has revoked this peer, or has never admitted it. */
-  readonly isOutsider: (peer: NodeId) => boolean;
+  readonly isNonMember: (peer: NodeId) => boolean;
   /** Returns whether this node has received the list of the cluster's members. */
   readonly hasMemberList: () => boolean;
   /** Is called when a member enters the active view, which is the set of members that this node keeps links with. */
-  readonly onWanted: (peer: NodeId) => void;
+  readonly onPeerAddedToView: (peer: NodeId) => void;
   /** Is called after each retry of the P2P lung's start, with null if the retry has succeeded. */
-  readonly p2pRestarted: (error: Error | null) => void;
+  readonly onP2pRetryFinished: (error: Error | null) => void;
 }
 
 /** The cluster keys as the operator has configured them, before the keys for this particular cluster are derived. */
@@ -52,41 +52,41 @@ export interface Lungs {
   /** The P2P lung, or null if P2P is disabled. */
   readonly p2p: RestartingLung<P2pLung> | null;
   /** Detects other processes that run with this node's identity. */
-  readonly duplicateIds: DuplicateIdDetector;
+  readonly duplicateIdDetector: DuplicateIdDetector;
   /** Returns the current keys with which members authenticate each other over HTTP. */
-  readonly memberKeys: () => MemberKeys;
+  readonly getMemberKeys: () => MemberKeys;
   /** Switches both lungs to new cluster keys. */
   readonly changeKeys: (keys: ConfiguredKeys) => void;
 }
 
-export function makeLungs(config: Config, dependencies: LungsModules): Lungs {
-  const { identity, logger, metrics, health } = dependencies;
-  const initialKeys = scopedKeysOf(config);
+export function createLungs(config: Config, dependencies: LungsDependencies): Lungs {
+  const { identity, logger, metrics, getHealthMultiplier } = dependencies;
+  const initialKeys = deriveScopedKeys(config);
   const privateNetwork = new PrivateNetwork(initialKeys, clock, Math.random);
   let currentMemberKeys = deriveMemberKeys(initialKeys);
   const getHttpAddress = (): { host: string; port: number } => ({
     host: config.http.host,
-    port: dependencies.httpPort(),
+    port: dependencies.getHttpPort(),
   });
 
   const duplicateIdDetector = new DuplicateIdDetector({
     self: identity.id,
-    instance: randomBytes(INSTANCE_ID_BYTES).toString('hex'),
-    sinceMs: clock.wallMs(),
+    instanceId: randomBytes(INSTANCE_ID_BYTES).toString('hex'),
+    startedAtMs: clock.getWallMs(),
     sign: (bytes) => identity.sign(bytes),
     clock,
   });
   const http = new HttpLung(
     {
       self: identity.id,
-      keys: () => currentMemberKeys,
+      getKeys: () => currentMemberKeys,
       clock,
-      health,
+      getHealthMultiplier,
       logger,
-      duplicateIds: duplicateIdDetector,
+      duplicateIdDetector,
       sign: (bytes) => identity.sign(bytes),
-      onBytes: metrics.bytesOf('http'),
-      listen: getHttpAddress,
+      onBytes: metrics.createByteCounter('http'),
+      getListenAddress: getHttpAddress,
     },
     { urls: config.latticeNodes, proxies: config.proxies },
   );
@@ -97,15 +97,15 @@ export function makeLungs(config: Config, dependencies: LungsModules): Lungs {
       {
         identity,
         clock,
-        health,
+        getHealthMultiplier,
         logger,
-        rng: Math.random,
-        onBytes: metrics.bytesOf('p2p'),
-        httpListen: getHttpAddress,
+        random: Math.random,
+        onBytes: metrics.createByteCounter('p2p'),
+        getHttpListenAddress: getHttpAddress,
         listMembers: dependencies.listMembers,
-        isOutsider: dependencies.isOutsider,
+        isNonMember: dependencies.isNonMember,
         hasMemberList: dependencies.hasMemberList,
-        onWanted: dependencies.onWanted,
+        onPeerAddedToView: dependencies.onPeerAddedToView,
       },
       {
         listen: config.p2p.listen,
@@ -118,34 +118,34 @@ export function makeLungs(config: Config, dependencies: LungsModules): Lungs {
     );
   const p2p = config.p2p.enabled
     ? new RestartingLung(
-        { make: createP2pLung, clock, restarted: dependencies.p2pRestarted },
-        { name: 'p2p', retryMs: P2P_RETRY_DELAY_MS },
+        { createLung: createP2pLung, clock, onRetryFinished: dependencies.onP2pRetryFinished },
+        { name: 'p2p', retryDelayMs: P2P_RETRY_DELAY_MS },
       )
     : null;
 
   const changeKeys = (configuredKeys: ConfiguredKeys): void => {
     logKeyChange(logger, configuredKeys);
-    const newKeys = scopedKeysOf({ ...config, ...configuredKeys });
+    const newKeys = deriveScopedKeys({ ...config, ...configuredKeys });
     currentMemberKeys = deriveMemberKeys(newKeys);
-    privateNetwork.change(newKeys);
+    privateNetwork.setKeys(newKeys);
   };
 
-  return { http, p2p, duplicateIds: duplicateIdDetector, memberKeys: () => currentMemberKeys, changeKeys };
+  return { http, p2p, duplicateIdDetector, getMemberKeys: () => currentMemberKeys, changeKeys };
 }
 
 /** Logs the fingerprints of the new keys. The keys themselves are secret. */
 function logKeyChange(logger: Logger, { clusterKey, acceptedKey }: ConfiguredKeys): void {
   logger.info('The cluster keys have changed', {
     tag: 'STARTUP',
-    uses: fingerprintOf(clusterKey),
-    accepts: acceptedKey === null ? null : fingerprintOf(acceptedKey),
+    uses: computeKeyFingerprint(clusterKey),
+    accepts: acceptedKey === null ? null : computeKeyFingerprint(acceptedKey),
   });
 }
 
 /** Derives the HTTP lung's keys from the cluster keys. */
 function deriveMemberKeys(clusterKeys: ClusterKeys): MemberKeys {
   return {
-    own: memberKeyOf(clusterKeys.own),
-    accepted: clusterKeys.accepted === null ? null : memberKeyOf(clusterKeys.accepted),
+    own: deriveMemberKey(clusterKeys.own),
+    accepted: clusterKeys.accepted === null ? null : deriveMemberKey(clusterKeys.accepted),
   };
 }

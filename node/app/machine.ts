@@ -8,9 +8,9 @@ import type { Clock } from '../ports.ts';
 
 /** The real clock and timers. */
 export const systemClock: Clock = {
-  wallMs: () => Date.now(),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
+  getWallMs: () => Date.now(),
+  getMonotonicMs: () => performance.now(),
+  setTimer: (delayMs, callback) => {
     const timer = setTimeout(callback, delayMs);
     return () => clearTimeout(timer);
   },
@@ -20,19 +20,19 @@ export const systemClock: Clock = {
 const MAX_VERIFIER_THREADS = 3;
 
 /** Computes how many threads should verify signatures. If possible, one processor is left for the main thread. */
-export function verifyingThreads(): number {
+export function computeVerifierThreadCount(): number {
   const spareProcessors = availableParallelism() - 1;
   return Math.min(Math.max(1, spareProcessors), MAX_VERIFIER_THREADS);
 }
 
 /** Lists the IP addresses of all network interfaces, including the loopback interface. */
-export function ownAddresses(): readonly string[] {
+export function listLocalAddresses(): readonly string[] {
   const assignedAddresses = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   return assignedAddresses.map(({ address }) => address);
 }
 
 /** Resolves a host name to all its IP addresses with the system's resolver. Rejects if the name does not resolve. */
-export async function addressesOf(hostName: string): Promise<readonly string[]> {
+export async function resolveHostName(hostName: string): Promise<readonly string[]> {
   const results = await lookup(hostName, { all: true });
   return results.map(({ address }) => address);
 }
@@ -41,7 +41,7 @@ export async function addressesOf(hostName: string): Promise<readonly string[]> 
  * Looks up the host names of an IPv4 address by querying the DNS server directly. `dns.reverse` is unsuitable, because
  * it reads /etc/hosts first, which has only the container's host name and not the name that Docker's DNS server knows.
  */
-export function namesOf(address: string): Promise<readonly string[]> {
+export function lookUpHostNames(address: string): Promise<readonly string[]> {
   const reversedAddress = address.split('.').toReversed().join('.');
   return new Resolver().resolvePtr(`${reversedAddress}.in-addr.arpa`);
 }

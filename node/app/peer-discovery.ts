@@ -9,18 +9,22 @@
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Config } from '../config/config.ts';
-import { headStartMs } from '../lungs/overload.ts';
-import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type ToldMember } from '../ports.ts';
+import { computeHeadStartMs } from '../lungs/overload.ts';
+import { MAX_SHARED_ADDRESSES, MAX_SHARED_MEMBERS, type MemberAddresses } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { MemberLookup, MEMBER_LOOKUP_DEFAULTS } from '../runtime/member-lookup.ts';
-import { Discovery } from '../runtime/discovery.ts';
-import { AddressLookup, ADDRESS_LOOKUP_DEFAULTS, ADDRESS_LOOKUP_TO_HTTP } from '../runtime/address-lookup.ts';
-import { KnownAddresses, type AddressedLung } from '../runtime/known-addresses.ts';
-import { addressFileIn } from '../storage/state-directory.ts';
+import { DnsDiscovery } from '../runtime/dns-discovery.ts';
+import {
+  AddressLookup,
+  ADDRESS_LOOKUP_DEFAULTS,
+  HTTP_ADDRESS_LOOKUP_OPTIONS,
+} from '../runtime/address-lookup.ts';
+import { KnownAddresses, type LungAddressSource } from '../runtime/known-addresses.ts';
+import { createAddressFileAccessor } from '../storage/state-directory.ts';
 import type { Lungs } from './lungs.ts';
-import { addressesOf, ownAddresses, systemClock as clock } from './machine.ts';
+import { resolveHostName, listLocalAddresses, systemClock as clock } from './machine.ts';
 
 /** The limits of the interval between two lookups of the DNS name. */
 const MIN_DNS_INTERVAL_MS = 500;
@@ -29,20 +33,20 @@ const DEFAULT_P2P_PORT = '9000';
 
 export interface PeerDiscovery {
   /** Must be called when a link to a member has come up over this lung. */
-  readonly met: (peer: NodeId, lung: LungName) => void;
+  readonly handleLinkUp: (peer: NodeId, lung: LungName) => void;
   /** Must be called when a member enters the active view, which is the set of members that this node links with. */
-  readonly wanted: (peer: NodeId) => void;
+  readonly handlePeerAdded: (peer: NodeId) => void;
   /** The background lookups, which must be stopped when the node stops. */
   readonly lookups: readonly { readonly stop: () => void }[];
   /** Saves the members' addresses in the state directory. */
-  readonly addresses: KnownAddresses;
+  readonly knownAddresses: KnownAddresses;
   /** The discovery by DNS, or null if no DNS name is configured. */
-  readonly discovery: Discovery | null;
+  readonly dnsDiscovery: DnsDiscovery | null;
   /** Estimates how many other nodes the known addresses lead to. */
-  readonly seeds: () => number;
+  readonly countSeedNodes: () => number;
 }
 
-export function makePeerDiscovery(config: Config, core: Core, ownId: NodeId, lungs: Lungs): PeerDiscovery {
+export function createPeerDiscovery(config: Config, core: Core, ownId: NodeId, lungs: Lungs): PeerDiscovery {
   const { http, p2p } = lungs;
   const p2pAddressLookup = createP2pAddressLookup(core, lungs);
   const httpAddressLookup = createHttpAddressLookup(core, lungs);
@@ -50,31 +54,31 @@ export function makePeerDiscovery(config: Config, core: Core, ownId: NodeId, lun
   const dnsDiscovery = createDnsDiscovery(config, lungs);
 
   return {
-    met: (peer, lung) => {
+    handleLinkUp: (peer, lung) => {
       if (p2p !== null) {
         const otherLungLookup = lung === 'http' ? p2pAddressLookup : httpAddressLookup;
-        otherLungLookup.met(peer);
+        otherLungLookup.startLookup(peer);
       }
-      memberLookup.met(peer);
+      memberLookup.handleLinkUp(peer);
     },
-    wanted: (peer) => {
+    handlePeerAdded: (peer) => {
       // The member's P2P addresses are requested over HTTP, which needs its URL.
-      if (http.urlOf(peer) !== null) p2pAddressLookup.met(peer);
+      if (http.findUrl(peer) !== null) p2pAddressLookup.startLookup(peer);
     },
     lookups: [p2pAddressLookup, httpAddressLookup, memberLookup],
-    addresses: createKnownAddresses(config, core, lungs),
-    discovery: dnsDiscovery,
-    seeds: () => {
+    knownAddresses: createKnownAddresses(config, core, lungs),
+    dnsDiscovery,
+    countSeedNodes: () => {
       const bootstrapPeerCount = countBootstrapPeers(config, ownId, lungs);
       // A DNS name that has not been resolved yet may lead to at least one other node.
       const unresolvedNameCount = dnsDiscovery?.hasResolved === false ? 1 : 0;
-      return Math.max(http.others, bootstrapPeerCount, unresolvedNameCount);
+      return Math.max(http.peerUrlCount, bootstrapPeerCount, unresolvedNameCount);
     },
   };
 }
 
 /** Lists the members that this node reaches, with their addresses, in response to another member's request. */
-export function knownMembers(core: Core, lungs: Lungs): readonly ToldMember[] {
+export function listMembersToShare(core: Core, lungs: Lungs): readonly MemberAddresses[] {
   // A response may not have room for all passive members. Their list is rotated by a random offset, so that different
   // responses include different members.
   const passiveMembers = listPassiveMembers(core, lungs);
@@ -82,29 +86,29 @@ export function knownMembers(core: Core, lungs: Lungs): readonly ToldMember[] {
   const rotatedPassiveMembers = [...passiveMembers.slice(offset), ...passiveMembers.slice(0, offset)];
 
   const allMembers = new Set([...listReachableMembers(core), ...rotatedPassiveMembers]);
-  const includedMembers = [...allMembers].slice(0, TOLD_MEMBERS_MAX);
+  const includedMembers = [...allMembers].slice(0, MAX_SHARED_MEMBERS);
   return includedMembers.map((peer) => ({ peer, addresses: listAddressesToShare(peer, lungs) }));
 }
 
 function listAddressesToShare(member: NodeId, lungs: Lungs): readonly string[] {
   const { http, p2p } = lungs;
-  const allP2pAddresses = p2p?.current.addressesOf(member) ?? [];
+  const allP2pAddresses = p2p?.current.listPeerAddresses(member) ?? [];
   // One place in the list is reserved for the HTTP URL.
-  const p2pAddresses = allP2pAddresses.slice(0, TOLD_ADDRESSES_MAX - 1);
-  const httpUrls = http.isAnswering(member) ? listHttpUrls(member, lungs) : [];
+  const p2pAddresses = allP2pAddresses.slice(0, MAX_SHARED_ADDRESSES - 1);
+  const httpUrls = http.isResponding(member) ? listHttpUrls(member, lungs) : [];
   return [...p2pAddresses, ...httpUrls];
 }
 
 /** Returns a list with the member's URL, or an empty list if the URL is unknown. */
 function listHttpUrls(member: NodeId, { http }: Lungs): readonly string[] {
-  const url = http.urlOf(member);
+  const url = http.findUrl(member);
   return url === null ? [] : [url];
 }
 
 /** Lists the members that at least one lung currently reaches. */
 function listReachableMembers(core: Core): readonly NodeId[] {
   const reachablePeers = core
-    .peers()
+    .getPeerReports()
     .filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
   return reachablePeers.map((peer) => peer.id);
 }
@@ -114,16 +118,16 @@ function listReachableMembers(core: Core): readonly NodeId[] {
  * active view. Only large clusters have passive members, because a node in a small cluster links with all members.
  */
 function listPassiveMembers(core: Core, { http }: Lungs): readonly NodeId[] {
-  const { activeView } = core.members();
+  const { activeView } = core.getMembersReport();
   if (activeView === null) return [];
-  return http.answering.filter((peer) => !activeView.includes(peer) && !core.isOutsider(peer));
+  return http.respondingPeers.filter((peer) => !activeView.includes(peer) && !core.isNonMember(peer));
 }
 
 /** Counts the configured P2P bootstrap addresses, without those that belong to this node itself. */
 function countBootstrapPeers(config: Config, ownId: NodeId, { p2p }: Lungs): number {
   if (p2p === null) return 0;
 
-  const listenAddresses = p2p.current.listenMultiaddrs();
+  const listenAddresses = p2p.current.getListenMultiaddrs();
   const isOwnAddress = (address: string): boolean =>
     address.endsWith(ownId) || listenAddresses.includes(`${address}/p2p/${ownId}`);
   return config.p2p.bootstrap.filter((address) => !isOwnAddress(address)).length;
@@ -131,8 +135,8 @@ function countBootstrapPeers(config: Config, ownId: NodeId, { p2p }: Lungs): num
 
 /** Computes the extra time for which this node delays a lookup because it is overloaded. */
 function computeOverloadDelayMs(core: Core): number {
-  const healthMultiplier = core.healthAt(clock.monotonicMs());
-  return headStartMs(healthMultiplier);
+  const healthMultiplier = core.getHealthMultiplier(clock.getMonotonicMs());
+  return computeHeadStartMs(healthMultiplier);
 }
 
 /** Creates the lookup that requests a member's P2P addresses over HTTP. */
@@ -140,17 +144,17 @@ function createP2pAddressLookup(core: Core, { http, p2p }: Lungs): AddressLookup
   return new AddressLookup(
     {
       clock,
-      isKnown: (member) => {
+      isAddressKnown: (member) => {
         // No address is needed for a member that the P2P lung does not want to link with.
-        if (p2p?.current.wants(member) === false) return true;
-        return core.peers().some((peer) => peer.id === member && peer.p2p.state === 'alive');
+        if (p2p?.current.isInActiveView(member) === false) return true;
+        return core.getPeerReports().some((peer) => peer.id === member && peer.p2p.state === 'alive');
       },
-      addressesOf: (member) => http.p2pAddressesOf(member),
-      introduce: (address, source) => {
+      requestAddresses: (member) => http.fetchP2pAddresses(member),
+      addAddress: (address, source) => {
         const isSecondHand = false;
         p2p?.addAddress(address, isSecondHand, source);
       },
-      putOffMs: () => computeOverloadDelayMs(core),
+      getOverloadDelayMs: () => computeOverloadDelayMs(core),
     },
     ADDRESS_LOOKUP_DEFAULTS,
   );
@@ -161,15 +165,15 @@ function createHttpAddressLookup(core: Core, { http, p2p }: Lungs): AddressLooku
   return new AddressLookup(
     {
       clock,
-      isKnown: (member) => http.isAnswering(member),
-      addressesOf: async (member) => {
-        const urls = await p2p?.current.httpUrlsOf(member);
+      isAddressKnown: (member) => http.isResponding(member),
+      requestAddresses: async (member) => {
+        const urls = await p2p?.current.fetchHttpUrls(member);
         return urls ?? null;
       },
-      introduce: (url) => http.addAddress(url),
-      putOffMs: () => computeOverloadDelayMs(core),
+      addAddress: (url) => http.addAddress(url),
+      getOverloadDelayMs: () => computeOverloadDelayMs(core),
     },
-    ADDRESS_LOOKUP_TO_HTTP,
+    HTTP_ADDRESS_LOOKUP_OPTIONS,
   );
 }
 
@@ -181,15 +185,16 @@ function createMemberLookup(core: Core, ownId: NodeId, lungs: Lungs): MemberLook
       clock,
       rng: Math.random,
       self: ownId,
-      reached: () => listReachableMembers(core),
-      passive: () => listPassiveMembers(core, lungs),
+      listReachableMembers: () => listReachableMembers(core),
+      listPassiveMembers: () => listPassiveMembers(core, lungs),
       // An offline member matters only while it still counts for quorums.
-      isMissing: () => core.members().absent.some((member) => member.countsUntilMs !== null),
-      ask: async (peer) => {
-        const membersFromP2p = await p2p?.current.membersOf(peer);
-        return membersFromP2p ?? (await http.membersOf(peer));
+      isAnyMemberUnreachable: () =>
+        core.getMembersReport().absent.some((member) => member.countsUntilMs !== null),
+      requestMembers: async (peer) => {
+        const membersFromP2p = await p2p?.current.fetchMembers(peer);
+        return membersFromP2p ?? (await http.fetchMembers(peer));
       },
-      introduce: (address, source) => {
+      addAddress: (address, source) => {
         const isSecondHand = true;
         const isMultiaddr = address.startsWith('/');
         if (isMultiaddr) p2p?.addAddress(address, isSecondHand, source);
@@ -202,33 +207,35 @@ function createMemberLookup(core: Core, ownId: NodeId, lungs: Lungs): MemberLook
 
 function createKnownAddresses({ stateDir }: Config, core: Core, lungs: Lungs): KnownAddresses {
   const { http, p2p } = lungs;
-  const addressSources = new Map<LungName, AddressedLung>();
+  const addressSources = new Map<LungName, LungAddressSource>();
 
   addressSources.set('http', {
-    addressesOf: (member) => listHttpUrls(member, lungs),
-    isMissing: (member) => !http.isAnswering(member),
+    listAddresses: (member) => listHttpUrls(member, lungs),
+    isUnreachable: (member) => !http.isResponding(member),
     addAddress: (url) => http.addAddress(url),
   });
 
   if (p2p !== null) {
     // In a large cluster, the P2P lung links with only a few members. The addresses of the others are not needed.
     addressSources.set('p2p', {
-      addressesOf: (member) => (p2p.current.wants(member) ? p2p.current.ownEndpointsOf(member) : []),
-      isMissing: (member) => p2p.current.wants(member) && !p2p.current.meshPeers().includes(member),
+      listAddresses: (member) =>
+        p2p.current.isInActiveView(member) ? p2p.current.listSelfReportedEndpoints(member) : [],
+      isUnreachable: (member) =>
+        p2p.current.isInActiveView(member) && !p2p.current.listGossipPeers().includes(member),
       addAddress: (address) => p2p.current.addAddress(address),
     });
   }
 
   return new KnownAddresses({
     clock,
-    file: addressFileIn(stateDir),
+    file: createAddressFileAccessor(stateDir),
     lungs: addressSources,
-    counting: () => core.counting(),
+    listQuorumMembers: () => core.listCountedMembers(),
   });
 }
 
 /** Creates the discovery by DNS, or returns null if no DNS name is configured. */
-function createDnsDiscovery(config: Config, { http, p2p }: Lungs): Discovery | null {
+function createDnsDiscovery(config: Config, { http, p2p }: Lungs): DnsDiscovery | null {
   if (config.discoveryDns === null) return null;
 
   // DNS returns only IP addresses. The replicas of one service use the same ports, so this node's own ports apply.
@@ -240,15 +247,15 @@ function createDnsDiscovery(config: Config, { http, p2p }: Lungs): Discovery | n
     http.addAddress(`http://${urlHost}:${config.http.port}`);
   };
 
-  return new Discovery(
+  return new DnsDiscovery(
     {
       clock,
-      resolve: addressesOf,
-      ownAddresses: () => new Set(ownAddresses()),
-      found: addPeerAddresses,
-      onlyIpv4: listIpv4OnlySettings(config),
+      resolve: resolveHostName,
+      getLocalAddresses: () => new Set(listLocalAddresses()),
+      onAddressFound: addPeerAddresses,
+      ipv4OnlySettings: listIpv4OnlySettings(config),
     },
-    { name: config.discoveryDns, intervalMinMs: MIN_DNS_INTERVAL_MS, intervalMaxMs: MAX_DNS_INTERVAL_MS },
+    { name: config.discoveryDns, minIntervalMs: MIN_DNS_INTERVAL_MS, maxIntervalMs: MAX_DNS_INTERVAL_MS },
   );
 }
 

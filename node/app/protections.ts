@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Config } from '../config/config.ts';
-import { messageOf } from '../errors.ts';
+import { getErrorMessage } from '../errors.ts';
 import type { Logger } from '../ports.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
@@ -67,8 +67,9 @@ function compareAndUpdateFile(file: string, config: Config, logger: Logger): rea
     }
   } catch (error) {
     logger.warn(
-      'the file `protections` could not be read or written, so the node may not warn if a security feature is turned off; check the free space and permissions of the state directory',
-      { tag: 'HEALTH', error: messageOf(error) },
+      'the file `protections` could not be read or written, so the node may not warn if a security feature is ' +
+        'turned off; check the free space and permissions of the state directory',
+      { tag: 'HEALTH', error: getErrorMessage(error) },
     );
   }
 

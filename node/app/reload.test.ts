@@ -1,8 +1,8 @@
 import { CLUSTER_KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { loadConfig } from '../config/config.ts';
 import type { Config } from '../config/config.ts';
-import { CLOSED } from '../config/exposure.ts';
-import { changesKeys, planReload, withSecretsOf } from './reload.ts';
+import { OWNER_ONLY_EXPOSURE } from '../config/exposure.ts';
+import { hasClusterKeyChange, planReload, mergeSecrets } from './reload.ts';
 
 it('takes over what can be exchanged in a running node', () => {
   const plan = planReload(
@@ -13,22 +13,22 @@ it('takes over what can be exchanged in a running node', () => {
     api: { token: 'the-token-of-now-on' },
     log: { level: 'debug', file: 'a.log' },
   });
-  expect(plan.changed).toEqual(['AETHEL_API_TOKEN', 'AETHEL_LOG_LEVEL', 'AETHEL_LOG_FILE']);
-  expect(plan.needRestart).toEqual([]);
+  expect(plan.appliedNames).toEqual(['AETHEL_API_TOKEN', 'AETHEL_LOG_LEVEL', 'AETHEL_LOG_FILE']);
+  expect(plan.namesNeedingRestart).toEqual([]);
 });
 
 it('takes over changed cluster keys, from the whole environment or from their file alone', () => {
   const running = read({ AETHEL_CLUSTER_KEY_ACCEPTED: OTHER_CLUSTER_KEY });
   const next = read({ AETHEL_CLUSTER_KEY: OTHER_CLUSTER_KEY, AETHEL_LOG_LEVEL: 'debug' });
   const whole = planReload(running, next);
-  const alone = planReload(running, withSecretsOf(running, next));
+  const alone = planReload(running, mergeSecrets(running, next));
   for (const plan of [whole, alone]) {
     expect([plan.config.clusterKey, plan.config.acceptedKey]).toEqual([next.clusterKey, null]);
-    expect(changesKeys(plan.changed)).toBe(true);
-    expect(plan.needRestart).toEqual([]);
+    expect(hasClusterKeyChange(plan.appliedNames)).toBe(true);
+    expect(plan.namesNeedingRestart).toEqual([]);
   }
   expect([whole, alone].map(({ config }) => config.log.level)).toEqual(['debug', 'info']);
-  expect(changesKeys(planReload(running, running).changed)).toBe(false);
+  expect(hasClusterKeyChange(planReload(running, running).appliedNames)).toBe(false);
 });
 
 it.each([
@@ -41,23 +41,23 @@ it.each([
   const running = read({});
   const plan = planReload(running, read({ [name]: value }));
   expect(plan.config).toEqual(running);
-  expect(plan.changed).toEqual([]);
-  expect(plan.needRestart).toEqual([name]);
+  expect(plan.appliedNames).toEqual([]);
+  expect(plan.namesNeedingRestart).toEqual([name]);
 });
 
 it('does not open writes because a token is gone', () => {
   const running = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
   const plan = planReload(running, read({}));
   expect(plan.config.api.token).toBe('the-token-of-before');
-  expect(plan.needRestart).toEqual(['AETHEL_API_TOKEN']);
+  expect(plan.namesNeedingRestart).toEqual(['AETHEL_API_TOKEN']);
 });
 
 it('closes reads at once, but opens them only with a restart', () => {
   const open = read({ AETHEL_API_TOKEN: 'the-token-of-before' });
   const closed = read({ AETHEL_API_TOKEN: 'the-token-of-before', AETHEL_API_READS: 'token' });
   const names = ['AETHEL_API_READS', 'AETHEL_API_METRICS'];
-  expect(planReload(open, closed)).toMatchObject({ changed: names, needRestart: [] });
-  expect(planReload(closed, open)).toMatchObject({ changed: [], needRestart: names });
+  expect(planReload(open, closed)).toMatchObject({ appliedNames: names, namesNeedingRestart: [] });
+  expect(planReload(closed, open)).toMatchObject({ appliedNames: [], namesNeedingRestart: names });
 });
 
 it('revokes what is no longer set, as long as clients still need some token', () => {
@@ -72,5 +72,8 @@ function read(env: Readonly<Record<string, string>>): Config {
   const none = (): Uint8Array => {
     throw Object.assign(new Error('none'), { code: 'ENOENT' });
   };
-  return loadConfig({ AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env }, { read: none, exposure: () => CLOSED });
+  return loadConfig(
+    { AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env },
+    { read: none, getExposure: () => OWNER_ONLY_EXPOSURE },
+  );
 }

@@ -7,16 +7,16 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '../config/config.ts';
-import { LOOKS_CUT_OFF } from '../config/key-file.ts';
+import { TRUNCATED_KEY_WARNING } from '../config/key-file.ts';
 import { ConfigError } from '../errors.ts';
 
 export interface ReloadPlan {
   /** The configuration that is in effect after the reload. */
   readonly config: Config;
   /** The names of the changed settings that the reload applies. The log file is reopened even if there are none. */
-  readonly changed: readonly string[];
+  readonly appliedNames: readonly string[];
   /** The names of the changed settings that keep their old values until the node restarts. */
-  readonly needRestart: readonly string[];
+  readonly namesNeedingRestart: readonly string[];
 }
 
 /** Matches the name of a setting. The only digit that occurs in such names is the 2 of P2P. */
@@ -30,11 +30,11 @@ const SETTING_NAME_PATTERN = /^AETHEL_[A-Z2_]+$/;
  * @throws ConfigError if a new secret seems to be truncated.
  */
 export function planReload(current: Config, requested: Config): ReloadPlan {
-  const config: Config = { ...withSecretsOf(current, requested), log: requested.log };
+  const config: Config = { ...mergeSecrets(current, requested), log: requested.log };
   return {
     config,
-    changed: listChangedSettings(current, config),
-    needRestart: listChangedSettings(config, requested),
+    appliedNames: listChangedSettings(current, config),
+    namesNeedingRestart: listChangedSettings(config, requested),
   };
 }
 
@@ -43,7 +43,7 @@ export function planReload(current: Config, requested: Config): ReloadPlan {
  *
  * @throws ConfigError if a new secret seems to be truncated.
  */
-export function withSecretsOf(current: Config, requested: Config): Config {
+export function mergeSecrets(current: Config, requested: Config): Config {
   assertKeysNotTruncated(current, requested);
   assertTokenNotTruncated(current, requested);
 
@@ -66,11 +66,11 @@ export function withSecretsOf(current: Config, requested: Config): Config {
 
 /** Rejects a key from a half-written file. Such a key may be valid, but using it would lock out the other members. */
 function assertKeysNotTruncated(current: Config, requested: Config): void {
-  const truncationWarnings = requested.warnings.filter(({ problem }) => problem === LOOKS_CUT_OFF);
+  const truncationWarnings = requested.warnings.filter(({ problem }) => problem === TRUNCATED_KEY_WARNING);
   if (truncationWarnings.length === 0) return;
 
   const changedNames = listChangedSettings(current, requested);
-  if (changesKeys(changedNames)) throw new ConfigError(truncationWarnings);
+  if (hasClusterKeyChange(changedNames)) throw new ConfigError(truncationWarnings);
 }
 
 /** Rejects a token from a half-written file. Such a token may be valid, but using it would lock out the clients. */
@@ -90,7 +90,8 @@ function assertTokenNotTruncated(current: Config, requested: Config): void {
     {
       name,
       problem:
-        'looks cut off: the new token is only the beginning of the current token. Write the complete token, and reload the settings again',
+        'looks cut off: the new token is only the beginning of the current token. Write the complete token, and ' +
+        'reload the settings again',
     },
   ]);
 }
@@ -112,7 +113,7 @@ function mergeApiSettings(current: Config['api'], requested: Config['api']): Con
 /**
  * Returns whether these changed settings include a cluster key. A change of only the key file's path does not count.
  */
-export function changesKeys(changedNames: readonly string[]): boolean {
+export function hasClusterKeyChange(changedNames: readonly string[]): boolean {
   return changedNames.some(
     (name) => name === SETTING_NAMES_BY_FIELD.clusterKey || name === SETTING_NAMES_BY_FIELD.acceptedKey,
   );
@@ -122,7 +123,7 @@ export function changesKeys(changedNames: readonly string[]): boolean {
  * Describes a failed reload for the clients of the API. The description has only the names of the invalid settings,
  * because the text of a problem may quote a setting's value.
  */
-export function wrongSettingsOf(error: unknown): string {
+export function describeReloadFailure(error: unknown): string {
   const problems = error instanceof ConfigError ? error.problems : [];
   // The name of a problem can also be the path of a file.
   const settingNames = problems.map(({ name }) => name).filter((name) => SETTING_NAME_PATTERN.test(name));
@@ -148,8 +149,8 @@ const SETTING_NAMES_BY_FIELD: SettingNames = {
     host: 'AETHEL_HTTP_HOST',
     port: 'AETHEL_HTTP_PORT',
     names: 'AETHEL_HTTP_NAMES',
-    watchersMax: 'AETHEL_WATCHERS_MAX',
-    eventStreamsMax: 'AETHEL_EVENT_STREAMS_MAX',
+    maxWatchers: 'AETHEL_WATCHERS_MAX',
+    maxEventStreams: 'AETHEL_EVENT_STREAMS_MAX',
   },
   p2p: {
     enabled: 'AETHEL_P2P_ENABLED',
@@ -199,7 +200,7 @@ const SETTING_NAMES_BY_FIELD: SettingNames = {
     level: 'AETHEL_LOG_LEVEL',
     format: 'AETHEL_LOG_FORMAT',
     file: 'AETHEL_LOG_FILE',
-    fileBytesMax: 'AETHEL_LOG_FILE_BYTES_MAX',
+    maxFileBytes: 'AETHEL_LOG_FILE_BYTES_MAX',
   },
   traces: { url: 'AETHEL_TRACES_URL', percent: 'AETHEL_TRACES_PERCENT' },
   test: { limitsSeed: 'AETHEL_TEST_LIMITS_SEED', failpoints: 'AETHEL_TEST_FAILPOINTS' },

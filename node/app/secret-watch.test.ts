@@ -11,8 +11,8 @@ it('reports each change once, when the file has settled', () => {
   let changes = 0;
   const watch = new SecretWatch({
     clock,
-    file: () => file,
-    changed: () => {
+    getPath: () => file,
+    onChange: () => {
       changes += 1;
     },
   });

@@ -3,25 +3,25 @@
  * when the file changes. The file is checked twice a second. A change counts only once two consecutive checks have
  * found the same version of the file, so that the node does not read a file that is still being written.
  */
-import { fileVersionOf } from '../config/file-versions.ts';
+import { readFileVersion } from '../config/file-versions.ts';
 import { repeat } from '../system/timers.ts';
 import type { Clock } from '../ports.ts';
 
 const CHECK_INTERVAL_MS = 500;
 
-export interface SecretWatchModules {
+export interface SecretWatchDependencies {
   readonly clock: Clock;
   /**
    * Returns the path of the file, which a reload may change. The result is null if the secret is not set, or comes from
    * an environment variable.
    */
-  readonly file: () => string | null;
-  readonly changed: () => void;
+  readonly getPath: () => string | null;
+  readonly onChange: () => void;
 }
 
 /** Calls `onChange` once for each change of a file, 0.5 to 1 s after the change. Deleting the file is not a change. */
 export class SecretWatch {
-  readonly #dependencies: SecretWatchModules;
+  readonly #dependencies: SecretWatchDependencies;
   /** The version of the file that the node has loaded. A version is null if the file could not be inspected. */
   #loadedVersion: string | null;
   /** The version that the previous check has found. */
@@ -29,10 +29,13 @@ export class SecretWatch {
   #cancelTimer: () => void = () => undefined;
 
   /** @param loadedVersion The version that the file had when the node read it. The default is its current version. */
-  constructor(dependencies: SecretWatchModules, loadedVersion = fileVersionOf(dependencies.file())) {
+  constructor(
+    dependencies: SecretWatchDependencies,
+    loadedVersion = readFileVersion(dependencies.getPath()),
+  ) {
     this.#dependencies = dependencies;
     this.#loadedVersion = loadedVersion;
-    this.#lastCheckedVersion = fileVersionOf(dependencies.file());
+    this.#lastCheckedVersion = readFileVersion(dependencies.getPath());
   }
 
   start(): void {
@@ -44,7 +47,7 @@ export class SecretWatch {
   }
 
   #checkFile(): void {
-    const version = fileVersionOf(this.#dependencies.file());
+    const version = readFileVersion(this.#dependencies.getPath());
     const isStable = version === this.#lastCheckedVersion;
     this.#lastCheckedVersion = version;
 
@@ -52,6 +55,6 @@ export class SecretWatch {
     if (!isNewVersion || !isStable) return;
 
     this.#loadedVersion = version;
-    this.#dependencies.changed();
+    this.#dependencies.onChange();
   }
 }

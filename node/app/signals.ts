@@ -14,10 +14,10 @@
 import { endProcess } from '../system/end-process.ts';
 
 interface SignalHandlers {
-  readonly stop: (signal: NodeJS.Signals) => void;
-  readonly reload: () => void;
+  readonly onStop: (signal: NodeJS.Signals) => void;
+  readonly onReload: () => void;
   /** Is called for a signal that has no effect on the node, but should be logged. */
-  readonly ignored: (signal: NodeJS.Signals) => void;
+  readonly onIgnoredSignal: (signal: NodeJS.Signals) => void;
 }
 
 /**
@@ -25,29 +25,29 @@ interface SignalHandlers {
  * nothing.
  */
 let handlers: SignalHandlers = {
-  stop: () => endProcess(0),
-  reload: () => undefined,
-  ignored: () => undefined,
+  onStop: () => endProcess(0),
+  onReload: () => undefined,
+  onIgnoredSignal: () => undefined,
 };
 
 /** Replaces the handlers for all signals. */
-export function handleSignals(newHandlers: SignalHandlers): void {
+export function setSignalHandlers(newHandlers: SignalHandlers): void {
   handlers = newHandlers;
 }
 
 /** Makes any later stop signal end the process at once, with this exit code. */
-export function exitOnStop(exitCode: number): void {
-  handlers = { ...handlers, stop: () => endProcess(exitCode) };
+export function exitOnStopSignal(exitCode: number): void {
+  handlers = { ...handlers, onStop: () => endProcess(exitCode) };
 }
 
 const isWindows = process.platform === 'win32';
 
-addSignalListener(['SIGTERM', 'SIGINT', 'SIGQUIT'], (signal) => handlers.stop(signal));
+addSignalListener(['SIGTERM', 'SIGINT', 'SIGQUIT'], (signal) => handlers.onStop(signal));
 addSignalListener(['SIGHUP'], (signal) => {
-  if (isWindows) handlers.stop(signal);
-  else handlers.reload();
+  if (isWindows) handlers.onStop(signal);
+  else handlers.onReload();
 });
-addSignalListener(['SIGUSR1', 'SIGUSR2'], (signal) => handlers.ignored(signal));
+addSignalListener(['SIGUSR1', 'SIGUSR2'], (signal) => handlers.onIgnoredSignal(signal));
 addSignalListener(['SIGXFSZ'], () => undefined);
 
 function addSignalListener(

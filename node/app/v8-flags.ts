@@ -26,7 +26,7 @@ const retainedTickObjects: object[] = [];
  * loaded. Those modules are precompiled for the default flags, and are compiled again from source once a flag has
  * changed.
  */
-export function setV8Flags(): void {
+export function setGarbageCollectorFlags(): void {
   // This flag makes V8 allocate every object in the young generation. By default, if nearly all objects from one place
   // in the code survive a collection, V8 allocates later objects from that place directly in the old generation.
   // Requests that wait for the disk together can trigger this. Each finished request then keeps everything that it

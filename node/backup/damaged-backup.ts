@@ -3,14 +3,14 @@
  * all of its records. A damaged backup is scanned byte by byte, and yields the records whose signatures still verify.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import { BackupContent } from '../protocol/backup/content.ts';
 import { BackupFormatError, type BackupPart } from '../protocol/backup/format.ts';
 import { SCAN_LOOKAHEAD_BYTES, scanBackup } from '../protocol/backup/scan.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { StateNote } from '../protocol/state/proof/state-note.ts';
-import { trustStored, type VerifiedRecord } from '../protocol/state/record.ts';
-import { partsOf, verifyBackup } from './file.ts';
+import { trustStoredRecord, type VerifiedRecord } from '../protocol/state/record.ts';
+import { readBackupParts, verifyBackup } from './backup-file.ts';
 import type { StoreFile } from './store-file.ts';
 
 /** Describes what is wrong with a damaged backup. */
@@ -46,10 +46,10 @@ const SCAN_WINDOW_BYTES = 4_194_304;
 export async function openBackup(file: StoreFile): Promise<OpenedBackup> {
   try {
     const content = await verifyBackup(file.path);
-    const records = readLiveRecords(partsOf(file.path), content);
+    const records = readLiveRecords(readBackupParts(file.path), content);
     return { note: content.note, damage: null, hasRecords: content.keyCount > 0, records };
   } catch (error) {
-    const isDamaged = error instanceof CodecError || codeOf(error) === 'EIO';
+    const isDamaged = error instanceof CodecError || getErrorCode(error) === 'EIO';
     if (!isDamaged) throw error;
 
     // A header that names another format may itself be damaged, so the file is scanned in that case too.
@@ -97,7 +97,7 @@ async function* readLiveRecords(
     for (const record of part.records) {
       // `remove` returns false for a record that was replaced later, and for a second copy of a record.
       const isLive = content.remove(record);
-      if (isLive) yield trustStored(record);
+      if (isLive) yield trustStoredRecord(record);
     }
   }
 }
@@ -105,9 +105,9 @@ async function* readLiveRecords(
 /** Yields the intact parts of a damaged backup. */
 async function* scanFile(file: StoreFile): AsyncIterable<BackupPart> {
   let offset = 0;
-  while (offset < file.bytes) {
+  while (offset < file.sizeBytes) {
     // The lookahead lets the scan finish a part that starts near the end of the window.
-    const readBytes = Math.min(SCAN_WINDOW_BYTES + SCAN_LOOKAHEAD_BYTES, file.bytes - offset);
+    const readBytes = Math.min(SCAN_WINDOW_BYTES + SCAN_LOOKAHEAD_BYTES, file.sizeBytes - offset);
     const window = file.read(offset, readBytes);
     const scannedBytes = yield* scanBackup(window, SCAN_WINDOW_BYTES);
     offset += scannedBytes;

@@ -7,8 +7,8 @@
  * that admits a node to the cluster as a member.
  */
 import type { NodeId, RecordId } from '../protocol/ids.ts';
-import { CERTIFICATE, partiesOf } from '../protocol/members/certificate.ts';
-import { ANYBODY } from '../protocol/state/context.ts';
+import { ADMISSION_VALUE, parseCertificateKey } from '../protocol/members/certificate.ts';
+import { ALL_AUTHORS } from '../protocol/state/context.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import type { Replica } from '../protocol/state/replica.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
@@ -24,7 +24,7 @@ export interface SalvageSource {
   /** True if the source has a client's record or a certificate, so that merging it into another cluster does harm. */
   hasContent: boolean;
   /** The source holds nothing newer than this time, in ms since the epoch. Infinity means that the time is unknown. */
-  untilMs: number;
+  latestTimeMs: number;
 }
 
 /** The salvaged data that may have been overwritten or deleted before the damage. Each list is sorted. */
@@ -54,7 +54,7 @@ export class Provenance {
 
   addSource(path: string, kind: SalvageSource['kind']): SalvageSource {
     const bit = 1n << BigInt(this.#sources.length);
-    const source = { path, kind, bit, nodes: new Set<NodeId>(), hasContent: false, untilMs: 0 };
+    const source = { path, kind, bit, nodes: new Set<NodeId>(), hasContent: false, latestTimeMs: 0 };
     this.#sources.push(source);
     return source;
   }
@@ -67,7 +67,7 @@ export class Provenance {
    */
   addRecord(source: SalvageSource, record: SignedRecord, location: 'intact' | 'stray'): void {
     const { id, key, value } = record;
-    source.untilMs = Math.max(source.untilMs, record.stamp.wallMs);
+    source.latestTimeMs = Math.max(source.latestTimeMs, record.stamp.wallMs);
 
     // One operator may sign certificates for several clusters. So only the member that a certificate admits identifies
     // a cluster, and the certificate's author does not.
@@ -80,7 +80,7 @@ export class Provenance {
     if (isCertificateKey || isClientKey) source.hasContent = true;
 
     const isClientValue = isClientKey && value !== null;
-    const isAdmission = isCertificateKey && value === CERTIFICATE;
+    const isAdmission = isCertificateKey && value === ADMISSION_VALUE;
     if (!isClientValue && !isAdmission) return;
 
     const trackedRecord = this.#trackedRecords.get(id) ?? { key, holderMask: 0n };
@@ -111,7 +111,7 @@ export class Provenance {
    *
    * @param state The result of merging all sources.
    */
-  findUncertainValues(state: Pick<Replica, 'live' | 'hasValue'>): UncertainValues {
+  findUncertainValues(state: Pick<Replica, 'getLiveRecords' | 'hasValue'>): UncertainValues {
     const keysByReason = {
       doubtful: new Set<string>(),
       fromBackup: new Set<string>(),
@@ -121,7 +121,7 @@ export class Provenance {
 
     for (const [id, { key, holderMask }] of this.#trackedRecords) {
       // The form `stub` avoids loading large values from disk.
-      const record = state.live(key, 'stub').find((liveRecord) => liveRecord.id === id);
+      const record = state.getLiveRecords(key, 'stub').find((liveRecord) => liveRecord.id === id);
       if (record === undefined || !state.hasValue(key)) continue;
 
       const certifiedMember = findCertifiedMember(key);
@@ -147,14 +147,14 @@ export class Provenance {
     const isInStore = holders.some(isStore);
     if (!isInStore && this.#sources.some(isStore)) return ['fromBackup'];
 
-    const newestHolderTimeMs = Math.max(...holders.map((holder) => holder.untilMs));
+    const newestHolderTimeMs = Math.max(...holders.map((holder) => holder.latestTimeMs));
     const mayHaveReplacedRecord = (source: SalvageSource): boolean => {
       if (holders.includes(source)) return false;
       // Any store that was in use after the write may have replaced the record. That is so even if a holder was in use
       // for longer, because the holder's node may have been cut off from the cluster.
-      if (isStore(source)) return source.untilMs >= writtenAtMs;
+      if (isStore(source)) return source.latestTimeMs >= writtenAtMs;
       // A record that is missing from an older backup means nothing, so the backup must be as new as all holders.
-      return source.untilMs >= newestHolderTimeMs;
+      return source.latestTimeMs >= newestHolderTimeMs;
     };
 
     const reasons: UncertaintyReason[] = isInStore ? [] : ['fromBackup'];
@@ -165,7 +165,7 @@ export class Provenance {
 
 /** Returns the member that the certificate under this key is about, or undefined for any other key. */
 function findCertifiedMember(key: string): NodeId | undefined {
-  return isReserved(key) ? partiesOf(key)?.member : undefined;
+  return isReserved(key) ? parseCertificateKey(key)?.member : undefined;
 }
 
 /**
@@ -173,7 +173,7 @@ function findCertifiedMember(key: string): NodeId | undefined {
  */
 function addMentionedAuthors(source: SalvageSource, record: SignedRecord): void {
   for (const { author } of [record.dot, ...record.context]) {
-    const isWildcard = author === ANYBODY;
+    const isWildcard = author === ALL_AUTHORS;
     if (!isWildcard) source.nodes.add(author);
   }
 }

@@ -7,7 +7,7 @@ import { fixture, frozen } from '../../test/formats/fixtures.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { readBackup } from '../test/support/backup.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { keptForm } from '../protocol/state/kept-record.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import type { WriteEntry } from '../protocol/state/write.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
@@ -36,7 +36,7 @@ beforeAll(async () => {
       1_000,
     );
     const { put = [], remove = [] } = replica.drainChanges() ?? {};
-    const kept = put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) }));
+    const kept = put.map(({ serial, record }) => ({ serial, bytes: toStoredForm(record) }));
     await storage.write({ put: kept, remove, meta: { sequence: 1, wallMs: 1, counter: 0, metadata: null } });
   };
   await commit(KEYS, (n) => ({ key: `k${n}`, value: valueOf(n, 'old') }));
@@ -69,7 +69,7 @@ it.each<[string, (file: Buffer) => Buffer, number]>([
   async (_what, damage, lostMax) => {
     const { salvage, wrong } = await salvaged(damage(Buffer.from(whole)));
     expect(wrong.length).toBeLessThanOrEqual(lostMax);
-    expect(salvage.state.size()).toBeLessThanOrEqual(KEYS);
+    expect(salvage.state.countKeys()).toBeLessThanOrEqual(KEYS);
     expect(salvage.findUncertainValues().doubtful).toEqual(
       expect.arrayContaining(wrong.filter((key) => salvage.state.hasValue(key))),
     );
@@ -107,7 +107,7 @@ it('keeps a value deleted whose tombstone is lost, or else names it', async () =
     [true, true],
   );
   const both = await salvaged(damaged, whole);
-  expect([both.wrong, both.salvage.findUncertainValues().doubtful, both.salvage.state.size()]).toEqual([
+  expect([both.wrong, both.salvage.findUncertainValues().doubtful, both.salvage.state.countKeys()]).toEqual([
     [],
     [],
     KEYS,
@@ -119,9 +119,9 @@ it('reads the store of 1.0, and keeps its collected tombstone', async () => {
   extract({ file: fixture('state.tar.gz'), cwd, sync: true });
   const { state } = (await salvaged(readFileSync(join(cwd, 'store', 'data.mdb')).fill(0, 0, 2 * PAGE)))
     .salvage;
-  const tombstones = state.live('collected');
+  const tombstones = state.getLiveRecords('collected');
   expect(tombstones).toMatchObject([{ value: null }]);
-  expect(state.rootWithout(tombstones)).toBe(frozen<{ root: string }>('state.json').root);
+  expect(state.computeRootWithout(tombstones)).toBe(frozen<{ root: string }>('state.json').root);
 });
 
 /** Also checks the backup. `wrong`: the keys that lack their last value */
@@ -133,9 +133,9 @@ async function salvaged(...files: readonly Buffer[]) {
     return new StoreFile(path);
   });
   for (const store of stores) await salvage.addStore(store);
-  await salvage.addStrays();
-  const { note, omitted } = readBackup(await buffer(salvage.backup()));
-  expect([note.root, omitted]).toEqual([salvage.state.root(), []]);
+  await salvage.addStrayRecords();
+  const { note, omittedKeys } = readBackup(await buffer(salvage.createBackup()));
+  expect([note.root, omittedKeys]).toEqual([salvage.state.getRoot(), []]);
   const wrong = Array.from({ length: KEYS }, (_, n) => n).flatMap((n) =>
     salvage.state.get(`k${n}`)?.winner.value === valueOf(n) ? [] : `k${n}`,
   );

@@ -5,15 +5,15 @@
  */
 import { randomBytes } from 'node:crypto';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { RECORD_AT } from '../protocol/state/kept-record.ts';
-import { Bodies } from '../protocol/state/memory/bodies.ts';
+import { STORED_RECORD_OFFSET } from '../protocol/state/stored-form.ts';
+import { RecordBodies } from '../protocol/state/memory/record-bodies.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
-import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
+import { createIdentityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { writeBackup } from '../runtime/backup.ts';
 import type { OpenedBackup } from './damaged-backup.ts';
 import { Provenance, type SalvageSource, type UncertainValues } from './provenance.ts';
-import type { Found, StoreFile } from './store-file.ts';
+import type { LocatedRecord, StoreFile } from './store-file.ts';
 
 /**
  * The current time that the merge assumes. A merge refuses records whose timestamps are too far ahead. No timestamp is
@@ -34,11 +34,11 @@ interface RecordLocation {
 /** Builds the merged state. Add all stores and backups first, and then call `addStrayRecords`. */
 export class Salvage {
   /** A key pair that exists only for this run. It signs the Merkle root of the resulting backup. */
-  readonly #identity = identityFromSeed(randomBytes(SEED_BYTES));
+  readonly #identity = createIdentityFromSeed(randomBytes(SEED_BYTES));
   /** The locations of the large records, by the serial number that each record has in `state`. */
   readonly #largeRecordLocations = new Map<number, RecordLocation>();
   /** Loads a large record from its store file when `state` needs the value. */
-  readonly #bodies = new Bodies({
+  readonly #bodies = new RecordBodies({
     read: (serial) => {
       const location = this.#largeRecordLocations.get(serial);
       if (location === undefined) return null;
@@ -58,7 +58,7 @@ export class Salvage {
     // The signed note at the end of a backup states which node made the backup, and when.
     if (note !== null) {
       source.nodes.add(note.peerId);
-      source.untilMs = note.timestamp;
+      source.latestTimeMs = note.timestamp;
     }
 
     for await (const record of records) {
@@ -72,17 +72,17 @@ export class Salvage {
     const source = this.#provenance.addSource(file.path, 'store');
     this.#sourcesByStore.set(file, source);
 
-    for (const storedRecord of file.reachable()) {
+    for (const storedRecord of file.readReachableRecords()) {
       this.#provenance.addRecord(source, storedRecord.record, 'intact');
       await this.#mergeStoredRecord(file, storedRecord);
     }
-    source.untilMs = Math.max(source.untilMs, file.untilMs);
+    source.latestTimeMs = Math.max(source.latestTimeMs, file.latestTimeMs);
   }
 
   /** Searches the free and damaged pages of all stores for further records, and merges them. */
-  async addStrays(): Promise<void> {
+  async addStrayRecords(): Promise<void> {
     for (const [file, source] of this.#sourcesByStore) {
-      for (const batch of file.strays()) {
+      for (const batch of file.scanForStrayRecords()) {
         for (const storedRecord of batch) {
           this.#provenance.addRecord(source, storedRecord.record, 'stray');
           await this.#mergeStoredRecord(file, storedRecord);
@@ -103,17 +103,17 @@ export class Salvage {
   }
 
   /** Yields the bytes of a backup of the merged state. */
-  backup(): AsyncGenerator<Uint8Array, void, undefined> {
+  createBackup(): AsyncGenerator<Uint8Array, void, undefined> {
     // `writeBackup` is made for a running node. This stub stands for a node whose state is on disk and never changes.
     const driver = {
       failure: null,
-      now: () => ({ wallMs: Date.now(), monotonicMs: 0 }),
+      getNow: () => ({ wallMs: Date.now(), monotonicMs: 0 }),
       onChange: () => doNothing,
-      flushed: () => true,
+      waitForFlush: () => true,
     };
     // A running node pauses during a backup to serve its clients. This clock ends each pause at once.
     const clock = {
-      after: (_delayMs: number, callback: () => void): (() => void) => {
+      setTimer: (_delayMs: number, callback: () => void): (() => void) => {
         setImmediate(callback);
         return doNothing;
       },
@@ -124,11 +124,15 @@ export class Salvage {
   }
 
   /** Merges a record of a store. If its value is too large to stay in memory, remembers where to read it again. */
-  async #mergeStoredRecord(file: StoreFile, storedRecord: Found): Promise<void> {
+  async #mergeStoredRecord(file: StoreFile, storedRecord: LocatedRecord): Promise<void> {
     const { record } = storedRecord;
     const isNew = await this.#mergeRecord(record);
-    if (isNew && this.#bodies.belongsOnDisk(record.bytes, 0)) {
-      const location = { file, offset: storedRecord.at, sizeBytes: RECORD_AT + record.bytes.length };
+    if (isNew && this.#bodies.isBodyKeptOnDisk(record.bytes, 0)) {
+      const location = {
+        file,
+        offset: storedRecord.offset,
+        sizeBytes: STORED_RECORD_OFFSET + record.bytes.length,
+      };
       this.#largeRecordLocations.set(this.state.lastSerial, location);
     }
   }

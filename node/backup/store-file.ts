@@ -14,35 +14,41 @@
  */
 import { fstatSync, openSync, readSync } from 'node:fs';
 import { bufferToKeyValue } from 'lmdb';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
-import { bufferOf, canonicalOf, ID_AT, KeptRecord, RECORD_AT } from '../protocol/state/kept-record.ts';
-import { sealBytes } from '../protocol/state/log/commit.ts';
-import { pathOf } from '../protocol/state/merkle.ts';
 import {
-  bodyBytesOf,
+  viewAsBuffer,
+  getCanonicalBytes,
+  STORED_ID_OFFSET,
+  StoredFormReader,
+  STORED_RECORD_OFFSET,
+} from '../protocol/state/stored-form.ts';
+import { computeSealBytes } from '../protocol/state/log/commit.ts';
+import { computeKeyPath } from '../protocol/state/merkle.ts';
+import {
+  computeBodyLength,
   decodeRecord,
   RECORD_VERSION,
-  signedOf,
-  verifySigned,
+  getSignedStatement,
+  verifySignedStatement,
   type SignedRecord,
   type VerifiedRecord,
 } from '../protocol/state/record.ts';
-import { keyHint } from '../protocol/state/record-key.ts';
-import { CHECKSUM_BYTES, checkedContent, contentOf } from '../storage/checksum.ts';
-import { META_KEY } from '../storage/lmdb-environment.ts';
+import { tryReadRecordKey } from '../protocol/state/record-key.ts';
+import { CHECKSUM_BYTES, getVerifiedContent, getUnverifiedContent } from '../storage/checksum.ts';
+import { HEADER_KEY } from '../storage/lmdb-environment.ts';
 import { decodeHeader } from '../storage/store-meta.ts';
-import { META } from '../storage/store-check.ts';
+import { META_PAGE_LAYOUT } from '../storage/store-check.ts';
 
 /** A record whose signature has been verified, and its position in the file. */
-export interface Found {
+export interface LocatedRecord {
   readonly record: VerifiedRecord;
-  /** The offset at which the stored form of the record begins. protocol/state/kept-record.ts defines that form. */
-  readonly at: number;
+  /** The offset at which the stored form of the record begins. protocol/state/stored-form.ts defines that form. */
+  readonly offset: number;
 }
 
 /** Describes what cannot be read of a store file. `aethel salvage --json` prints this object as it is. */
-export interface Damage {
+export interface StoreDamage {
   /** The numbers of the tree's pages that cannot be read. Pages 0 and 1 are LMDB's meta pages. */
   readonly pages: number[];
   /** The keys of the damaged records, as far as the keys are still readable. */
@@ -116,8 +122,8 @@ const DISK_BLOCK_BYTES = 4_096;
  */
 export class StoreFile {
   readonly path: string;
-  readonly bytes: number;
-  readonly damage: Damage = { pages: [], keys: [], entries: null };
+  readonly sizeBytes: number;
+  readonly damage: StoreDamage = { pages: [], keys: [], entries: null };
   readonly #descriptor: number;
   #pageBytes = DISK_BLOCK_BYTES;
   /** The ranges of serial numbers that the damage hides, in ascending order. */
@@ -132,7 +138,7 @@ export class StoreFile {
   constructor(path: string) {
     this.path = path;
     this.#descriptor = openSync(path, 'r');
-    this.bytes = fstatSync(this.#descriptor).size;
+    this.sizeBytes = fstatSync(this.#descriptor).size;
   }
 
   /** True if the file begins like an LMDB database. Otherwise it is a backup, or both meta pages are damaged. */
@@ -146,7 +152,7 @@ export class StoreFile {
    * An upper bound on the timestamps of all records that the store has held, in ms since the epoch. Infinity means that
    * the damage hides this time. Iterate `readReachableRecords` to its end first.
    */
-  get untilMs(): number {
+  get latestTimeMs(): number {
     if (this.#finalGapStart !== Infinity) return Infinity;
     if (this.#storedClockMs !== null) return this.#storedClockMs;
     // An intact store without a header has never been written to.
@@ -154,7 +160,7 @@ export class StoreFile {
   }
 
   /** Phase 1: yields the records that can be reached from the root of the tree, and notes the damage. */
-  *reachable(): Generator<Found, void, undefined> {
+  *readReachableRecords(): Generator<LocatedRecord, void, undefined> {
     const [newestMeta, olderMeta] = this.#readMetaPagesNewestFirst();
     if (newestMeta === undefined) {
       this.#finalGapStart = 0;
@@ -177,12 +183,12 @@ export class StoreFile {
   }
 
   /** Phase 2: searches the whole file for records that may belong in a gap, and yields one batch for each window. */
-  *strays(): Generator<readonly Found[], void, undefined> {
+  *scanForStrayRecords(): Generator<readonly LocatedRecord[], void, undefined> {
     const hasGap = this.#gaps.length > 0 || this.#finalGapStart !== Infinity;
     if (!hasGap) return;
 
     const offsetsOutsideGaps = this.#findRecordOffsetsOutsideGaps();
-    for (let windowStart = 0; windowStart < this.bytes; windowStart += SCAN_WINDOW_BYTES) {
+    for (let windowStart = 0; windowStart < this.sizeBytes; windowStart += SCAN_WINDOW_BYTES) {
       yield this.#scanWindow(windowStart, offsetsOutsideGaps);
     }
   }
@@ -191,7 +197,7 @@ export class StoreFile {
   read(offset: number, length: number): Buffer {
     const buffer = Buffer.alloc(length);
     let filledBytes = 0;
-    while (filledBytes < length && offset + filledBytes < this.bytes) {
+    while (filledBytes < length && offset + filledBytes < this.sizeBytes) {
       // Each read stays within one disk block, so that a bad block does not take its neighbours with it.
       const position = offset + filledBytes;
       const bytesToBlockEnd = DISK_BLOCK_BYTES - (position % DISK_BLOCK_BYTES);
@@ -201,7 +207,7 @@ export class StoreFile {
         if (bytesRead === 0) break;
         filledBytes += bytesRead;
       } catch (error) {
-        if (codeOf(error) !== 'EIO') throw error;
+        if (getErrorCode(error) !== 'EIO') throw error;
         filledBytes += bytesToBlockEnd;
       }
     }
@@ -209,14 +215,14 @@ export class StoreFile {
   }
 
   /** Returns the stray records that begin in one window of the file. */
-  #scanWindow(windowStart: number, offsetsOutsideGaps: ReadonlySet<number>): readonly Found[] {
+  #scanWindow(windowStart: number, offsetsOutsideGaps: ReadonlySet<number>): readonly LocatedRecord[] {
     // The extra bytes hold the rest of a record that begins near the end of the window.
     const window = this.read(windowStart, SCAN_WINDOW_BYTES + MAX_RECORD_BYTES);
-    const strayRecords: Found[] = [];
+    const strayRecords: LocatedRecord[] = [];
 
     let position = 0;
     while (position < SCAN_WINDOW_BYTES) {
-      const hasVersionByte = window[position + RECORD_AT] === RECORD_VERSION;
+      const hasVersionByte = window[position + STORED_RECORD_OFFSET] === RECORD_VERSION;
       const record = hasVersionByte ? parseStoredRecord(window.subarray(position)) : null;
       if (record === null) {
         position += 1;
@@ -227,8 +233,8 @@ export class StoreFile {
       // value that the scan also finds.
       const offset = windowStart + position;
       const isTombstone = record.value === null;
-      if (isTombstone || !offsetsOutsideGaps.has(offset)) strayRecords.push({ record, at: offset });
-      position += RECORD_AT + record.bytes.length;
+      if (isTombstone || !offsetsOutsideGaps.has(offset)) strayRecords.push({ record, offset });
+      position += STORED_RECORD_OFFSET + record.bytes.length;
     }
     return strayRecords;
   }
@@ -249,16 +255,16 @@ export class StoreFile {
 
   /** Returns null if there is no valid meta page at this offset. */
   #readMetaPage(offset: number): MetaPage | null {
-    const page = this.read(offset, META.bytes);
-    const pageBytes = page.readUInt32LE(META.pageBytesAt);
-    const hasMagicNumber = page.readUInt32LE(META.magicAt) === META.magic;
+    const page = this.read(offset, META_PAGE_LAYOUT.bytes);
+    const pageBytes = page.readUInt32LE(META_PAGE_LAYOUT.pageSizeOffset);
+    const hasMagicNumber = page.readUInt32LE(META_PAGE_LAYOUT.magicOffset) === META_PAGE_LAYOUT.magic;
     if (!hasMagicNumber || !POSSIBLE_PAGE_SIZES.includes(pageBytes)) return null;
 
     return {
       pageBytes,
-      transactionId: readUint64(page, META.transactionAt),
-      rootPageNumber: readUint64(page, META.rootAt),
-      entryCount: readUint64(page, META.entriesAt),
+      transactionId: readUint64(page, META_PAGE_LAYOUT.transactionIdOffset),
+      rootPageNumber: readUint64(page, META_PAGE_LAYOUT.rootPageOffset),
+      entryCount: readUint64(page, META_PAGE_LAYOUT.entryCountOffset),
     };
   }
 
@@ -268,7 +274,7 @@ export class StoreFile {
     startSerial: number,
     endSerial: number,
     depth: number,
-  ): Generator<Found, void, undefined> {
+  ): Generator<LocatedRecord, void, undefined> {
     const page = depth < MAX_TREE_DEPTH ? this.#readTreePage(pageNumber, startSerial, endSerial) : null;
     if (page === null) {
       this.damage.pages.push(pageNumber);
@@ -287,10 +293,10 @@ export class StoreFile {
   }
 
   /** Yields the record in an entry of a leaf. Yields nothing if the entry is damaged or is not a record. */
-  *#readLeafEntry(entry: PageEntry): Generator<Found, void, undefined> {
+  *#readLeafEntry(entry: PageEntry): Generator<LocatedRecord, void, undefined> {
     const { serial, target: valueOffset, valueBytes } = entry;
-    if (serial === META_KEY) {
-      const header = checkedContent(META_KEY, this.read(valueOffset, valueBytes));
+    if (serial === HEADER_KEY) {
+      const header = getVerifiedContent(HEADER_KEY, this.read(valueOffset, valueBytes));
       this.#storedClockMs = header === null ? Infinity : decodeHeader(header).meta.wallMs;
     }
 
@@ -300,18 +306,18 @@ export class StoreFile {
       return;
     }
 
-    const storedBytes = contentOf(this.read(valueOffset, valueBytes));
+    const storedBytes = getUnverifiedContent(this.read(valueOffset, valueBytes));
     const record = parseStoredRecord(storedBytes);
     if (record === null) {
       this.#gaps.push({ start: serial, end: serial + 1 });
-      const damagedKey = keyHint(canonicalOf(storedBytes));
+      const damagedKey = tryReadRecordKey(getCanonicalBytes(storedBytes));
       if (damagedKey !== null) this.damage.keys.push(damagedKey);
       return;
     }
 
     this.#readableEntryCount += 1;
     this.#highestSerial = serial;
-    yield { record, at: valueOffset + CHECKSUM_BYTES };
+    yield { record, offset: valueOffset + CHECKSUM_BYTES };
   }
 
   /**
@@ -320,14 +326,14 @@ export class StoreFile {
    */
   #findRecordOffsetsOutsideGaps(): ReadonlySet<number> {
     const offsets = new Set<number>();
-    for (let pageNumber = 0; pageNumber * this.#pageBytes < this.bytes; pageNumber += 1) {
+    for (let pageNumber = 0; pageNumber * this.#pageBytes < this.sizeBytes; pageNumber += 1) {
       const page = this.#readTreePage(pageNumber, -Infinity, Infinity);
       if (page === null || !page.isLeaf) continue;
 
       for (const { serial, target: valueOffset, valueBytes } of page.entries) {
         if (this.#isInGap(serial)) continue;
         // A freed leaf may point to a page that has been reused, and the checksum reveals that.
-        const hasValidChecksum = checkedContent(serial, this.read(valueOffset, valueBytes)) !== null;
+        const hasValidChecksum = getVerifiedContent(serial, this.read(valueOffset, valueBytes)) !== null;
         if (hasValidChecksum) offsets.add(valueOffset + CHECKSUM_BYTES);
       }
     }
@@ -424,25 +430,26 @@ export class StoreFile {
  * @returns The record, or null if the bytes do not begin with a valid record.
  */
 function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
-  const recordBytes = canonicalOf(bytes);
-  const key = keyHint(recordBytes);
-  const buffer = bufferOf(bytes);
-  const startsWithKeyHash = key !== null && pathOf(key) === buffer.toString('hex', 0, ID_AT);
+  const recordBytes = getCanonicalBytes(bytes);
+  const key = tryReadRecordKey(recordBytes);
+  const buffer = viewAsBuffer(bytes);
+  const startsWithKeyHash =
+    key !== null && computeKeyPath(key) === buffer.toString('hex', 0, STORED_ID_OFFSET);
   if (!startsWithKeyHash) return null;
 
   try {
     // The length of the seal follows from its first two fields, which locate the record among those signed with it.
-    const sealOffset = RECORD_AT + bodyBytesOf(recordBytes);
+    const sealOffset = STORED_RECORD_OFFSET + computeBodyLength(recordBytes);
     const leafCount = buffer.readUInt16BE(sealOffset);
     const leafIndex = buffer.readUInt16BE(sealOffset + 2);
-    const endOffset = sealOffset + sealBytes(leafCount, leafIndex);
+    const endOffset = sealOffset + computeSealBytes(leafCount, leafIndex);
 
-    const storedForm = new KeptRecord(buffer.subarray(0, endOffset));
-    const record = storedForm.collectedForm ?? decodeRecord(canonicalOf(storedForm.bytes));
+    const storedForm = new StoredFormReader(buffer.subarray(0, endOffset));
+    const record = storedForm.collectedTombstone ?? decodeRecord(getCanonicalBytes(storedForm.bytes));
     return record.id === storedForm.id && hasValidSignature(record) ? record : null;
   } catch (error) {
     // Node's own errors, such as ERR_OUT_OF_RANGE, mean that a damaged length points outside the buffer.
-    const isMalformed = error instanceof CodecError || codeOf(error).startsWith('ERR_');
+    const isMalformed = error instanceof CodecError || getErrorCode(error).startsWith('ERR_');
     if (isMalformed) return null;
     throw error;
   }
@@ -452,9 +459,9 @@ function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
 let lastVerifiedBytes: Buffer = Buffer.alloc(0);
 
 function hasValidSignature(record: SignedRecord): record is VerifiedRecord {
-  const signedMessage = signedOf(record);
+  const signedMessage = getSignedStatement(record);
   const bytes = Buffer.concat([signedMessage.message, signedMessage.signature]);
-  const isValid = bytes.equals(lastVerifiedBytes) || verifySigned(signedMessage);
+  const isValid = bytes.equals(lastVerifiedBytes) || verifySignedStatement(signedMessage);
   if (isValid) lastVerifiedBytes = bytes;
   return isValid;
 }

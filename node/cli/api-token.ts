@@ -4,11 +4,11 @@
  * token is generated on the first run and kept on later runs.
  */
 import { readFileSync, realpathSync } from 'node:fs';
-import { disk } from '../config/exposure.ts';
+import { realFileSystem } from '../config/exposure.ts';
 import { readSecret } from '../config/secrets.ts';
 import type { Env } from '../config/values.ts';
 import { KeygenError } from '../errors.ts';
-import { makeKeyFile, reasonOf, type KeygenOutcome } from './keygen.ts';
+import { ensureKeyFile, describeFileError, type KeygenOutcome } from './keygen.ts';
 import { replaceFile } from '../system/files.ts';
 
 /**
@@ -16,10 +16,10 @@ import { replaceFile } from '../system/files.ts';
  *
  * @throws KeygenError if the token is invalid or the file cannot be written.
  */
-export function makeTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {
+export function ensureTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {
   const configuredToken = readConfiguredToken(env);
   // A random token has the same form as a cluster key.
-  const outcome = makeKeyFile(file);
+  const outcome = ensureKeyFile(file);
   if (configuredToken === null) return outcome;
 
   try {
@@ -29,7 +29,7 @@ export function makeTokenFile(file: string, env: Env): KeygenOutcome | 'changed'
     replaceFile(realpathSync(file), `${configuredToken}\n`);
     return 'changed';
   } catch (error) {
-    throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
+    throw new KeygenError(`cannot write ${file}: ${describeFileError(error)}`);
   }
 }
 
@@ -43,10 +43,10 @@ function readConfiguredToken(env: Env): string | null {
     throw new KeygenError(`${name} ${problem}`);
   };
   const secret = readSecret('AETHEL_API_TOKEN', {
-    given: { AETHEL_API_TOKEN: value },
-    files: disk,
-    complain: throwProblem,
-    warn: throwProblem,
+    env: { AETHEL_API_TOKEN: value },
+    files: realFileSystem,
+    reportProblem: throwProblem,
+    reportWarning: throwProblem,
   });
   return secret === null ? null : value.trim();
 }

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { AUDIT_COMMAND } from './audit-command.ts';
-import type { Call } from './command.ts';
+import type { CommandContext } from './command.ts';
 
 it('does not call a copy genuine that does not exist', async () => {
   await expect(printed(join(newDirectory(), 'typo.jsonl'))).rejects.toThrow('cannot be read (ENOENT)');
@@ -16,14 +16,14 @@ it('shows the terminal escapes in a copy instead of sending them to the terminal
 
 async function printed(file: string): Promise<string> {
   let text = '';
-  const call: Partial<Call> = {
+  const call: Partial<CommandContext> = {
     args: [file],
     write: async (part) => {
       text += String(part);
     },
-    value: () => undefined,
+    getOption: () => undefined,
     warn: () => undefined,
   };
-  await AUDIT_COMMAND.run(call as Call);
+  await AUDIT_COMMAND.run(call as CommandContext);
   return text;
 }

@@ -8,7 +8,7 @@
  */
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
-import { codeOf, CommandError, EXIT } from '../errors.ts';
+import { getErrorCode, CommandError, EXIT_CODE } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
 import {
   checkAuditLog,
@@ -18,11 +18,11 @@ import {
 } from '../observe/audit-check.ts';
 import { AUDIT_FILE } from '../observe/audit-log.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { auditEndKey } from '../protocol/members/audit-end.ts';
-import type { Call, Command } from './command.ts';
-import { visible } from './entries.ts';
-import { statusOf } from './node-commands.ts';
-import { settingOf } from './settings.ts';
+import { getAuditEndKey } from '../protocol/members/audit-end.ts';
+import type { CommandContext, Command } from './command.ts';
+import { escapeInvisibleCharacters } from './entry-commands.ts';
+import { fetchNodeStatus } from './node-commands.ts';
+import { readLocalSetting } from './settings.ts';
 
 /** The hash that the cluster knows may lag behind the log by up to this many lines. */
 const MAX_UNPUBLISHED_LINES = 20;
@@ -38,7 +38,7 @@ export const AUDIT_COMMAND: Command = {
     ],
     ['--reason <text>', 'why the lines are missing; needed with --acknowledge'],
   ],
-  asksNode: true,
+  needsNode: true,
   help:
     'Without a file, reads the audit log of the local node, and compares its end with the last line that the ' +
     'cluster recorded. Exits with 7 if lines were changed or are missing, and no operator has acknowledged that ' +
@@ -51,11 +51,11 @@ export const AUDIT_COMMAND: Command = {
   run: runAudit,
 };
 
-async function runAudit(context: Call): Promise<number> {
+async function runAudit(context: CommandContext): Promise<number> {
   // Without a file argument, the command checks the log of the running node.
   const [fileArgument] = context.args;
   const isNodeLog = fileArgument === undefined;
-  const status = isNodeLog ? await statusOf(context.node()) : null;
+  const status = isNodeLog ? await fetchNodeStatus(context.createClient()) : null;
   const file = fileArgument ?? getAuditLogPath(status?.slot ?? null);
 
   const logText = readAuditLog(file, { mayBeAbsent: isNodeLog });
@@ -67,16 +67,16 @@ async function runAudit(context: Call): Promise<number> {
       problems.push(...checkEndOfLog(report, logText, publishedHash, status.peer_id));
   }
 
-  if (context.value('acknowledge') !== undefined) return acknowledgeGap(context, problems);
+  if (context.getOption('acknowledge') !== undefined) return acknowledgeGap(context, problems);
 
   // A tampered file could use terminal escape sequences to hide lines or the result of the check.
-  const escapedLines = logText.split('\n').map(visible);
+  const escapedLines = logText.split('\n').map(escapeInvisibleCharacters);
   await context.write(escapedLines.join('\n'));
 
   // The exit code does not show acknowledged gaps, so they are printed with `--json` too.
-  for (const gap of report.acknowledged) context.warn(visible(gap));
+  for (const gap of report.acknowledged) context.warn(escapeInvisibleCharacters(gap));
   if (!context.isJson) context.warn(describeResult(report, problems));
-  return problems.length === 0 ? EXIT.ok : EXIT.no;
+  return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.negativeResult;
 }
 
 /** Compares the end of a node's log with the hash that the node published, and returns the problems. */
@@ -88,16 +88,17 @@ function checkEndOfLog(
 ): readonly AuditProblem[] {
   const problems: AuditProblem[] = [];
 
-  const hasPublishedLine = publishedHash === report.last || hasRecentLineAfter(logText, publishedHash);
+  const hasPublishedLine =
+    publishedHash === report.lastLineHash || hasRecentLineAfter(logText, publishedHash);
   if (!hasPublishedLine) {
     problems.push({
       text: 'the last lines are missing: the cluster recorded a different last line',
-      gap: report.gapUpTo(publishedHash),
+      gap: report.computeTrailingGapId(publishedHash),
     });
   }
 
   // Checking the signer of the last line is enough, because the chain of hashes ties all earlier lines to that line.
-  if (report.lines > 0 && report.signers.at(-1) !== peerId)
+  if (report.lineCount > 0 && report.signers.at(-1) !== peerId)
     problems.push({ text: 'the last line is not signed by this node', gap: null });
   return problems;
 }
@@ -116,17 +117,17 @@ function describeResult(report: AuditReport, problems: readonly AuditProblem[]):
 
   const verdict =
     report.acknowledged.length === 0 ? 'all genuine' : 'genuine apart from the acknowledged gaps';
-  const signedBy = report.lines === 0 ? '' : `, signed by ${report.signers.join(' and ')}`;
-  return `${report.lines} lines, ${verdict}${signedBy}`;
+  const signedBy = report.lineCount === 0 ? '' : `, signed by ${report.signers.join(' and ')}`;
+  return `${report.lineCount} lines, ${verdict}${signedBy}`;
 }
 
 /**
  * Makes the node record that an operator knows about a gap. The operator must give the id of the gap, so a gap that
  * appeared after they looked at the log is not acknowledged by accident.
  */
-async function acknowledgeGap(context: Call, problems: readonly AuditProblem[]): Promise<number> {
-  const gap = context.value('acknowledge');
-  const reason = context.value('reason');
+async function acknowledgeGap(context: CommandContext, problems: readonly AuditProblem[]): Promise<number> {
+  const gap = context.getOption('acknowledge');
+  const reason = context.getOption('reason');
   if (context.args.length > 0)
     throw new CommandError(
       '--acknowledge works on the log of a running node, not on a file; omit the file argument',
@@ -141,15 +142,17 @@ async function acknowledgeGap(context: Call, problems: readonly AuditProblem[]):
     );
 
   const body = JSON.stringify({ gap, reason });
-  const response = await context.node().ask('/api/lattice/audit/gaps', { method: 'POST', body });
-  context.say(`acknowledged: ${describeProblem(problem)}`, JSON.parse(response.text));
-  return EXIT.ok;
+  const response = await context.createClient().request('/api/lattice/audit/gaps', { method: 'POST', body });
+  context.printResult(`acknowledged: ${describeProblem(problem)}`, JSON.parse(response.text));
+  return EXIT_CODE.ok;
 }
 
 /** Fetches the hash that the node last published for the end of its log. Returns null if it has published none. */
-async function fetchPublishedHash(context: Call, peerId: string): Promise<string | null> {
-  const prefix = encodeURIComponent(auditEndKey(peerId as NodeId));
-  const response = await context.node().ask(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);
+async function fetchPublishedHash(context: CommandContext, peerId: string): Promise<string | null> {
+  const prefix = encodeURIComponent(getAuditEndKey(peerId as NodeId));
+  const response = await context
+    .createClient()
+    .request(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);
 
   const { entries } = JSON.parse(response.text) as EntriesResponse;
   const value = entries[0]?.value as { readonly last?: unknown } | undefined;
@@ -164,8 +167,8 @@ async function fetchPublishedHash(context: Call, peerId: string): Promise<string
 function getAuditLogPath(slot: number | null): string {
   const stateDir =
     slot === null
-      ? settingOf('AETHEL_STATE_DIR')
-      : join(settingOf('AETHEL_STATE_SLOTS') ?? '', `slot-${slot}`);
+      ? readLocalSetting('AETHEL_STATE_DIR')
+      : join(readLocalSetting('AETHEL_STATE_SLOTS') ?? '', `slot-${slot}`);
   return join(stateDir ?? '', AUDIT_FILE);
 }
 
@@ -176,10 +179,10 @@ function readAuditLog(file: string, options: { readonly mayBeAbsent: boolean }):
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    if (options.mayBeAbsent && codeOf(error) === 'ENOENT') return '';
+    if (options.mayBeAbsent && getErrorCode(error) === 'ENOENT') return '';
     throw new CommandError(
-      `${file} cannot be read (${codeOf(error)}); check the path and permissions of the audit log`,
-      EXIT.store,
+      `${file} cannot be read (${getErrorCode(error)}); check the path and permissions of the audit log`,
+      EXIT_CODE.store,
     );
   }
 }

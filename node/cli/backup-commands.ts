@@ -6,21 +6,21 @@ import { createReadStream, existsSync, mkdtempSync, readdirSync, statSync } from
 import { open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Batch, restoreCluster, type Cluster } from '../backup/into-cluster.ts';
-import { restoreInto } from '../backup/into-directory.ts';
-import { verifyBackup, type BackupFile } from '../backup/file.ts';
-import { CommandError, EXIT } from '../errors.ts';
+import { BatchWriter, restoreCluster, type ClusterClient } from '../backup/cluster-restore.ts';
+import { restoreDirectory } from '../backup/directory-restore.ts';
+import { verifyBackup, type BackupFile } from '../backup/backup-file.ts';
+import { CommandError, EXIT_CODE } from '../errors.ts';
 import { BackupFormatError } from '../protocol/backup/format.ts';
 import { CodecError } from '../protocol/codec.ts';
-import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/state-directory.ts';
-import type { Call, Command } from './command.ts';
+import { RESTORE_DRAFT_DIR, RESTORED_SLOT } from '../storage/state-directory.ts';
+import type { CommandContext, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
-import { shown, warnUnreadable } from './entries.ts';
-import { entriesIn } from './listing-file.ts';
-import { entriesOf, writeEntries } from './whole-state.ts';
+import { formatKey, warnAboutUnreadableKeys } from './entry-commands.ts';
+import { parseListing } from './listing-file.ts';
+import { fetchAllEntries, writeEntries } from './entries-api.ts';
 import { SALVAGE_COMMAND } from './salvage-command.ts';
-import { dateOf } from './node-commands.ts';
-import { checkSettings, settingOf } from './settings.ts';
+import { formatIsoTime } from './node-commands.ts';
+import { assertValidSettings, readLocalSetting } from './settings.ts';
 
 /** An error message lists at most this many of the keys that the node refused. */
 const MAX_REFUSED_KEYS_SHOWN = 10;
@@ -33,7 +33,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     name: 'backup',
     summary: 'write all data of a running node to a backup file',
     args: '<file>',
-    asksNode: true,
+    needsNode: true,
     onClosedPipe: 'fail',
     options: [
       [
@@ -66,7 +66,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     name: 'restore',
     summary: 'restore a backup into an empty state directory, or roll a running cluster back to it',
     args: '<file>',
-    asksNode: true,
+    needsNode: true,
     options: [
       ['--replace', 'replace the store of a stopped node, which keeps its identity; the old store is kept'],
       ['--cluster', 'write the values in the backup to the running cluster, through the node given by --at'],
@@ -88,7 +88,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     name: 'import',
     summary: 'import keys and values from the output of "aethel list --json", even from another version',
     args: '<file>',
-    asksNode: true,
+    needsNode: true,
     help:
       '"-" reads standard input. Every line is checked first. Values keep their expiry times, and replace those ' +
       'that the cluster has. If a key has conflicting values, only the winning value is written. After an ' +
@@ -98,32 +98,32 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   },
 ];
 
-async function runBackup(context: Call): Promise<number> {
+async function runBackup(context: CommandContext): Promise<number> {
   const [destination = '-'] = context.args;
   const download = destination === '-' ? await printBackup(context) : await saveBackup(context, destination);
 
   // If the backup went to standard output, the summary must go to standard error.
   const { file, bytes, omitted: omittedKeys } = download;
   if (file === '-') context.warn(`${bytes} bytes written`);
-  else context.say(`${file}: ${bytes} bytes`, download);
+  else context.printResult(`${file}: ${bytes} bytes`, download);
 
-  warnUnreadable(context, omittedKeys);
-  return omittedKeys.length === 0 ? EXIT.ok : EXIT.no;
+  warnAboutUnreadableKeys(context, omittedKeys);
+  return omittedKeys.length === 0 ? EXIT_CODE.ok : EXIT_CODE.negativeResult;
 }
 
-async function runVerify(context: Call): Promise<number> {
+async function runVerify(context: CommandContext): Promise<number> {
   const [file = ''] = context.args;
   try {
     const content = await verifyBackup(() => openInput(file));
     const { size, root, timestamp, peerId } = content.note;
 
     const lines = [
-      `valid: ${size} keys with a value, as of ${dateOf(timestamp)}`,
-      ...content.omitted.map((key) => `omitted, because the node could not read it: ${shown(key)}`),
+      `valid: ${size} keys with a value, as of ${formatIsoTime(timestamp)}`,
+      ...content.omittedKeys.map((key) => `omitted, because the node could not read it: ${formatKey(key)}`),
       `root: ${root}`,
       `signed by ${peerId} (make sure that you trust this node)`,
     ];
-    context.say(lines.join('\n'), {
+    context.printResult(lines.join('\n'), {
       valid: true,
       keys: size,
       // Unlike `keys`, this count includes deleted keys and the keys that the cluster uses internally.
@@ -131,24 +131,24 @@ async function runVerify(context: Call): Promise<number> {
       root,
       timestamp,
       peer_id: peerId,
-      omitted: content.omitted,
+      omitted: content.omittedKeys,
     });
-    return EXIT.ok;
+    return EXIT_CODE.ok;
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
-    context.say(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
-    return EXIT.no;
+    context.printResult(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
+    return EXIT_CODE.negativeResult;
   }
 }
 
-async function runRestore(context: Call): Promise<undefined> {
-  const isClusterRestore = context.has('cluster');
+async function runRestore(context: CommandContext): Promise<undefined> {
+  const isClusterRestore = context.hasFlag('cluster');
   const clusterOnlyOption = CLUSTER_ONLY_OPTIONS.find(
-    (option) => context.has(option) || context.value(option) !== undefined,
+    (option) => context.hasFlag(option) || context.getOption(option) !== undefined,
   );
   if (!isClusterRestore && clusterOnlyOption !== undefined)
     throw new CommandError(`--${clusterOnlyOption} works only with --cluster`);
-  if (isClusterRestore && context.has('replace'))
+  if (isClusterRestore && context.hasFlag('replace'))
     throw new CommandError(
       '--replace and --cluster exclude each other; use --replace for a ' +
         'stopped node, or --cluster for a running cluster',
@@ -159,44 +159,49 @@ async function runRestore(context: Call): Promise<undefined> {
     await runWithRereadableInput(context.args[0] ?? '', (file) => restore(context, file));
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
-    if (error instanceof BackupFormatError) throw new CommandError(error.reason, EXIT.store);
-    throw new CommandError(`the backup is damaged: ${error.reason}; ${SALVAGE_ADVICE}`, EXIT.store);
+    if (error instanceof BackupFormatError) throw new CommandError(error.reason, EXIT_CODE.store);
+    throw new CommandError(`the backup is damaged: ${error.reason}; ${SALVAGE_ADVICE}`, EXIT_CODE.store);
   }
 }
 
-async function restoreIntoCluster(context: Call, file: BackupFile): Promise<void> {
+async function restoreIntoCluster(context: CommandContext, file: BackupFile): Promise<void> {
   const cluster = createClusterClient(context);
-  const result = await restoreCluster(file, cluster, { deletesOthers: context.has('delete-others') });
+  const result = await restoreCluster(file, cluster, {
+    shouldDeleteOtherKeys: context.hasFlag('delete-others'),
+  });
 
   const { written, deleted, unchanged, others: otherKeyCount } = result;
   const otherKeysNote =
     otherKeyCount === 0 ? '' : `; ${otherKeyCount} keys that the backup does not have were left alone`;
-  context.say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${otherKeysNote}`, result);
+  context.printResult(
+    `${written} keys written, ${deleted} deleted, ${unchanged} unchanged${otherKeysNote}`,
+    result,
+  );
   assertNoneRefused(result.refused);
 }
 
-async function restoreIntoStateDirectory(context: Call, file: BackupFile): Promise<void> {
-  const shouldReplaceStore = context.has('replace');
+async function restoreIntoStateDirectory(context: CommandContext, file: BackupFile): Promise<void> {
+  const shouldReplaceStore = context.hasFlag('replace');
   const directory = chooseStateDirectory(shouldReplaceStore);
-  const result = await restoreInto(directory, file, { replaces: shouldReplaceStore });
+  const result = await restoreDirectory(directory, file, { shouldReplaceStore });
 
-  const oldStoreNote = result.replaced === null ? '' : `; the old store is now ${result.replaced}`;
-  const json = { directory, records: result.records, replaced: result.replaced };
-  context.say(`${result.records} records restored into ${directory}${oldStoreNote}`, json);
+  const oldStoreNote = result.oldStorePath === null ? '' : `; the old store is now ${result.oldStorePath}`;
+  const json = { directory, records: result.recordCount, replaced: result.oldStorePath };
+  context.printResult(`${result.recordCount} records restored into ${directory}${oldStoreNote}`, json);
 }
 
-async function runImport(context: Call): Promise<undefined> {
-  const writer = new Batch(createClusterClient(context));
+async function runImport(context: CommandContext): Promise<undefined> {
+  const writer = new BatchWriter(createClusterClient(context));
   let expired = 0;
 
   await runWithRereadableInput(context.args[0] ?? '', async (file) => {
     const openListing = typeof file === 'string' ? () => openInput(file) : file;
 
-    for await (const _entry of entriesIn(openListing())) {
+    for await (const _entry of parseListing(openListing())) {
       // This first pass only parses the lines, so that an invalid line is reported before anything is written.
     }
 
-    for await (const entry of entriesIn(openListing())) {
+    for await (const entry of parseListing(openListing())) {
       const hasExpired = (entry.expiresAt ?? Infinity) <= Date.now();
       if (hasExpired) expired += 1;
       else await writer.add(entry);
@@ -204,36 +209,40 @@ async function runImport(context: Call): Promise<undefined> {
   });
   await writer.flush();
 
-  const written = writer.count;
-  context.say(`${written} keys written, ${expired} expired`, { written, expired, refused: writer.refused });
-  assertNoneRefused(writer.refused);
+  const written = writer.acceptedCount;
+  context.printResult(`${written} keys written, ${expired} expired`, {
+    written,
+    expired,
+    refused: writer.refusedKeys,
+  });
+  assertNoneRefused(writer.refusedKeys);
 }
 
 function assertNoneRefused(refusedKeys: readonly string[]): void {
   if (refusedKeys.length === 0) return;
 
-  const examples = refusedKeys.slice(0, MAX_REFUSED_KEYS_SHOWN).map(shown).join(', ');
+  const examples = refusedKeys.slice(0, MAX_REFUSED_KEYS_SHOWN).map(formatKey).join(', ');
   throw new CommandError(
     `the node refused ${refusedKeys.length} keys, for example ${examples}; ` +
       'write one of them with "aethel put" to see the reason',
-    EXIT.refused,
+    EXIT_CODE.refused,
   );
 }
 
 /** Implements the operations of a restore or an import with the HTTP API of the node that the command addresses. */
-function createClusterClient(context: Call): Cluster {
+function createClusterClient(context: CommandContext): ClusterClient {
   return {
-    announce: async ({ root, peerId, timestamp }) => {
+    recordRestore: async ({ root, peerId, timestamp }) => {
       const body = JSON.stringify({
         merkle_root: root,
         peer_id: peerId,
         timestamp,
-        delete_others: context.has('delete-others'),
+        delete_others: context.hasFlag('delete-others'),
       });
-      await context.node().ask('/api/lattice/restores', { method: 'POST', body });
+      await context.createClient().request('/api/lattice/restores', { method: 'POST', body });
     },
-    entries: () => entriesOf(context.node()),
-    write: (entries) => writeEntries(context.node(), entries),
+    listEntries: () => fetchAllEntries(context.createClient()),
+    write: (entries) => writeEntries(context.createClient(), entries),
   };
 }
 
@@ -243,9 +252,9 @@ function createClusterClient(context: Call): Cluster {
  * from the replica that takes this slot.
  */
 function chooseStateDirectory(shouldReplaceStore: boolean): string {
-  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
-  const slotsDir = settingOf('AETHEL_STATE_SLOTS');
-  if (slotsDir === null) return settingOf('AETHEL_STATE_DIR') ?? '';
+  assertValidSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
+  const slotsDir = readLocalSetting('AETHEL_STATE_SLOTS');
+  if (slotsDir === null) return readLocalSetting('AETHEL_STATE_DIR') ?? '';
 
   const names = existsSync(slotsDir) ? readdirSync(slotsDir) : [];
   const hasOtherSlots = names.some((name) => /^slot-[1-9]/.test(name));
@@ -253,7 +262,7 @@ function chooseStateDirectory(shouldReplaceStore: boolean): string {
     throw new CommandError(
       `${slotsDir} already holds the slots of a cluster; use --replace to replace a damaged ` +
         'store, or --cluster to roll a running cluster back to the backup',
-      EXIT.store,
+      EXIT_CODE.store,
     );
   }
   return join(slotsDir, RESTORED_SLOT);
@@ -270,9 +279,9 @@ async function runWithRereadableInput<T>(path: string, action: (file: BackupFile
   if (isRegularFile) return action(path);
 
   // The copy goes to the state volume if there is one, because a container has little disk space elsewhere.
-  const stateVolume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
+  const stateVolume = readLocalSetting('AETHEL_STATE_SLOTS') ?? readLocalSetting('AETHEL_STATE_DIR') ?? '';
   const parentDirectory = existsSync(stateVolume) ? stateVolume : tmpdir();
-  const directory = mkdtempSync(join(parentDirectory, `${RESTORE_DRAFT}-`));
+  const directory = mkdtempSync(join(parentDirectory, `${RESTORE_DRAFT_DIR}-`));
   const removeDirectory = (): Promise<void> => rm(directory, { recursive: true, force: true });
 
   const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
@@ -293,6 +302,6 @@ async function runWithRereadableInput<T>(path: string, action: (file: BackupFile
 function openInput(path: string): AsyncIterable<Buffer> {
   if (path === '-') return process.stdin;
   if (!existsSync(path))
-    throw new CommandError(`${path} does not exist; check the path of the input file`, EXIT.store);
+    throw new CommandError(`${path} does not exist; check the path of the input file`, EXIT_CODE.store);
   return createReadStream(path);
 }

@@ -12,7 +12,7 @@ import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import { TokenName } from '../config/token-file.ts';
 import { CertificateError } from '../errors.ts';
-import { reasonOf } from './keygen.ts';
+import { describeFileError } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
 /** All TLS libraries and browsers support this algorithm. Browsers do not support Ed25519. */
@@ -81,7 +81,10 @@ export async function initTls(
  * @returns The certificate and its private key in PEM format.
  * @throws CertificateError if the name is invalid or the authority cannot be read.
  */
-export async function clientCertificate(authorityDirectory: string, clientName: string): Promise<string> {
+export async function createClientCertificate(
+  authorityDirectory: string,
+  clientName: string,
+): Promise<string> {
   const parsedName = TokenName.safeParse(clientName);
   if (!parsedName.success)
     throw new CertificateError(`the name of a client ${parsedName.error.issues[0]?.message}`);
@@ -128,7 +131,9 @@ async function readAuthority(authorityDirectory: string): Promise<CertificateAut
     const hint = existsSync(file)
       ? ''
       : '; check --authority, or create the authority with `aethel tls init`';
-    throw new CertificateError(`cannot read the certificate authority ${file}: ${reasonOf(error)}${hint}`);
+    throw new CertificateError(
+      `cannot read the certificate authority ${file}: ${describeFileError(error)}${hint}`,
+    );
   }
 }
 
@@ -182,6 +187,6 @@ function writePemFile(file: string, pem: string, ifExists: 'keep' | 'replace' = 
     if (!lstatSync(file).isFile()) throw new Error('it is not a regular file');
     replaceFile(file, pem);
   } catch (error) {
-    throw new CertificateError(`cannot write ${file}: ${reasonOf(error)}`);
+    throw new CertificateError(`cannot write ${file}: ${describeFileError(error)}`);
   }
 }

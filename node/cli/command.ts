@@ -23,9 +23,9 @@ export interface Command {
   /** Complete command lines that `--help` shows as examples. */
   readonly examples?: readonly string[];
   /** True if the command sends requests to a running node. It then accepts `--at` and the options for credentials. */
-  readonly asksNode?: boolean;
+  readonly needsNode?: boolean;
   /** True if the command has no JSON output, and therefore does not accept `--json`. */
-  readonly isPlain?: boolean;
+  readonly isTextOnly?: boolean;
   /**
    * What happens if the program that reads standard output closes the pipe. By default, the command finishes its work
    * and keeps its exit code.
@@ -37,23 +37,23 @@ export interface Command {
   /** True if Ctrl-C is the normal way to end the command, which then exits with 0. */
   readonly runsUntilStopped?: boolean;
   /** Runs the command, and resolves with the exit code. Undefined means 0. */
-  readonly run: (context: Call) => Promise<number | undefined>;
+  readonly run: (context: CommandContext) => Promise<number | undefined>;
 }
 
 /** Gives a running command its arguments and options, and the functions with which it prints. */
-export interface Call {
+export interface CommandContext {
   /** The positional arguments. */
   readonly args: readonly string[];
   /** True if `--json` was given. */
   readonly isJson: boolean;
   /** Returns the value of an option such as `--file <file>`, by its long name, or undefined if it was not given. */
-  readonly value: (option: string) => string | undefined;
+  readonly getOption: (option: string) => string | undefined;
   /** Returns whether an option without a value, such as `--replace`, was given. */
-  readonly has: (option: string) => boolean;
+  readonly hasFlag: (option: string) => boolean;
   /** Creates a client for the node that the options or the settings select. It requires `needsNode` in the command. */
-  readonly node: () => NodeClient;
+  readonly createClient: () => NodeClient;
   /** Prints `json` if `--json` was given, and `text` otherwise, followed by a newline. */
-  readonly say: (text: string, json: unknown) => void;
+  readonly printResult: (text: string, json: unknown) => void;
   /** Writes exactly these bytes to standard output, and resolves when they have been written. */
   readonly write: (bytes: string | Uint8Array) => Promise<void>;
   /** Writes a line to standard error. */

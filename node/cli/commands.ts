@@ -5,9 +5,9 @@
 import { BACKUP_COMMANDS } from './backup-commands.ts';
 import { AUDIT_COMMAND } from './audit-command.ts';
 import type { Command } from './command.ts';
-import { completionCommand } from './completion.ts';
-import { DOCTOR } from './doctor.ts';
-import { ENTRY_COMMANDS } from './entries.ts';
+import { createCompletionCommand } from './completion.ts';
+import { DOCTOR_COMMAND } from './doctor.ts';
+import { ENTRY_COMMANDS } from './entry-commands.ts';
 import { NODE_COMMANDS } from './node-commands.ts';
 import { SET_UP_COMMANDS } from './set-up-commands.ts';
 import { WATCH_COMMAND } from './watch-command.ts';
@@ -17,7 +17,7 @@ import { WATCH_COMMAND } from './watch-command.ts';
  *
  * @param runNode Starts a node, and resolves when the node has stopped.
  */
-export function commandsWith(runNode: () => Promise<void>): readonly Command[] {
+export function createCommands(runNode: () => Promise<void>): readonly Command[] {
   const commands: readonly Command[] = [
     {
       name: 'start',
@@ -25,19 +25,19 @@ export function commandsWith(runNode: () => Promise<void>): readonly Command[] {
       help:
         'The node is configured by AETHEL_… variables in the environment and in ' +
         'the .env file. See docs/reference/settings.md.',
-      isPlain: true,
+      isTextOnly: true,
       run: async () => {
         await runNode();
         return undefined;
       },
     },
     ...NODE_COMMANDS,
-    DOCTOR,
+    DOCTOR_COMMAND,
     ...ENTRY_COMMANDS,
     WATCH_COMMAND,
     ...BACKUP_COMMANDS,
     ...SET_UP_COMMANDS,
     AUDIT_COMMAND,
   ];
-  return [...commands, completionCommand(commands)];
+  return [...commands, createCompletionCommand(commands)];
 }

@@ -2,21 +2,21 @@
  * Implements `aethel completion`, which prints a script that lets bash or zsh complete commands and options. The script
  * contains all the words itself, because starting `aethel` on every press of Tab would be noticeably slow.
  */
-import { CommandError, EXIT } from '../errors.ts';
+import { CommandError, EXIT_CODE } from '../errors.ts';
 import type { Command } from './command.ts';
-import { optionsOf } from './program.ts';
+import { listCommandOptions } from './program.ts';
 
 const SHELLS = ['bash', 'zsh'];
 
 /** Creates the `completion` command. Its script covers the given commands and `completion` itself. */
-export function completionCommand(otherCommands: readonly Command[]): Command {
+export function createCompletionCommand(otherCommands: readonly Command[]): Command {
   const command: Command = {
     name: 'completion',
     summary: 'print a script that completes commands and options in a shell',
     args: '<shell>',
     help: `Shells: ${SHELLS.join(', ')}.`,
     examples: ['aethel completion bash > /etc/bash_completion.d/aethel', 'source <(aethel completion zsh)'],
-    isPlain: true,
+    isTextOnly: true,
     run: async (context) => {
       const [shell = ''] = context.args;
       if (!SHELLS.includes(shell))
@@ -25,7 +25,7 @@ export function completionCommand(otherCommands: readonly Command[]): Command {
         );
 
       await context.write(createScript([...otherCommands, command], shell));
-      return EXIT.ok;
+      return EXIT_CODE.ok;
     },
   };
   return command;
@@ -70,7 +70,7 @@ function collectSuggestions(commands: readonly Command[]): ReadonlyMap<string, R
       suggestions.set(typedWords, nextWords);
     }
 
-    const longOptions = optionsOf(command).flatMap(([flags]) => /--[a-z-]+/.exec(flags) ?? []);
+    const longOptions = listCommandOptions(command).flatMap(([flags]) => /--[a-z-]+/.exec(flags) ?? []);
     suggestions.set(command.name, new Set([...longOptions, '--help']));
   }
   return suggestions;

@@ -1,5 +1,5 @@
 import type { StatusResponse } from '../http/schemas.ts';
-import { ofMembers, ofOthers, type Finding } from './doctor.ts';
+import { checkMembers, checkClocksAndVersions, type DoctorFinding } from './doctor.ts';
 
 type Peer = StatusResponse['peers'][number];
 const link = (state: Peer['p2p']['state']): Peer['p2p'] => ({ state, last_heard_ms: 1, rtt_ms: 1 });
@@ -17,20 +17,30 @@ const withPeers = (...peers: readonly Peer[]): StatusResponse =>
 const withSilent = (absent: readonly object[]): StatusResponse =>
   ({ ...withPeers(peer('dead', 'dead')), members: { absent } }) as unknown as StatusResponse;
 
-it.each<[string, readonly Finding[], RegExp, RegExp]>([
-  ['a member without P2P', ofMembers(withPeers(peer('dead', 'alive'))), /over HTTP only/, /P2P port \(9000/],
-  ['a member without HTTP', ofMembers(withPeers(peer('alive', 'dead'))), /over P2P only/, /HTTP port \(8000/],
+it.each<[string, readonly DoctorFinding[], RegExp, RegExp]>([
+  [
+    'a member without P2P',
+    checkMembers(withPeers(peer('dead', 'alive'))),
+    /over HTTP only/,
+    /P2P port \(9000/,
+  ],
+  [
+    'a member without HTTP',
+    checkMembers(withPeers(peer('alive', 'dead'))),
+    /over P2P only/,
+    /HTTP port \(8000/,
+  ],
   [
     'a member that is gone',
-    ofMembers(withSilent([{ peer_id: 'A', counts_until: 1 }])),
+    checkMembers(withSilent([{ peer_id: 'A', counts_until: 1 }])),
     /is unreachable/,
     /Start that member/,
   ],
   [
     'another clock',
-    ofOthers([
-      { url: 'http://a', version: '1', aheadMs: 100 },
-      { url: 'http://b', version: '1', aheadMs: -60_000 },
+    checkClocksAndVersions([
+      { url: 'http://a', version: '1', clockOffsetMs: 100 },
+      { url: 'http://b', version: '1', clockOffsetMs: -60_000 },
     ]),
     /http:\/\/b is 60 s behind/,
     /NTP/,
@@ -42,7 +52,7 @@ it.each<[string, readonly Finding[], RegExp, RegExp]>([
 });
 
 it('finds nothing wrong with members that are reached', () => {
-  const findings = ofMembers(withPeers(peer('alive', 'alive'), peer('alive', 'unknown')));
+  const findings = checkMembers(withPeers(peer('alive', 'alive'), peer('alive', 'unknown')));
   expect(findings.map(({ isFine }) => isFine)).toEqual([true]);
 });
 
@@ -50,7 +60,7 @@ it.each([
   ['has left', []],
   ['was stopped and no longer counts', [{ peer_id: 'A', counts_until: null }]],
 ])('finds nothing wrong with a member that %s', (_what, absent) => {
-  expect(ofMembers(withSilent(absent))).toMatchObject([
+  expect(checkMembers(withSilent(absent))).toMatchObject([
     { isFine: true, text: '0 other members are reachable' },
   ]);
 });

@@ -4,18 +4,18 @@
  * versions of the members, and the free disk space. Each problem comes with advice.
  */
 import { existsSync, statfsSync } from 'node:fs';
-import { disk } from '../config/exposure.ts';
+import { realFileSystem } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { EXIT, lineOf, messageOf, type ConfigProblem } from '../errors.ts';
+import { EXIT_CODE, formatConfigProblem, getErrorMessage, type ConfigProblem } from '../errors.ts';
 import type { StatusResponse } from '../http/schemas.ts';
 import { VERSION } from '../version.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
-import { statusOf } from './node-commands.ts';
-import { settingOf } from './settings.ts';
+import { fetchNodeStatus } from './node-commands.ts';
+import { readLocalSetting } from './settings.ts';
 
 /** The result of one check. `aethel doctor --json` prints these objects as they are. */
-export interface Finding {
+export interface DoctorFinding {
   /** The subject of the check. `room` is the free disk space. */
   readonly about: 'settings' | 'node' | 'members' | 'clocks' | 'versions' | 'room';
   /** False if the check found a problem. */
@@ -26,11 +26,11 @@ export interface Finding {
 }
 
 /** What the command learns about a node from its response to `/metrics`. */
-export interface Seen {
+export interface ProbeResult {
   readonly url: string;
   readonly version: string;
   /** The node's clock minus the clock of this machine. */
-  readonly aheadMs: number;
+  readonly clockOffsetMs: number;
 }
 
 type PeerStatus = StatusResponse['peers'][number];
@@ -49,56 +49,61 @@ const CERTIFICATE_SETTING_PATTERN = /^AETHEL_TLS_(CERT|CLIENT_CA)_/;
 /** Captures the node's version in the text of its metrics. */
 const VERSION_METRIC_PATTERN = /^aethel_build_info\{[^}]*version="([^"]*)"/m;
 
-export const DOCTOR: Command = {
+export const DOCTOR_COMMAND: Command = {
   name: 'doctor',
   summary: 'diagnose problems of a node and its cluster, and suggest fixes',
-  asksNode: true,
+  needsNode: true,
   help:
     'Checks the settings, the node, its P2P and HTTP connections to other members, clocks, versions and disk ' +
     'space. Exits with 7 if it finds a problem.',
   examples: ['docker compose exec node aethel doctor'],
   run: async (context) => {
-    const isRemoteNode = context.value('at') !== undefined;
+    const isRemoteNode = context.getOption('at') !== undefined;
     const settingsFindings = checkLocalSettings(isRemoteNode);
-    const nodeFindings = await checkRunningNode(context.node);
+    const nodeFindings = await checkRunningNode(context.createClient);
     const findings = [...settingsFindings, ...nodeFindings];
 
     const areAllFine = findings.every((finding) => finding.isFine);
-    context.say(findings.map(formatFinding).join('\n'), { ok: areAllFine, findings });
-    return areAllFine ? EXIT.ok : EXIT.no;
+    context.printResult(findings.map(formatFinding).join('\n'), { ok: areAllFine, findings });
+    return areAllFine ? EXIT_CODE.ok : EXIT_CODE.negativeResult;
   },
 };
 
-function formatFinding({ isFine, about, text, advice }: Finding): string {
+function formatFinding({ isFine, about, text, advice }: DoctorFinding): string {
   const label = isFine ? 'ok     ' : 'PROBLEM';
   const adviceLine = advice === null ? '' : `\n         -> ${advice}`;
   return `${label}  ${about}: ${text}${adviceLine}`;
 }
 
 /** Runs all checks apart from the settings. If the node cannot be reached, that is the only finding. */
-async function checkRunningNode(createClient: () => NodeClient): Promise<readonly Finding[]> {
+async function checkRunningNode(createClient: () => NodeClient): Promise<readonly DoctorFinding[]> {
   let client: NodeClient;
   let status: StatusResponse;
   try {
     client = createClient();
-    status = await statusOf(client);
+    status = await fetchNodeStatus(client);
   } catch (error) {
     const advice =
       'Start the node, or read the end of its log. If the node is ' +
       'running, check the URL (--at) and the API token.';
-    return [{ about: 'node', isFine: false, text: messageOf(error), advice }];
+    return [{ about: 'node', isFine: false, text: getErrorMessage(error), advice }];
   }
 
   const peerUrls = status.peers.map((peer) => peer.url).filter((url) => url !== null);
-  const peerClients = peerUrls.slice(0, MAX_PROBED_PEERS).map((url) => client.at(url));
+  const peerClients = peerUrls.slice(0, MAX_PROBED_PEERS).map((url) => client.createPeerClient(url));
   const probes = await Promise.all([client, ...peerClients].map(probeNode));
   const successfulProbes = probes.filter((probe) => probe !== null);
 
-  return [...ofNode(status), ...ofMembers(status), ...ofOthers(successfulProbes), ...checkDiskSpace()];
+  return [
+    ...checkNodeConditions(status),
+    ...checkMembers(status),
+    ...checkClocksAndVersions(successfulProbes),
+    ...checkDiskSpace(),
+  ];
 }
 
-function checkLocalSettings(isRemoteNode: boolean): readonly Finding[] {
-  const { problems, warnings, secrets, clusterKeyFile } = inspectConfig(process.env, disk);
+function checkLocalSettings(isRemoteNode: boolean): readonly DoctorFinding[] {
+  const { problems, warnings, secrets, clusterKeyFile } = inspectConfig(process.env, realFileSystem);
 
   // Without a cluster key, this is probably the operator's own machine. It runs no node, so its settings do not matter.
   const hasClusterKey = clusterKeyFile !== null || secrets.has('AETHEL_CLUSTER_KEY');
@@ -115,19 +120,22 @@ function checkLocalSettings(isRemoteNode: boolean): readonly Finding[] {
   return [...problemFindings, ...warningFindings];
 }
 
-function createSettingsFinding(problem: ConfigProblem, { isFine }: Pick<Finding, 'isFine'>): Finding {
+function createSettingsFinding(
+  problem: ConfigProblem,
+  { isFine }: Pick<DoctorFinding, 'isFine'>,
+): DoctorFinding {
   return {
     about: 'settings',
     isFine,
-    text: lineOf(problem),
+    text: formatConfigProblem(problem),
     advice: 'Change this setting in the environment or in .env. `aethel config check` shows all settings.',
   };
 }
 
 /** Reports whether the node is ready, and each problem that the node has detected itself (its *conditions*). */
-export function ofNode(status: StatusResponse): readonly Finding[] {
+export function checkNodeConditions(status: StatusResponse): readonly DoctorFinding[] {
   const { conditions = [] } = status;
-  const findings: Finding[] = [];
+  const findings: DoctorFinding[] = [];
 
   const isReady = !conditions.some((condition) => condition.blocks_readiness);
   if (isReady) findings.push(createOkFinding('node', 'the node is ready'));
@@ -143,7 +151,7 @@ export function ofNode(status: StatusResponse): readonly Finding[] {
  * In a large cluster, a node has connections to only a few members, which are called its *active view*. Of the other
  * members, it knows only which are absent.
  */
-export function ofMembers(status: StatusResponse): readonly Finding[] {
+export function checkMembers(status: StatusResponse): readonly DoctorFinding[] {
   const reachedPeers = status.peers.filter((peer) => {
     const isInActiveView = status.members?.active_view?.includes(peer.peer_id) ?? true;
     return isInActiveView && (peer.p2p.state === 'alive' || peer.http.state === 'alive');
@@ -166,7 +174,7 @@ export function ofMembers(status: StatusResponse): readonly Finding[] {
 }
 
 /** Returns a finding if one of the two transports to a reachable peer does not work, and an empty list otherwise. */
-function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly Finding[] {
+function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly DoctorFinding[] {
   const isP2pOk = peer.p2p.state === 'alive' || !isP2pEnabled;
   const isHttpAlive = peer.http.state === 'alive';
   // While P2P works, the node may not have contacted the peer over HTTP yet.
@@ -182,11 +190,11 @@ function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly Find
 }
 
 /** Reports each absent member that still counts towards quorums. Nobody expects the other absent members to respond. */
-function checkAbsentMembers(status: StatusResponse): readonly Finding[] {
+function checkAbsentMembers(status: StatusResponse): readonly DoctorFinding[] {
   const absentMembers = status.members?.absent ?? [];
   const expectedMembers = absentMembers.filter((member) => member.counts_until !== null);
 
-  return expectedMembers.map(({ peer_id: peerId }): Finding => {
+  return expectedMembers.map(({ peer_id: peerId }): DoctorFinding => {
     const url = status.peers.find((peer) => peer.peer_id === peerId)?.url ?? null;
     const memberName = url === null ? peerId : `${peerId} (${url})`;
     const advice =
@@ -201,18 +209,20 @@ function checkAbsentMembers(status: StatusResponse): readonly Finding[] {
  *
  * @param probes The results for the nodes that responded. The first node is the reference for the others.
  */
-export function ofOthers(probes: readonly Seen[]): readonly Finding[] {
+export function checkClocksAndVersions(probes: readonly ProbeResult[]): readonly DoctorFinding[] {
   const [reference, ...peers] = probes;
   if (reference === undefined) return [];
   return [...checkClocks(reference, peers), ...checkVersions(reference, peers)];
 }
 
-function checkClocks(reference: Seen, peers: readonly Seen[]): readonly Finding[] {
-  const skewedPeers = peers.filter((peer) => Math.abs(peer.aheadMs - reference.aheadMs) > MAX_CLOCK_SKEW_MS);
+function checkClocks(reference: ProbeResult, peers: readonly ProbeResult[]): readonly DoctorFinding[] {
+  const skewedPeers = peers.filter(
+    (peer) => Math.abs(peer.clockOffsetMs - reference.clockOffsetMs) > MAX_CLOCK_SKEW_MS,
+  );
   if (skewedPeers.length === 0) return [createOkFinding('clocks', `${peers.length + 1} agree`)];
 
-  return skewedPeers.map((peer): Finding => {
-    const skewSeconds = Math.round((peer.aheadMs - reference.aheadMs) / 1_000);
+  return skewedPeers.map((peer): DoctorFinding => {
+    const skewSeconds = Math.round((peer.clockOffsetMs - reference.clockOffsetMs) / 1_000);
     const direction = skewSeconds > 0 ? 'ahead' : 'behind';
     const text = `the clock of ${peer.url} is ${Math.abs(skewSeconds)} s ${direction}`;
     return { about: 'clocks', isFine: false, text, advice: 'Correct the clocks, for example with NTP.' };
@@ -222,7 +232,7 @@ function checkClocks(reference: Seen, peers: readonly Seen[]): readonly Finding[
 /**
  * Reports the versions in use. Mixed versions get advice, but are not a problem, as they are normal during upgrades.
  */
-function checkVersions(reference: Seen, peers: readonly Seen[]): readonly Finding[] {
+function checkVersions(reference: ProbeResult, peers: readonly ProbeResult[]): readonly DoctorFinding[] {
   const allVersions = [reference, ...peers].map((probe) => probe.version);
   const versions = [...new Set(allVersions)];
   const hasOneVersion = versions.length === 1;
@@ -231,15 +241,15 @@ function checkVersions(reference: Seen, peers: readonly Seen[]): readonly Findin
     : `the nodes run different versions: ${versions.join(', ')}`;
   const advice = hasOneVersion ? null : 'Finish the upgrade: run one version on all nodes.';
 
-  const findings: Finding[] = [{ about: 'versions', isFine: true, text, advice }];
+  const findings: DoctorFinding[] = [{ about: 'versions', isFine: true, text, advice }];
   if (reference.version !== VERSION)
     findings.push(createOkFinding('versions', `this command-line tool is version ${VERSION}`));
   return findings;
 }
 
 /** Checks the disk that holds the state directory. Returns an empty list if that directory is not on this machine. */
-function checkDiskSpace(): readonly Finding[] {
-  const candidates = [settingOf('AETHEL_STATE_SLOTS'), settingOf('AETHEL_STATE_DIR')];
+function checkDiskSpace(): readonly DoctorFinding[] {
+  const candidates = [readLocalSetting('AETHEL_STATE_SLOTS'), readLocalSetting('AETHEL_STATE_DIR')];
   const directory = candidates.find((path) => path !== null && existsSync(path)) ?? null;
   if (directory === null) return [];
 
@@ -254,10 +264,10 @@ function checkDiskSpace(): readonly Finding[] {
  * Fetches a node's version and the offset of its clock. Returns null if the node does not respond, because
  * `checkMembers` already reports unreachable members.
  */
-async function probeNode(client: NodeClient): Promise<Seen | null> {
+async function probeNode(client: NodeClient): Promise<ProbeResult | null> {
   try {
     const requestedAtMs = Date.now();
-    const response = await client.open('/metrics', { silenceMaxMs: PROBE_TIMEOUT_MS });
+    const response = await client.requestStream('/metrics', { idleTimeoutMs: PROBE_TIMEOUT_MS });
 
     // The node is assumed to have read its clock halfway between the request and the response.
     const midpointMs = (requestedAtMs + Date.now()) / 2;
@@ -268,12 +278,12 @@ async function probeNode(client: NodeClient): Promise<Seen | null> {
     const metricsText = Buffer.concat(chunks).toString('utf8');
     const version = VERSION_METRIC_PATTERN.exec(metricsText)?.[1] ?? 'unknown';
 
-    return { url: client.url, version, aheadMs: nodeTimeMs - midpointMs };
+    return { url: client.url, version, clockOffsetMs: nodeTimeMs - midpointMs };
   } catch {
     return null;
   }
 }
 
-function createOkFinding(about: Finding['about'], text: string): Finding {
+function createOkFinding(about: DoctorFinding['about'], text: string): DoctorFinding {
   return { about, isFine: true, text, advice: null };
 }

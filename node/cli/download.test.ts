@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { BACKED_UP, readBackup, testBackup } from '../test/support/backup.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { BackupDraft } from '../backup/draft.ts';
-import { EXIT } from '../errors.ts';
-import type { Call } from './command.ts';
+import { PartialDownload } from '../backup/partial-download.ts';
+import { EXIT_CODE } from '../errors.ts';
+import type { CommandContext } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
 import { needs, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 
@@ -17,7 +17,7 @@ describe.each([
   ['lacks a record of its signed root', testBackup(BACKED_UP.slice(2)), 'was signed'],
   ['has a changed value', withChangedValue(), 'wrong signature'],
 ])('a backup that has the right checksum, but %s', (_what, bytes, reason) => {
-  const refusal = { exitCode: EXIT.no, message: expect.stringContaining(reason) };
+  const refusal = { exitCode: EXIT_CODE.negativeResult, message: expect.stringContaining(reason) };
 
   it('does not replace the earlier file', async () => {
     const file = join(newDirectory(), 'backup');
@@ -29,7 +29,7 @@ describe.each([
 
 it('fails on standard output if the backup is cut off', async () => {
   await expect(printBackup(callOf(GOOD.subarray(0, -1)))).rejects.toMatchObject({
-    exitCode: EXIT.refused,
+    exitCode: EXIT_CODE.refused,
     message: expect.stringContaining('cut off'),
   });
 });
@@ -58,9 +58,9 @@ it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])(
     const full = new Writable({
       write: (_piece, _encoding, done) => done(Object.assign(new Error(code), { code })),
     });
-    import.meta.jest.spyOn(BackupDraft.prototype, 'next').mockReturnValueOnce(full);
+    import.meta.jest.spyOn(PartialDownload.prototype, 'createAttemptStream').mockReturnValueOnce(full);
     const saved = saveBackup(callOf(GOOD), join(newDirectory(), 'backup'));
-    await expect(saved).rejects.toMatchObject({ exitCode: EXIT.store });
+    await expect(saved).rejects.toMatchObject({ exitCode: EXIT_CODE.store });
   },
 );
 
@@ -72,14 +72,14 @@ function withChangedValue(): Buffer {
 }
 
 /** A command whose node answers with these bytes, in two pieces. */
-function callOf(bytes: Buffer, printed: Uint8Array[] = []): Call {
-  const open = async (): Promise<Readable> =>
+function callOf(bytes: Buffer, printed: Uint8Array[] = []): CommandContext {
+  const requestStream = async (): Promise<Readable> =>
     Object.assign(Readable.from([bytes.subarray(0, 100), bytes.subarray(100)]), { headers: {} });
   return {
-    node: () => ({ open }),
+    createClient: () => ({ requestStream }),
     write: async (piece: Uint8Array) => {
       printed.push(piece);
     },
     warn: () => {},
-  } as unknown as Call;
+  } as unknown as CommandContext;
 }

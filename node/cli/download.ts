@@ -6,10 +6,17 @@ import { existsSync, lstatSync, statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BackupDraft } from '../backup/draft.ts';
-import { codeOf, CommandError, DamagedBackupError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import { PartialDownload } from '../backup/partial-download.ts';
+import {
+  getErrorCode,
+  CommandError,
+  DamagedBackupError,
+  EXIT_CODE,
+  getErrorMessage,
+  RefusedError,
+} from '../errors.ts';
 import { BackupReader } from '../protocol/backup/format.ts';
-import type { Call } from './command.ts';
+import type { CommandContext } from './command.ts';
 
 const BACKUP_PATH = '/api/lattice/backup';
 /** The pauses between the attempts are 1, 2, … 7 s. Together they are long enough for a node to restart. */
@@ -19,7 +26,7 @@ const STATUS_SERVER_ERROR = 500;
 const OUT_OF_SPACE_CODES: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 /** The result of a completed download. `aethel backup --json` prints this object as it is. */
-export interface Download {
+export interface DownloadResult {
   /** The path of the backup, or "-" if it was written to standard output. */
   readonly file: string;
   readonly bytes: number;
@@ -32,7 +39,7 @@ export interface Download {
  * node's container, where verifying would use the node's memory. It would also slow the download, and a node aborts a
  * backup whose reader is too slow.
  */
-export async function printBackup(context: Call): Promise<Download> {
+export async function printBackup(context: CommandContext): Promise<DownloadResult> {
   const response = await requestBackup(context, BACKUP_PATH);
 
   let bytes = 0;
@@ -49,16 +56,16 @@ export async function printBackup(context: Call): Promise<Download> {
 }
 
 /** Downloads a backup to a file. If an earlier command left a partial download of this file, it is resumed. */
-export async function saveBackup(context: Call, file: string): Promise<Download> {
+export async function saveBackup(context: CommandContext, file: string): Promise<DownloadResult> {
   if (!canReplace(file))
     throw new CommandError(
       `"${file}" is not a regular file; give the path of a file for the backup, or "-" for standard output`,
-      EXIT.store,
+      EXIT_CODE.store,
     );
 
-  const partialDownload = new BackupDraft(file);
+  const partialDownload = new PartialDownload(file);
   for (let attempt = 1; ; attempt++) {
-    const receivedSequences = await partialDownload.held();
+    const receivedSequences = await partialDownload.readReceivedSequences();
     try {
       return await attemptDownload(context, file, partialDownload, receivedSequences);
     } catch (error) {
@@ -75,7 +82,7 @@ export async function saveBackup(context: Call, file: string): Promise<Download>
       }
 
       const nextStep = partialDownload.isEmpty ? 'starting over' : 'resuming';
-      context.warn(`${messageOf(error)}; ${nextStep} in ${attempt} s`);
+      context.warn(`${getErrorMessage(error)}; ${nextStep} in ${attempt} s`);
       await sleep(attempt * RETRY_DELAY_STEP_MS);
     }
   }
@@ -88,18 +95,18 @@ export async function saveBackup(context: Call, file: string): Promise<Download>
  * @param receivedSequences For each node that wrote records, the highest sequence number that has already arrived.
  */
 async function attemptDownload(
-  context: Call,
+  context: CommandContext,
   file: string,
-  partialDownload: BackupDraft,
+  partialDownload: PartialDownload,
   receivedSequences: ReadonlyMap<string, number>,
-): Promise<Download> {
+): Promise<DownloadResult> {
   const isResumed = receivedSequences.size > 0;
   const sequenceList = Array.from(receivedSequences, ([author, sequence]) => `${author}:${sequence}`).join();
   const path = isResumed ? `${BACKUP_PATH}?held=${sequenceList}` : BACKUP_PATH;
   const response = await requestBackup(context, path);
 
   const omittedKeys: string[] = [];
-  await pipeline(readCheckedChunks(response, omittedKeys), partialDownload.next());
+  await pipeline(readCheckedChunks(response, omittedKeys), partialDownload.createAttemptStream());
 
   // A backup that omits values must not replace an existing file, which may hold the last copy of those values.
   const mustKeepExistingFile = omittedKeys.length > 0 && existsSync(file);
@@ -132,8 +139,8 @@ function canReplace(file: string): boolean {
 }
 
 /** Sends the request, and acts on the headers with which a node reports that its backup may lack data. */
-async function requestBackup(context: Call, path: string): Promise<IncomingMessage> {
-  const response = await context.node().open(path);
+async function requestBackup(context: CommandContext, path: string): Promise<IncomingMessage> {
+  const response = await context.createClient().requestStream(path);
 
   // The backup of a recovering node is still accepted, because that node may have the only copy of some records.
   if ('aethel-recovering' in response.headers)
@@ -143,13 +150,13 @@ async function requestBackup(context: Call, path: string): Promise<IncomingMessa
     );
 
   const isNodeFull = 'aethel-incomplete' in response.headers;
-  if (!isNodeFull || context.has('incomplete')) return response;
+  if (!isNodeFull || context.hasFlag('incomplete')) return response;
 
   response.destroy();
   throw new CommandError(
     'this node is full, so its backup lacks records of other members; back up another ' +
       'node with --at, or back up every node with --incomplete',
-    EXIT.refused,
+    EXIT_CODE.refused,
   );
 }
 
@@ -175,10 +182,12 @@ async function* readCheckedChunks(
 
 /** Returns whether the error comes from the local file system, so that a retry would not fix it. */
 function isLocalFileError(error: unknown): boolean {
-  return error instanceof Error && ('path' in error || OUT_OF_SPACE_CODES.has(codeOf(error)));
+  return error instanceof Error && ('path' in error || OUT_OF_SPACE_CODES.has(getErrorCode(error)));
 }
 
 function createIncompleteBackupError(cause: unknown, advice: string): CommandError {
-  const exitCode = isLocalFileError(cause) ? EXIT.store : EXIT.refused;
-  return new CommandError(`the backup is not complete: ${messageOf(cause)}${advice}`, exitCode, { cause });
+  const exitCode = isLocalFileError(cause) ? EXIT_CODE.store : EXIT_CODE.refused;
+  return new CommandError(`the backup is not complete: ${getErrorMessage(cause)}${advice}`, exitCode, {
+    cause,
+  });
 }

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { KeygenError } from '../errors.ts';
-import { makeKeyFile } from './keygen.ts';
+import { ensureKeyFile } from './keygen.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
@@ -19,11 +19,11 @@ beforeEach(() => {
 });
 
 it('makes a key once, which nobody else may read', () => {
-  expect(makeKeyFile(file)).toBe('made');
+  expect(ensureKeyFile(file)).toBe('made');
   const key = readFileSync(file, 'utf8');
   expect(key).toMatch(/^[0-9a-f]{64}\n$/);
   expectFileMode(file, 0o400);
-  expect(makeKeyFile(file)).toBe('kept');
+  expect(ensureKeyFile(file)).toBe('kept');
   expect(readFileSync(file, 'utf8')).toBe(key);
   expect(readdirSync(directory)).toEqual(['cluster.key']);
 });
@@ -35,21 +35,21 @@ it.each([
   ['weak', 'a'.repeat(16), 'can be guessed'],
 ])('refuses a file that is %s, and leaves it', (_what, text, word) => {
   writeFileSync(file, text);
-  expect(() => makeKeyFile(file)).toThrow(KeygenError);
-  expect(() => makeKeyFile(file)).toThrow(word);
+  expect(() => ensureKeyFile(file)).toThrow(KeygenError);
+  expect(() => ensureKeyFile(file)).toThrow(word);
   expect(readFileSync(file, 'utf8')).toBe(text);
   expect(readdirSync(directory)).toEqual(['cluster.key']);
 });
 
 it('creates the directory, for its owner only', () => {
-  expect(makeKeyFile(join(directory, 'new', 'cluster.key'))).toBe('made');
+  expect(ensureKeyFile(join(directory, 'new', 'cluster.key'))).toBe('made');
   expectFileMode(join(directory, 'new'), 0o700);
 });
 
 it('refuses what is no file, and a directory that cannot be there', () => {
-  expect(() => makeKeyFile(directory)).toThrow('EISDIR');
+  expect(() => ensureKeyFile(directory)).toThrow('EISDIR');
   writeFileSync(file, 'no directory');
-  expect(() => makeKeyFile(join(file, 'cluster.key'))).toThrow('cannot write');
+  expect(() => ensureKeyFile(join(file, 'cluster.key'))).toThrow('cannot write');
 });
 
 needs(POSIX_SHELL).it('leaves nothing where nothing can be written, and makes one once it can', () => {

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { disk } from '../config/exposure.ts';
+import { realFileSystem } from '../config/exposure.ts';
 import { readSecret, type Secret } from '../config/secrets.ts';
 import { KeygenError } from '../errors.ts';
 import { createFile } from '../system/files.ts';
@@ -21,7 +21,7 @@ const KEY_BYTES = 32;
  *
  * @throws KeygenError if the file cannot be written, or exists without a valid key.
  */
-export function makeKeyFile(file: string): KeygenOutcome {
+export function ensureKeyFile(file: string): KeygenOutcome {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     const keyText = `${randomBytes(KEY_BYTES).toString('hex')}\n`;
@@ -37,7 +37,7 @@ export function makeKeyFile(file: string): KeygenOutcome {
     return 'kept';
   } catch (error) {
     if (error instanceof KeygenError) throw error;
-    throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
+    throw new KeygenError(`cannot write ${file}: ${describeFileError(error)}`);
   }
 }
 
@@ -49,11 +49,11 @@ export function makeKeyFile(file: string): KeygenOutcome {
 export function readKeyFile(file: string): Secret {
   const problems: string[] = [];
   const secret = readSecret('AETHEL_CLUSTER_KEY', {
-    given: { AETHEL_CLUSTER_KEY_FILE: file },
-    files: disk,
-    complain: (_name, problem) => problems.push(problem),
+    env: { AETHEL_CLUSTER_KEY_FILE: file },
+    files: realFileSystem,
+    reportProblem: (_name, problem) => problems.push(problem),
     // Warnings are ignored here, because the node logs them when it starts.
-    warn: () => undefined,
+    reportWarning: () => undefined,
   });
   if (secret !== null) return secret;
 
@@ -66,7 +66,7 @@ export function readKeyFile(file: string): Secret {
 }
 
 /** Returns the message of an error from the file system. Node starts such a message with the error code. */
-export function reasonOf(error: unknown): string {
+export function describeFileError(error: unknown): string {
   return typeof error === 'object' && error !== null && 'message' in error
     ? String(error.message)
     : String(error);

@@ -3,9 +3,9 @@
  * The values keep their JSON text, because parsing and serialising a value could change it.
  */
 import { z } from 'zod';
-import type { Entry } from '../backup/into-cluster.ts';
-import { CommandError, EXIT } from '../errors.ts';
-import { entryOf } from './whole-state.ts';
+import type { KeyValueEntry } from '../backup/cluster-restore.ts';
+import { CommandError, EXIT_CODE } from '../errors.ts';
+import { parseListedEntry } from './entries-api.ts';
 
 const ListedEntrySchema = z.object({
   key: z.string(),
@@ -24,7 +24,9 @@ const MAX_LINE_BYTES = 8_388_608;
  *
  * @throws CommandError at the first line that is too long or is not an entry.
  */
-export async function* entriesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Entry, void, undefined> {
+export async function* parseListing(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<KeyValueEntry, void, undefined> {
   let unparsedBytes = Buffer.alloc(0);
   let lineNumber = 1;
 
@@ -47,7 +49,7 @@ export async function* entriesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenera
       throw new CommandError(
         `line ${lineNumber} is too long (more than ${MAX_LINE_BYTES} bytes); the input must ` +
           'be the output of "aethel list --json", with one entry per line',
-        EXIT.store,
+        EXIT_CODE.store,
       );
   }
 
@@ -57,7 +59,7 @@ export async function* entriesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenera
 }
 
 /** Returns the entry on a line, or null if the line is blank. */
-function parseLine(line: Buffer, lineNumber: number): Entry | null {
+function parseLine(line: Buffer, lineNumber: number): KeyValueEntry | null {
   try {
     const text = STRICT_UTF8_DECODER.decode(line);
     if (text.trim() === '') return null;
@@ -66,12 +68,12 @@ function parseLine(line: Buffer, lineNumber: number): Entry | null {
     // of strings.
     ListedEntrySchema.parse(JSON.parse(text));
     const compactText = text.replaceAll(STRING_OR_WHITESPACE, '$1');
-    return entryOf(compactText);
+    return parseListedEntry(compactText);
   } catch (cause) {
     throw new CommandError(
       `line ${lineNumber} is not an entry of "aethel list --json" in UTF-8; ` +
         'correct or remove that line of the input, and import again',
-      EXIT.store,
+      EXIT_CODE.store,
       {
         cause,
       },

@@ -6,11 +6,11 @@
  * which lists them. program.ts builds the argument parser, and node-client.ts sends the requests to a running node.
  */
 import { CommanderError } from 'commander';
-import { codeOf, CommandError, EXIT, messageOf, StartError } from '../errors.ts';
-import { exitOnStop } from '../app/signals.ts';
+import { getErrorCode, CommandError, EXIT_CODE, getErrorMessage, StartError } from '../errors.ts';
+import { exitOnStopSignal } from '../app/signals.ts';
 import type { Command } from './command.ts';
-import { commandsWith } from './commands.ts';
-import { parserOf } from './program.ts';
+import { createCommands } from './commands.ts';
+import { createParser } from './program.ts';
 
 /**
  * Runs the command that the arguments select, and sets the exit code of the process.
@@ -23,9 +23,9 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
   let closedPipePolicy: Command['onClosedPipe'];
   process.stdout.on('error', (error) => handleStdoutError(error, closedPipePolicy));
 
-  const parser = parserOf(commandsWith(runNode), async (command, context) => {
+  const parser = createParser(createCommands(runNode), async (command, context) => {
     closedPipePolicy = command.onClosedPipe;
-    if (command.runsUntilStopped === true) exitOnStop(EXIT.ok);
+    if (command.runsUntilStopped === true) exitOnStopSignal(EXIT_CODE.ok);
 
     const exitCode = await command.run(context);
     if (exitCode !== undefined) process.exitCode = exitCode;
@@ -44,17 +44,17 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
 
 /** Ends the process with an error, unless the reader has closed the pipe and the command allows that. */
 function handleStdoutError(error: unknown, closedPipePolicy: Command['onClosedPipe']): void {
-  if (codeOf(error) === 'EPIPE') {
+  if (getErrorCode(error) === 'EPIPE') {
     if (closedPipePolicy === undefined) return;
-    if (closedPipePolicy === 'stop') process.exit(EXIT.ok);
+    if (closedPipePolicy === 'stop') process.exit(EXIT_CODE.ok);
   }
 
-  console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
-  process.exit(EXIT.store);
+  console.error(`aethel: cannot write to standard output (${getErrorCode(error)})`);
+  process.exit(EXIT_CODE.store);
 }
 
 function describeFailure(error: unknown): string {
-  if (!(error instanceof CommanderError)) return messageOf(error);
+  if (!(error instanceof CommanderError)) return getErrorMessage(error);
 
   // Commander uses this code when a group of commands, such as `key`, is given without a subcommand.
   if (error.code === 'commander.help') return 'a command is missing, see --help';
@@ -67,8 +67,8 @@ function describeFailure(error: unknown): string {
 }
 
 function getExitCode(error: unknown): number {
-  if (error instanceof CommanderError) return EXIT.config;
+  if (error instanceof CommanderError) return EXIT_CODE.config;
   if (error instanceof CommandError || error instanceof StartError) return error.exitCode;
   // Any other error is assumed to come from a file or the store.
-  return EXIT.store;
+  return EXIT_CODE.store;
 }

@@ -2,6 +2,8 @@ import { NodeClient } from './node-client.ts';
 
 it('sends no token in plain text to the other members of a cluster with TLS', () => {
   const member = 'http://192.0.2.2:8000';
-  expect(new NodeClient('https://192.0.2.1:8000', 'token', {}).at(member).url).toBe('https://192.0.2.2:8000');
-  expect(new NodeClient('http://192.0.2.1:8000', 'token').at(member).url).toBe(member);
+  expect(new NodeClient('https://192.0.2.1:8000', 'token', {}).createPeerClient(member).url).toBe(
+    'https://192.0.2.2:8000',
+  );
+  expect(new NodeClient('http://192.0.2.1:8000', 'token').createPeerClient(member).url).toBe(member);
 });

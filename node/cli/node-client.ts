@@ -7,24 +7,24 @@ import { once } from 'node:events';
 import { request as requestHttp, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
-import { codeOf, CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import { getErrorCode, CommandError, EXIT_CODE, getErrorMessage, RefusedError } from '../errors.ts';
 
 /** A response of the node, with its body as text. */
-export interface Answer {
+export interface NodeResponse {
   readonly status: number;
   readonly text: string;
 }
 
-export interface Question {
+export interface NodeRequestOptions {
   readonly method?: 'GET' | 'HEAD' | 'POST';
   /** The body of the request, as JSON text. */
   readonly body?: string;
   /** The request fails if the node sends nothing for this long. The default is 65 s. */
-  readonly silenceMaxMs?: number;
+  readonly idleTimeoutMs?: number;
   /** If true, the node lists the keys whose values are damaged, instead of failing the whole request. */
   readonly isLenient?: boolean;
   /** The statuses besides 2xx that the caller handles. Any other status is thrown as a RefusedError. */
-  readonly expected?: readonly number[];
+  readonly expectedStatuses?: readonly number[];
 }
 
 /** This is a little longer than the 60 s for which a write may wait for other members. */
@@ -43,7 +43,7 @@ const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
 const UNKNOWN_AUTHORITY_PATTERN =
   /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
 
-export const CUT_OFF =
+export const ISOLATED_NODE_WARNING =
   'the node reaches no other member, so its data may be old; run `aethel doctor`, or use another node with --at';
 
 /** Sends requests to one node. */
@@ -68,7 +68,7 @@ export class NodeClient {
    * Creates a client for another node, with the same credentials. Nodes always report their peers' URLs with `http://`.
    * If the cluster uses TLS, that is changed to `https://`, so that the token is not sent in plain text.
    */
-  at(peerUrl: string): NodeClient {
+  createPeerClient(peerUrl: string): NodeClient {
     const url = this.#tls ? peerUrl.replace(/^http:/, 'https:') : peerUrl;
     return new NodeClient(url, this.#token, this.#tls);
   }
@@ -78,15 +78,15 @@ export class NodeClient {
    *
    * @throws CommandError if the node does not respond, or responds with an unexpected status.
    */
-  async ask(path: string, options: Question = {}): Promise<Answer> {
-    const response = await this.open(path, { ...options, expected: null });
+  async request(path: string, options: NodeRequestOptions = {}): Promise<NodeResponse> {
+    const response = await this.requestStream(path, { ...options, expectedStatuses: null });
     const status = response.statusCode ?? 0;
     const text = await this.#readBody(response);
 
     const isNodeIsolated = response.headers['aethel-cut-off'] !== undefined;
     if (isNodeIsolated && !this.#hasWarnedAboutIsolation) {
       this.#hasWarnedAboutIsolation = true;
-      console.error(`aethel: ${CUT_OFF}`);
+      console.error(`aethel: ${ISOLATED_NODE_WARNING}`);
     }
 
     // The node's own error responses contain a problem type that starts with `urn:aethel:`.
@@ -99,7 +99,7 @@ export class NodeClient {
 
     // A wrong path or a proxy also causes a 404, which the caller must not mistake for a missing key.
     const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(KEY_NOT_FOUND_PROBLEM);
-    const isExpected = options.expected?.includes(status) === true && !isMisrouted;
+    const isExpected = options.expectedStatuses?.includes(status) === true && !isMisrouted;
     if (isSuccess(status) || isExpected) return { status, text };
     throw this.#createRefusedError(status, text);
   }
@@ -110,9 +110,9 @@ export class NodeClient {
    * @throws CommandError if the node does not respond, or if the status is not 2xx. Set `expectedStatuses` to null to
    *   accept any status.
    */
-  async open(
+  async requestStream(
     path: string,
-    options: Omit<Question, 'expected'> & { readonly expected?: null } = {},
+    options: Omit<NodeRequestOptions, 'expectedStatuses'> & { readonly expectedStatuses?: null } = {},
   ): Promise<IncomingMessage> {
     const createRequest = this.url.startsWith('https:') ? requestHttps : requestHttp;
     const request = createRequest(this.url + path, {
@@ -122,7 +122,7 @@ export class NodeClient {
       headers: this.#createHeaders(options),
     });
 
-    const timeoutMs = options.silenceMaxMs ?? DEFAULT_IDLE_TIMEOUT_MS;
+    const timeoutMs = options.idleTimeoutMs ?? DEFAULT_IDLE_TIMEOUT_MS;
     request.setTimeout(timeoutMs, () => request.destroy(new Error(`no response for ${timeoutMs / 1000} s`)));
     request.end(options.body);
 
@@ -134,12 +134,12 @@ export class NodeClient {
     }
 
     const status = response.statusCode ?? 0;
-    const isAnyStatusAccepted = options.expected === null;
+    const isAnyStatusAccepted = options.expectedStatuses === null;
     if (isSuccess(status) || isAnyStatusAccepted) return response;
     throw this.#createRefusedError(status, await this.#readBody(response));
   }
 
-  #createHeaders({ body, isLenient }: Pick<Question, 'body' | 'isLenient'>): OutgoingHttpHeaders {
+  #createHeaders({ body, isLenient }: Pick<NodeRequestOptions, 'body' | 'isLenient'>): OutgoingHttpHeaders {
     const headers: OutgoingHttpHeaders = {};
     if (this.#token !== null) headers.authorization = `Bearer ${this.#token}`;
     if (isLenient === true) headers.prefer = 'handling=lenient';
@@ -166,7 +166,7 @@ export class NodeClient {
 
   /** Explains why a request got no response, with advice for the common TLS mistakes. */
   #createConnectionError(error: unknown): CommandError {
-    const code = codeOf(error);
+    const code = getErrorCode(error);
     if (code.endsWith('CERTIFICATE_REQUIRED'))
       return new RefusedError(
         `${this.url} requires a client certificate: save the output of \`aethel tls client\` to a file, and pass ` +
@@ -185,7 +185,7 @@ export class NodeClient {
     const wasConnectionClosed = ['ECONNRESET', 'EPIPE'].includes(code);
     if (hasClientCertificate && wasConnectionClosed)
       return this.#createUnreachableError(
-        `${messageOf(error)}; the client certificate may have expired, or may be ` +
+        `${getErrorMessage(error)}; the client certificate may have expired, or may be ` +
           'from an authority that the node does not trust',
       );
 
@@ -194,9 +194,9 @@ export class NodeClient {
 
   #createUnreachableError(cause: unknown): CommandError {
     return new CommandError(
-      `${this.url} does not respond: ${messageOf(cause)}. Check that the node ` +
+      `${this.url} does not respond: ${getErrorMessage(cause)}. Check that the node ` +
         'is running and that the URL (--at) is correct',
-      EXIT.unreachable,
+      EXIT_CODE.unreachable,
       { cause },
     );
   }

@@ -5,7 +5,7 @@
  * The output shows each node's *root*, the Merkle root hash of its state. Nodes with the same root hold the same data.
  * It also shows whether a member *counts*, which means that it is included in the quorums for writes.
  */
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
@@ -21,47 +21,49 @@ export const NODE_COMMANDS: readonly Command[] = [
   {
     name: 'status',
     summary: 'show the replication mode, the Merkle root and the reachable members of a node',
-    asksNode: true,
+    needsNode: true,
     examples: ['aethel status', 'aethel status --at http://192.0.2.1:8000 --json'],
     run: async (context) => {
-      const status = await statusOf(context.node());
-      context.say(formatStatus(status), status);
-      return EXIT.ok;
+      const status = await fetchNodeStatus(context.createClient());
+      context.printResult(formatStatus(status), status);
+      return EXIT_CODE.ok;
     },
   },
   {
     name: 'members',
     summary: 'show every member that a node knows, and the state of its connections to each',
-    asksNode: true,
+    needsNode: true,
     examples: ['aethel members'],
     run: async (context) => {
-      const status = await fetchStatusWithAllMembers(context.node());
+      const status = await fetchStatusWithAllMembers(context.createClient());
       const { peer_id, zone, merkle_root, peers, members } = status;
-      context.say(formatMembers(status), { peer_id, zone, merkle_root, peers, members });
-      return EXIT.ok;
+      context.printResult(formatMembers(status), { peer_id, zone, merkle_root, peers, members });
+      return EXIT_CODE.ok;
     },
   },
   {
     name: 'health',
     summary: 'report whether a node is ready, and if not, why',
-    asksNode: true,
+    needsNode: true,
     help: 'Exits with 0 if the node is ready, with 7 if it is not, and with 5 if it does not respond.',
     examples: ['aethel health && echo ready'],
     run: async (context) => {
-      const response = await context.node().ask('/ready', { expected: [STATUS_UNAVAILABLE] });
+      const response = await context
+        .createClient()
+        .request('/ready', { expectedStatuses: [STATUS_UNAVAILABLE] });
       const readiness = JSON.parse(response.text) as Partial<ReadyResponse>;
 
       const { status, reasons = [], warnings = [] } = readiness;
       const warningLines = warnings.map((warning) => `warning: ${warning}`);
       const lines = [status ?? 'not ready', ...reasons, ...warningLines];
-      context.say(lines.join('\n'), readiness);
-      return status === 'ready' ? EXIT.ok : EXIT.no;
+      context.printResult(lines.join('\n'), readiness);
+      return status === 'ready' ? EXIT_CODE.ok : EXIT_CODE.negativeResult;
     },
   },
 ];
 
-export async function statusOf(client: NodeClient): Promise<StatusResponse> {
-  const response = await client.ask('/api/lattice/p2p/status');
+export async function fetchNodeStatus(client: NodeClient): Promise<StatusResponse> {
+  const response = await client.request('/api/lattice/p2p/status');
   return JSON.parse(response.text) as StatusResponse;
 }
 
@@ -70,10 +72,10 @@ export async function statusOf(client: NodeClient): Promise<StatusResponse> {
  * For those, this returns the ordinary status, which lists the peers and up to 64 absent members.
  */
 async function fetchStatusWithAllMembers(client: NodeClient): Promise<StatusResponse> {
-  const response = await client.ask('/api/lattice/p2p/status?members=all', {
-    expected: [STATUS_BAD_REQUEST],
+  const response = await client.request('/api/lattice/p2p/status?members=all', {
+    expectedStatuses: [STATUS_BAD_REQUEST],
   });
-  if (response.status === STATUS_BAD_REQUEST) return statusOf(client);
+  if (response.status === STATUS_BAD_REQUEST) return fetchNodeStatus(client);
   return JSON.parse(response.text) as StatusResponse;
 }
 
@@ -88,7 +90,7 @@ function formatStatus(status: StatusResponse): string {
   if (status.zone !== undefined) rows.push(['zone', status.zone]);
 
   const forcedNote = status.forced_mode === null ? '' : ', forced';
-  rows.push(['mode', `${status.sync_mode} since ${dateOf(status.mode_since)}${forcedNote}`]);
+  rows.push(['mode', `${status.sync_mode} since ${formatIsoTime(status.mode_since)}${forcedNote}`]);
   rows.push(['keys', String(status.state_size)]);
   rows.push(['root', status.merkle_root]);
 
@@ -121,7 +123,7 @@ function formatMembers(status: StatusResponse): string {
     // This time is undefined for a member that is present, and null for an absent member that has stopped counting.
     const countsUntilMs = absentMembers.get(peerId)?.counts_until;
     if (countsUntilMs === null || countingIds?.has(peerId) === false) return 'no';
-    return countsUntilMs === undefined ? 'yes' : `until ${dateOf(countsUntilMs)}`;
+    return countsUntilMs === undefined ? 'yes' : `until ${formatIsoTime(countsUntilMs)}`;
   };
 
   // The table has a column for the zone only if some node has a zone.
@@ -166,7 +168,7 @@ function describeLink(link: PeerStatus['p2p']): string {
 }
 
 /** Formats a time in ISO 8601, without fractions of a second. */
-export function dateOf(epochMs: number): string {
+export function formatIsoTime(epochMs: number): string {
   return new Date(epochMs).toISOString().replace(/\.\d+Z$/, 'Z');
 }
 

@@ -33,7 +33,7 @@ export async function initOperator(keyDirectory: string): Promise<NodeId> {
  * @throws OperatorError if a peer id is invalid or the key is missing, and IdentityError if the key is unusable. Errors
  *   of `send` are passed on.
  */
-export async function certify(
+export async function changeMembership(
   action: MemberAction,
   peerIds: readonly string[],
   keyDirectory: string | null,

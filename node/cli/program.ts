@@ -3,38 +3,38 @@
  * command is selected, the parser passes it a `CommandContext` with its arguments and options.
  */
 import { Command as Parser } from 'commander';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import { VERSION } from '../version.ts';
-import type { Call, Command } from './command.ts';
-import { clientOf, TARGET_OPTIONS } from './target.ts';
+import type { CommandContext, Command } from './command.ts';
+import { createNodeClient, TARGET_NODE_OPTIONS } from './target-node.ts';
 
 const JSON_OPTION: readonly [string, string] = ['--json', 'print JSON'];
 
 /** The description of the exit codes, as `--help` and the reference documentation show it. */
-export const EXIT_CODES = `Exit codes:
-  ${EXIT.ok}    success
-  ${EXIT.crash}    the program crashed, or a node could not stop within 5 s
-  ${EXIT.config}    wrong arguments or settings, or too few file descriptors
-  ${EXIT.store}    a file, the store or the identity cannot be used
-  ${EXIT.listen}    the node cannot start, because its HTTP port is in use
-  ${EXIT.unreachable}    the node does not respond
-  ${EXIT.refused}    the node refused the request
-  ${EXIT.no}    negative result: the key has no value, the node is not ready, or a check found a problem
-  ${EXIT.interrupted}  interrupted by a signal`;
+export const EXIT_CODES_HELP = `Exit codes:
+  ${EXIT_CODE.ok}    success
+  ${EXIT_CODE.crash}    the program crashed, or a node could not stop within 5 s
+  ${EXIT_CODE.config}    wrong arguments or settings, or too few file descriptors
+  ${EXIT_CODE.store}    a file, the store or the identity cannot be used
+  ${EXIT_CODE.listen}    the node cannot start, because its HTTP port is in use
+  ${EXIT_CODE.unreachable}    the node does not respond
+  ${EXIT_CODE.refused}    the node refused the request
+  ${EXIT_CODE.negativeResult}    negative result: the key has no value, the node is not ready, or a check found a problem
+  ${EXIT_CODE.interrupted}  interrupted by a signal`;
 
 /**
  * Creates the parser for the whole command line.
  *
  * @param runCommand Is called with the command that the arguments select.
  */
-export function parserOf(
+export function createParser(
   commands: readonly Command[],
-  runCommand: (command: Command, context: Call) => Promise<void>,
+  runCommand: (command: Command, context: CommandContext) => Promise<void>,
 ): Parser {
   const rootParser = configureStrictParsing(new Parser('aethel'))
     .description('A node of Aethel Lattice, and the commands to use and operate it.')
     .version(VERSION, '--version')
-    .addHelpText('after', `\n${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
+    .addHelpText('after', `\n${EXIT_CODES_HELP}\n\n\`aethel <command> --help\` has details and examples.`);
 
   const groupParsers = new Map<string, Parser>();
   for (const command of commands) {
@@ -59,21 +59,21 @@ export function parserOf(
 }
 
 /** Lists all options that a command accepts: its own, and the shared options that apply to it. */
-export function optionsOf(command: Command): NonNullable<Command['options']> {
+export function listCommandOptions(command: Command): NonNullable<Command['options']> {
   const options = [...(command.options ?? [])];
-  if (command.asksNode === true) options.push(...TARGET_OPTIONS);
-  if (command.isPlain !== true) options.push(JSON_OPTION);
+  if (command.needsNode === true) options.push(...TARGET_NODE_OPTIONS);
+  if (command.isTextOnly !== true) options.push(JSON_OPTION);
   return options;
 }
 
 /** Capitalises the summary of a command, and adds a full stop. */
-export function sentence(summary: string): string {
+export function toSentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
 }
 
 function addOptionsAndHelp(parser: Parser, command: Command): void {
-  parser.summary(command.summary).description(sentence(command.summary));
-  for (const [flags, description] of optionsOf(command)) parser.option(flags, description);
+  parser.summary(command.summary).description(toSentence(command.summary));
+  for (const [flags, description] of listCommandOptions(command)) parser.option(flags, description);
 
   const { help, examples = [] } = command;
   if (help !== undefined) parser.addHelpText('after', `\n${help}`);
@@ -111,7 +111,7 @@ function configureStrictParsing(parser: Parser): Parser {
     .helpCommand(false);
 }
 
-function createContext(parser: Parser): Call {
+function createContext(parser: Parser): CommandContext {
   const parsedOptions: Readonly<Record<string, unknown>> = parser.opts();
   // Commander stores the option `--token-file` under the name `tokenFile`.
   const getRawOption = (name: string): unknown => parsedOptions[toCamelCase(name)];
@@ -124,10 +124,10 @@ function createContext(parser: Parser): Call {
   return {
     args: parser.args,
     isJson,
-    value: getOption,
-    has: (name) => getRawOption(name) === true,
-    node: () => clientOf(getOption),
-    say: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
+    getOption,
+    hasFlag: (name) => getRawOption(name) === true,
+    createClient: () => createNodeClient(getOption),
+    printResult: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
     // A write error is ignored here, because main.ts handles the errors of standard output.
     write: (bytes) => new Promise((resolve) => process.stdout.write(bytes, () => resolve())),
     warn: (line) => console.error(`aethel: ${line}`),

@@ -4,17 +4,17 @@
  *
  * The text must be valid JSON without white space between its tokens, as the nodes write it.
  */
-import { endOfString } from '../http/request/json-scan.ts';
+import { findEndOfString } from '../http/request/json-scan.ts';
 
 /** Returns the JSON text of each property of an object, by the name of the property. */
-export function membersOf(json: string): ReadonlyMap<string, string> {
+export function splitJsonObject(json: string): ReadonlyMap<string, string> {
   const properties = new Map<string, string>();
   const closingBrace = json.length - 1;
 
   // The first property starts after the opening brace, and each further property after a comma.
   let position = 1;
   while (position < closingBrace) {
-    const colon = endOfString(json, position);
+    const colon = findEndOfString(json, position);
     const valueEnd = findEndOfValue(json, colon + 1);
     const name = JSON.parse(json.slice(position, colon)) as string;
     properties.set(name, json.slice(colon + 1, valueEnd));
@@ -24,7 +24,7 @@ export function membersOf(json: string): ReadonlyMap<string, string> {
 }
 
 /** Returns the JSON text of each item of an array. */
-export function itemsOf(json: string): readonly string[] {
+export function splitJsonArray(json: string): readonly string[] {
   const items: string[] = [];
   const closingBracket = json.length - 1;
 
@@ -47,7 +47,7 @@ function findEndOfValue(json: string, start: number): number {
 
     // Strings are skipped as a whole, because they may contain commas and brackets.
     if (character === '"') {
-      position = endOfString(json, position);
+      position = findEndOfString(json, position);
       continue;
     }
 

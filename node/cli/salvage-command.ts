@@ -5,18 +5,18 @@
  */
 import { appendFileSync, existsSync, globSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { exitOnStop } from '../app/signals.ts';
+import { exitOnStopSignal } from '../app/signals.ts';
 import { openBackup, type OpenedBackup } from '../backup/damaged-backup.ts';
 import type { UncertainValues } from '../backup/provenance.ts';
 import { Salvage } from '../backup/salvage.ts';
 import { StoreFile } from '../backup/store-file.ts';
-import { CommandError, EXIT } from '../errors.ts';
+import { CommandError, EXIT_CODE } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
 import { isLocked } from '../storage/directory-lock.ts';
 import { flushDirectory } from '../system/files.ts';
-import type { Call, Command } from './command.ts';
-import { shown } from './entries.ts';
-import { checkSettings, settingOf } from './settings.ts';
+import type { CommandContext, Command } from './command.ts';
+import { formatKey } from './entry-commands.ts';
+import { assertValidSettings, readLocalSetting } from './settings.ts';
 
 export const SALVAGE_COMMAND: Command = {
   name: 'salvage',
@@ -52,55 +52,55 @@ interface SourceFiles {
   readonly backupsByPath: ReadonlyMap<string, OpenedBackup>;
 }
 
-async function runSalvage(context: Call): Promise<undefined> {
+async function runSalvage(context: CommandContext): Promise<undefined> {
   const outputPath = getOutputPath(context);
   const isStandardOutput = outputPath === '-';
-  exitOnStop(EXIT.interrupted);
+  exitOnStopSignal(EXIT_CODE.interrupted);
 
   const salvage = new Salvage();
   const sources = await mergeSources(context, salvage);
-  if (!context.has('merge-unrelated')) assertOneCluster(salvage.groupByCluster());
-  if (salvage.state.recordCount() === 0)
+  if (!context.hasFlag('merge-unrelated')) assertOneCluster(salvage.groupByCluster());
+  if (salvage.state.countRecords() === 0)
     throw new CommandError(
       'no intact record was found, so no backup was written; try the store of another node, or an earlier backup',
-      EXIT.store,
+      EXIT_CODE.store,
     );
 
   if (isStandardOutput) {
-    for await (const chunk of salvage.backup()) await context.write(chunk);
+    for await (const chunk of salvage.createBackup()) await context.write(chunk);
   } else {
     await writeBackupFile(salvage, outputPath);
   }
 
-  const keyCount = salvage.state.size();
+  const keyCount = salvage.state.countKeys();
   const uncertainValues = salvage.findUncertainValues();
   const text = formatTextReport(sources, keyCount, uncertainValues);
   const json = createJsonReport(outputPath, sources, keyCount, uncertainValues);
 
   // If the backup went to standard output, the report must go to standard error.
   if (isStandardOutput) console.error(context.isJson ? JSON.stringify(json, null, 2) : text);
-  else context.say(text, json);
+  else context.printResult(text, json);
 }
 
 /** Returns the value of `--out`, which must be "-" or the path of a new file in an existing directory. */
-function getOutputPath(context: Call): string {
-  const path = context.value('out');
+function getOutputPath(context: CommandContext): string {
+  const path = context.getOption('out');
   if (path === undefined || path === '')
     throw new CommandError('salvage needs --out <file>, the path of the backup to write');
   if (path === '-') return path;
 
   if (existsSync(path))
-    throw new CommandError(`${path} exists; give --out the path of a new file`, EXIT.store);
+    throw new CommandError(`${path} exists; give --out the path of a new file`, EXIT_CODE.store);
   if (!existsSync(dirname(path)))
     throw new CommandError(
       `${dirname(path)} does not exist; create that directory, or change --out`,
-      EXIT.store,
+      EXIT_CODE.store,
     );
   return path;
 }
 
 /** Reads every file that the arguments select, and merges its records into `salvage`. */
-async function mergeSources(context: Call, salvage: Salvage): Promise<SourceFiles> {
+async function mergeSources(context: CommandContext, salvage: Salvage): Promise<SourceFiles> {
   const sourceArguments = context.args.length > 0 ? context.args : [getConfiguredStateDirectory()];
   const stores: StoreFile[] = [];
   const backupsByPath = new Map<string, OpenedBackup>();
@@ -108,10 +108,10 @@ async function mergeSources(context: Call, salvage: Salvage): Promise<SourceFile
   for (const path of sourceArguments.flatMap(listSourceFiles)) {
     // A running node changes the pages of its store while they are read, so they would be reported as damaged.
     if (isLocked(dirname(path)))
-      throw new CommandError(`a node is using ${dirname(path)}; stop that node first`, EXIT.store);
+      throw new CommandError(`a node is using ${dirname(path)}; stop that node first`, EXIT_CODE.store);
 
     const file = new StoreFile(path);
-    context.warn(`reading ${path} (${file.bytes} bytes)`);
+    context.warn(`reading ${path} (${file.sizeBytes} bytes)`);
 
     const backup = await tryOpenBackup(file);
     if (backup === null) {
@@ -123,7 +123,7 @@ async function mergeSources(context: Call, salvage: Salvage): Promise<SourceFile
     }
   }
 
-  await salvage.addStrays();
+  await salvage.addStrayRecords();
   return { stores, backupsByPath };
 }
 
@@ -134,13 +134,13 @@ function assertOneCluster(pathsByCluster: readonly (readonly string[])[]): void 
   throw new CommandError(
     `the sources seem to belong to different clusters, because these have no node in common: ${groupsText}. ` +
       'Name the sources of one cluster only, or pass --merge-unrelated',
-    EXIT.store,
+    EXIT_CODE.store,
   );
 }
 
 function getConfiguredStateDirectory(): string {
-  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
-  return settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
+  assertValidSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
+  return readLocalSetting('AETHEL_STATE_SLOTS') ?? readLocalSetting('AETHEL_STATE_DIR') ?? '';
 }
 
 /**
@@ -158,7 +158,7 @@ function listSourceFiles(source: string): readonly string[] {
     throw new CommandError(
       `${source} is neither a file nor a directory with a store; give the ` +
         'path of a data.mdb, a backup or a state directory',
-      EXIT.store,
+      EXIT_CODE.store,
     );
   return names.toSorted().map((name) => join(source, name));
 }
@@ -176,7 +176,7 @@ async function tryOpenBackup(file: StoreFile): Promise<OpenedBackup | null> {
     const backup = await openBackup(file);
     return hasBackupHeader || backup.hasRecords ? backup : null;
   } catch (error) {
-    if (error instanceof CodecError) throw new CommandError(`${file.path}: ${error.reason}`, EXIT.store);
+    if (error instanceof CodecError) throw new CommandError(`${file.path}: ${error.reason}`, EXIT_CODE.store);
     throw error;
   }
 }
@@ -188,7 +188,7 @@ async function writeBackupFile(salvage: Salvage, path: string): Promise<void> {
 
   // The writes are synchronous so that the handler above runs after Ctrl-C. While an asynchronous write is pending, the
   // process ends without running its exit handlers (see end-process.ts).
-  for await (const chunk of salvage.backup()) appendFileSync(temporaryPath, chunk, { mode: 0o600 });
+  for await (const chunk of salvage.createBackup()) appendFileSync(temporaryPath, chunk, { mode: 0o600 });
   // This empty write flushes the file to disk.
   writeFileSync(temporaryPath, '', { flag: 'a', flush: true });
 
@@ -276,7 +276,7 @@ function describeUncertainValues(uncertainValues: UncertainValues): string[] {
 
 /** Lists the first items, followed by the number of items that were left out. */
 function formatShortList(items: readonly string[]): string {
-  const firstItems = items.slice(0, MAX_LISTED_ITEMS).map(shown).join(', ');
+  const firstItems = items.slice(0, MAX_LISTED_ITEMS).map(formatKey).join(', ');
   const remainder = items.length > MAX_LISTED_ITEMS ? `, and ${items.length - MAX_LISTED_ITEMS} more` : '';
   return firstItems + remainder;
 }

@@ -3,16 +3,16 @@
  * groups `key`, `token`, `tls`, `operator` and `member`. Some of the modules that do the work are imported only when
  * their command runs, so that the other commands do not load their dependencies.
  */
-import { makeTokenFile } from './api-token.ts';
-import { checkConfig } from '../config/check.ts';
-import { disk } from '../config/exposure.ts';
+import { ensureTokenFile } from './api-token.ts';
+import { createConfigReport } from '../config/config-report.ts';
+import { realFileSystem } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { CommandError, EXIT } from '../errors.ts';
-import type { KeyStep } from './key-change.ts';
-import { makeKeyFile } from './keygen.ts';
-import { certify, initOperator } from './operator.ts';
+import { CommandError, EXIT_CODE } from '../errors.ts';
+import type { KeyStep } from './key-rotation.ts';
+import { ensureKeyFile } from './keygen.ts';
+import { changeMembership, initOperator } from './operator.ts';
 import type { MemberAction } from '../protocol/members/certificate.ts';
-import type { Call, Command } from './command.ts';
+import type { CommandContext, Command } from './command.ts';
 
 const OPERATOR_OPTION: readonly [string, string] = [
   '--operator <dir>',
@@ -37,9 +37,9 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     help: 'Exits with 0 if a node would start, and with 2 otherwise. Never prints secrets.',
     examples: ['aethel config check'],
     run: async (context) => {
-      const report = checkConfig(inspectConfig(process.env, disk), context.isJson);
+      const report = createConfigReport(inspectConfig(process.env, realFileSystem), context.isJson);
       await context.write(`${report.text}\n`);
-      return report.isFine ? EXIT.ok : EXIT.config;
+      return report.isValid ? EXIT_CODE.ok : EXIT_CODE.config;
     },
   },
   {
@@ -55,16 +55,16 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     examples: ['aethel keygen --out .aethel/cluster.key'],
     run: async (context) => {
       const file = getRequiredOption(context, 'out', 'FILE');
-      const wasCreated = makeKeyFile(file) === 'made';
+      const wasCreated = ensureKeyFile(file) === 'made';
 
-      const tokenFile = context.value('api-token');
-      if (tokenFile !== undefined) makeTokenFile(tokenFile, process.env);
+      const tokenFile = context.getOption('api-token');
+      if (tokenFile !== undefined) ensureTokenFile(tokenFile, process.env);
 
       const text = wasCreated
         ? `wrote a new cluster key to ${file}`
         : `${file} already has a key; nothing was changed`;
-      context.say(text, { file, made: wasCreated });
-      return EXIT.ok;
+      context.printResult(text, { file, made: wasCreated });
+      return EXIT_CODE.ok;
     },
   },
   createKeyCommand('list', 'show the fingerprints of the cluster keys in use'),
@@ -79,15 +79,15 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     summary: 'print the full-access API token, from AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE',
     examples: ['TOKEN=$(docker compose exec node aethel token show)'],
     run: async (context) => {
-      const { apiToken } = inspectConfig(process.env, disk);
+      const { apiToken } = inspectConfig(process.env, realFileSystem);
       if (apiToken === null)
         throw new CommandError(
           'no valid token is set in AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE; run this command ' +
             'with the settings of the node, for example in its container',
         );
 
-      context.say(apiToken, { token: apiToken });
-      return EXIT.ok;
+      context.printResult(apiToken, { token: apiToken });
+      return EXIT_CODE.ok;
     },
   },
   {
@@ -113,8 +113,11 @@ export const SET_UP_COMMANDS: readonly Command[] = [
 
       // Both settings name the same file, which holds the certificate and its key.
       const settings = `AETHEL_TLS_CERT_FILE=${result.node}\nAETHEL_TLS_KEY_FILE=${result.node}`;
-      context.say(`# for ${result.names.join(', ')}; give ${result.ca} to clients\n${settings}`, result);
-      return EXIT.ok;
+      context.printResult(
+        `# for ${result.names.join(', ')}; give ${result.ca} to clients\n${settings}`,
+        result,
+      );
+      return EXIT_CODE.ok;
     },
   },
   {
@@ -126,11 +129,11 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     help: 'To give the client roles, run `token add NAME ROLE… --certificate` with the same name.',
     examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
     run: async (context) => {
-      const { clientCertificate } = await import('./certificates.ts');
+      const { createClientCertificate } = await import('./certificates.ts');
       const [clientName = ''] = context.args;
-      const pem = await clientCertificate(getRequiredOption(context, 'authority', 'DIR'), clientName);
-      context.say(pem.trimEnd(), { pem });
-      return EXIT.ok;
+      const pem = await createClientCertificate(getRequiredOption(context, 'authority', 'DIR'), clientName);
+      context.printResult(pem.trimEnd(), { pem });
+      return EXIT_CODE.ok;
     },
   },
   {
@@ -140,8 +143,8 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     examples: ['aethel operator init --operator ~/aethel-operator'],
     run: async (context) => {
       const publicKey = await initOperator(getRequiredOption(context, 'operator', 'DIR'));
-      context.say(`AETHEL_OPERATOR_KEY=${publicKey}`, { operator_key: publicKey });
-      return EXIT.ok;
+      context.printResult(`AETHEL_OPERATOR_KEY=${publicKey}`, { operator_key: publicKey });
+      return EXIT_CODE.ok;
     },
   },
   createMemberCommand('admit', 'admit these nodes as members of the cluster'),
@@ -153,12 +156,12 @@ export const SET_UP_COMMANDS: readonly Command[] = [
   {
     name: 'member leave',
     summary: 'make a node hand over its data, leave the cluster permanently, and exit',
-    asksNode: true,
+    needsNode: true,
     examples: ['aethel member leave --at http://192.0.2.1:8000'],
     run: async (context) => {
-      const response = await context.node().ask('/api/lattice/members/leave', { method: 'POST' });
-      context.say('the node has left the cluster', JSON.parse(response.text));
-      return EXIT.ok;
+      const response = await context.createClient().request('/api/lattice/members/leave', { method: 'POST' });
+      context.printResult('the node has left the cluster', JSON.parse(response.text));
+      return EXIT_CODE.ok;
     },
   },
 ];
@@ -171,20 +174,20 @@ function createKeyCommand(step: KeyStep, summary: string): Command {
     options: [['--file <file>', 'the key file; default: AETHEL_CLUSTER_KEY_FILE']],
     examples: [`aethel key ${step}`],
     run: async (context) => {
-      const file = context.value('file') ?? inspectConfig(process.env, disk).clusterKeyFile;
+      const file = context.getOption('file') ?? inspectConfig(process.env, realFileSystem).clusterKeyFile;
       if (file === null)
         throw new CommandError(
           'no cluster key file was given; pass --file FILE, or set AETHEL_CLUSTER_KEY_FILE',
         );
 
       // Locking the key file needs a package with native code, which the other commands should not have to load.
-      const { changeKey } = await import('./key-change.ts');
+      const { changeKey } = await import('./key-rotation.ts');
       const { keys, advice } = await changeKey(step, file);
 
       const lines = keys.map((key) => `${key.fingerprint}  ${key.use}`);
       if (advice !== null) lines.push(advice);
-      context.say(lines.join('\n'), { keys });
-      return EXIT.ok;
+      context.printResult(lines.join('\n'), { keys });
+      return EXIT_CODE.ok;
     },
   };
 }
@@ -214,22 +217,22 @@ function createTokenCommand(action: TokenAction, summary: string): Command {
   };
 }
 
-async function runTokenAction(action: TokenAction, context: Call): Promise<number> {
-  const file = context.value('file') ?? inspectConfig(process.env, disk).apiTokensFile;
+async function runTokenAction(action: TokenAction, context: CommandContext): Promise<number> {
+  const file = context.getOption('file') ?? inspectConfig(process.env, realFileSystem).apiTokensFile;
   if (file === null)
     throw new CommandError('no token file was given; pass --file FILE, or set AETHEL_API_TOKENS_FILE');
 
-  const isCertificate = context.has('certificate');
-  const { runToken } = await import('./token-command.ts');
-  const output = runToken([action, ...context.args], file, isCertificate);
+  const isCertificate = context.hasFlag('certificate');
+  const { runTokenCommand } = await import('./token-command.ts');
+  const output = runTokenCommand([action, ...context.args], file, isCertificate);
 
   if (action === 'add') {
     // The output of `add` is the new token, unless the roles went to a client certificate.
-    context.say(output, { name: context.args[0], token: isCertificate ? null : output });
+    context.printResult(output, { name: context.args[0], token: isCertificate ? null : output });
   } else {
-    context.say(output, output.split('\n'));
+    context.printResult(output, output.split('\n'));
   }
-  return EXIT.ok;
+  return EXIT_CODE.ok;
 }
 
 /** Creates one of the `member` commands that change the list of the cluster's members. */
@@ -238,7 +241,7 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
     name: `member ${action}`,
     summary,
     args: '<id...>',
-    asksNode: true,
+    needsNode: true,
     options: [OPERATOR_OPTION],
     help:
       'An ID is the peer_id of a node; `aethel status` shows it. With --operator, the node passes the change on ' +
@@ -247,17 +250,19 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
     examples: [`aethel member ${action} 12D3KooW… --operator ~/aethel-operator --at http://192.0.2.1:8000`],
     run: async (context) => {
       const peerIds = context.args;
-      const keyDirectory = context.value('operator') ?? null;
+      const keyDirectory = context.getOption('operator') ?? null;
       const send = async (body: string): Promise<string> => {
-        const response = await context.node().ask('/api/lattice/members', { method: 'POST', body });
+        const response = await context
+          .createClient()
+          .request('/api/lattice/members', { method: 'POST', body });
         return response.text;
       };
-      const memberCount = await certify(action, peerIds, keyDirectory, send);
+      const memberCount = await changeMembership(action, peerIds, keyDirectory, send);
 
       const pastTense = PAST_TENSE_BY_ACTION[action];
       const text = `${pastTense} ${peerIds.join(', ')}; the member list has ${memberCount} members now`;
-      context.say(text, { [pastTense]: peerIds, members: memberCount });
-      return EXIT.ok;
+      context.printResult(text, { [pastTense]: peerIds, members: memberCount });
+      return EXIT_CODE.ok;
     },
   };
 }
@@ -267,8 +272,8 @@ function createMemberCommand(action: MemberAction, summary: string): Command {
  *
  * @param placeholder Stands for the value in the error message, for example `FILE`.
  */
-function getRequiredOption(context: Call, name: string, placeholder: string): string {
-  const value = context.value(name);
+function getRequiredOption(context: CommandContext, name: string, placeholder: string): string {
+  const value = context.getOption(name);
   if (value === undefined || value === '') throw new CommandError(`--${name} ${placeholder} is missing`);
   return value;
 }

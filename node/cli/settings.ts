@@ -2,13 +2,13 @@
  * Lets a command read single settings of the node on this machine, from the environment and the `.env` file. Unlike a
  * node, a command does not need all settings to be valid.
  */
-import { disk } from '../config/exposure.ts';
+import { realFileSystem } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { CommandError, lineOf, type ConfigProblem } from '../errors.ts';
+import { CommandError, formatConfigProblem, type ConfigProblem } from '../errors.ts';
 
 /** Returns the value that a node would use if it started here, or null if that value is unset or is not a string. */
-export function settingOf(name: `AETHEL_${string}`): string | null {
-  const { settings } = inspectConfig(process.env, disk);
+export function readLocalSetting(name: `AETHEL_${string}`): string | null {
+  const { settings } = inspectConfig(process.env, realFileSystem);
   const value = settings.find((setting) => setting.name === name)?.value;
   return typeof value === 'string' ? value : null;
 }
@@ -19,12 +19,12 @@ export function settingOf(name: `AETHEL_${string}`): string | null {
  *
  * @throws CommandError if one of these settings is invalid or misspelt, or if the `.env` file cannot be read.
  */
-export function checkSettings(...names: readonly `AETHEL_${string}`[]): void {
-  const { problems } = inspectConfig(process.env, disk);
+export function assertValidSettings(...names: readonly `AETHEL_${string}`[]): void {
+  const { problems } = inspectConfig(process.env, realFileSystem);
   const relevantProblem = problems.find(
     (problem) => isAboutEnvFile(problem) || names.some((name) => isAboutSetting(problem, name)),
   );
-  if (relevantProblem !== undefined) throw new CommandError(lineOf(relevantProblem));
+  if (relevantProblem !== undefined) throw new CommandError(formatConfigProblem(relevantProblem));
 }
 
 /** A problem that belongs to the file, and not to one setting in it, has the path of the file as its name. */

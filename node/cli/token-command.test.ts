@@ -1,11 +1,11 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { CLOSED, disk, type Files } from '../config/exposure.ts';
+import { OWNER_ONLY_EXPOSURE, realFileSystem, type ConfigFileSystem } from '../config/exposure.ts';
 import { readTokens } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
-import { rightsOf, type Rights } from '../http/auth/tokens.ts';
-import { runToken } from './token-command.ts';
+import { findTokenRights, type Rights } from '../http/auth/tokens.ts';
+import { runTokenCommand } from './token-command.ts';
 import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 let file: string;
@@ -14,28 +14,28 @@ beforeEach(() => {
 });
 
 it('makes tokens that nodes accept, until they are revoked', () => {
-  const billing = runToken(['add', 'billing', 'read', 'write:bills/', 'write:dues/'], file);
-  const operator = runToken(['add', 'anna', 'operate'], file);
+  const billing = runTokenCommand(['add', 'billing', 'read', 'write:bills/', 'write:dues/'], file);
+  const operator = runTokenCommand(['add', 'anna', 'operate'], file);
   expectFileMode(file, 0o400);
   expect(readFileSync(file, 'utf8')).not.toContain(billing.slice(-43));
   const write = ['bills/', 'dues/'];
   expect(rightsIn(billing)).toEqual({ read: ['', ...write], write, operate: false, holder: 'billing' });
   const ofAnna: Rights = { read: [], write: [], operate: true, holder: 'anna' };
   expect(rightsIn(operator)).toEqual(ofAnna);
-  expect(runToken(['list'], file)).toMatch(
+  expect(runTokenCommand(['list'], file)).toMatch(
     /^billing {2}read write:bills\/ write:dues\/ .*\nanna {2}operate /,
   );
 
-  expect(runToken(['revoke', 'billing'], file)).toBe('revoked billing');
+  expect(runTokenCommand(['revoke', 'billing'], file)).toBe('revoked billing');
   expect([rightsIn(billing), rightsIn(operator)]).toEqual([null, ofAnna]);
-  runToken(['revoke', 'anna'], file);
-  expect(runToken(['list'], file)).toBe('there are no tokens');
+  runTokenCommand(['revoke', 'anna'], file);
+  expect(runTokenCommand(['list'], file)).toBe('there are no tokens');
   // An empty list is a list: it does not open the node.
   expect(read()).toEqual(new Map());
 });
 
 it('refuses to list a file that does not exist', () => {
-  expect(() => runToken(['list'], file)).toThrow(`cannot read ${file}`);
+  expect(() => runTokenCommand(['list'], file)).toThrow(`cannot read ${file}`);
 });
 
 it.each([
@@ -50,10 +50,10 @@ it.each([
   [['list', 'all'], 'see --help'],
   [[], 'see --help'],
 ])('refuses %j, and changes nothing', (words, problem) => {
-  runToken(['add', 'taken', 'read'], file);
+  runTokenCommand(['add', 'taken', 'read'], file);
   const before = readFileSync(file, 'utf8');
-  expect(() => runToken(words, file)).toThrow(TokenError);
-  expect(() => runToken(words, file)).toThrow(problem);
+  expect(() => runTokenCommand(words, file)).toThrow(TokenError);
+  expect(() => runTokenCommand(words, file)).toThrow(problem);
   expect(readFileSync(file, 'utf8')).toBe(before);
 });
 
@@ -63,27 +63,30 @@ it.each([
   ['a token as text', '{"version":1,"tokens":["secret"]}', 'tokens.0'],
   ['an unknown field', '{"version":1,"tokens":[],"open":true}', 'nrecognized'],
 ])('refuses a file with %s', (_what, text, problem) => {
-  runToken(['add', 'one', 'read'], file);
+  runTokenCommand(['add', 'one', 'read'], file);
   chmodSync(file, 0o600);
   writeFileSync(file, text);
-  expect(() => runToken(['add', 'two', 'read'], file)).toThrow(problem);
+  expect(() => runTokenCommand(['add', 'two', 'read'], file)).toThrow(problem);
   expect(() => read()).toThrow(problem);
 });
 
 it('refuses a file that others can write, and takes one that they can read', () => {
-  runToken(['add', 'one', 'read'], file);
-  const files = (is: 'readable' | 'writable'): Files => ({ ...disk, exposure: () => ({ ...CLOSED, is }) });
+  runTokenCommand(['add', 'one', 'read'], file);
+  const files = (level: 'readable' | 'writable'): ConfigFileSystem => ({
+    ...realFileSystem,
+    getExposure: () => ({ ...OWNER_ONLY_EXPOSURE, level }),
+  });
   expect(() => read(files('writable'))).toThrow('other users can change');
   expect(read(files('readable'))?.size).toBe(1);
 });
 
-function read(files: Files = disk): ReturnType<typeof readTokens> {
-  const complain = (name: string, problem: string): never => {
+function read(files: ConfigFileSystem = realFileSystem): ReturnType<typeof readTokens> {
+  const reportProblem = (name: string, problem: string): never => {
     throw new Error(`${name} ${problem}`);
   };
-  return readTokens(file, { complain, warn: complain }, files);
+  return readTokens(file, { reportProblem, reportWarning: reportProblem }, files);
 }
 
 function rightsIn(token: string): Rights | null {
-  return rightsOf(token, { apiToken: null, apiTokens: read() });
+  return findTokenRights(token, { apiToken: null, apiTokens: read() });
 }

@@ -6,11 +6,11 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { parseTokenFile, Role, TokenName, tokenFileText, type TokenEntry } from '../config/token-file.ts';
+import { parseTokenFile, Role, TokenName, formatTokenFile, type TokenEntry } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
 import { lockFile } from '../system/file-lock.ts';
-import { saltedHash } from '../http/auth/tokens.ts';
-import { reasonOf } from './keygen.ts';
+import { computeSaltedHash } from '../http/auth/tokens.ts';
+import { describeFileError } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
 /**
@@ -34,7 +34,7 @@ const ROLES_HELP = 'read, write, operate, read:PREFIX, write:PREFIX';
  * @returns The text to print. After `add`, that is the new token, if one was created.
  * @throws TokenError if the arguments are invalid or the file cannot be used. The file is then unchanged.
  */
-export function runToken(args: readonly string[], file: string, isCertificate = false): string {
+export function runTokenCommand(args: readonly string[], file: string, isCertificate = false): string {
   const [action, ...actionArgs] = args;
   if (action === 'list' && actionArgs.length === 0) return formatTokenList(readTokenEntries(file));
   if (action !== 'add' && action !== 'revoke')
@@ -75,7 +75,7 @@ function addToken(
 
   const token = `aethel_${id}_${randomBytes(TOKEN_SECRET_BYTES).toString('base64url')}`;
   const salt = randomBytes(SALT_BYTES).toString('hex');
-  writeTokenEntries(file, [...entries, { ...newEntry, salt, hash: saltedHash(salt, token) }]);
+  writeTokenEntries(file, [...entries, { ...newEntry, salt, hash: computeSaltedHash(salt, token) }]);
   return token;
 }
 
@@ -139,7 +139,7 @@ function readTokenEntries(file: string): readonly TokenEntry[] {
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    throw new TokenError(`cannot read ${file}: ${reasonOf(error)}`);
+    throw new TokenError(`cannot read ${file}: ${describeFileError(error)}`);
   }
 
   const entriesOrProblem = parseTokenFile(text);
@@ -150,7 +150,7 @@ function readTokenEntries(file: string): readonly TokenEntry[] {
 
 /** Creates or replaces the file atomically. */
 function writeTokenEntries(file: string, entries: readonly TokenEntry[]): void {
-  const text = tokenFileText(entries);
+  const text = formatTokenFile(entries);
 
   // The text is parsed again, so that the command never writes a file that a node would refuse.
   const entriesOrProblem = parseTokenFile(text);
@@ -167,7 +167,7 @@ function wrapWriteErrors<T>(file: string, operation: () => T): T {
   try {
     return operation();
   } catch (error) {
-    throw new TokenError(`cannot write ${file}: ${reasonOf(error)}`);
+    throw new TokenError(`cannot write ${file}: ${describeFileError(error)}`);
   }
 }
 

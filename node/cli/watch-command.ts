@@ -4,17 +4,22 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readServerSentEvents, type ServerSentEvent } from '../../client/server-sent-events.ts';
-import { exitOnStop } from '../app/signals.ts';
-import type { Call, Command } from './command.ts';
-import { encoded, shown, visible, warnUnreadable } from './entries.ts';
-import { CUT_OFF } from './node-client.ts';
-import { membersOf } from './raw-json.ts';
-import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import { exitOnStopSignal } from '../app/signals.ts';
+import type { CommandContext, Command } from './command.ts';
+import {
+  encodeKeyForQuery,
+  formatKey,
+  escapeInvisibleCharacters,
+  warnAboutUnreadableKeys,
+} from './entry-commands.ts';
+import { ISOLATED_NODE_WARNING } from './node-client.ts';
+import { splitJsonObject } from './raw-json.ts';
+import { CommandError, EXIT_CODE, getErrorMessage, RefusedError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',
   summary: 'print changes to keys as they happen, until Ctrl-C',
-  asksNode: true,
+  needsNode: true,
   onClosedPipe: 'stop',
   runsUntilStopped: true,
   options: [
@@ -47,10 +52,10 @@ interface WatchState {
   isNodeIsolated: boolean;
 }
 
-async function runWatch(context: Call): Promise<undefined> {
-  const prefix = context.value('prefix');
-  const prefixQuery = prefix === undefined ? '' : `&prefix=${encoded(prefix)}`;
-  const state: WatchState = { cursor: context.has('all') ? '' : 'now', isNodeIsolated: false };
+async function runWatch(context: CommandContext): Promise<undefined> {
+  const prefix = context.getOption('prefix');
+  const prefixQuery = prefix === undefined ? '' : `&prefix=${encodeKeyForQuery(prefix)}`;
+  const state: WatchState = { cursor: context.hasFlag('all') ? '' : 'now', isNodeIsolated: false };
 
   for (let attempt = 1; ; attempt += 1) {
     const cursorQuery = state.cursor === '' ? '' : `&from=${encodeURIComponent(state.cursor)}`;
@@ -64,7 +69,7 @@ async function runWatch(context: Call): Promise<undefined> {
       // If the very first request fails, the address or the credentials are probably wrong.
       if (attempt === 1 && error instanceof CommandError) throw error;
       if (error instanceof RefusedError && ACCESS_DENIED_STATUSES.has(error.status)) throw error;
-      disconnectReason = messageOf(error);
+      disconnectReason = getErrorMessage(error);
     }
 
     context.warn(`the connection was lost; trying again (${disconnectReason})`);
@@ -73,8 +78,10 @@ async function runWatch(context: Call): Promise<undefined> {
 }
 
 /** Opens one connection, and handles its events until it ends. */
-async function followEvents(context: Call, path: string, state: WatchState): Promise<void> {
-  const response = await context.node().open(path, { silenceMaxMs: IDLE_TIMEOUT_MS, isLenient: true });
+async function followEvents(context: CommandContext, path: string, state: WatchState): Promise<void> {
+  const response = await context
+    .createClient()
+    .requestStream(path, { idleTimeoutMs: IDLE_TIMEOUT_MS, isLenient: true });
   // The second argument could add a timeout to each read. It adds none, because the request has its own idle timeout.
   const events = readServerSentEvents(ReadableStream.from(response), (pendingRead) => pendingRead);
 
@@ -83,7 +90,7 @@ async function followEvents(context: Call, path: string, state: WatchState): Pro
 
     switch (event.event) {
       case 'cut-off':
-        if (!state.isNodeIsolated) context.warn(CUT_OFF);
+        if (!state.isNodeIsolated) context.warn(ISOLATED_NODE_WARNING);
         state.isNodeIsolated = true;
         break;
       case 'contact':
@@ -92,9 +99,9 @@ async function followEvents(context: Call, path: string, state: WatchState): Pro
         break;
       case 'unreadable': {
         const { key } = JSON.parse(event.data) as { readonly key: string };
-        warnUnreadable(context, [key]);
+        warnAboutUnreadableKeys(context, [key]);
         // The command goes on. This only changes the exit code with which it ends on Ctrl-C.
-        exitOnStop(EXIT.no);
+        exitOnStopSignal(EXIT_CODE.negativeResult);
         break;
       }
       default:
@@ -103,7 +110,7 @@ async function followEvents(context: Call, path: string, state: WatchState): Pro
   }
 }
 
-async function printEvent(event: ServerSentEvent, context: Call): Promise<void> {
+async function printEvent(event: ServerSentEvent, context: CommandContext): Promise<void> {
   const { event: type, data } = event;
   // An event without data only advances the cursor.
   if (data === '') return;
@@ -118,13 +125,13 @@ async function printEvent(event: ServerSentEvent, context: Call): Promise<void> 
   // The event `live` only marks the point at which the stream has caught up, so the text output leaves it out.
   if (type === 'live') return;
 
-  const fields = membersOf(data);
+  const fields = splitJsonObject(data);
   const keyJson = fields.get('key');
   const valueJson = fields.get('value');
 
   const columns = [type];
-  if (keyJson !== undefined) columns.push(shown(JSON.parse(keyJson) as string));
-  if (valueJson !== undefined) columns.push(visible(valueJson));
+  if (keyJson !== undefined) columns.push(formatKey(JSON.parse(keyJson) as string));
+  if (valueJson !== undefined) columns.push(escapeInvisibleCharacters(valueJson));
   if (fields.has('expired')) columns.push('expired');
   await context.write(`${columns.join('\t')}\n`);
 }

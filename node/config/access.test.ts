@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { loadConfig } from './config.ts';
-import { accessOf } from './access.ts';
-import { CLOSED } from './exposure.ts';
+import { describeApiAccess } from './access.ts';
+import { OWNER_ONLY_EXPOSURE } from './exposure.ts';
 import type { Env } from './values.ts';
 
 const LIST = { AETHEL_API_TOKENS_FILE: 'api.tokens' };
@@ -21,7 +21,7 @@ it.each<[string, Env, readonly (string | undefined)[]]>([
   ['leaves reads open on demand', { ...LIST, AETHEL_API_READS: 'open' }, [all, all, some]],
   ['leaves metrics open on demand', { ...LIST, AETHEL_API_METRICS: 'open' }, [some, all, some]],
 ])('%s', (_name, env, [reads, metrics, writes]) => {
-  expect(accessOf(load(env))).toEqual({ reads, metrics, writes });
+  expect(describeApiAccess(load(env))).toEqual({ reads, metrics, writes });
 });
 
 it.each(['AETHEL_API_READS', 'AETHEL_API_METRICS'])('refuses %s=token where nobody has one', (name) => {
@@ -34,8 +34,8 @@ it('closes reads under docker-compose.yml once there is a list of tokens', () =>
   // Compose replaces an unset variable with its default.
   const reads = services.node.environment['AETHEL_API_READS']?.replace(/^\$\{\w+:-(.*)\}$/, '$1');
   const env = { ...ONE, AETHEL_API_READS: reads };
-  expect(accessOf(load(env)).reads).toBe(all);
-  expect(accessOf(load({ ...env, ...LIST })).reads).toBe(some);
+  expect(describeApiAccess(load(env)).reads).toBe(all);
+  expect(describeApiAccess(load({ ...env, ...LIST })).reads).toBe(some);
 });
 
 it('says how to make the list of tokens that is missing', () => {
@@ -47,5 +47,8 @@ function load(env: Env): ReturnType<typeof loadConfig> {
     if (path === 'api.tokens') return Buffer.from('{"version":1,"tokens":[]}');
     throw Object.assign(new Error('missing'), { code: 'ENOENT' });
   };
-  return loadConfig({ AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env }, { read, exposure: () => CLOSED });
+  return loadConfig(
+    { AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env },
+    { read, getExposure: () => OWNER_ONLY_EXPOSURE },
+  );
 }

@@ -4,7 +4,7 @@ import type { Config } from './config.ts';
 export type Audience = 'everybody' | 'clients with a token' | 'clients on this machine';
 
 /** Describes who may read data, who may scrape the metrics, and who may write data. */
-export function accessOf(
+export function describeApiAccess(
   config: Pick<Config, 'api'>,
 ): Readonly<Record<'reads' | 'metrics' | 'writes', Audience>> {
   const { api } = config;

@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
-import { checkConfig } from './check.ts';
-import { ConfigError, lineOf } from '../errors.ts';
-import { limitsOf } from '../http/admission/limits.ts';
-import type { Config, Inspection } from './config.ts';
-import { CLOSED, type Exposure, type Files } from './exposure.ts';
+import { createConfigReport } from './config-report.ts';
+import { ConfigError, formatConfigProblem } from '../errors.ts';
+import { resolveClientLimits } from '../http/admission/limits.ts';
+import type { Config, ConfigInspection } from './config.ts';
+import { OWNER_ONLY_EXPOSURE, type FileExposure, type ConfigFileSystem } from './exposure.ts';
 import type { Env } from './values.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
@@ -36,7 +36,7 @@ describe('defaults', () => {
       suspicionMs: 1000,
       httpPollIntervalMs: 10_000,
       proxies: { http: null, https: null, exempt: [] },
-      log: { level: 'info', format: 'pretty', file: null, fileBytesMax: 104_857_600 },
+      log: { level: 'info', format: 'pretty', file: null, maxFileBytes: 104_857_600 },
       envFile: null,
       warnings: [],
     });
@@ -296,7 +296,7 @@ describe('invalid values', () => {
 
 describe('a secret in the wrong place', () => {
   const SECRET = 'vk3x9q71/mzt5w2pd';
-  const printed = (env: Env, files = {}): string => checkConfig(inspect(env, files), true).text;
+  const printed = (env: Env, files = {}): string => createConfigReport(inspect(env, files), true).text;
 
   it.each([
     'AETHEL_CLUSTER_KEY_FILE',
@@ -352,10 +352,10 @@ describe('a secret in the wrong place', () => {
 
 describe('files that others can reach', () => {
   const inspected = (
-    is: Exposure['is'],
+    is: FileExposure['level'],
     files: Readonly<Record<string, string>>,
     env: Env = {},
-  ): Inspection => inspectConfig({ AETHEL_CLUSTER_KEY: KEY, ...env }, reading(files, is));
+  ): ConfigInspection => inspectConfig({ AETHEL_CLUSTER_KEY: KEY, ...env }, reading(files, is));
   const key = { AETHEL_CLUSTER_KEY: undefined, AETHEL_CLUSTER_KEY_FILE: '/run/key' };
   const token = { AETHEL_API_TOKEN_FILE: '/run/token' };
 
@@ -366,7 +366,7 @@ describe('files that others can reach', () => {
   ])(
     'are refused when others can change them, and reported when others can read them: %s',
     (name, files, env) => {
-      const told = (is: Exposure['is']): unknown[] => {
+      const told = (is: FileExposure['level']): unknown[] => {
         const { problems, warnings } = inspected(is, files, env);
         return [problems, warnings].map((list) => list.map((one) => one.name));
       };
@@ -484,13 +484,15 @@ describe('files', () => {
     const error = errorOf({}, { '.env': '# mine\nAETHEL_HTTP_PORT=eighty\nAETHEL_API_TOKEN=\nnonsense\n' });
     expect(error.message).toBe(
       [
-        'the environment has 2 problems:',
+        'the configuration has 2 problems:',
         '  AETHEL_HTTP_PORT (.env, line 2): must be a whole number from 0 to 65535 (is "eighty")',
         '  AETHEL_API_TOKEN (.env, line 3): is set but blank: unset it, or give it a value',
       ].join('\n'),
     );
     const { warnings } = inspect({}, { '.env': 'nonsense\n' });
-    expect(warnings.map(lineOf)).toEqual(['(.env, line 1): is not a setting (NAME=value), and is ignored']);
+    expect(warnings.map(formatConfigProblem)).toEqual([
+      '(.env, line 1): is not a setting (NAME=value), and is ignored',
+    ]);
   });
 
   it('never reads a line as part of the previous value, and shows no secret', () => {
@@ -564,7 +566,10 @@ it('never throws anything but ConfigError', () => {
 
 it('takes the limits on streams from their settings', () => {
   const { http } = load({ AETHEL_WATCHERS_MAX: '600', AETHEL_EVENT_STREAMS_MAX: '8' });
-  expect(limitsOf(http).pools).toMatchObject({ watchers: { capacity: 600 }, eventStreams: { capacity: 8 } });
+  expect(resolveClientLimits(http).pools).toMatchObject({
+    watchers: { capacity: 600 },
+    eventStreams: { capacity: 8 },
+  });
   expect(problemsOf({ AETHEL_WATCHERS_MAX: '0' })).toMatchObject([{ name: 'AETHEL_WATCHERS_MAX' }]);
 });
 
@@ -588,17 +593,20 @@ function load(env: Env, files: Readonly<Record<string, string>> = {}): Config {
   return loadConfig({ AETHEL_CLUSTER_KEY: KEY, ...env }, reading(files));
 }
 
-function inspect(env: Env, files: Readonly<Record<string, string>> = {}): Inspection {
+function inspect(env: Env, files: Readonly<Record<string, string>> = {}): ConfigInspection {
   return inspectConfig({ AETHEL_CLUSTER_KEY: KEY, ...env }, reading(files));
 }
 
-function reading(files: Readonly<Record<string, string>>, is: Exposure['is'] = 'closed'): Files {
+function reading(
+  files: Readonly<Record<string, string>>,
+  level: FileExposure['level'] = 'closed',
+): ConfigFileSystem {
   const read = (path: string): Uint8Array => {
     const text = files[path];
     if (text === undefined) throw Object.assign(new Error('missing'), { code: 'ENOENT' });
     return Buffer.from(text);
   };
-  return { read, exposure: () => ({ ...CLOSED, is }) };
+  return { read, getExposure: () => ({ ...OWNER_ONLY_EXPOSURE, level }) };
 }
 
 function errorOf(env: Env, files: Readonly<Record<string, string>> = {}): ConfigError {

@@ -9,37 +9,37 @@
  */
 import { hostname } from 'node:os';
 import * as z from 'zod';
-import { readEnvFile, type EnvFileFinding } from './env-file.ts';
+import { parseEnvFile, type EnvFileFinding } from './env-file.ts';
 import {
   checkStateLimit,
   checkNames,
-  checkTokenIsSet,
+  reportSettingsThatNeedToken,
   checkQuotes,
   checkHeartbeat,
   checkStateDirectories,
-  describeInjected,
-  shownName,
-  withoutJoinedSettings,
+  describeInjectedVariables,
+  redactVariableName,
+  removeJoinedSettings,
 } from './cross-checks.ts';
-import { withoutInjected } from './injected.ts';
-import { CLOSED, type Exposure, type Files } from './exposure.ts';
-import { readProxies, withProxies, type PeersToAsk, type Proxies } from './proxies.ts';
+import { removeInjectedVariables } from './injected-variables.ts';
+import { OWNER_ONLY_EXPOSURE, type FileExposure, type ConfigFileSystem } from './exposure.ts';
+import { readProxies, normalizeProxyVariables, type HttpPeerSettings, type Proxies } from './proxies.ts';
 import {
-  clusterKeyOf,
+  deriveClusterKey,
   checkPermissions,
   isSecret,
   readSecret,
-  SECRETS,
+  SECRET_NAMES,
   type Secret,
   type SecretContext,
   type SecretName,
 } from './secrets.ts';
 import { checkTestSettings, type TestConfig } from './test-settings.ts';
-import { readTls, type Validity, type TlsFiles } from './tls.ts';
+import { readTls, type CertificateValidity, type TlsFiles } from './tls.ts';
 import { readTokens } from './token-file.ts';
-import { clip, type Complain, type Env } from './values.ts';
-import { READ, Variables } from './variables.ts';
-import { codeOf, ConfigError, type ConfigProblem } from '../errors.ts';
+import { redactValue, type ProblemReporter, type Env } from './values.ts';
+import { ALL_VARIABLE_NAMES, VariablesSchema } from './variables.ts';
+import { getErrorCode, ConfigError, type ConfigProblem } from '../errors.ts';
 import type { ApiTokens } from '../http/auth/tokens.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
@@ -52,9 +52,9 @@ export interface Config {
     /** The host names that clients may use in the `Host` header. IP addresses and private names are always allowed. */
     readonly names: readonly string[];
     /** The maximum number of clients of `/api/lattice/watch`. */
-    readonly watchersMax: number;
+    readonly maxWatchers: number;
     /** The maximum number of clients of `/api/lattice/events`. */
-    readonly eventStreamsMax: number;
+    readonly maxEventStreams: number;
   };
   readonly p2p: {
     readonly enabled: boolean;
@@ -78,11 +78,11 @@ export interface Config {
   /** The file that holds the cluster key, or null if the key is in a variable. */
   readonly clusterKeyFile: string | null;
   /** The memory that the records may take. If it is null, the limit is derived from the available memory. */
-  readonly stateBytesMax: number | null;
+  readonly maxStateBytes: number | null;
   /** The disk space that the records may take. If it is null, only the size of the disk limits them. */
-  readonly storeBytesMax: number | null;
+  readonly maxStoreBytes: number | null;
   /** The memory that the process may take, in bytes. If it is null, the limit of the machine or container applies. */
-  readonly memoryMax: number | null;
+  readonly maxMemoryBytes: number | null;
   /**
    * The 32-byte secret that all members share. Both transports derive their keys from it, together with the topic and
    * the cluster name (see scope.ts).
@@ -109,7 +109,7 @@ export interface Config {
   };
   readonly tls: TlsFiles;
   /** The period of validity of each certificate in `tls`. */
-  readonly certificates: readonly Validity[];
+  readonly certificates: readonly CertificateValidity[];
   readonly heartbeatIntervalMs: number;
   /** A P2P connection that is silent for this long counts as dead. */
   readonly suspicionMs: number;
@@ -119,9 +119,9 @@ export interface Config {
   /** The public key of the operator, who alone admits members. If it is null, the members admit each other. */
   readonly operator: NodeId | null;
   /** The maximum number of members, including this node. */
-  readonly membersMax: number;
+  readonly maxMembers: number;
   /** In a cluster with up to this many members, every member connects to every other member. */
-  readonly fullMeshMax: number;
+  readonly maxFullMeshMembers: number;
   /** The site or rack of this node, or null if none is configured. */
   readonly zone: string | null;
   /** The proxies through which the node reaches other members over HTTP. */
@@ -131,7 +131,7 @@ export interface Config {
     readonly format: 'pretty' | 'json';
     readonly file: string | null;
     /** The log file is rotated at this size. 0 turns rotation off. */
-    readonly fileBytesMax: number;
+    readonly maxFileBytes: number;
   };
   readonly traces: {
     /** The URL of the OpenTelemetry collector, or null if tracing is off. */
@@ -148,7 +148,7 @@ export interface Config {
 }
 
 /** The result of reading the settings. Unlike a `Config`, it also exists if some settings are invalid. */
-export interface Inspection {
+export interface ConfigInspection {
   /** The configuration, or null if there are problems. */
   readonly config: Config | null;
   /** The mistakes that keep a node from starting. */
@@ -185,7 +185,7 @@ interface LoadedEnvFile {
   /** The path of the file, or null if no file was read. */
   readonly path: string | null;
   /** What other users of the machine can do with the file. */
-  readonly exposure: Exposure;
+  readonly exposure: FileExposure;
   readonly variables: Env;
   /** The number of the line that sets each variable. */
   readonly lineNumbers: ReadonlyMap<string, number>;
@@ -197,13 +197,13 @@ interface LoadedEnvFile {
 type SecretsByName = Readonly<Record<SecretName, Secret | null>>;
 
 /** The values of all variables after parsing, with the defaults applied. */
-type ParsedVariables = z.infer<typeof Variables>;
+type ParsedVariables = z.infer<typeof VariablesSchema>;
 
 export const DEFAULT_ENV_FILE = '.env';
 
 const NO_ENV_FILE: LoadedEnvFile = {
   path: null,
-  exposure: CLOSED,
+  exposure: OWNER_ONLY_EXPOSURE,
   variables: {},
   lineNumbers: new Map(),
   problems: [],
@@ -218,14 +218,14 @@ const VISIBLE_ASCII_PATTERN = /^[\x21-\x7e]+$/;
  * @param processEnv The environment of the process.
  * @throws ConfigError with all problems, if there are any.
  */
-export function loadConfig(processEnv: Env, files: Files): Config {
+export function loadConfig(processEnv: Env, files: ConfigFileSystem): Config {
   const { config, problems } = inspectConfig(processEnv, files);
   if (config === null) throw new ConfigError(problems);
   return config;
 }
 
 /** Reads the settings like `loadConfig`, but returns the problems and the valid settings instead of throwing. */
-export function inspectConfig(processEnv: Env, files: Files): Inspection {
+export function inspectConfig(processEnv: Env, files: ConfigFileSystem): ConfigInspection {
   const problems: ConfigProblem[] = [];
   const warnings: ConfigProblem[] = [];
 
@@ -243,7 +243,7 @@ export function inspectConfig(processEnv: Env, files: Files): Inspection {
   const proxies = readProxies(env, getHttpPeerSettings(env), reportProblem, reportWarning);
 
   // Read the secrets. A blank secret is a mistake, so this step sees the blank variables too.
-  const secretContext = { given: envWithBlanks, files, complain: reportProblem, warn: reportWarning };
+  const secretContext = { env: envWithBlanks, files, reportProblem, reportWarning };
   checkEnvFilePermissions(envFile, secretContext);
   const clusterKey = readSecret('AETHEL_CLUSTER_KEY', secretContext);
   const acceptedKeySetting = readSecret('AETHEL_CLUSTER_KEY_ACCEPTED', secretContext);
@@ -255,7 +255,7 @@ export function inspectConfig(processEnv: Env, files: Files): Inspection {
   const apiToken = tokenSecret === null ? null : decodeSecret(tokenSecret);
   const apiTokensFile = env['AETHEL_API_TOKENS_FILE']?.trim() ?? null;
   const apiTokens = apiTokensFile === null ? null : readTokens(apiTokensFile, secretContext, files);
-  if (tokenSecret === null && apiTokensFile === null) checkTokenIsSet(env, reportProblem);
+  if (tokenSecret === null && apiTokensFile === null) reportSettingsThatNeedToken(env, reportProblem);
   if (tokenSecret !== null) checkTokenCharacters(tokenSecret, reportProblem);
   const { certificates, ...tls } = readTls(secretContext);
 
@@ -272,9 +272,9 @@ export function inspectConfig(processEnv: Env, files: Files): Inspection {
 
   const config = toConfig(variables, {
     proxies,
-    clusterKey: clusterKeyOf(clusterKey),
+    clusterKey: deriveClusterKey(clusterKey),
     clusterKeyFile,
-    acceptedKey: acceptedKey === null ? null : clusterKeyOf(acceptedKey),
+    acceptedKey: acceptedKey === null ? null : deriveClusterKey(acceptedKey),
     apiCredentials: {
       token: apiToken,
       tokenFile: env['AETHEL_API_TOKEN_FILE'] ?? null,
@@ -290,30 +290,34 @@ export function inspectConfig(processEnv: Env, files: Files): Inspection {
 }
 
 /** Reads the `.env` file. The default file may be missing, but a file that AETHEL_ENV_FILE names must exist. */
-function loadEnvFile(processEnv: Env, files: Files, reportProblem: Complain): LoadedEnvFile {
+function loadEnvFile(
+  processEnv: Env,
+  files: ConfigFileSystem,
+  reportProblem: ProblemReporter,
+): LoadedEnvFile {
   const configuredPath = processEnv['AETHEL_ENV_FILE']?.trim() ?? '';
   const isDefaultFile = configuredPath === '';
   const path = isDefaultFile ? DEFAULT_ENV_FILE : configuredPath;
 
   let bytes: Uint8Array;
-  let exposure: Exposure;
+  let exposure: FileExposure;
   try {
     bytes = files.read(path);
-    exposure = files.exposure(path);
+    exposure = files.getExposure(path);
   } catch (error) {
-    const isDefaultFileMissing = isDefaultFile && codeOf(error) === 'ENOENT';
+    const isDefaultFileMissing = isDefaultFile && getErrorCode(error) === 'ENOENT';
     if (!isDefaultFileMissing)
       reportProblem(
         'AETHEL_ENV_FILE',
-        `${clip(path)} cannot be read (${codeOf(error)}); check the path and permissions of the file`,
+        `${redactValue(path)} cannot be read (${getErrorCode(error)}); check the path and permissions of the file`,
       );
     return NO_ENV_FILE;
   }
 
-  const content = readEnvFile(bytes, { known: READ, isSecret });
-  const displayPath = clip(path);
+  const content = parseEnvFile(bytes, { knownNames: ALL_VARIABLE_NAMES, isSecret });
+  const displayPath = redactValue(path);
   const toProblem = (finding: EnvFileFinding): ConfigProblem => ({
-    name: finding.name === null ? displayPath : shownName(finding.name),
+    name: finding.name === null ? displayPath : redactVariableName(finding.name),
     problem: finding.text,
     at: { file: displayPath, line: finding.line },
   });
@@ -321,14 +325,14 @@ function loadEnvFile(processEnv: Env, files: Files, reportProblem: Complain): Lo
     path,
     exposure,
     variables: content.variables,
-    lineNumbers: content.lines,
+    lineNumbers: content.lineNumbers,
     problems: content.problems.map(toProblem),
     warnings: content.warnings.map(toProblem),
   };
 }
 
 /** Creates a function that adds a finding to the list, with the line number if the `.env` file has the setting. */
-function createReporter(findings: ConfigProblem[], envFile: LoadedEnvFile): Complain {
+function createReporter(findings: ConfigProblem[], envFile: LoadedEnvFile): ProblemReporter {
   return (name, problem) => {
     const line = envFile.lineNumbers.get(name);
     if (line === undefined || envFile.path === null) findings.push({ name, problem });
@@ -340,16 +344,19 @@ function createReporter(findings: ConfigProblem[], envFile: LoadedEnvFile): Comp
 function mergeVariables(
   processEnv: Env,
   envFile: LoadedEnvFile,
-  reportProblem: Complain,
-  reportWarning: Complain,
+  reportProblem: ProblemReporter,
+  reportWarning: ProblemReporter,
 ): Env {
-  const filteredEnv = withoutInjected(processEnv);
-  const [firstInjectedName] = filteredEnv.injected;
+  const filteredEnv = removeInjectedVariables(processEnv);
+  const [firstInjectedName] = filteredEnv.injectedNames;
   if (firstInjectedName !== undefined)
-    reportWarning(firstInjectedName, describeInjected(filteredEnv.injected));
+    reportWarning(firstInjectedName, describeInjectedVariables(filteredEnv.injectedNames));
 
-  const mergedEnv = { ...withProxies(filteredEnv.given), ...withProxies(envFile.variables) };
-  return withoutJoinedSettings(mergedEnv, reportProblem);
+  const mergedEnv = {
+    ...normalizeProxyVariables(filteredEnv.env),
+    ...normalizeProxyVariables(envFile.variables),
+  };
+  return removeJoinedSettings(mergedEnv, reportProblem);
 }
 
 /** A blank variable counts as unset, because a compose file passes an empty value for `${NAME:-}`. */
@@ -359,11 +366,15 @@ function removeBlankVariables(env: Env): Env {
 }
 
 /** Parses the variables that variables.ts defines, and reports their mistakes. Returns null if a value is invalid. */
-function parseVariables(env: Env, reportProblem: Complain, reportWarning: Complain): ParsedVariables | null {
+function parseVariables(
+  env: Env,
+  reportProblem: ProblemReporter,
+  reportWarning: ProblemReporter,
+): ParsedVariables | null {
   checkNames(env, reportProblem);
   checkQuotes(env, reportProblem);
 
-  const result = Variables.safeParse(env);
+  const result = VariablesSchema.safeParse(env);
   for (const issue of result.error?.issues ?? []) reportProblem(String(issue.path[0]), issue.message);
   checkHeartbeat(env, reportProblem);
   checkStateDirectories(env, reportProblem);
@@ -375,14 +386,14 @@ function parseVariables(env: Env, reportProblem: Complain, reportWarning: Compla
 }
 
 /** Parses only the settings for HTTP peers, so that the proxies can be checked even if other settings are invalid. */
-function getHttpPeerSettings(env: Env): PeersToAsk {
-  const parsedUrls = Variables.shape.AETHEL_LATTICE_NODES.safeParse(env['AETHEL_LATTICE_NODES']);
+function getHttpPeerSettings(env: Env): HttpPeerSettings {
+  const parsedUrls = VariablesSchema.shape.AETHEL_LATTICE_NODES.safeParse(env['AETHEL_LATTICE_NODES']);
   return { latticeNodes: parsedUrls.data ?? [], isDiscovering: env['AETHEL_DISCOVERY_DNS'] !== undefined };
 }
 
 /** Checks who can access the `.env` file, if the file contains a secret. */
 function checkEnvFilePermissions(envFile: LoadedEnvFile, context: SecretContext): void {
-  const secretName = SECRETS.find((name) => name in envFile.variables);
+  const secretName = SECRET_NAMES.find((name) => name in envFile.variables);
   if (secretName !== undefined) checkPermissions(secretName, envFile.path ?? '', envFile.exposure, context);
 }
 
@@ -395,10 +406,10 @@ function chooseAcceptedKey(
   acceptedKeySetting: Secret | null,
   context: SecretContext,
 ): Pick<Secret, 'bytes'> | null {
-  const secondKeyInFile = clusterKey?.accepted ?? null;
+  const secondKeyInFile = clusterKey?.acceptedKey ?? null;
   if (secondKeyInFile !== null) {
     if (acceptedKeySetting !== null)
-      context.complain(
+      context.reportProblem(
         acceptedKeySetting.source,
         'is set, but the file in AETHEL_CLUSTER_KEY_FILE has two keys already; unset this variable',
       );
@@ -406,7 +417,7 @@ function chooseAcceptedKey(
   }
 
   if (clusterKey !== null && acceptedKeySetting !== null && isSameKey(clusterKey, acceptedKeySetting))
-    context.warn(
+    context.reportWarning(
       acceptedKeySetting.source,
       'is the same as the cluster key, so it has no effect; set it to ' +
         'the other key of the key change, or unset it',
@@ -415,11 +426,11 @@ function chooseAcceptedKey(
 }
 
 function isSameKey(first: Secret, second: Secret): boolean {
-  return Buffer.compare(clusterKeyOf(first), clusterKeyOf(second)) === 0;
+  return Buffer.compare(deriveClusterKey(first), deriveClusterKey(second)) === 0;
 }
 
 /** Reports that the cluster key is missing, unless an earlier problem already explains why there is no valid key. */
-function reportMissingClusterKey(problems: readonly ConfigProblem[], reportProblem: Complain): void {
+function reportMissingClusterKey(problems: readonly ConfigProblem[], reportProblem: ProblemReporter): void {
   const isAlreadyExplained = problems.some(({ name }) => /^AETHEL_CLUSTER_KEY(_FILE)?$/.test(name));
   if (isAlreadyExplained) return;
   reportProblem(
@@ -430,7 +441,7 @@ function reportMissingClusterKey(problems: readonly ConfigProblem[], reportProbl
 }
 
 /** Reports a token that cannot be sent in an HTTP header. That includes a token from a binary file. */
-function checkTokenCharacters(token: Secret, reportProblem: Complain): void {
+function checkTokenCharacters(token: Secret, reportProblem: ProblemReporter): void {
   if (VISIBLE_ASCII_PATTERN.test(decodeSecret(token))) return;
   reportProblem(token.source, 'must be visible ASCII without spaces, because it is sent in an HTTP header');
 }
@@ -441,7 +452,7 @@ function decodeSecret(secret: Secret): string {
 
 function summarizeSecrets(secrets: SecretsByName): ReadonlyMap<SecretName, SecretSummary> {
   const summaries = new Map<SecretName, SecretSummary>();
-  for (const name of SECRETS) {
+  for (const name of SECRET_NAMES) {
     const secret = secrets[name];
     if (secret !== null) summaries.set(name, { source: secret.source, bytes: secret.bytes.length });
   }
@@ -455,7 +466,7 @@ function listSettings(env: Env, proxies: Proxies, envFile: LoadedEnvFile): reado
     settings.push({ name, value, from: describeOrigin(name, env, envFile) });
   };
 
-  for (const [name, schema] of Object.entries(Variables.shape)) {
+  for (const [name, schema] of Object.entries(VariablesSchema.shape)) {
     const result = schema.safeParse(env[name]);
     if (!result.success) continue;
 
@@ -465,8 +476,8 @@ function listSettings(env: Env, proxies: Proxies, envFile: LoadedEnvFile): reado
   }
 
   // The URL of a proxy may contain a password.
-  addSetting('HTTP_PROXY', proxies.http === null ? null : clip(proxies.http));
-  addSetting('HTTPS_PROXY', proxies.https === null ? null : clip(proxies.https));
+  addSetting('HTTP_PROXY', proxies.http === null ? null : redactValue(proxies.http));
+  addSetting('HTTPS_PROXY', proxies.https === null ? null : redactValue(proxies.https));
   addSetting('NO_PROXY', proxies.exempt);
   return settings;
 }
@@ -516,8 +527,8 @@ function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields
       host: variables.AETHEL_HTTP_HOST,
       port: variables.AETHEL_HTTP_PORT,
       names: variables.AETHEL_HTTP_NAMES.map((name) => name.toLowerCase()),
-      watchersMax: variables.AETHEL_WATCHERS_MAX,
-      eventStreamsMax: variables.AETHEL_EVENT_STREAMS_MAX,
+      maxWatchers: variables.AETHEL_WATCHERS_MAX,
+      maxEventStreams: variables.AETHEL_EVENT_STREAMS_MAX,
     },
     p2p: {
       enabled: variables.AETHEL_P2P_ENABLED,
@@ -531,9 +542,9 @@ function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields
     discoveryDns: variables.AETHEL_DISCOVERY_DNS ?? null,
     stateDir: variables.AETHEL_STATE_DIR,
     stateSlots: variables.AETHEL_STATE_SLOTS ?? null,
-    stateBytesMax: variables.AETHEL_STATE_BYTES_MAX ?? null,
-    storeBytesMax: variables.AETHEL_STORE_BYTES_MAX ?? null,
-    memoryMax: variables.AETHEL_MEMORY_MAX ?? null,
+    maxStateBytes: variables.AETHEL_STATE_BYTES_MAX ?? null,
+    maxStoreBytes: variables.AETHEL_STORE_BYTES_MAX ?? null,
+    maxMemoryBytes: variables.AETHEL_MEMORY_MAX ?? null,
     api: {
       ...apiCredentials,
       insecure: variables.AETHEL_API_INSECURE,
@@ -545,14 +556,14 @@ function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields
     httpPollIntervalMs: variables.AETHEL_HTTP_POLL_INTERVAL_MS,
     memberAbsenceMs: variables.AETHEL_MEMBER_ABSENCE_MS,
     operator: variables.AETHEL_OPERATOR_KEY ?? null,
-    membersMax: variables.AETHEL_MEMBERS_MAX,
-    fullMeshMax: variables.AETHEL_FULL_MESH_MAX,
+    maxMembers: variables.AETHEL_MEMBERS_MAX,
+    maxFullMeshMembers: variables.AETHEL_FULL_MESH_MAX,
     zone: variables.AETHEL_ZONE ?? null,
     log: {
       level: variables.AETHEL_LOG_LEVEL,
       format: variables.AETHEL_LOG_FORMAT,
       file: variables.AETHEL_LOG_FILE ?? null,
-      fileBytesMax: variables.AETHEL_LOG_FILE_BYTES_MAX,
+      maxFileBytes: variables.AETHEL_LOG_FILE_BYTES_MAX,
     },
     traces: { url: variables.AETHEL_TRACES_URL ?? null, percent: variables.AETHEL_TRACES_PERCENT },
     test: toTestConfig(variables),

@@ -3,12 +3,12 @@
  * settings that became part of a value, and settings that contradict each other. config.ts runs these checks.
  */
 import { closest, distance } from 'fastest-levenshtein';
-import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from './memory.ts';
-import { normalized, joinedSetting } from './env-file.ts';
+import { getMemoryLimitBytes, computeDefaultMaxStateBytes, computeStateCapacityBytes } from './memory.ts';
+import { normalizeSettingName, describeJoinedSetting } from './env-file.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
-import { SECRETS } from './secrets.ts';
-import { clip, SETTING_START, type Complain, type Env } from './values.ts';
-import { KNOWN, TOOLING, Variables } from './variables.ts';
+import { SECRET_NAMES } from './secrets.ts';
+import { redactValue, SETTING_ASSIGNMENT_PATTERN, type ProblemReporter, type Env } from './values.ts';
+import { SETTING_NAMES, TOOLING_VARIABLE_PATTERN, VariablesSchema } from './variables.ts';
 
 /** For an unknown name, a known name is suggested if it lies within this Levenshtein distance. */
 const MAX_TYPO_DISTANCE = 3;
@@ -17,16 +17,16 @@ const MAX_TYPO_DISTANCE = 3;
 const QUOTED_VALUE_PATTERN = /^\s*(['"`]).*\1\s*$/s;
 
 /** Reports unknown names that start with `AETHEL_`, and known names in a wrong spelling, such as lower case. */
-export function checkNames(env: Env, reportProblem: Complain): void {
+export function checkNames(env: Env, reportProblem: ProblemReporter): void {
   for (const name of Object.keys(env)) {
-    if (KNOWN.includes(name) || TOOLING.test(name)) continue;
+    if (SETTING_NAMES.includes(name) || TOOLING_VARIABLE_PATTERN.test(name)) continue;
 
-    const normalizedName = normalized(name);
+    const normalizedName = normalizeSettingName(name);
     if (name.startsWith('AETHEL_')) {
-      const closestName = closest(name, KNOWN);
+      const closestName = closest(name, SETTING_NAMES);
       const hint = distance(name, closestName) > MAX_TYPO_DISTANCE ? '' : `; did you mean ${closestName}?`;
-      reportProblem(shownName(name), `is not a setting of the node${hint}`);
-    } else if (KNOWN.includes(normalizedName)) {
+      reportProblem(redactVariableName(name), `is not a setting of the node${hint}`);
+    } else if (SETTING_NAMES.includes(normalizedName)) {
       reportProblem(
         normalizedName,
         `is misspelled as ${name}; rename the variable, using capitals and underscores`,
@@ -39,36 +39,36 @@ export function checkNames(env: Env, reportProblem: Complain): void {
  * Makes the name of a variable safe to print. If an unknown name starts with the name of a secret, the rest is hidden,
  * because a line that lacks its `=` makes the secret part of the name.
  */
-export function shownName(name: string): string {
-  if (KNOWN.includes(name)) return clip(name);
+export function redactVariableName(name: string): string {
+  if (SETTING_NAMES.includes(name)) return redactValue(name);
 
-  const secretName = SECRETS.find((candidate) => name.startsWith(candidate));
-  return secretName === undefined ? clip(name) : `${secretName}…`;
+  const secretName = SECRET_NAMES.find((candidate) => name.startsWith(candidate));
+  return secretName === undefined ? redactValue(name) : `${secretName}…`;
 }
 
 /**
  * Reports each value that contains another setting, as happens when a line break is missing. Returns the variables with
  * those other settings cut off, because they may be secrets that a later message would print.
  */
-export function withoutJoinedSettings(env: Env, reportProblem: Complain): Env {
+export function removeJoinedSettings(env: Env, reportProblem: ProblemReporter): Env {
   const entries = Object.entries(env).map(([name, value]): [string, string | undefined] => {
     const isNodeSetting =
       name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxyName) => proxyName === name);
     if (!isNodeSetting || value === undefined) return [name, value];
 
-    const match = SETTING_START.exec(value);
+    const match = SETTING_ASSIGNMENT_PATTERN.exec(value);
     if (match === null) return [name, value];
 
     const joinedName = match[1] ?? '';
-    reportProblem(shownName(name), joinedSetting(joinedName));
+    reportProblem(redactVariableName(name), describeJoinedSetting(joinedName));
     return [name, value.slice(0, match.index).trimEnd()];
   });
   return Object.fromEntries(entries);
 }
 
 /** Reports values that are enclosed in quotes. `docker run --env-file` keeps quotes as part of the value. */
-export function checkQuotes(env: Env, reportProblem: Complain): void {
-  for (const name of KNOWN) {
+export function checkQuotes(env: Env, reportProblem: ProblemReporter): void {
+  for (const name of SETTING_NAMES) {
     if (!QUOTED_VALUE_PATTERN.test(env[name] ?? '')) continue;
     reportProblem(
       name,
@@ -81,7 +81,7 @@ export function checkQuotes(env: Env, reportProblem: Complain): void {
  * Returns the warning about variables that a container engine has set for other services. The text continues a sentence
  * that starts with the first of the names.
  */
-export function describeInjected(names: readonly string[]): string {
+export function describeInjectedVariables(names: readonly string[]): string {
   const sentenceStart = names.length === 1 ? 'is' : `and ${names.length - 1} more like it are`;
   return (
     `${sentenceStart} set by the container engine for other services, and ignored; ` +
@@ -93,8 +93,8 @@ export function describeInjected(names: readonly string[]): string {
  * Reports a heartbeat interval that is too long for the timeout after which a silent peer is suspected. The two values
  * are parsed here, so that the check also works when other settings are invalid.
  */
-export function checkHeartbeat(env: Env, reportProblem: Complain): void {
-  const schemas = Variables.shape;
+export function checkHeartbeat(env: Env, reportProblem: ProblemReporter): void {
+  const schemas = VariablesSchema.shape;
   const heartbeat = schemas.AETHEL_HEARTBEAT_INTERVAL_MS.safeParse(env['AETHEL_HEARTBEAT_INTERVAL_MS']);
   const suspicion = schemas.AETHEL_SUSPICION_MS.safeParse(env['AETHEL_SUSPICION_MS']);
   if (!heartbeat.success || !suspicion.success) return;
@@ -108,7 +108,7 @@ export function checkHeartbeat(env: Env, reportProblem: Complain): void {
 }
 
 /** Reports each setting that requires a token for reads. Call this function only if no token is configured. */
-export function checkTokenIsSet(env: Env, reportProblem: Complain): void {
+export function reportSettingsThatNeedToken(env: Env, reportProblem: ProblemReporter): void {
   for (const name of ['AETHEL_API_READS', 'AETHEL_API_METRICS']) {
     const requiresToken = env[name]?.trim().toLowerCase() === 'token';
     if (!requiresToken) continue;
@@ -124,7 +124,7 @@ export function checkTokenIsSet(env: Env, reportProblem: Complain): void {
  * Reports a conflict between AETHEL_STATE_DIR and AETHEL_STATE_SLOTS, which are alternatives. They may both name the
  * same directory, because the container image always sets AETHEL_STATE_DIR.
  */
-export function checkStateDirectories(env: Env, reportProblem: Complain): void {
+export function checkStateDirectories(env: Env, reportProblem: ProblemReporter): void {
   const stateDirectory = env['AETHEL_STATE_DIR'];
   const slotsDirectory = env['AETHEL_STATE_SLOTS'];
   if (stateDirectory === undefined || slotsDirectory === undefined) return;
@@ -141,17 +141,17 @@ export function checkStateDirectories(env: Env, reportProblem: Complain): void {
  * kill the node before the node starts to refuse writes with status 507.
  */
 export function checkStateLimit(
-  variables: ReturnType<typeof Variables.parse>,
-  reportWarning: Complain,
+  variables: ReturnType<typeof VariablesSchema.parse>,
+  reportWarning: ProblemReporter,
 ): void {
-  const memoryBytes = memoryLimitBytes(variables.AETHEL_MEMORY_MAX);
+  const memoryBytes = getMemoryLimitBytes(variables.AETHEL_MEMORY_MAX);
   const configuredLimitBytes = variables.AETHEL_STATE_BYTES_MAX ?? 0;
-  if (configuredLimitBytes <= stateBytesThatFit(memoryBytes)) return;
+  if (configuredLimitBytes <= computeStateCapacityBytes(memoryBytes)) return;
 
   reportWarning(
     'AETHEL_STATE_BYTES_MAX',
     `does not fit into the ${memoryBytes} bytes of memory that this node has, so it may run out of memory ` +
       'before it refuses writes. Lower the value, or give the node more memory. The default here is ' +
-      `${stateBytesMaxOf(memoryBytes)}`,
+      `${computeDefaultMaxStateBytes(memoryBytes)}`,
   );
 }

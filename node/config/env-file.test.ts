@@ -1,12 +1,12 @@
 import dotenv from 'dotenv';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
-import { readEnvFile, type EnvFile } from './env-file.ts';
+import { parseEnvFile, type EnvFile } from './env-file.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
 const TOKEN = 'AETHEL_API_TOKEN';
 const DIR = 'AETHEL_STATE_DIR';
-const known = new Set([TOKEN, DIR, 'AETHEL_CLUSTER_KEY', 'HTTP_PROXY', 'http_proxy']);
+const knownNames = new Set([TOKEN, DIR, 'AETHEL_CLUSTER_KEY', 'HTTP_PROXY', 'http_proxy']);
 
 describe('a line that is a setting', () => {
   it.each([
@@ -38,7 +38,7 @@ describe('a line that is a setting', () => {
   it('counts where it is set last, with a warning about the earlier line', () => {
     const file = read('AETHEL_STATE_DIR=a\n\nAETHEL_STATE_DIR=b\n');
     expect(file.variables).toEqual({ [DIR]: 'b' });
-    expect(file.lines.get(DIR)).toBe(3);
+    expect(file.lineNumbers.get(DIR)).toBe(3);
     expect(file.warnings).toEqual([
       {
         line: 3,
@@ -161,14 +161,14 @@ describe('a file that is not UTF-8', () => {
     ['UTF-16 without a mark', utf16, 'UTF-16'],
     ['as large as no such file is', Buffer.alloc(65_537, '#'), '65536'],
   ])('is refused: %s', (_what, bytes, word) => {
-    const file = readEnvFile(bytes, { known, isSecret });
+    const file = parseEnvFile(bytes, { knownNames, isSecret });
     expect(file).toMatchObject({ variables: {}, problems: [{ line: 1, name: null }] });
     expect(told(file)).toContain(word);
   });
 
   it('is refused with the number of the first invalid line', () => {
     const bytes = Buffer.concat([Buffer.from('A=1\nB=2\nAETHEL_API_TOKEN='), Buffer.from([0xe9, 0x0a])]);
-    expect(readEnvFile(bytes, { known, isSecret }).problems).toEqual([
+    expect(parseEnvFile(bytes, { knownNames, isSecret }).problems).toEqual([
       { line: 3, name: null, text: 'is not UTF-8; save the file as UTF-8' },
     ]);
   });
@@ -209,7 +209,7 @@ it('agrees with dotenv about every file without a problem', () => {
         agreed += 1;
         const all = dotenv.parse(text);
         expect(variables).toEqual(
-          Object.fromEntries(Object.entries(all).filter(([name]) => known.has(name))),
+          Object.fromEntries(Object.entries(all).filter(([name]) => knownNames.has(name))),
         );
       },
     ),
@@ -221,7 +221,7 @@ it('agrees with dotenv about every file without a problem', () => {
 it('never throws and never repeats a value', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ unit: CODE_POINT }), (bytes, around) => {
-      readEnvFile(bytes, { known, isSecret });
+      parseEnvFile(bytes, { knownNames, isSecret });
       const file = read(`${around}\nAETHEL_API_TOKEN${around}hunter2hunter2${around}\n${around}`);
       expect(told(file)).not.toContain('hunter2hunter2');
     }),
@@ -230,7 +230,7 @@ it('never throws and never repeats a value', () => {
 });
 
 function read(text: string): EnvFile {
-  return readEnvFile(Buffer.from(text), { known, isSecret });
+  return parseEnvFile(Buffer.from(text), { knownNames, isSecret });
 }
 
 function isSecret(name: string): boolean {

@@ -22,14 +22,14 @@ export interface EnvFile {
   /** The node's own settings. */
   readonly variables: Readonly<Record<string, string>>;
   /** The number of the line that sets each variable. */
-  readonly lines: ReadonlyMap<string, number>;
+  readonly lineNumbers: ReadonlyMap<string, number>;
   readonly problems: readonly EnvFileFinding[];
   readonly warnings: readonly EnvFileFinding[];
 }
 
 export interface EnvFileRules {
   /** The names of all variables that the node reads. */
-  readonly known: ReadonlySet<string>;
+  readonly knownNames: ReadonlySet<string>;
   readonly isSecret: (name: string) => boolean;
 }
 
@@ -64,24 +64,25 @@ const INVISIBLE_CHARACTER_PATTERN =
   /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f-\u00a0\u1680\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]/;
 
 /** Parses the content of a `.env` file. It never throws, and returns every mistake as a problem or a warning. */
-export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
+export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   const variables: Record<string, string> = {};
   const lineNumbers = new Map<string, number>();
   const problems: EnvFileFinding[] = [];
   const warnings: EnvFileFinding[] = [];
 
   const fileProblem = findSizeOrEncodingProblem(bytes);
-  if (fileProblem !== null) return { variables, lines: lineNumbers, problems: [fileProblem], warnings };
+  if (fileProblem !== null) return { variables, lineNumbers, problems: [fileProblem], warnings };
 
   // A foreign value in quotes may span several lines. Parsing the file as a whole shows which lines belong to one.
-  const isNodeSetting = (name: string): boolean => rules.known.has(name) || name.startsWith(SETTING_PREFIX);
+  const isNodeSetting = (name: string): boolean =>
+    rules.knownNames.has(name) || name.startsWith(SETTING_PREFIX);
   const fileText = new TextDecoder().decode(bytes);
   const wholeFileVariables = dotenv.parse(fileText);
   const foreignVariables = Object.entries(wholeFileVariables).filter(([name]) => !isNodeSetting(name));
   const foreignValues = foreignVariables.map(([, value]) => value);
 
   const checkForeignLine = (line: number, lineText: string, name: string): void => {
-    const problem = findMalformedSetting(lineText, rules.known);
+    const problem = findMalformedSetting(lineText, rules.knownNames);
     if (problem !== null) {
       problems.push({ line, ...problem });
     } else if (NODE_STARTUP_VARIABLES.has(name)) {
@@ -135,7 +136,7 @@ export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
     lineNumbers.set(name, line);
     variables[name] = dotenv.parse(lineText)[name] ?? '';
   }
-  return { variables, lines: lineNumbers, problems, warnings };
+  return { variables, lineNumbers, problems, warnings };
 }
 
 /** Returns whether a line continues one of these values. A quote may end the value, so the text after it is ignored. */
@@ -159,7 +160,7 @@ function findMalformedSetting(
 
   // Look for a name in the wrong spelling, or for a name in a line that lacks its `=`.
   const words = isAssignment ? [assignedName] : lineText.split(/[^\w.-]+/, MAX_WORDS_SEARCHED);
-  const name = words.map(normalized).find((word) => knownNames.has(word)) ?? null;
+  const name = words.map(normalizeSettingName).find((word) => knownNames.has(word)) ?? null;
   const hasSettingPrefix = isAssignment ? /^aethel_/i.test(assignedName) : /aethel_/i.test(lineText);
   if (name !== null || hasSettingPrefix)
     return { name, text: 'looks like a setting but is not one: write NAME=value, with the name in capitals' };
@@ -168,7 +169,7 @@ function findMalformedSetting(
   const unquotedText = rawValue.replace(QUOTED_VALUE_PATTERN, '');
   const joinedName = /^[^#]*?(AETHEL_\w+)=/.exec(unquotedText)?.[1];
   if (joinedName !== undefined && knownNames.has(joinedName))
-    return { name: null, text: joinedSetting(joinedName) };
+    return { name: null, text: describeJoinedSetting(joinedName) };
 
   return null;
 }
@@ -189,12 +190,12 @@ function findValueProblem(rawValue: string): string | null {
 }
 
 /** Returns the message for a value that contains the setting `name`, as happens when a line break is missing. */
-export function joinedSetting(name: string): string {
+export function describeJoinedSetting(name: string): string {
   return `has ${name}= inside its value; write each setting on a line of its own`;
 }
 
 /** Converts a name to the spelling of the node's settings: upper case, with underscores for dashes and dots. */
-export function normalized(name: string): string {
+export function normalizeSettingName(name: string): string {
   return name.toUpperCase().replace(/[-.]/g, '_');
 }
 

@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { disk, exposureOf } from './exposure.ts';
+import { realFileSystem, computeExposure } from './exposure.ts';
 import { FILE_MODES, needs } from '../../chaos/test/support/requirements.ts';
 
 const EXT4 = 0xef53;
@@ -20,14 +20,14 @@ it.each([
   ['the same, in memory', 0o666, 0, 0, TMPFS, 'writable'],
   ['a directory of Windows in WSL or Docker Desktop', 0o777, 0, 0, WINDOWS, 'unprotected'],
 ])('judges %s (%i, user %i, group %i)', (_what, mode, uid, gid, fileSystem, is) => {
-  expect(exposureOf({ mode: 0o100_000 + mode, uid, gid }, fileSystem).is).toBe(is);
+  expect(computeExposure({ mode: 0o100_000 + mode, uid, gid }, fileSystem).level).toBe(is);
 });
 
 needs(FILE_MODES).it('reads the permissions of a file', () => {
   const file = join(newDirectory(), 'key');
   writeFileSync(file, 'x');
   chmodSync(file, 0o606);
-  expect(disk.exposure(file)).toEqual({ is: 'writable', mode: '606' });
+  expect(realFileSystem.getExposure(file)).toEqual({ level: 'writable', mode: '606' });
   chmodSync(file, 0o600);
-  expect(disk.exposure(file)).toEqual({ is: 'closed', mode: '600' });
+  expect(realFileSystem.getExposure(file)).toEqual({ level: 'closed', mode: '600' });
 });

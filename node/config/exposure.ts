@@ -17,26 +17,26 @@
 import { readFileSync, statfsSync, statSync, type Stats } from 'node:fs';
 
 /** Reads the files that the settings name. Tests replace it with a fake. */
-export interface Files {
+export interface ConfigFileSystem {
   /** Returns the content of a file, or throws the error of the file system. */
   readonly read: (path: string) => Uint8Array;
-  readonly exposure: (path: string) => Exposure;
+  readonly getExposure: (path: string) => FileExposure;
 }
 
 /** What users other than the owner can do with a file. */
-export interface Exposure {
+export interface FileExposure {
   /**
    * - `closed`: The file is sufficiently protected.
    * - `readable`: Every user can read the file.
    * - `writable`: Other users can change the file.
    * - `unprotected`: The file system has no permissions.
    */
-  readonly is: 'closed' | 'readable' | 'writable' | 'unprotected';
+  readonly level: 'closed' | 'readable' | 'writable' | 'unprotected';
   /** The permissions in octal, as `chmod` takes them. */
   readonly mode: string;
 }
 
-export const CLOSED: Exposure = { is: 'closed', mode: '600' };
+export const OWNER_ONLY_EXPOSURE: FileExposure = { level: 'closed', mode: '600' };
 
 /** This is more than the largest file of tokens. It keeps a wrong path from using up the memory of a running node. */
 const MAX_FILE_BYTES = 16 * 1_048_576;
@@ -56,14 +56,14 @@ const FILE_SYSTEMS_WITHOUT_PERMISSIONS = new Set([
 ]);
 
 /** The real file system. `read` refuses a file of more than 16 MiB with the error code EFBIG. */
-export const disk: Files = {
+export const realFileSystem: ConfigFileSystem = {
   read: (path) => {
     if (statSync(path).size > MAX_FILE_BYTES) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
     return readFileSync(path);
   },
-  exposure: (path) => {
-    if (process.platform === 'win32') return CLOSED;
-    return exposureOf(statSync(path), statfsSync(path).type);
+  getExposure: (path) => {
+    if (process.platform === 'win32') return OWNER_ONLY_EXPOSURE;
+    return computeExposure(statSync(path), statfsSync(path).type);
   },
 };
 
@@ -72,16 +72,19 @@ export const disk: Files = {
  *
  * @param fileSystemType The type number of the file system, as statfs(2) reports it.
  */
-export function exposureOf(stats: Pick<Stats, 'mode' | 'uid' | 'gid'>, fileSystemType: number): Exposure {
+export function computeExposure(
+  stats: Pick<Stats, 'mode' | 'uid' | 'gid'>,
+  fileSystemType: number,
+): FileExposure {
   const mode = (stats.mode & PERMISSION_BITS).toString(8).padStart(3, '0');
 
   const hasPrivateGroup = stats.uid === stats.gid;
   const unsafeWriteBits = hasPrivateGroup ? WRITABLE_BY_OTHERS : WRITABLE_BY_GROUP_OR_OTHERS;
   const isWritable = (stats.mode & unsafeWriteBits) !== 0;
   if (isWritable)
-    return { mode, is: FILE_SYSTEMS_WITHOUT_PERMISSIONS.has(fileSystemType) ? 'unprotected' : 'writable' };
+    return { mode, level: FILE_SYSTEMS_WITHOUT_PERMISSIONS.has(fileSystemType) ? 'unprotected' : 'writable' };
 
   const isReadable = (stats.mode & READABLE_BY_OTHERS) !== 0;
   const needsWarning = isReadable && !IN_MEMORY_FILE_SYSTEMS.has(fileSystemType);
-  return { mode, is: needsWarning ? 'readable' : 'closed' };
+  return { mode, level: needsWarning ? 'readable' : 'closed' };
 }

@@ -3,7 +3,7 @@
  * notice a change that happened while it was still starting.
  */
 import { existsSync, statSync } from 'node:fs';
-import type { Files } from './exposure.ts';
+import type { ConfigFileSystem } from './exposure.ts';
 
 /**
  * Wraps the file system for the two occasions on which a node loads its settings: at its start, and on a reload.
@@ -13,14 +13,14 @@ import type { Files } from './exposure.ts';
  *
  * @param versionsByPath Receives the version of each file just before the start reads that file.
  */
-export function recordingVersions(
-  files: Files,
+export function trackFileVersions(
+  files: ConfigFileSystem,
   versionsByPath: Map<string, string | null>,
-): Record<'atStart' | 'atReload', Files> {
+): Record<'atStart' | 'atReload', ConfigFileSystem> {
   const specialFileContents = new Map<string, Uint8Array>();
 
   const readAtStart = (path: string): Uint8Array => {
-    const version = fileVersionOf(path);
+    const version = readFileVersion(path);
     versionsByPath.set(path, version);
 
     const bytes = files.read(path);
@@ -30,7 +30,7 @@ export function recordingVersions(
   };
 
   const readAtReload = (path: string): Uint8Array => {
-    const isSpecialFile = fileVersionOf(path) === null && existsSync(path);
+    const isSpecialFile = readFileVersion(path) === null && existsSync(path);
     if (!isSpecialFile) return files.read(path);
 
     const bytes = specialFileContents.get(path);
@@ -46,7 +46,7 @@ export function recordingVersions(
  * Returns a string that changes whenever the file is written or replaced. Returns null if there is no path, if the path
  * is not a regular file, or if `stat` fails.
  */
-export function fileVersionOf(path: string | null): string | null {
+export function readFileVersion(path: string | null): string | null {
   if (path === null) return null;
   try {
     const stats = statSync(path);

@@ -1,22 +1,22 @@
 import { CLUSTER_KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
-import { fingerprintOf, keyFileText, keysIn } from './key-file.ts';
+import { computeKeyFingerprint, formatKeyFile, parseKeyFile } from './key-file.ts';
 
 const ONE = Buffer.from(CLUSTER_KEY, 'hex');
 const OTHER = Buffer.from(OTHER_CLUSTER_KEY, 'hex');
 
 it('writes one key as every version reads it, and two keys in two lines', () => {
-  expect(keyFileText({ own: ONE, accepted: null })).toBe(`${CLUSTER_KEY}\n`);
-  expect(keyFileText({ own: ONE, accepted: OTHER })).toBe(
+  expect(formatKeyFile({ own: ONE, accepted: null })).toBe(`${CLUSTER_KEY}\n`);
+  expect(formatKeyFile({ own: ONE, accepted: OTHER })).toBe(
     `use ${CLUSTER_KEY}\naccept ${OTHER_CLUSTER_KEY}\n`,
   );
 });
 
 it('reads what it writes, also as people type it', () => {
   for (const text of [
-    keyFileText({ own: ONE, accepted: OTHER }).trim(),
+    formatKeyFile({ own: ONE, accepted: OTHER }).trim(),
     `USE  ${CLUSTER_KEY}\r\nAccept ${OTHER_CLUSTER_KEY}`,
   ]) {
-    const { own, accepted } = keysIn(Buffer.from(text));
+    const { own, accepted } = parseKeyFile(Buffer.from(text));
     expect([own, accepted].map(String)).toEqual([CLUSTER_KEY, OTHER_CLUSTER_KEY]);
   }
 });
@@ -25,14 +25,16 @@ it.each([
   ['one key', CLUSTER_KEY],
   ['a phrase', 'use seven otters\naccept no rain'],
   ['a key too short', `use ${CLUSTER_KEY}\naccept ${'ab'.repeat(31)}`],
-  ['three lines', `${keyFileText({ own: ONE, accepted: OTHER })}accept ${CLUSTER_KEY}`],
+  ['three lines', `${formatKeyFile({ own: ONE, accepted: OTHER })}accept ${CLUSTER_KEY}`],
 ])('splits nothing else: %s', (_what, text) => {
-  const { own, accepted } = keysIn(Buffer.from(text));
+  const { own, accepted } = parseKeyFile(Buffer.from(text));
   expect([String(own), accepted]).toEqual([text, null]);
 });
 
 it('names keys by eight hex digits that differ', () => {
-  expect(fingerprintOf(ONE)).toMatch(/^[0-9a-f]{4}-[0-9a-f]{4}$/);
-  expect(fingerprintOf(ONE)).not.toBe(fingerprintOf(OTHER));
-  expect(CLUSTER_KEY).not.toContain(fingerprintOf(ONE).slice(0, 4) + fingerprintOf(ONE).slice(5));
+  expect(computeKeyFingerprint(ONE)).toMatch(/^[0-9a-f]{4}-[0-9a-f]{4}$/);
+  expect(computeKeyFingerprint(ONE)).not.toBe(computeKeyFingerprint(OTHER));
+  expect(CLUSTER_KEY).not.toContain(
+    computeKeyFingerprint(ONE).slice(0, 4) + computeKeyFingerprint(ONE).slice(5),
+  );
 });

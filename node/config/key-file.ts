@@ -26,7 +26,7 @@ const PARTIAL_TWO_KEYS_PATTERNS = [
  * The warning about a key file that seems to be truncated. It is not a problem, because such a file is still a valid
  * secret. A running node, however, refuses to switch to that key.
  */
-export const LOOKS_CUT_OFF =
+export const TRUNCATED_KEY_WARNING =
   'looks cut off: it has fewer than 64 hex digits, and no line break ' +
   'after them; check that the whole key was copied';
 
@@ -36,7 +36,7 @@ export const LOOKS_CUT_OFF =
  * @param bytes The content of the file, without surrounding white space.
  * @returns The secrets as they are written in the file. Hex digits are not decoded yet.
  */
-export function keysIn(bytes: Uint8Array): ClusterKeys {
+export function parseKeyFile(bytes: Uint8Array): ClusterKeys {
   const text = Buffer.from(bytes).toString('latin1');
   const [, keyInUse, acceptedKey] = TWO_KEYS_PATTERN.exec(text) ?? [];
   if (keyInUse === undefined || acceptedKey === undefined) return { own: bytes, accepted: null };
@@ -47,13 +47,13 @@ export function keysIn(bytes: Uint8Array): ClusterKeys {
  * Returns whether a secret looks like the format with two keys, or a part of it. Such text must not be used as a single
  * secret, because hashing it would give a third key that no other node has.
  */
-export function isLikeTwoKeys(bytes: Uint8Array): boolean {
+export function hasTwoKeySyntax(bytes: Uint8Array): boolean {
   const text = Buffer.from(bytes).toString('latin1');
   return PARTIAL_TWO_KEYS_PATTERNS.some((pattern) => pattern.test(text));
 }
 
 /** Returns the content of a key file for one or two keys of 32 bytes. */
-export function keyFileText(keys: ClusterKeys): string {
+export function formatKeyFile(keys: ClusterKeys): string {
   const keyInUse = Buffer.from(keys.own).toString('hex');
   if (keys.accepted === null) return `${keyInUse}\n`;
 
@@ -64,7 +64,7 @@ export function keyFileText(keys: ClusterKeys): string {
 /**
  * Returns a short hash of a 32-byte key, such as `1f3a-9c2e`, with which people can compare keys without seeing them.
  */
-export function fingerprintOf(key: Uint8Array): string {
+export function computeKeyFingerprint(key: Uint8Array): string {
   const digest = hash('sha256', Buffer.concat([Buffer.from('aethel/key-fingerprint/v1\n'), key]));
   return `${digest.slice(0, 4)}-${digest.slice(4, 8)}`;
 }

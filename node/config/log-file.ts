@@ -4,8 +4,8 @@
  */
 import { accessSync, closeSync, constants, mkdirSync, openSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { codeOf } from '../errors.ts';
-import { clip } from './values.ts';
+import { getErrorCode } from '../errors.ts';
+import { redactValue } from './values.ts';
 
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT']);
 
@@ -48,7 +48,7 @@ function createLogFile(path: string): void {
     closeSync(openSync(path, 'a'));
   } catch (error) {
     // A full disk may have space again later. Until then, the node logs without the file.
-    if (!DISK_FULL_CODES.has(codeOf(error))) throw error;
+    if (!DISK_FULL_CODES.has(getErrorCode(error))) throw error;
   }
 }
 
@@ -76,7 +76,7 @@ function isSpecialFile(path: string): boolean {
 }
 
 function describeWriteError(path: string, error: unknown): string {
-  return `${clip(path)} cannot be written (${codeOf(error)}); choose a file that the node has permission to write`;
+  return `${redactValue(path)} cannot be written (${getErrorCode(error)}); choose a file that the node has permission to write`;
 }
 
 function createSystemError(code: string): Error {

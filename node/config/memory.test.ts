@@ -1,4 +1,4 @@
-import { memoryLimitBytes, stateBytesMaxOf } from './memory.ts';
+import { getMemoryLimitBytes, computeDefaultMaxStateBytes } from './memory.ts';
 
 const MIB = 1_048_576;
 
@@ -11,10 +11,10 @@ it.each([
   [1_024, 384],
   [24_576, 12_160],
 ])('of %d MiB of memory records may take %d', (limit, bound) => {
-  expect(stateBytesMaxOf(limit * MIB) / MIB).toBe(bound);
+  expect(computeDefaultMaxStateBytes(limit * MIB) / MIB).toBe(bound);
 });
 
 it('knows a limit that is no more than the machine has', () => {
-  expect(memoryLimitBytes()).toBeGreaterThan(64 * MIB);
-  expect(memoryLimitBytes()).toBeLessThan(2 ** 50);
+  expect(getMemoryLimitBytes()).toBeGreaterThan(64 * MIB);
+  expect(getMemoryLimitBytes()).toBeLessThan(2 ** 50);
 });

@@ -19,12 +19,12 @@ const RECORDS_SHARE = 0.5;
 const MIN_STATE_BYTES = 16 * MIB;
 
 /** Returns the default of AETHEL_STATE_BYTES_MAX for a process that may use `limitBytes` of memory. */
-export function stateBytesMaxOf(limitBytes: number): number {
+export function computeDefaultMaxStateBytes(limitBytes: number): number {
   return Math.max(MIN_STATE_BYTES, Math.floor((limitBytes - BASE_MEMORY_BYTES) * RECORDS_SHARE));
 }
 
 /** Returns the most memory that the records can take before a process that may use `limitBytes` runs out of memory. */
-export function stateBytesThatFit(limitBytes: number): number {
+export function computeStateCapacityBytes(limitBytes: number): number {
   return Math.max(MIN_STATE_BYTES, limitBytes - BASE_MEMORY_BYTES);
 }
 
@@ -34,7 +34,7 @@ export function stateBytesThatFit(limitBytes: number): number {
  *
  * @param configuredLimitBytes The value of AETHEL_MEMORY_MAX, or null if it is not set.
  */
-export function memoryLimitBytes(configuredLimitBytes: number | null = null): number {
+export function getMemoryLimitBytes(configuredLimitBytes: number | null = null): number {
   // Node reports 0 if there is no container limit.
   const constrainedBytes = process.constrainedMemory();
   const containerLimitBytes = constrainedBytes > 0 ? constrainedBytes : Infinity;

@@ -1,7 +1,7 @@
-import { readProxies, type PeersToAsk } from './proxies.ts';
+import { readProxies, type HttpPeerSettings } from './proxies.ts';
 import type { Env } from './values.ts';
 
-const NOBODY: PeersToAsk = { latticeNodes: [], isDiscovering: false };
+const NOBODY: HttpPeerSettings = { latticeNodes: [], isDiscovering: false };
 
 describe('an invalid proxy variable', () => {
   const wrong: readonly [Env, string][] = [
@@ -47,7 +47,7 @@ it('compares international names in their DNS form', () => {
   expect(proxy.http).toBe('http://xn--bcher-kva.example:3128/');
 });
 
-function read(env: Env, peers: PeersToAsk) {
+function read(env: Env, peers: HttpPeerSettings) {
   const problems: string[] = [];
   const warnings: string[] = [];
   const tell =

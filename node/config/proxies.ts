@@ -6,7 +6,7 @@
  */
 import { domainToASCII } from 'node:url';
 import { isIP } from 'node:net';
-import { shownItems, type Complain, type Env } from './values.ts';
+import { formatInvalidItems, type ProblemReporter, type Env } from './values.ts';
 
 export interface Proxies {
   /** The URL of the proxy for `http://` peers, with its scheme, or null if there is none. */
@@ -18,7 +18,7 @@ export interface Proxies {
 }
 
 /** The settings that determine which peers the node contacts over HTTP. */
-export interface PeersToAsk {
+export interface HttpPeerSettings {
   /** The base URLs of the configured peers. */
   readonly latticeNodes: readonly string[];
   /** True if the node also finds peers through DNS. It contacts those with `http://`. */
@@ -36,7 +36,7 @@ const NO_PROXY_ENTRY_PATTERN = /^[\w.:*/[\]-]{1,300}$/;
 /**
  * Returns a copy of the environment in which each proxy variable in lower case is also set under its upper-case name.
  */
-export function withProxies(env: Env): Env {
+export function normalizeProxyVariables(env: Env): Env {
   const normalizedEnv = { ...env };
   for (const name of PROXY_VARIABLES) {
     const value = env[name.toLowerCase()] ?? env[name];
@@ -48,9 +48,9 @@ export function withProxies(env: Env): Env {
 /** Parses the proxy variables. The messages leave out the URL of a proxy, because it may contain a password. */
 export function readProxies(
   env: Env,
-  peers: PeersToAsk,
-  reportProblem: Complain,
-  reportWarning: Complain,
+  peers: HttpPeerSettings,
+  reportProblem: ProblemReporter,
+  reportWarning: ProblemReporter,
 ): Proxies {
   const peerUrls = peers.latticeNodes.map((url) => new URL(url));
   const remoteUrls = peerUrls.filter((url) => !isLoopback(url.hostname));
@@ -79,7 +79,7 @@ export function readProxies(
 }
 
 /** Returns the distinct valid entries of NO_PROXY, and reports the invalid entries. */
-function parseNoProxyList(value: string, reportMistake: Complain): readonly string[] {
+function parseNoProxyList(value: string, reportMistake: ProblemReporter): readonly string[] {
   const entries = value.split(/[\s,]+/).filter((entry) => entry !== '');
   if (entries.length > MAX_NO_PROXY_ENTRIES)
     reportMistake(
@@ -96,7 +96,7 @@ function parseNoProxyList(value: string, reportMistake: Complain): readonly stri
   }
 
   if (invalidEntries.length > 0) {
-    const examples = shownItems(invalidEntries, value);
+    const examples = formatInvalidItems(invalidEntries, value);
     reportMistake(
       'NO_PROXY',
       `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or spaces (not ${examples})`,

@@ -1,14 +1,14 @@
 import { hkdfSync } from 'node:crypto';
-import { DEFAULT_TOPIC, scopedKeyOf, type Scope } from './scope.ts';
+import { DEFAULT_TOPIC, deriveScopedKey, type ClusterScope } from './scope.ts';
 
 const KEY = new Uint8Array(32).fill(7);
 
 it('the default topic leaves the cluster key unchanged', () => {
-  expect(scopedKeyOf(KEY, { topic: DEFAULT_TOPIC, name: null })).toBe(KEY);
+  expect(deriveScopedKey(KEY, { topic: DEFAULT_TOPIC, name: null })).toBe(KEY);
 });
 
 it('every other topic and name derives another key', () => {
-  const scopes: readonly Scope[] = [
+  const scopes: readonly ClusterScope[] = [
     { topic: DEFAULT_TOPIC, name: null },
     { topic: DEFAULT_TOPIC, name: 'a' },
     { topic: DEFAULT_TOPIC, name: 'b' },
@@ -16,12 +16,12 @@ it('every other topic and name derives another key', () => {
     { topic: 'a', name: 'a' },
     { topic: 'aa', name: null },
   ];
-  const keys = scopes.map((scope) => Buffer.from(scopedKeyOf(KEY, scope)).toString('hex'));
+  const keys = scopes.map((scope) => Buffer.from(deriveScopedKey(KEY, scope)).toString('hex'));
   expect(new Set(keys).size).toBe(scopes.length);
 });
 
 it('the derivation follows docs/reference/protocol.md', () => {
   const info = 'aethel/cluster-scope/v1\nmy/topic\nblue';
   const right = Buffer.from(hkdfSync('sha256', KEY, '', info, 32));
-  expect(Buffer.from(scopedKeyOf(KEY, { topic: 'my/topic', name: 'blue' }))).toEqual(right);
+  expect(Buffer.from(deriveScopedKey(KEY, { topic: 'my/topic', name: 'blue' }))).toEqual(right);
 });

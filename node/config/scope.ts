@@ -15,27 +15,27 @@ export const DEFAULT_TOPIC = 'aethel/lattice/v1';
 const SCOPED_KEY_BYTES = 32;
 
 /** The settings that distinguish clusters with the same key. */
-export interface Scope {
+export interface ClusterScope {
   readonly topic: string;
   /** The name of the cluster, or null if it has none. */
   readonly name: string | null;
 }
 
 /** Derives the scoped form of the cluster key, and of the second key that is accepted during a key rotation. */
-export function scopedKeysOf(config: {
+export function deriveScopedKeys(config: {
   readonly clusterKey: Uint8Array;
   readonly acceptedKey: Uint8Array | null;
   readonly clusterName: string | null;
   readonly p2p: { readonly topic: string };
 }): ClusterKeys {
-  const scope: Scope = { topic: config.p2p.topic, name: config.clusterName };
+  const scope: ClusterScope = { topic: config.p2p.topic, name: config.clusterName };
   return {
-    own: scopedKeyOf(config.clusterKey, scope),
-    accepted: config.acceptedKey === null ? null : scopedKeyOf(config.acceptedKey, scope),
+    own: deriveScopedKey(config.clusterKey, scope),
+    accepted: config.acceptedKey === null ? null : deriveScopedKey(config.acceptedKey, scope),
   };
 }
 
-export function scopedKeyOf(clusterKey: Uint8Array, { topic, name }: Scope): Uint8Array {
+export function deriveScopedKey(clusterKey: Uint8Array, { topic, name }: ClusterScope): Uint8Array {
   if (topic === DEFAULT_TOPIC && name === null) return clusterKey;
 
   // Neither the topic nor the name can contain a line break, so different scopes never produce the same text.

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { CLUSTER_KEY, OTHER_CLUSTER_KEY as OTHER } from '../../test/support/cluster-keys.ts';
-import { CLOSED } from './exposure.ts';
-import { clusterKeyOf, readSecret, type SecretContext } from './secrets.ts';
+import { OWNER_ONLY_EXPOSURE } from './exposure.ts';
+import { deriveClusterKey, readSecret, type SecretContext } from './secrets.ts';
 
 const PATH = '/run/key';
 const RANDOM = randomBytes(32);
@@ -58,8 +58,8 @@ describe('a mistake in the two lines of a key change', () => {
     'is to put them into %s',
     (name) => {
       const problems: string[] = [];
-      const given = { [name]: `use ${CLUSTER_KEY}\naccept ${OTHER}` };
-      expect(readSecret(name, { ...contextOf(RANDOM, problems), given })).toBeNull();
+      const env = { [name]: `use ${CLUSTER_KEY}\naccept ${OTHER}` };
+      expect(readSecret(name, { ...contextOf(RANDOM, problems), env })).toBeNull();
       expect(problems).toEqual([expect.stringContaining('must be one key alone')]);
     },
   );
@@ -73,14 +73,14 @@ function keyOf(bytes: Uint8Array): string {
   const problems: string[] = [];
   const secret = readSecret('AETHEL_CLUSTER_KEY', contextOf(bytes, problems));
   if (secret === null) throw new Error(problems.join());
-  return Buffer.from(clusterKeyOf(secret)).toString('hex');
+  return Buffer.from(deriveClusterKey(secret)).toString('hex');
 }
 
 function contextOf(bytes: Uint8Array, problems: string[]): SecretContext {
   return {
-    given: { AETHEL_CLUSTER_KEY_FILE: PATH },
-    files: { read: () => bytes, exposure: () => CLOSED },
-    complain: (_, problem) => problems.push(problem),
-    warn: () => undefined,
+    env: { AETHEL_CLUSTER_KEY_FILE: PATH },
+    files: { read: () => bytes, getExposure: () => OWNER_ONLY_EXPOSURE },
+    reportProblem: (_, problem) => problems.push(problem),
+    reportWarning: () => undefined,
   };
 }

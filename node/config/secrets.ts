@@ -9,14 +9,18 @@
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { isUtf16 } from './env-file.ts';
-import type { Exposure, Files } from './exposure.ts';
-import { isGuessable } from './guessable.ts';
-import { isLikeTwoKeys, keysIn, LOOKS_CUT_OFF } from './key-file.ts';
-import { clip, unreadable, type Complain, type Env } from './values.ts';
+import type { FileExposure, ConfigFileSystem } from './exposure.ts';
+import { isGuessable } from './secret-strength.ts';
+import { hasTwoKeySyntax, parseKeyFile, TRUNCATED_KEY_WARNING } from './key-file.ts';
+import { redactValue, describeUnreadableSecretFile, type ProblemReporter, type Env } from './values.ts';
 
 /** Settings whose values are never printed. Each may also come from the file that `<NAME>_FILE` names. */
-export const SECRETS = ['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED', 'AETHEL_API_TOKEN'] as const;
-export type SecretName = (typeof SECRETS)[number];
+export const SECRET_NAMES = [
+  'AETHEL_CLUSTER_KEY',
+  'AETHEL_CLUSTER_KEY_ACCEPTED',
+  'AETHEL_API_TOKEN',
+] as const;
+export type SecretName = (typeof SECRET_NAMES)[number];
 
 /** A secret that has passed validation. */
 export interface Secret {
@@ -25,20 +29,20 @@ export interface Secret {
   /** The name of the variable that held the secret or the path of its file. */
   readonly source: string;
   /** The second key in the cluster key's file during a key rotation. It is null in all other cases. */
-  readonly accepted: Uint8Array | null;
+  readonly acceptedKey: Uint8Array | null;
 }
 
 /** What reading a secret needs: the variables, the file system, and the functions that receive the mistakes. */
 export interface SecretContext {
   /** The environment, including its blank variables, because a secret that is set but blank is a mistake. */
-  readonly given: Env;
-  readonly files: Files;
-  readonly complain: Complain;
-  readonly warn: Complain;
+  readonly env: Env;
+  readonly files: ConfigFileSystem;
+  readonly reportProblem: ProblemReporter;
+  readonly reportWarning: ProblemReporter;
 }
 
-export const SECRET_BYTES_MIN = 16;
-export const SECRET_BYTES_MAX = 1024;
+export const MIN_SECRET_BYTES = 16;
+export const MAX_SECRET_BYTES = 1024;
 const GENERATION_ADVICE = 'generate a strong secret with `openssl rand -hex 32`';
 
 /** The length of a 32-byte cluster key in hex digits. */
@@ -51,7 +55,7 @@ const TRUNCATED_HEX_KEY_PATTERN = /^[0-9a-f]{16,63}$/i;
 const REPLACEMENT_CHARACTER = '\ufffd';
 
 export function isSecret(name: string): boolean {
-  return SECRETS.some((secretName) => secretName === name);
+  return SECRET_NAMES.some((secretName) => secretName === name);
 }
 
 /**
@@ -59,16 +63,16 @@ export function isSecret(name: string): boolean {
  */
 export function readSecret(name: SecretName, context: SecretContext): Secret | null {
   const fileVariable = `${name}_FILE`;
-  const value = context.given[name];
-  const path = context.given[fileVariable];
+  const value = context.env[name];
+  const path = context.env[fileVariable];
 
-  const blankVariable = [name, fileVariable].find((variable) => context.given[variable]?.trim() === '');
+  const blankVariable = [name, fileVariable].find((variable) => context.env[variable]?.trim() === '');
   if (blankVariable !== undefined) {
-    context.complain(blankVariable, 'is set but blank: unset it, or give it a value');
+    context.reportProblem(blankVariable, 'is set but blank: unset it, or give it a value');
     return null;
   }
   if (value !== undefined && path !== undefined) {
-    context.complain(name, `is set, but ${fileVariable} is set too; unset one of the two variables`);
+    context.reportProblem(name, `is set, but ${fileVariable} is set too; unset one of the two variables`);
     return null;
   }
 
@@ -86,27 +90,27 @@ function readSecretFile(source: string, path: string, context: SecretContext): S
   let fileBytes: Uint8Array;
   try {
     fileBytes = context.files.read(path);
-    const isProtected = checkPermissions(source, path, context.files.exposure(path), context);
+    const isProtected = checkPermissions(source, path, context.files.getExposure(path), context);
     if (!isProtected) return null;
   } catch (error) {
-    context.complain(source, unreadable(error));
+    context.reportProblem(source, describeUnreadableSecretFile(error));
     return null;
   }
 
   if (isUtf16(fileBytes)) {
-    context.complain(source, `${clip(path)} is UTF-16; save it as UTF-8`);
+    context.reportProblem(source, `${redactValue(path)} is UTF-16; save it as UTF-8`);
     return null;
   }
   if (isClusterKeyVariable(source) && TRUNCATED_HEX_KEY_PATTERN.test(Buffer.from(fileBytes).toString()))
-    context.warn(source, LOOKS_CUT_OFF);
+    context.reportWarning(source, TRUNCATED_KEY_WARNING);
 
   const secretBytes = isUtf8(fileBytes) ? encodeTrimmedText(new TextDecoder().decode(fileBytes)) : fileBytes;
   const mayHoldTwoKeys = source === 'AETHEL_CLUSTER_KEY_FILE';
   if (!mayHoldTwoKeys) return validateSecret(source, secretBytes, context);
 
-  const keys = keysIn(secretBytes);
+  const keys = parseKeyFile(secretBytes);
   const secret = validateSecret(source, keys.own, context);
-  return secret === null ? null : { ...secret, accepted: keys.accepted };
+  return secret === null ? null : { ...secret, acceptedKey: keys.accepted };
 }
 
 /**
@@ -118,29 +122,29 @@ function readSecretFile(source: string, path: string, context: SecretContext): S
 export function checkPermissions(
   source: string,
   path: string,
-  exposure: Exposure,
-  context: Pick<SecretContext, 'complain' | 'warn'>,
+  exposure: FileExposure,
+  context: Pick<SecretContext, 'reportProblem' | 'reportWarning'>,
 ): boolean {
-  const file = clip(path);
+  const file = redactValue(path);
   const { mode } = exposure;
-  switch (exposure.is) {
+  switch (exposure.level) {
     case 'closed':
       return true;
     case 'readable':
-      context.warn(
+      context.reportWarning(
         source,
         `every user of this machine can read ${file} (mode ${mode}); restrict it to its owner with chmod 600`,
       );
       return true;
     case 'unprotected':
-      context.warn(
+      context.reportWarning(
         source,
         `the file system of ${file} has no permissions, so other users may read and ` +
           'change the file; move it to a file system with permissions',
       );
       return true;
     case 'writable':
-      context.complain(
+      context.reportProblem(
         source,
         `other users can change ${file} (mode ${mode}); restrict it to its owner with chmod 600`,
       );
@@ -152,7 +156,7 @@ export function checkPermissions(
 function validateSecret(source: string, bytes: Uint8Array, context: SecretContext): Secret | null {
   const isFromFile = source.endsWith('_FILE');
   if (!isFromFile && Buffer.from(bytes).includes(REPLACEMENT_CHARACTER)) {
-    context.complain(
+    context.reportProblem(
       source,
       'has bytes that are not UTF-8, which an environment variable cannot carry; put ' +
         `the secret into a file, and set ${source}_FILE instead`,
@@ -160,16 +164,16 @@ function validateSecret(source: string, bytes: Uint8Array, context: SecretContex
     return null;
   }
 
-  if (bytes.length < SECRET_BYTES_MIN || bytes.length > SECRET_BYTES_MAX) {
-    context.complain(
+  if (bytes.length < MIN_SECRET_BYTES || bytes.length > MAX_SECRET_BYTES) {
+    context.reportProblem(
       source,
-      `must be ${SECRET_BYTES_MIN}–${SECRET_BYTES_MAX} bytes (is ${bytes.length}); ${GENERATION_ADVICE}`,
+      `must be ${MIN_SECRET_BYTES}–${MAX_SECRET_BYTES} bytes (is ${bytes.length}); ${GENERATION_ADVICE}`,
     );
     return null;
   }
 
-  if (isClusterKeyVariable(source) && isLikeTwoKeys(bytes)) {
-    context.complain(
+  if (isClusterKeyVariable(source) && hasTwoKeySyntax(bytes)) {
+    context.reportProblem(
       source,
       'must be one key alone, without `use` or `accept`. Only the file in AETHEL_CLUSTER_KEY_FILE may have two ' +
         'keys: the line `use KEY`, then the line `accept KEY`, each with 64 hex digits',
@@ -183,13 +187,13 @@ function validateSecret(source: string, bytes: Uint8Array, context: SecretContex
     // The old key of a key rotation may be weak. Otherwise a cluster could not replace a weak key without downtime.
     const mayBeWeak = source.startsWith('AETHEL_CLUSTER_KEY_ACCEPTED');
     if (!mayBeWeak) {
-      context.complain(source, message);
+      context.reportProblem(source, message);
       return null;
     }
-    context.warn(source, message);
+    context.reportWarning(source, message);
   }
 
-  return { bytes, source, accepted: null };
+  return { bytes, source, acceptedKey: null };
 }
 
 /** Returns whether a variable provides the cluster key or the second, accepted key, directly or through a file. */
@@ -205,7 +209,7 @@ function encodeTrimmedText(text: string): Uint8Array {
  * Converts a secret to the 32-byte key that the transports need. 64 hex digits are decoded, and anything else is
  * hashed.
  */
-export function clusterKeyOf({ bytes }: Pick<Secret, 'bytes'>): Uint8Array {
+export function deriveClusterKey({ bytes }: Pick<Secret, 'bytes'>): Uint8Array {
   if (bytes.length === HEX_KEY_LENGTH) {
     const text = Buffer.from(bytes).toString('latin1');
     if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, 'hex');

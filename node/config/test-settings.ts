@@ -2,7 +2,7 @@
  * Describes the settings that are meant only for tests, because they make a node unsafe. A node warns when one of them
  * is on, and refuses to start if one of them would override a setting that the user has made.
  */
-import type { Complain, Env } from './values.ts';
+import type { ProblemReporter, Env } from './values.ts';
 
 export interface TestConfig {
   /** The seed from which the node picks unusually small limits and timeouts, or null for the normal limits. */
@@ -40,7 +40,7 @@ const TEST_SETTINGS: Readonly<Record<keyof TestConfig, TestSetting>> = {
 };
 
 /** Returns the test settings that are on. */
-export function findTestSettings(testConfig: TestConfig): readonly TestSetting[] {
+export function listActiveTestSettings(testConfig: TestConfig): readonly TestSetting[] {
   return Object.values(TEST_SETTINGS).filter(({ isOn }) => isOn(testConfig));
 }
 
@@ -48,10 +48,10 @@ export function findTestSettings(testConfig: TestConfig): readonly TestSetting[]
 export function checkTestSettings(
   testConfig: TestConfig,
   env: Env,
-  reportProblem: Complain,
-  reportWarning: Complain,
+  reportProblem: ProblemReporter,
+  reportWarning: ProblemReporter,
 ): void {
-  for (const { name, risk, overrides } of findTestSettings(testConfig)) {
+  for (const { name, risk, overrides } of listActiveTestSettings(testConfig)) {
     reportWarning(name, `is for tests only: ${risk}. Unset it in production`);
 
     const conflictingNames = overrides.filter((otherName) => env[otherName] !== undefined);

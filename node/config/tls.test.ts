@@ -1,7 +1,7 @@
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { throwAwayCa, type ThrowAwayCa } from '../../chaos/test/support/throw-away-ca.ts';
 import { inspectConfig } from './config.ts';
-import { CLOSED, type Exposure } from './exposure.ts';
+import { OWNER_ONLY_EXPOSURE, type FileExposure } from './exposure.ts';
 import { needs, OPENSSL } from '../../chaos/test/support/requirements.ts';
 
 const CERT = { AETHEL_TLS_CERT_FILE: 'cert' };
@@ -34,14 +34,14 @@ needs(OPENSSL).describe('the files of TLS', () => {
   });
 
   it('must not be a key that others can change, and a certificate that ends soon gets a warning', () => {
-    expect(inspect({ ...CERT, ...KEY }, { is: 'writable', mode: '666' }).problems).toHaveLength(1);
+    expect(inspect({ ...CERT, ...KEY }, { level: 'writable', mode: '666' }).problems).toHaveLength(1);
     const { warnings } = inspect({ ...CERT, ...KEY });
     expect(warnings.map(({ problem }) => problem)).toEqual([
       expect.stringMatching(/CN=member expires in \d days$/),
     ]);
   });
 
-  function inspect(env: Readonly<Record<string, string>>, exposure: Exposure = CLOSED) {
+  function inspect(env: Readonly<Record<string, string>>, exposure: FileExposure = OWNER_ONLY_EXPOSURE) {
     const files: Readonly<Record<string, string | undefined>> = {
       cert: ca?.server.cert,
       key: ca?.server.key,
@@ -53,6 +53,6 @@ needs(OPENSSL).describe('the files of TLS', () => {
       if (text === undefined) throw Object.assign(new Error('missing'), { code: 'ENOENT' });
       return Buffer.from(text);
     };
-    return inspectConfig({ AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env }, { read, exposure: () => exposure });
+    return inspectConfig({ AETHEL_CLUSTER_KEY: CLUSTER_KEY, ...env }, { read, getExposure: () => exposure });
   }
 });

@@ -4,9 +4,9 @@
  * will expire soon.
  */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import { checkPermissions, type SecretContext } from './secrets.ts';
-import { clip, unreadable } from './values.ts';
+import { redactValue, describeUnreadableSecretFile } from './values.ts';
 
 /** The contents and the paths of the TLS files. A field is null if its setting is not set. */
 export interface TlsFiles {
@@ -21,7 +21,7 @@ export interface TlsFiles {
 }
 
 /** The period in which a certificate is valid, in ms since the epoch. */
-export interface Validity {
+export interface CertificateValidity {
   /** The name of the setting that points to the certificate's file. */
   readonly setting: string;
   readonly subject: string;
@@ -53,7 +53,9 @@ const SUPPORTED_KEY_TYPE_PATTERN =
 /**
  * Reads the TLS files, and reports their mistakes to the context. The content of a file that cannot be parsed is null.
  */
-export function readTls(context: SecretContext): TlsFiles & { readonly certificates: readonly Validity[] } {
+export function readTls(
+  context: SecretContext,
+): TlsFiles & { readonly certificates: readonly CertificateValidity[] } {
   const certFile = getTlsPath('CERT', context);
   const keyFile = getTlsPath('KEY', context);
   const clientCaFile = getTlsPath('CLIENT_CA', context);
@@ -66,9 +68,12 @@ export function readTls(context: SecretContext): TlsFiles & { readonly certifica
   const hasKeySetting = keyFile !== null;
   if (hasCertSetting !== hasKeySetting) {
     const missingKind = hasCertSetting ? 'KEY' : 'CERT';
-    context.complain(`AETHEL_TLS_${missingKind}_FILE`, 'is missing: TLS needs a certificate and its key');
+    context.reportProblem(
+      `AETHEL_TLS_${missingKind}_FILE`,
+      'is missing: TLS needs a certificate and its key',
+    );
   } else if (clientCaFile !== null && !hasCertSetting) {
-    context.complain('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
+    context.reportProblem('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
   }
 
   if (cert !== null && key !== null) checkKeyPair(cert, key, context);
@@ -88,7 +93,10 @@ export function readTls(context: SecretContext): TlsFiles & { readonly certifica
 }
 
 /** Describes the first certificate that expires within the next 14 days. Returns undefined if there is none. */
-export function expiring(certificates: readonly Validity[], nowMs = Date.now()): string | undefined {
+export function describeExpiringCertificate(
+  certificates: readonly CertificateValidity[],
+  nowMs = Date.now(),
+): string | undefined {
   const warningEndMs = nowMs + EXPIRY_WARNING_DAYS * DAY_MS;
   const certificate = certificates.find(({ untilMs }) => nowMs <= untilMs && untilMs < warningEndMs);
   if (certificate === undefined) return undefined;
@@ -98,7 +106,10 @@ export function expiring(certificates: readonly Validity[], nowMs = Date.now()):
 }
 
 /** Describes the first certificate that has expired or is not valid yet. Returns undefined if there is none. */
-export function notValid(certificates: readonly Validity[], nowMs = Date.now()): string | undefined {
+export function describeInvalidCertificate(
+  certificates: readonly CertificateValidity[],
+  nowMs = Date.now(),
+): string | undefined {
   const certificate = certificates.find(({ fromMs, untilMs }) => nowMs < fromMs || untilMs < nowMs);
   if (certificate === undefined) return undefined;
 
@@ -110,7 +121,7 @@ export function notValid(certificates: readonly Validity[], nowMs = Date.now()):
 
 /** Returns the path in one of the TLS settings, or null if the setting is unset or blank. */
 function getTlsPath(kind: string, context: SecretContext): string | null {
-  const path = context.given[`AETHEL_TLS_${kind}_FILE`]?.trim();
+  const path = context.env[`AETHEL_TLS_${kind}_FILE`]?.trim();
   return path === undefined || path === '' ? null : path;
 }
 
@@ -118,7 +129,7 @@ function getTlsPath(kind: string, context: SecretContext): string | null {
 function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: SecretContext): void {
   const [nodeCertificate] = cert.parsed;
   if (nodeCertificate?.checkPrivateKey(key.parsed) === false) {
-    context.complain(
+    context.reportProblem(
       'AETHEL_TLS_KEY_FILE',
       'is not the key of the certificate in AETHEL_TLS_CERT_FILE; use a ' +
         'certificate and a private key that belong together',
@@ -127,7 +138,8 @@ function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: S
   }
 
   const problem = findTlsIncompatibility(cert, key);
-  if (problem !== null) context.complain('AETHEL_TLS_CERT_FILE', `cannot be used for TLS 1.3: ${problem}`);
+  if (problem !== null)
+    context.reportProblem('AETHEL_TLS_CERT_FILE', `cannot be used for TLS 1.3: ${problem}`);
 }
 
 /** Returns the reason why a server cannot use this certificate and key, or null if it can. */
@@ -142,20 +154,20 @@ function findTlsIncompatibility(cert: CertificateFile, key: PemFile<KeyObject>):
     tls.createSecureContext({ cert: Buffer.from(cert.bytes), key: Buffer.from(key.bytes) });
     return null;
   } catch (error) {
-    return codeOf(error);
+    return getErrorCode(error);
   }
 }
 
 /** Returns the period of validity of each certificate in a file, and warns if one is invalid now or expires soon. */
-function checkValidityPeriods(file: CertificateFile, context: SecretContext): readonly Validity[] {
+function checkValidityPeriods(file: CertificateFile, context: SecretContext): readonly CertificateValidity[] {
   const validities = file.parsed.map((certificate) => getValidity(file.settingName, certificate));
 
-  const warning = notValid(validities) ?? expiring(validities);
-  if (warning !== undefined) context.warn(file.settingName, warning);
+  const warning = describeInvalidCertificate(validities) ?? describeExpiringCertificate(validities);
+  if (warning !== undefined) context.reportWarning(file.settingName, warning);
   return validities;
 }
 
-function getValidity(settingName: string, certificate: X509Certificate): Validity {
+function getValidity(settingName: string, certificate: X509Certificate): CertificateValidity {
   // A certificate without a subject is identified by its serial number.
   const name = certificate.subject ? certificate.subject : certificate.serialNumber;
   return {
@@ -198,11 +210,11 @@ function readPemFile<T>(
   try {
     bytes = context.files.read(path);
     if (isPrivateKey) {
-      const isProtected = checkPermissions(settingName, path, context.files.exposure(path), context);
+      const isProtected = checkPermissions(settingName, path, context.files.getExposure(path), context);
       if (!isProtected) return null;
     }
   } catch (error) {
-    context.complain(settingName, unreadable(error));
+    context.reportProblem(settingName, describeUnreadableSecretFile(error));
     return null;
   }
 
@@ -210,9 +222,9 @@ function readPemFile<T>(
     return { settingName, bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
     const expectedContent = isPrivateKey ? 'private key' : 'certificate';
-    context.complain(
+    context.reportProblem(
       settingName,
-      `${clip(path)} is not a ${expectedContent} in PEM format, or is cut off; ` +
+      `${redactValue(path)} is not a ${expectedContent} in PEM format, or is cut off; ` +
         'check that the file is the right one and is complete',
     );
     return null;

@@ -7,11 +7,11 @@
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
 import * as z from 'zod';
-import { subjectOf, type ApiTokens, type Rights } from '../http/auth/tokens.ts';
-import { codeOf } from '../errors.ts';
-import type { Exposure, Files } from './exposure.ts';
+import { toCertificateSubject, type ApiTokens, type Rights } from '../http/auth/tokens.ts';
+import { getErrorCode } from '../errors.ts';
+import type { FileExposure, ConfigFileSystem } from './exposure.ts';
 import { checkPermissions, type SecretContext } from './secrets.ts';
-import { clip, unreadable } from './values.ts';
+import { redactValue, describeUnreadableSecretFile } from './values.ts';
 
 const SETTING_NAME = 'AETHEL_API_TOKENS_FILE';
 
@@ -74,36 +74,36 @@ export function parseTokenFile(text: string): readonly TokenEntry[] | string {
 }
 
 /** Returns the content of a token file with these entries, as indented JSON with a final newline. */
-export function tokenFileText(entries: readonly TokenEntry[]): string {
+export function formatTokenFile(entries: readonly TokenEntry[]): string {
   return `${JSON.stringify({ version: 1, tokens: entries }, null, 2)}\n`;
 }
 
 /** Reads the token file for a node. If the file is missing or invalid, reports the problem and returns null. */
 export function readTokens(
   path: string,
-  context: Pick<SecretContext, 'complain' | 'warn'>,
-  files: Files,
+  context: Pick<SecretContext, 'reportProblem' | 'reportWarning'>,
+  files: ConfigFileSystem,
 ): ApiTokens | null {
   let text: string;
-  let exposure: Exposure;
+  let exposure: FileExposure;
   try {
     text = Buffer.from(files.read(path)).toString('utf8');
-    exposure = files.exposure(path);
+    exposure = files.getExposure(path);
   } catch (error) {
-    const hint = codeOf(error) === 'ENOENT' ? '; create the file with `aethel token add`' : '';
-    context.complain(SETTING_NAME, `${unreadable(error)}${hint}`);
+    const hint = getErrorCode(error) === 'ENOENT' ? '; create the file with `aethel token add`' : '';
+    context.reportProblem(SETTING_NAME, `${describeUnreadableSecretFile(error)}${hint}`);
     return null;
   }
 
   // The file holds only hashes, so there is no warning if everybody can read it.
-  if (exposure.is !== 'readable') {
+  if (exposure.level !== 'readable') {
     const isProtected = checkPermissions(SETTING_NAME, path, exposure, context);
     if (!isProtected) return null;
   }
 
   const entriesOrProblem = parseTokenFile(text);
   if (typeof entriesOrProblem === 'string') {
-    context.complain(SETTING_NAME, `${clip(path)} is not a list of tokens: ${entriesOrProblem}`);
+    context.reportProblem(SETTING_NAME, `${redactValue(path)} is not a list of tokens: ${entriesOrProblem}`);
     return null;
   }
   return toApiTokens(entriesOrProblem);
@@ -113,7 +113,7 @@ export function readTokens(
 function toApiTokens(entries: readonly TokenEntry[]): ApiTokens {
   return new Map(
     entries.map((entry) => {
-      const lookupKey = entry.certificate === true ? subjectOf(entry.name) : entry.id;
+      const lookupKey = entry.certificate === true ? toCertificateSubject(entry.name) : entry.id;
       const rights = { ...toRights(entry.roles), holder: entry.name };
       return [lookupKey, { salt: entry.salt ?? '', hash: entry.hash ?? '', rights }];
     }),

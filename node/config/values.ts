@@ -10,13 +10,13 @@
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import { isNodeId } from '../protocol/ids.ts';
 
 /** Variables by name, as in `process.env`. */
 export type Env = Readonly<Record<string, string | undefined>>;
 /** Reports a problem or a warning about the setting `name`. The message must not contain a secret. */
-export type Complain = (name: string, message: string) => void;
+export type ProblemReporter = (name: string, message: string) => void;
 
 const MAX_LIST_ITEMS = 256;
 const MAX_PORT = 65_535;
@@ -28,13 +28,13 @@ const MAX_SHOWN_LENGTH = 80;
 const MAX_SHOWN_ITEMS = 3;
 
 /** Creates a schema for text that matches the pattern. */
-export function text(pattern: RegExp, requirement: string) {
-  return parsed((value) => (pattern.test(value) ? value : null), requirement);
+export function createTextSchema(pattern: RegExp, requirement: string) {
+  return createCustomSchema((value) => (pattern.test(value) ? value : null), requirement);
 }
 
 /** Creates a schema for a whole number in decimal digits, from `min` to `max` inclusive. */
-export function integer(min: number, max: number) {
-  return parsed((value) => {
+export function createIntegerSchema(min: number, max: number) {
+  return createCustomSchema((value) => {
     if (!/^\d{1,15}$/.test(value)) return null;
     const number = Number(value);
     return number >= min && number <= max ? number : null;
@@ -42,8 +42,8 @@ export function integer(min: number, max: number) {
 }
 
 /** Creates a schema for a boolean. It accepts several words for each value, in upper or lower case. */
-export function flag() {
-  return parsed((value) => {
+export function createBooleanSchema() {
+  return createCustomSchema((value) => {
     const word = value.toLowerCase();
     if (['true', '1', 'yes', 'on'].includes(word)) return true;
     if (['false', '0', 'no', 'off'].includes(word)) return false;
@@ -52,8 +52,8 @@ export function flag() {
 }
 
 /** Creates a schema for one of the given lower-case words. The value may be in upper or lower case. */
-export function choice<const T extends string>(options: readonly T[]) {
-  return parsed(
+export function createChoiceSchema<const T extends string>(options: readonly T[]) {
+  return createCustomSchema(
     (value) => options.find((option) => option === value.toLowerCase()) ?? null,
     `must be one of ${options.join(', ')}`,
   );
@@ -64,7 +64,7 @@ export function choice<const T extends string>(options: readonly T[]) {
  *
  * @param parseItem Returns the normalised item, or null if the item is invalid.
  */
-export function list(parseItem: (item: string) => string | null, requirement: string) {
+export function createListSchema(parseItem: (item: string) => string | null, requirement: string) {
   return z
     .string()
     .transform((value, context) => {
@@ -84,7 +84,7 @@ export function list(parseItem: (item: string) => string | null, requirement: st
       }
 
       if (invalidItems.length > 0) {
-        const message = `${requirement} (not ${shownItems(invalidItems, value)})`;
+        const message = `${requirement} (not ${formatInvalidItems(invalidItems, value)})`;
         context.issues.push({ code: 'custom', message, input: value });
         return z.NEVER;
       }
@@ -98,14 +98,14 @@ export function list(parseItem: (item: string) => string | null, requirement: st
  *
  * @param parse Receives the trimmed text, and returns the value, or null if the text is invalid.
  */
-export function parsed<T>(parse: (value: string) => T | null, requirement: string) {
+export function createCustomSchema<T>(parse: (value: string) => T | null, requirement: string) {
   return z
     .string()
     .transform((value, context): T => {
       const result = parse(value.trim());
       if (result !== null) return result;
 
-      const message = `${requirement} (is ${JSON.stringify(clip(value))})`;
+      const message = `${requirement} (is ${JSON.stringify(redactValue(value))})`;
       context.issues.push({ code: 'custom', message, input: value });
       return z.NEVER;
     })
@@ -113,10 +113,10 @@ export function parsed<T>(parse: (value: string) => T | null, requirement: strin
 }
 
 /** Accepts an IP address or a host name. A final dot is removed from a host name. */
-export function hostOf(value: string): string | null {
+export function parseHost(value: string): string | null {
   if (isIPv4(value) || isIPv6(value)) return value;
 
-  const name = dnsNameOf(value);
+  const name = parseDnsName(value);
   // The resolver looks up exactly this name in /etc/hosts, where a name with a final dot would not be found.
   return name === null ? null : removeFinalDot(name);
 }
@@ -125,7 +125,7 @@ export function hostOf(value: string): string | null {
  * Accepts a DNS name, unless it consists only of digits and dots. A final dot is allowed and kept. It marks an absolute
  * name, for which resolvers skip the search domains.
  */
-export function dnsNameOf(value: string): string | null {
+export function parseDnsName(value: string): string | null {
   const name = removeFinalDot(value);
   if (name.length > MAX_DNS_NAME_LENGTH) return null;
 
@@ -140,7 +140,7 @@ function removeFinalDot(name: string): string {
 }
 
 /** Accepts a multiaddr of the form `/<ip4 or ip6>/<address>/tcp/<port>`. Port 0 selects any free port. */
-export function listenAddressOf(value: string): string | null {
+export function parseListenAddress(value: string): string | null {
   const parts = parseMultiaddr(value);
   if (parts === null) return null;
 
@@ -152,7 +152,7 @@ export function listenAddressOf(value: string): string | null {
  * Accepts the multiaddr of a peer, `/<family>/<host>/tcp/<port>`, optionally followed by `/p2p/<peer id>`. Port 0 is
  * invalid, because it cannot be dialled.
  */
-export function bootstrapAddressOf(value: string): string | null {
+export function parseBootstrapAddress(value: string): string | null {
   const parts = parseMultiaddr(value);
   if (parts === null) return null;
 
@@ -196,11 +196,11 @@ function isValidMultiaddrHost(family: string, host: string): boolean {
   if (family === 'ip4') return isIPv4(host);
   // An IPv6 address with a zone, such as `fe80::1%eth0`, is not accepted.
   if (family === 'ip6') return isIPv6(host) && !host.includes('%');
-  return /^dns[46]?$/.test(family) && dnsNameOf(host) !== null;
+  return /^dns[46]?$/.test(family) && parseDnsName(host) !== null;
 }
 
 /** Accepts an http or https URL without a path, query, fragment or credentials. A trailing slash is removed. */
-export function baseUrlOf(value: string): string | null {
+export function parseBaseUrl(value: string): string | null {
   const url = URL.parse(value);
   if (url === null || url.hostname === '') return null;
 
@@ -221,12 +221,13 @@ export function baseUrlOf(value: string): string | null {
  * Matches `NAME=` for a setting of the node, and captures the name. Inside a value, it means that a line break is
  * missing.
  */
-export const SETTING_START = /(AETHEL_[A-Z0-9_]{1,64}|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)[ \t]*=/;
+export const SETTING_ASSIGNMENT_PATTERN =
+  /(AETHEL_[A-Z0-9_]{1,64}|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)[ \t]*=/;
 
 /** The parts of a value that may be secret, each with the text that replaces it in a message. */
 const REDACTIONS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   // The value of another setting that is on the same line.
-  [new RegExp(`${SETTING_START.source}.*`, 's'), '$1=…'],
+  [new RegExp(`${SETTING_ASSIGNMENT_PATTERN.source}.*`, 's'), '$1=…'],
   // The user and the password of a URL. A password may contain any character, and the scheme may be missing.
   [/^(\W?(?:[a-z]+:)?\/\/|(?=[^:]*:)).*@/is, '$1…@'],
   // The start of a password in a URL that has no `@`, because a `#` in the password began a comment in the `.env` file.
@@ -238,7 +239,7 @@ const REDACTIONS: readonly (readonly [pattern: RegExp, replacement: string])[] =
 ];
 
 /** Makes a value safe to print: removes whatever looks like a secret, and shortens the rest to fit on one line. */
-export function clip(value: string): string {
+export function redactValue(value: string): string {
   let redactedValue = value;
   for (const [pattern, replacement] of REDACTIONS)
     redactedValue = redactedValue.replace(pattern, replacement);
@@ -248,20 +249,20 @@ export function clip(value: string): string {
 }
 
 /** Formats the first invalid items of a list for a message. */
-export function shownItems(invalidItems: readonly string[], listText: string): string {
+export function formatInvalidItems(invalidItems: readonly string[], listText: string): string {
   // A password in a URL may contain separators, and its pieces would not be recognised as secret. So a list that may
   // contain a password is redacted as a whole.
   const mayContainPassword = listText.includes('@');
   const examples = mayContainPassword ? [listText] : invalidItems.slice(0, MAX_SHOWN_ITEMS);
-  return examples.map((example) => JSON.stringify(clip(example))).join(', ');
+  return examples.map((example) => JSON.stringify(redactValue(example))).join(', ');
 }
 
 /**
  * Describes why a secret's file cannot be read. The path is left out, as users sometimes put the secret itself there.
  */
-export function unreadable(error: unknown): string {
+export function describeUnreadableSecretFile(error: unknown): string {
   return (
-    `the file cannot be read (${codeOf(error)}); check its path and permissions ` +
+    `the file cannot be read (${getErrorCode(error)}); check its path and permissions ` +
     '(the path is not shown, in case it is the secret itself)'
   );
 }

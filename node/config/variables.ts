@@ -8,22 +8,22 @@
 import * as z from 'zod';
 import { STREAM_DEFAULTS } from '../http/admission/limits.ts';
 import { isNodeId } from '../protocol/ids.ts';
-import { ZONE_NAME } from '../protocol/members/zones.ts';
+import { ZONE_NAME_PATTERN } from '../protocol/members/zones.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
 import { DEFAULT_TOPIC } from './scope.ts';
-import { SECRETS, type SecretName } from './secrets.ts';
+import { SECRET_NAMES, type SecretName } from './secrets.ts';
 import {
-  baseUrlOf,
-  bootstrapAddressOf,
-  choice,
-  dnsNameOf,
-  flag,
-  hostOf,
-  integer,
-  list,
-  listenAddressOf,
-  parsed,
-  text,
+  parseBaseUrl,
+  parseBootstrapAddress,
+  createChoiceSchema,
+  parseDnsName,
+  createBooleanSchema,
+  parseHost,
+  createIntegerSchema,
+  createListSchema,
+  parseListenAddress,
+  createCustomSchema,
+  createTextSchema,
 } from './values.ts';
 
 /** Matches the variables of the set-up scripts and the chaos-testing lab. */
@@ -38,55 +38,61 @@ const STACK_VARIABLE_PATTERN =
  * environment, so the node ignores them instead of reporting them as unknown. The stack's variable AETHEL_MEMORY is
  * left out on purpose, because it may be a misspelt AETHEL_MEMORY_MAX.
  */
-export const TOOLING = new RegExp(`${SCRIPT_VARIABLE_PATTERN.source}|${STACK_VARIABLE_PATTERN.source}`);
+export const TOOLING_VARIABLE_PATTERN = new RegExp(
+  `${SCRIPT_VARIABLE_PATTERN.source}|${STACK_VARIABLE_PATTERN.source}`,
+);
 
-const createPathSchema = (): ReturnType<typeof text> => text(/^[^\0]{1,4096}$/, 'must be a path');
+const createPathSchema = (): ReturnType<typeof createTextSchema> =>
+  createTextSchema(/^[^\0]{1,4096}$/, 'must be a path');
 
 /**
  * The schema has one field for each variable. It lacks the secrets, which secrets.ts reads from a variable or a file.
  */
-export const Variables = z.object({
-  AETHEL_NODE_NAME: text(
+export const VariablesSchema = z.object({
+  AETHEL_NODE_NAME: createTextSchema(
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/,
     'must be 1–253 letters, digits, dots and dashes, like a host name',
   )
     .optional()
     .describe('The name of the node in its log and status. The default is the host name.'),
-  AETHEL_HTTP_HOST: parsed(hostOf, 'must be an IP address or a host name')
+  AETHEL_HTTP_HOST: createCustomSchema(parseHost, 'must be an IP address or a host name')
     .default('127.0.0.1')
     .describe('The address on which the node listens for HTTP. The container image sets 0.0.0.0.'),
-  AETHEL_HTTP_PORT: integer(0, 65_535)
+  AETHEL_HTTP_PORT: createIntegerSchema(0, 65_535)
     .default(8000)
     .describe('The port for clients and for replication over HTTP. 0 selects any free port.'),
-  AETHEL_P2P_ENABLED: flag()
+  AETHEL_P2P_ENABLED: createBooleanSchema()
     .default(true)
     .describe('Whether the node replicates over P2P. If false, the node uses only HTTP.'),
-  AETHEL_P2P_LISTEN: list(listenAddressOf, 'must be multiaddrs like /ip4/0.0.0.0/tcp/9000')
+  AETHEL_P2P_LISTEN: createListSchema(parseListenAddress, 'must be multiaddrs like /ip4/0.0.0.0/tcp/9000')
     .default(['/ip4/0.0.0.0/tcp/9000'])
     .describe('The addresses on which the node listens for P2P.'),
-  AETHEL_P2P_TOPIC: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
+  AETHEL_P2P_TOPIC: createTextSchema(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
     .default(DEFAULT_TOPIC)
     .describe('The gossip topic. Nodes with different topics exchange no data, not even over HTTP.'),
-  AETHEL_CLUSTER_NAME: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
+  AETHEL_CLUSTER_NAME: createTextSchema(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
     .optional()
     .describe('Separates clusters that share a key. It must be the same on all members.'),
-  AETHEL_P2P_BOOTSTRAP: list(
-    bootstrapAddressOf,
+  AETHEL_P2P_BOOTSTRAP: createListSchema(
+    parseBootstrapAddress,
     'must be multiaddrs like /ip4/192.0.2.1/tcp/9000/p2p/12D3KooW… or /dns4/node/tcp/9000',
   )
     .default([])
     .describe('The P2P addresses of other members. One reachable member is enough to find the rest.'),
   /** Without bundling, libp2p starts in 0.7 to 1.3 s on the reference machine. The default allows for a busy one. */
-  AETHEL_P2P_START_TIMEOUT_MS: integer(100, 120_000)
+  AETHEL_P2P_START_TIMEOUT_MS: createIntegerSchema(100, 120_000)
     .default(5000)
     .describe(
       'How long the node waits for P2P to start. After that, the node ' +
         'uses only HTTP and keeps trying to start P2P.',
     ),
-  AETHEL_LATTICE_NODES: list(baseUrlOf, 'must be URLs like http://192.0.2.1:8000, without a path')
+  AETHEL_LATTICE_NODES: createListSchema(
+    parseBaseUrl,
+    'must be URLs like http://192.0.2.1:8000, without a path',
+  )
     .default([])
     .describe('The URLs of other members. One reachable member is enough to find the rest.'),
-  AETHEL_DISCOVERY_DNS: parsed(dnsNameOf, 'must be a host name')
+  AETHEL_DISCOVERY_DNS: createCustomSchema(parseDnsName, 'must be a host name')
     .optional()
     .describe(
       'A DNS name that resolves to the members. They must use the same HTTP and P2P ports as this node.',
@@ -102,24 +108,24 @@ export const Variables = z.object({
       'Replaces `AETHEL_STATE_DIR` for replicas that share a directory. Each ' +
         'replica locks one subdirectory, called a slot.',
     ),
-  AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14)
+  AETHEL_STATE_BYTES_MAX: createIntegerSchema(65_536, 10 ** 14)
     .optional()
     .describe(
       'The maximum memory for records, in bytes. Each record takes about 234 bytes plus its value; values above ' +
         'about 550 bytes stay on disk. The default is (`AETHEL_MEMORY_MAX` − 256 MiB) / 2, and at least 16 MiB.',
     ),
-  AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15)
+  AETHEL_STORE_BYTES_MAX: createIntegerSchema(65_536, 10 ** 15)
     .optional()
     .describe(
       'The maximum disk space for records, in bytes. By default, the only limit is the size of the disk.',
     ),
-  AETHEL_MEMORY_MAX: integer(134_217_728, 10 ** 14)
+  AETHEL_MEMORY_MAX: createIntegerSchema(134_217_728, 10 ** 14)
     .optional()
     .describe(
       'The bytes of memory from which the node derives its limits and caches. The memory of the machine or ' +
         'container is both the default and the largest value that has an effect.',
     ),
-  AETHEL_API_INSECURE: flag()
+  AETHEL_API_INSECURE: createBooleanSchema()
     .default(false)
     .describe(
       'Lets every client write if no token is configured. Otherwise only clients on the loopback interface may ' +
@@ -145,16 +151,19 @@ export const Variables = z.object({
     .describe(
       'For commands with `--at https://…`: a client certificate and its key, as `aethel tls client` prints them.',
     ),
-  AETHEL_API_READS: choice(['open', 'token'])
+  AETHEL_API_READS: createChoiceSchema(['open', 'token'])
     .optional()
     .describe(
       'Whether reads need a token. The default is `token` with `AETHEL_API_TOKENS_FILE`, otherwise `open`. ' +
         "`/health`, `/ready` and the API's documents always stay open.",
     ),
-  AETHEL_API_METRICS: choice(['open', 'token'])
+  AETHEL_API_METRICS: createChoiceSchema(['open', 'token'])
     .optional()
     .describe('Whether `/metrics` needs a token. The default follows `AETHEL_API_READS`.'),
-  AETHEL_HTTP_NAMES: list((name) => (name === '*' ? name : hostOf(name)), 'must be host names, or *')
+  AETHEL_HTTP_NAMES: createListSchema(
+    (name) => (name === '*' ? name : parseHost(name)),
+    'must be host names, or *',
+  )
     .default([])
     .describe(
       'The allowed `Host` headers, as a protection against DNS rebinding. A read without a token gets status ' +
@@ -162,14 +171,14 @@ export const Variables = z.object({
         '`.svc`) are always allowed.',
     ),
   /** The maximum is 4,096, because each stream is an open request, and a node accepts at most that many. */
-  AETHEL_WATCHERS_MAX: integer(1, 4_096)
+  AETHEL_WATCHERS_MAX: createIntegerSchema(1, 4_096)
     .default(STREAM_DEFAULTS.watchersMax)
     .describe(
       'The maximum number of clients of `/api/lattice/watch`. One address may use half of this limit, and an ' +
         'eighth is reserved for operators. Each client may take 80 KiB of memory. See [Limits on ' +
         'clients](client-limits.md).',
     ),
-  AETHEL_EVENT_STREAMS_MAX: integer(1, 1_024)
+  AETHEL_EVENT_STREAMS_MAX: createIntegerSchema(1, 1_024)
     .default(STREAM_DEFAULTS.eventStreamsMax)
     .describe(
       'The maximum number of clients of `/api/lattice/events`, divided in the same way as ' +
@@ -179,26 +188,26 @@ export const Variables = z.object({
    * With the defaults (a heartbeat every 250 ms, and suspicion after 1,000 ms), a link that silently drops all packets
    * was measured to be noticed within 1.01 to 1.05 s, without false alarms.
    */
-  AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000)
+  AETHEL_HEARTBEAT_INTERVAL_MS: createIntegerSchema(20, 60_000)
     .default(250)
     .describe('The time between P2P heartbeats. It must be below half of `AETHEL_SUSPICION_MS`.'),
-  AETHEL_SUSPICION_MS: integer(50, 600_000)
+  AETHEL_SUSPICION_MS: createIntegerSchema(50, 600_000)
     .default(1000)
     .describe(
       'A P2P link that is silent for this long counts as dead. A higher value delays the failover to HTTP.',
     ),
-  AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000)
+  AETHEL_HTTP_POLL_INTERVAL_MS: createIntegerSchema(50, 3_600_000)
     .default(10_000)
     .describe('How often two peers compare Merkle roots over HTTP while gossip works between them.'),
   /** The minimum is ten seconds, because a shorter silence could be just a restart. */
-  AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999)
+  AETHEL_MEMBER_ABSENCE_MS: createIntegerSchema(10_000, 999_999_999)
     .default(604_800_000)
     .describe(
       'A member that is offline for this long no longer counts towards write quorums (`w=`). The value must ' +
         'exceed the longest partition that you expect: after this time, both sides of a partition accept ' +
         '`w=majority`.',
     ),
-  AETHEL_OPERATOR_KEY: parsed(
+  AETHEL_OPERATOR_KEY: createCustomSchema(
     (name) => (isNodeId(name) ? name : null),
     'must be a peer id, as printed by `aethel operator init`',
   )
@@ -208,29 +217,29 @@ export const Variables = z.object({
         'are members. The value must be the same on all nodes.',
     ),
   /** The maximum is the number of members that a node's store remembers (see protocol/contact/options.ts). */
-  AETHEL_MEMBERS_MAX: integer(1, 4_096)
+  AETHEL_MEMBERS_MAX: createIntegerSchema(1, 4_096)
     .default(4_096)
     .describe(
       'The maximum size of the member list, unreachable members included. Further nodes replicate, but do not ' +
         'count for `w=`. The limit does not apply if `AETHEL_OPERATOR_KEY` is set.',
     ),
   /** The minimum is 9, because up to that size all members monitor each other anyway (see protocol/contact/view.ts). */
-  AETHEL_FULL_MESH_MAX: integer(9, 4_096)
+  AETHEL_FULL_MESH_MAX: createIntegerSchema(9, 4_096)
     .default(16)
     .describe(
       'Up to this many members, every node connects to every other node. In a larger cluster, each node ' +
         'connects to about six. The value must be the same on all nodes.',
     ),
-  AETHEL_ZONE: text(
-    ZONE_NAME,
+  AETHEL_ZONE: createTextSchema(
+    ZONE_NAME_PATTERN,
     'must be 1–63 letters, digits, dots, dashes and underscores, with a letter or digit at both ends',
   )
     .optional()
     .describe('The site, room or rack of this node, for `w=zones:N`.'),
-  AETHEL_LOG_LEVEL: choice(['error', 'warn', 'info', 'debug'])
+  AETHEL_LOG_LEVEL: createChoiceSchema(['error', 'warn', 'info', 'debug'])
     .default('info')
     .describe('The least severe level that is logged.'),
-  AETHEL_LOG_FORMAT: choice(['pretty', 'json'])
+  AETHEL_LOG_FORMAT: createChoiceSchema(['pretty', 'json'])
     .default('pretty')
     .describe('The format of the log: human-readable lines, or one JSON object per line.'),
   AETHEL_LOG_FILE: createPathSchema()
@@ -239,26 +248,29 @@ export const Variables = z.object({
       'A file to which the log is written in addition to standard output. Each node needs its own file.',
     ),
   /** The default is 100 MiB, as in etcd. */
-  AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER)
+  AETHEL_LOG_FILE_BYTES_MAX: createIntegerSchema(0, Number.MAX_SAFE_INTEGER)
     .default(104_857_600)
     .describe(
       'At this size, the log file is renamed to `NAME.old`, replacing the ' +
         'previous one. 0 leaves rotation to another program.',
     ),
-  AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path')
+  AETHEL_TRACES_URL: createCustomSchema(
+    parseBaseUrl,
+    'must be a URL like http://collector:4318, without a path',
+  )
     .optional()
     .describe('An OpenTelemetry collector that receives traces over OTLP/HTTP.'),
-  AETHEL_TRACES_PERCENT: integer(0, 100)
+  AETHEL_TRACES_PERCENT: createIntegerSchema(0, 100)
     .default(1)
     .describe('The percentage of writes that are traced. Use the same value on all nodes.'),
-  AETHEL_TEST_LIMITS_SEED: integer(0, 0xffff_ffff)
+  AETHEL_TEST_LIMITS_SEED: createIntegerSchema(0, 0xffff_ffff)
     .optional()
     .describe(
       'For tests only. The node generates small page sizes, queue limits and timeouts from this seed, and a ' +
         'member that is offline for a minute may no longer count for `w=`. The seed must be the same on all ' +
         'nodes, and cannot be combined with `AETHEL_MEMBER_ABSENCE_MS`.',
     ),
-  AETHEL_TEST_FAILPOINTS: flag()
+  AETHEL_TEST_FAILPOINTS: createBooleanSchema()
     .default(false)
     .describe(
       'For tests only. At each start, the node activates the delays or crashes on the ' +
@@ -267,7 +279,7 @@ export const Variables = z.object({
 });
 
 /** The descriptions of the settings that are not in the schema above, because other modules parse them. */
-export const OTHER_VARIABLES: Readonly<
+export const OTHER_VARIABLE_DESCRIPTIONS: Readonly<
   Record<SecretName | (typeof PROXY_VARIABLES)[number] | 'AETHEL_ENV_FILE', string>
 > = {
   AETHEL_CLUSTER_KEY: 'Required. The secret that all members share; `aethel keygen` creates one.',
@@ -281,16 +293,16 @@ export const OTHER_VARIABLES: Readonly<
 };
 
 /** The names of all `AETHEL_` settings of a node. */
-export const KNOWN = [
-  ...Object.keys(Variables.shape),
-  ...SECRETS,
-  ...SECRETS.map((name) => `${name}_FILE`),
+export const SETTING_NAMES = [
+  ...Object.keys(VariablesSchema.shape),
+  ...SECRET_NAMES,
+  ...SECRET_NAMES.map((name) => `${name}_FILE`),
   'AETHEL_ENV_FILE',
 ];
 
 /** The names of all variables that a node reads: its settings, and the proxy variables in upper and lower case. */
-export const READ = new Set([
-  ...KNOWN,
+export const ALL_VARIABLE_NAMES = new Set([
+  ...SETTING_NAMES,
   ...PROXY_VARIABLES,
   ...PROXY_VARIABLES.map((name) => name.toLowerCase()),
 ]);

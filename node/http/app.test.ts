@@ -6,7 +6,7 @@ import { NodeStoppingError, StorageFailedError } from '../errors.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call, eventually } from '../test/support/http-client.ts';
 import type { Answer, CallOptions } from '../test/support/http-client.ts';
-import type { AckDemand, WriteOutcome } from '../protocol/inputs-effects.ts';
+import type { AckRequirement, WriteOutcome } from '../protocol/inputs-effects.ts';
 import {
   AbsentProblem,
   BatchResponse,
@@ -24,7 +24,7 @@ import {
   TooFewAcksProblem,
   WriteResponse,
 } from './schemas.ts';
-import { CLOSING, HttpServer } from './server/server.ts';
+import { SERVER_CLOSING_EVENT, HttpServer } from './server/server.ts';
 
 const servers = useClosables<HttpServer>();
 
@@ -59,7 +59,7 @@ describe("the node's own status", () => {
     const forced = parse(SwitchResponse, await send('POST', '/api/lattice/sync/switch?mode=http'));
     expect(forced).toEqual({ success: true, forced_mode: 'HTTP', sync_mode: 'HTTP' });
     await send('POST', '/api/lattice/sync/switch?mode=auto');
-    expect(lattice.status().forcedMode).toBeNull();
+    expect(lattice.getStatus().forcedMode).toBeNull();
     expectProblem(await send('POST', '/api/lattice/sync/switch?mode=radio'), 400, /p2p, http or auto/);
     expectProblem(await send('POST', '/api/lattice/sync/switch'), 400);
   });
@@ -119,7 +119,7 @@ describe('keys', () => {
 
   it('shows a conflict with its siblings', async () => {
     const { get, lattice } = await start();
-    const author = lattice.status().peerId;
+    const author = lattice.getStatus().peerId;
     const siblings = [{ value: null, version: 'v0', author, timestamp: 1 }];
     lattice.values.set('k', {
       key: 'k',
@@ -218,7 +218,7 @@ describe('keys', () => {
 
   it('lists the siblings of a delete that won, and no value', async () => {
     const { get, lattice } = await start();
-    const author = lattice.status().peerId;
+    const author = lattice.getStatus().peerId;
     const siblings = [{ value: '[1]', version: 'v1', author, timestamp: 1 }];
     lattice.values.set('k', { key: 'k', value: null, version: 'v2', author, timestamp: 2, siblings });
     const answer = await get('/api/lattice/state/k');
@@ -269,7 +269,7 @@ it.each([
 });
 
 describe('acknowledgements', () => {
-  it.each<readonly [string, AckDemand | null]>([
+  it.each<readonly [string, AckRequirement | null]>([
     ['', null],
     ['?w=1', null],
     ['?w=1&timeout_ms=60000', null],
@@ -624,7 +624,7 @@ describe('the event stream', () => {
   });
 
   it('disconnects a client that does not read', async () => {
-    const { port, lattice } = await start({ streamBufferBytesMax: 10_000 });
+    const { port, lattice } = await start({ maxStreamBufferBytes: 10_000 });
     const socket = connect(port, '127.0.0.1').pause();
     socket.on('error', () => undefined);
     socket.write('GET /api/lattice/events HTTP/1.1\r\nHost: x\r\n\r\n');
@@ -706,9 +706,9 @@ describe('the server', () => {
   ])('refuses %s %s in the same way while it stops', async (method, path, body) => {
     const server = new HttpServer({ host: '127.0.0.1', port: 0 });
     const app = appFor(server, { api: new FakeLattice() });
-    server.serve(app);
+    server.attachApp(app);
     servers.push(server);
-    app.emit(CLOSING);
+    app.emit(SERVER_CLOSING_EVENT);
     const { headers, text } = await call(await server.listen(), method, path, { body });
     expect(headers).toMatchObject({ connection: 'close', 'retry-after': '1' });
     expect(JSON.parse(text)).toMatchObject({ type: 'urn:aethel:problem:stopping', accepted: false });
@@ -764,7 +764,7 @@ describe('the server', () => {
 async function start(options: ApiOptions = {}) {
   const lattice = new FakeLattice();
   const logged: string[] = [];
-  const modules = { api: lattice, metricsText: async () => 'aethel_up 1\n', logger: quiet(logged) };
+  const modules = { api: lattice, renderMetrics: async () => 'aethel_up 1\n', logger: quiet(logged) };
   const server = apiServer(modules, options);
   servers.push(server);
   const port = await server.listen();

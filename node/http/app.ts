@@ -19,38 +19,38 @@ import type { IncomingMessage } from 'node:http';
 import type { Express, RequestHandler, Response } from 'express';
 import type { HttpProblem } from '../errors.ts';
 import type { LatticeApi, Logger, OperatorAction } from '../ports.ts';
-import type { Admission } from './admission/admission.ts';
-import { readerCheck, writerCheck } from './auth/auth.ts';
-import { withGrants, type RecheckableAccessChecks } from './auth/grants.ts';
-import type { ApiTokens, Tokens } from './auth/tokens.ts';
-import { problemHandler, unknownRoute } from './middleware/problems.ts';
-import { securityHeaders } from './middleware/security-headers.ts';
-import { isOpen } from './openapi/calls.ts';
-import { backupRoutes } from './routes/backup.ts';
+import type { AdmissionControl } from './admission/admission-control.ts';
+import { createReadAccessChecks, createWriteAccessChecks } from './auth/auth.ts';
+import { makeChecksRecheckable, type RecheckableAccessChecks } from './auth/access-recheck.ts';
+import type { ApiTokens, ConfiguredTokens } from './auth/tokens.ts';
+import { createProblemHandler, rejectUnknownRoute } from './middleware/problems.ts';
+import { applySecurityHeaders } from './middleware/security-headers.ts';
+import { isPublicPath } from './openapi/calls.ts';
+import { createBackupRouter } from './routes/backup.ts';
 import type { RouteContext, RouteLimits } from './routes/context.ts';
-import { docRoutes } from './routes/docs.ts';
-import { eventRoutes } from './routes/events.ts';
+import { createDocsRouter } from './routes/docs.ts';
+import { createEventRouter } from './routes/events.ts';
 import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './routes/idempotency-cache.ts';
-import { keyRoutes } from './routes/keys.ts';
-import { logRoutes } from './routes/log.ts';
-import { monitorRoutes } from './routes/monitoring.ts';
-import { nodeRoutes } from './routes/node.ts';
-import { swaggerUi } from './routes/swagger-ui.ts';
-import { watchRoutes } from './routes/watch.ts';
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
-import { CLOSING, RELOADED, type ServedApp } from './server/server.ts';
+import { createKeyRouter } from './routes/keys.ts';
+import { createCommitLogRouter } from './routes/log.ts';
+import { createMonitoringRouter } from './routes/monitoring.ts';
+import { createNodeRouter } from './routes/node.ts';
+import { createSwaggerUiRouter } from './routes/swagger-ui.ts';
+import { createWatchRouter } from './routes/watch.ts';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES, MAX_WAIT_SECONDS } from './schemas.ts';
+import { SERVER_CLOSING_EVENT, SETTINGS_RELOADED_EVENT, type ServedApp } from './server/server.ts';
 
 const DEFAULT_MAX_BODY_BYTES = 1_048_576;
 const DEFAULT_MAX_STREAM_BUFFER_BYTES = 1_048_576;
 const DEFAULT_STREAM_HEARTBEAT_MS = 15_000;
 
 /** The other parts of the node that the app uses. */
-export interface AppModules {
+export interface AppDependencies {
   readonly api: LatticeApi;
   /** The admission control of the server that will serve this app. It limits the memory that clients can occupy. */
-  readonly admission: Admission;
+  readonly admission: AdmissionControl;
   /** Returns the node's metrics in the Prometheus text format. */
-  readonly metricsText: () => Promise<string>;
+  readonly renderMetrics: () => Promise<string>;
   readonly logger: Logger;
   /** Additional handlers. They are mounted after the security headers and before the routes of the API. */
   readonly extensions?: readonly RequestHandler[];
@@ -58,15 +58,15 @@ export interface AppModules {
    * Returns whether a request claims to come from a member. The claim is not verified yet, so an extension must refuse
    * false claims. By default, no request counts as such a claim.
    */
-  readonly claimsMember?: (request: IncomingMessage) => boolean;
+  readonly claimsToBeMember?: (request: IncomingMessage) => boolean;
   /** Returns whether a response goes to a member that an extension has authenticated. By default, no response does. */
   readonly isForMember?: (response: Response) => boolean;
   /** Called before the app handles a request, unless the request comes from a member. */
-  readonly began?: (request: IncomingMessage) => void;
+  readonly onRequestStart?: (request: IncomingMessage) => void;
   /** Called for each request that ends with an error response. */
   readonly onProblem?: (problem: HttpProblem, clientAddress?: string) => void;
   /** Records an operator's action in the audit log. By default, actions are not recorded. */
-  readonly audit?: (action: OperatorAction) => void;
+  readonly recordOperatorAction?: (action: OperatorAction) => void;
 }
 
 /**
@@ -84,9 +84,9 @@ export interface AppOptions {
   /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
   readonly insecure: boolean;
   /** Whether reads need a token, as writes do. Default: false. */
-  readonly closedReads?: boolean;
+  readonly readsNeedToken?: boolean;
   /** Whether reading `/metrics` needs a token. Default: the value of `readsNeedToken`. */
-  readonly closedMetrics?: boolean;
+  readonly metricsNeedToken?: boolean;
   /** The public host names under which clients reach this node. IP addresses and private names are always accepted. */
   readonly hostNames?: readonly string[];
   /**
@@ -95,17 +95,17 @@ export interface AppOptions {
    */
   readonly incarnation?: string | null;
   /** The maximum size of a key. The default, 512 bytes, is also the highest value that takes effect. */
-  readonly keyBytesMax?: number;
+  readonly maxKeyBytes?: number;
   /** The maximum size of a value's JSON text. Default: 64 KiB. */
-  readonly valueBytesMax?: number;
+  readonly maxValueBytes?: number;
   /** The maximum size of a request body. Default: 1 MiB, which is also the size of the largest gossip message. */
-  readonly bodyBytesMax?: number;
+  readonly maxBodyBytes?: number;
   /** The longest time that the long poll `GET /api/lattice/state?wait=` may wait. The default and maximum is 30 s. */
-  readonly waitMaxMs?: number;
+  readonly maxLongPollMs?: number;
   /** The limits of the cache that stores the responses to writes with an `Idempotency-Key` header. */
   readonly idempotency?: Partial<IdempotencyOptions>;
   /** A client of the event stream is disconnected when more than this many bytes are unsent. Default: 1 MiB. */
-  readonly streamBufferBytesMax?: number;
+  readonly maxStreamBufferBytes?: number;
   /**
    * The interval between heartbeats on a stream of server-sent events. The default of 15 s is less than the 30–60 s
    * after which proxies close silent connections.
@@ -114,24 +114,31 @@ export interface AppOptions {
 }
 
 /** Builds the app. Pass the result to `HttpServer.serve`. */
-export function createApp(dependencies: AppModules, options: AppOptions): ServedApp {
+export function createApp(dependencies: AppDependencies, options: AppOptions): ServedApp {
   const app = createEmptyExpressApp();
 
   const serverClosing = new AbortController();
-  app.once(CLOSING, () => serverClosing.abort());
+  app.once(SERVER_CLOSING_EVENT, () => serverClosing.abort());
 
   const accessChecks = createAccessChecks(options);
-  app.addListener(RELOADED, () => accessChecks.recheck(dependencies.admission.connections.sockets()));
+  app.addListener(SETTINGS_RELOADED_EVENT, () =>
+    accessChecks.recheck(dependencies.admission.connections.listSockets()),
+  );
 
   const context: RouteContext = {
     api: dependencies.api,
     admission: dependencies.admission,
-    metricsText: dependencies.metricsText,
+    renderMetrics: dependencies.renderMetrics,
     isForMember: dependencies.isForMember ?? (() => false),
-    audit: (request, operatorName, action, detail = {}) =>
-      dependencies.audit?.({ action, by: operatorName, from: request.socket.remoteAddress ?? null, detail }),
+    recordOperatorAction: (request, operatorName, action, detail = {}) =>
+      dependencies.recordOperatorAction?.({
+        action,
+        by: operatorName,
+        from: request.socket.remoteAddress ?? null,
+        detail,
+      }),
     ...accessChecks,
-    closing: serverClosing.signal,
+    closingSignal: serverClosing.signal,
     incarnation: options.incarnation ?? null,
     limits: resolveRouteLimits(options),
   };
@@ -140,30 +147,30 @@ export function createApp(dependencies: AppModules, options: AppOptions): Served
     // An extension has already authenticated the requests of members.
     if (context.isForMember(response)) return next();
 
-    dependencies.began?.(request);
+    dependencies.onRequestStart?.(request);
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     // mutation point: check-reader
-    if (isRead && !isOpen(request.path)) accessChecks.assertReader(request, request.path);
+    if (isRead && !isPublicPath(request.path)) accessChecks.assertCanRead(request, request.path);
     next();
   };
 
   const extensions = dependencies.extensions ?? [];
-  app.use(securityHeaders, ...extensions);
+  app.use(applySecurityHeaders, ...extensions);
   app.use(checkReadAccess);
-  app.use(keyRoutes(context));
-  app.use(monitorRoutes(context));
-  app.use(nodeRoutes(context));
-  app.use(logRoutes(context));
-  app.use(eventRoutes(context));
-  app.use(watchRoutes(context));
-  app.use(backupRoutes(context, dependencies.logger));
-  app.use(docRoutes(), swaggerUi(context));
-  app.use(unknownRoute);
-  app.use(problemHandler(dependencies.logger, dependencies.onProblem));
+  app.use(createKeyRouter(context));
+  app.use(createMonitoringRouter(context));
+  app.use(createNodeRouter(context));
+  app.use(createCommitLogRouter(context));
+  app.use(createEventRouter(context));
+  app.use(createWatchRouter(context));
+  app.use(createBackupRouter(context, dependencies.logger));
+  app.use(createDocsRouter(), createSwaggerUiRouter(context));
+  app.use(rejectUnknownRoute);
+  app.use(createProblemHandler(dependencies.logger, dependencies.onProblem));
 
   // The server calls this function before it admits a request, because members are exempt from the limit on requests.
-  const claimsMember = dependencies.claimsMember ?? (() => false);
-  return Object.assign(app, { claimsMember });
+  const claimsToBeMember = dependencies.claimsToBeMember ?? (() => false);
+  return Object.assign(app, { claimsToBeMember });
 }
 
 /** Creates an Express app without routes, and turns off the features that this API implements itself. */
@@ -183,7 +190,7 @@ function createEmptyExpressApp(): Express {
 
 /** Creates the checks of who may read, write and operate. The getters let the checks see reloaded settings. */
 function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
-  const tokens: Tokens = {
+  const tokens: ConfiguredTokens = {
     get apiToken() {
       return options.apiToken;
     },
@@ -192,29 +199,29 @@ function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
     },
   };
 
-  const readChecks = readerCheck(tokens, {
-    get closed() {
-      return options.closedReads ?? false;
+  const readChecks = createReadAccessChecks(tokens, {
+    get readsNeedToken() {
+      return options.readsNeedToken ?? false;
     },
-    get closedMetrics() {
-      return options.closedMetrics ?? this.closed;
+    get metricsNeedToken() {
+      return options.metricsNeedToken ?? this.readsNeedToken;
     },
     hostNames: options.hostNames ?? [],
   });
-  const writeChecks = writerCheck(tokens, { insecure: options.insecure });
-  return withGrants({ ...readChecks, ...writeChecks });
+  const writeChecks = createWriteAccessChecks(tokens, { insecure: options.insecure });
+  return makeChecksRecheckable({ ...readChecks, ...writeChecks });
 }
 
 /** Fills in the defaults. The key size and the wait are capped at what the request schemas accept. */
 function resolveRouteLimits(options: AppOptions): RouteLimits {
-  const longestAllowedWaitMs = WAIT_SECONDS_MAX * 1000;
+  const longestAllowedWaitMs = MAX_WAIT_SECONDS * 1000;
   return {
-    keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),
-    valueBytesMax: options.valueBytesMax ?? VALUE_BYTES_MAX,
-    bodyBytesMax: options.bodyBytesMax ?? DEFAULT_MAX_BODY_BYTES,
-    waitMaxMs: Math.min(options.waitMaxMs ?? longestAllowedWaitMs, longestAllowedWaitMs),
+    maxKeyBytes: Math.min(options.maxKeyBytes ?? MAX_KEY_BYTES, MAX_KEY_BYTES),
+    maxValueBytes: options.maxValueBytes ?? MAX_VALUE_BYTES,
+    maxBodyBytes: options.maxBodyBytes ?? DEFAULT_MAX_BODY_BYTES,
+    maxLongPollMs: Math.min(options.maxLongPollMs ?? longestAllowedWaitMs, longestAllowedWaitMs),
     idempotency: { ...IDEMPOTENCY_DEFAULTS, ...options.idempotency },
-    streamBufferBytesMax: options.streamBufferBytesMax ?? DEFAULT_MAX_STREAM_BUFFER_BYTES,
+    maxStreamBufferBytes: options.maxStreamBufferBytes ?? DEFAULT_MAX_STREAM_BUFFER_BYTES,
     streamHeartbeatMs: options.streamHeartbeatMs ?? DEFAULT_STREAM_HEARTBEAT_MS,
   };
 }

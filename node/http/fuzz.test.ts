@@ -5,12 +5,12 @@ import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../test/support/http-client.ts';
 import { isExactNumber } from './request/json-scan.ts';
 import { CALLS } from './openapi/calls.ts';
-import { statusesOf } from './openapi/document.ts';
+import { listPossibleStatuses } from './openapi/document.ts';
 import { Problem } from './schemas.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
 const lattice = new FakeLattice();
-const server = apiServer({ api: lattice }, { waitMaxMs: 5 });
+const server = apiServer({ api: lattice }, { maxLongPollMs: 5 });
 let port = 0;
 beforeAll(async () => {
   port = await server.listen();
@@ -106,13 +106,13 @@ it('never fails internally, answers every refusal with a problem, and changes no
   await fc.assert(
     fc.asyncProperty(method, path, headers, body, async (verb, target, extra, content) => {
       const before = lattice.root();
-      const forced = lattice.status().forcedMode;
+      const forced = lattice.getStatus().forcedMode;
       const answer = await call(port, verb, target, { headers: extra, body: content });
       expect(expectedStatuses(verb, target)).toContain(answer.status);
       if (answer.status < 400) return;
       expect(answer.status).toBeLessThan(500);
       expect(lattice.root()).toBe(before);
-      expect(lattice.status().forcedMode).toBe(forced);
+      expect(lattice.getStatus().forcedMode).toBe(forced);
       expect(answer.headers['content-type']).toMatch(/^application\/problem\+json/);
       if (verb !== 'HEAD') expect(Problem.parse(JSON.parse(answer.text)).status).toBe(answer.status);
     }),
@@ -163,7 +163,7 @@ function expectedStatuses(verb: string, target: string): readonly number[] {
   const documented = known.find((call) => call.method === (verb === 'HEAD' ? 'get' : verb.toLowerCase()));
   // Broken encoding in a path is refused before the method is checked.
   if (documented === undefined) return isKey ? [204, 405, 400] : [204, 405];
-  return statusesOf(documented);
+  return listPossibleStatuses(documented);
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   EntriesResponse,
   EntryResponse,
   Problem,
-  VALUE_BYTES_MAX,
+  MAX_VALUE_BYTES,
   WriteResponse,
 } from './schemas.ts';
 
@@ -200,7 +200,7 @@ const VALUES: readonly (readonly [name: string, text: string])[] = [
   ['an object with odd names', '{"__proto__":{"a":1},"":0,"constructor":null,"a\\u0000":[]}'],
   ['arrays in arrays', nested(120)],
   ['integer names in another order', '{"1":0,"2":0,"b":0,"a":0}'],
-  ['exactly 64 KiB', stringOf(VALUE_BYTES_MAX)],
+  ['exactly 64 KiB', stringOf(MAX_VALUE_BYTES)],
 ];
 
 it.each(VALUES)('the value %s comes back unchanged', async (_name, text) => {
@@ -218,8 +218,8 @@ it.each(VALUES)('the value %s comes back unchanged', async (_name, text) => {
 });
 
 it.each<readonly [name: string, text: string, status: number]>([
-  ['64 KiB + 1', stringOf(VALUE_BYTES_MAX + 1), 413],
-  ['64 KiB + 1 of two-byte text', `"x${'é'.repeat((VALUE_BYTES_MAX - 2) / 2)}"`, 413],
+  ['64 KiB + 1', stringOf(MAX_VALUE_BYTES + 1), 413],
+  ['64 KiB + 1 of two-byte text', `"x${'é'.repeat((MAX_VALUE_BYTES - 2) / 2)}"`, 413],
   ['an integer that a double rounds', '9007199254740993', 400],
   ['an integer of many digits', '12345678901234567890', 400],
   ['more than the largest double', '1e309', 400],

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, IncomingMessage, type Server } from 'node:http';
 import { connect, type AddressInfo } from 'node:net';
-import { abortConnection, answerHalfClosed, CoalescingRequest } from './http-server.ts';
+import { abortConnection, allowHalfClosedConnections, CoalescingRequest } from './http-server.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n';
 
@@ -39,7 +39,7 @@ it.each([
 });
 
 it.each([
-  ['answerHalfClosed', answerHalfClosed, true],
+  ['allowHalfClosedConnections', allowHalfClosedConnections, true],
   ['plain Node', () => undefined, false],
 ])('with %s, an answer reaches a client that has half-closed', async (_name, prepare, isAnswered) => {
   const server = createServer(({ socket }, response) => socket.once('end', () => response.end('late')));

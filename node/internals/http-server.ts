@@ -91,6 +91,6 @@ export function abortConnection(socket: Socket & { parser?: { onIncoming: () => 
  * Makes the server respond to a client that closes its sending direction after its request, as `nc -N` does. By default
  * Node.js would close both directions, and the client could not know whether its write was applied.
  */
-export function answerHalfClosed(server: Server & { httpAllowHalfOpen?: boolean }): void {
+export function allowHalfClosedConnections(server: Server & { httpAllowHalfOpen?: boolean }): void {
   server.httpAllowHalfOpen = true;
 }

@@ -1,5 +1,11 @@
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { afterScaledTimeout, atOnce, ConcurrencyLimit, headStartMs, scaledMs } from './overload.ts';
+import {
+  startScaledTimeout,
+  scaleConcurrency,
+  ConcurrencyLimiter,
+  computeHeadStartMs,
+  scaleDurationMs,
+} from './overload.ts';
 
 describe('the pace of a node', () => {
   it.each([
@@ -8,13 +14,13 @@ describe('the pace of a node', () => {
     [2, 8, 4_000, 2_500],
     [9, 2, 15_000, 20_000],
   ])('with a multiplier of %d', (multiplier, links, timeoutMs, headStart) => {
-    expect(atOnce(16, multiplier)).toBe(links);
-    expect(scaledMs(2_000, multiplier)).toBe(timeoutMs);
-    expect(headStartMs(multiplier)).toBe(headStart);
+    expect(scaleConcurrency(16, multiplier)).toBe(links);
+    expect(scaleDurationMs(2_000, multiplier)).toBe(timeoutMs);
+    expect(computeHeadStartMs(multiplier)).toBe(headStart);
   });
 
   it('never shortens a pause or a timeout', () => {
-    expect(scaledMs(60_000, 9)).toBe(60_000);
+    expect(scaleDurationMs(60_000, 9)).toBe(60_000);
   });
 });
 
@@ -56,11 +62,11 @@ class World {
   readonly #clock = new HandClock();
 
   waits(ms: number): () => void {
-    return afterScaledTimeout(
+    return startScaledTimeout(
       this.#clock,
       ms,
       () => this.multiplier,
-      () => this.ended.push(this.#clock.monotonicMs()),
+      () => this.ended.push(this.#clock.getMonotonicMs()),
     );
   }
 
@@ -95,7 +101,7 @@ describe('tasks in turns', () => {
   });
 
   it('continue after one fails, and its caller gets the error', async () => {
-    const turns = new ConcurrencyLimit(() => 1);
+    const turns = new ConcurrencyLimiter(() => 1);
     const failed = turns.run(async () => {
       throw new Error('broken');
     });
@@ -108,7 +114,7 @@ describe('tasks in turns', () => {
 class Tasks {
   readonly begun: string[] = [];
   atOnce: number;
-  readonly #turns = new ConcurrencyLimit(() => this.atOnce);
+  readonly #turns = new ConcurrencyLimiter(() => this.atOnce);
   readonly #ends = new Map<string, () => void>();
 
   constructor(atOnce: number) {

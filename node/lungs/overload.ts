@@ -6,10 +6,10 @@
  * nodes on two processors never connect, because each node dials all others and times out before the responses arrive.
  */
 import type { Clock } from '../ports.ts';
-import { OVERLOADED } from '../protocol/local-health.ts';
+import { OVERLOADED_MULTIPLIER } from '../protocol/local-health.ts';
 
 /** Returns the current local health multiplier, from 1 to 9. */
-export type Health = () => number;
+export type HealthMultiplierSource = () => number;
 
 const MAX_SCALED_DURATION_MS = 15_000;
 
@@ -26,13 +26,13 @@ const SUFFICIENT_LINK_COUNT = 8;
 const MAX_BACKOFF_MS = 8_000;
 
 /** Multiplies a timeout or a pause by the multiplier, up to 15 s. A duration that is already longer stays unchanged. */
-export function scaledMs(durationMs: number, multiplier: number): number {
+export function scaleDurationMs(durationMs: number, multiplier: number): number {
   const scaledDurationMs = Math.min(durationMs * multiplier, MAX_SCALED_DURATION_MS);
   return Math.max(durationMs, scaledDurationMs);
 }
 
 /** Divides the concurrency limit of a healthy node by the multiplier. The result is at least 1. */
-export function atOnce(healthyLimit: number, multiplier: number): number {
+export function scaleConcurrency(healthyLimit: number, multiplier: number): number {
   return Math.max(1, Math.round(healthyLimit / multiplier));
 }
 
@@ -40,8 +40,8 @@ export function atOnce(healthyLimit: number, multiplier: number): number {
  * Returns how long an overloaded node waits for a peer to dial first, so that the two do not dial each other at the
  * same time. p2p/peers/dial-order.ts decides which node of a pair waits.
  */
-export function headStartMs(multiplier: number): number {
-  if (multiplier < OVERLOADED) return 0;
+export function computeHeadStartMs(multiplier: number): number {
+  if (multiplier < OVERLOADED_MULTIPLIER) return 0;
   return HEAD_START_PER_POINT_MS * (multiplier - 1);
 }
 
@@ -55,9 +55,9 @@ export function headStartMs(multiplier: number): number {
  * @param maxDials The limit for a node that still needs more links.
  * @param linkCount The number of links that are up.
  */
-export function untriedAtOnce(maxDials: number, linkCount: number, multiplier: number): number {
+export function computeMaxUntriedDials(maxDials: number, linkCount: number, multiplier: number): number {
   if (linkCount < SUFFICIENT_LINK_COUNT) return maxDials;
-  return multiplier < OVERLOADED ? 1 : 0;
+  return multiplier < OVERLOADED_MULTIPLIER ? 1 : 0;
 }
 
 /**
@@ -69,7 +69,7 @@ export function untriedAtOnce(maxDials: number, linkCount: number, multiplier: n
  *
  * @param previousWaitMs How long the previous attempt waited until it got a response or timed out.
  */
-export function backedOffMs(previousWaitMs: number): number {
+export function computeBackoffMs(previousWaitMs: number): number {
   return Math.min(2 * previousWaitMs, MAX_BACKOFF_MS);
 }
 
@@ -80,19 +80,19 @@ export function backedOffMs(previousWaitMs: number): number {
  * @param timeoutMs The timeout for a healthy node.
  * @returns A function that cancels the timeout.
  */
-export function afterScaledTimeout(
+export function startScaledTimeout(
   clock: Clock,
   timeoutMs: number,
-  getHealthMultiplier: Health,
+  getHealthMultiplier: HealthMultiplierSource,
   onTimeout: () => void,
 ): () => void {
-  const startedAtMs = clock.monotonicMs();
+  const startedAtMs = clock.getMonotonicMs();
   let cancelCurrentTimer = (): void => undefined;
 
   const scheduleCheck = (delayMs: number): void => {
-    cancelCurrentTimer = clock.after(delayMs, () => {
-      const deadlineMs = startedAtMs + scaledMs(timeoutMs, getHealthMultiplier());
-      const remainingMs = deadlineMs - clock.monotonicMs();
+    cancelCurrentTimer = clock.setTimer(delayMs, () => {
+      const deadlineMs = startedAtMs + scaleDurationMs(timeoutMs, getHealthMultiplier());
+      const remainingMs = deadlineMs - clock.getMonotonicMs();
       // The multiplier may fall again, so the next check is at most one unscaled timeout away.
       if (remainingMs > 0) scheduleCheck(Math.min(remainingMs, timeoutMs));
       else onTimeout();
@@ -104,7 +104,7 @@ export function afterScaledTimeout(
 }
 
 /** Runs a limited number of tasks at a time, in the order of their arrival. The limit may change while tasks wait. */
-export class ConcurrencyLimit {
+export class ConcurrencyLimiter {
   readonly #getLimit: () => number;
   /** Holds one function for each waiting task. Calling the function lets the task start. */
   readonly #waitingTasks: (() => void)[] = [];

@@ -5,12 +5,12 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { useClosables } from '../../test/support/closables.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { getOf } from './http/client/answers.ts';
-import { newEndpoint } from './http/client/endpoint.ts';
+import { createGetRequest } from './http/client/member-queries.ts';
+import { createEndpoint } from './http/client/endpoint.ts';
 import { LongPollPolicy } from './http/client/long-poll-policy.ts';
 import { MemberClient } from './http/client/member-client.ts';
-import { poolFor } from './http/client/proxies.ts';
-import { memberKeyOf, STATE_PATH } from './http/member.ts';
+import { createSocketPool } from './http/client/proxies.ts';
+import { deriveMemberKey, STATE_PATH } from './http/member-protocol.ts';
 import { HTTP_LUNG_DEFAULTS } from './http/options.ts';
 import { P2pLung } from './p2p/p2p-lung.ts';
 
@@ -24,7 +24,7 @@ describe('a member that leaves connections waiting gets fewer than 20 in a minut
     const { clock, port, connectionsInAMinute } = await slowPeer();
     const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
     const lung = new P2pLung(
-      { identity, clock, logger, rng: () => 0.5 },
+      { identity, clock, logger, random: () => 0.5 },
       { listen: [], topic: 'test', clusterKey: KEY, bootstrap: [`/ip4/127.0.0.1/tcp/${port}`] },
     );
     closables.push({ close: () => lung.stop() });
@@ -35,28 +35,31 @@ describe('a member that leaves connections waiting gets fewer than 20 in a minut
   it('from three callers of the HTTP lung', async () => {
     const { clock, port, connectionsInAMinute } = await slowPeer();
     const url = `http://127.0.0.1:${port}`;
-    const endpoint = newEndpoint({
-      ...poolFor(url, { http: null, https: null, exempt: [] }),
+    const endpoint = createEndpoint({
+      ...createSocketPool(url, { http: null, https: null, exempt: [] }),
       url,
       isConfigured: true,
-      isTold: false,
-      since: 0,
-      probeMs: 0,
-      longPolls: new LongPollPolicy(HTTP_LUNG_DEFAULTS.longPolls, Math.random),
+      isUnconfirmedReport: false,
+      addedAtMs: 0,
+      nextProbeDelayMs: 0,
+      longPollPolicy: new LongPollPolicy(HTTP_LUNG_DEFAULTS.longPolls, Math.random),
     });
     const client = new MemberClient({
       self: identity.id,
       sign: (bytes) => identity.sign(bytes),
-      keys: () => ({ own: memberKeyOf(KEY), accepted: null }),
+      getKeys: () => ({ own: deriveMemberKey(KEY), accepted: null }),
       clock,
-      health: () => 1,
+      getHealthMultiplier: () => 1,
       onBytes: ignore,
-      portFor: () => null,
+      findAdvertisedPort: () => null,
     });
     const keepCalling = async (pauseMs: number): Promise<void> => {
-      while (clock.monotonicMs() < 60_000) {
-        await client.call(endpoint, getOf({ kind: 'poll', to: '', target: STATE_PATH, timeoutMs: 1_000 }));
-        await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+      while (clock.getMonotonicMs() < 60_000) {
+        await client.send(
+          endpoint,
+          createGetRequest({ trafficKind: 'poll', expectedMember: '', target: STATE_PATH, timeoutMs: 1_000 }),
+        );
+        await new Promise<void>((resolve) => clock.setTimer(pauseMs, resolve));
       }
     };
     for (const pauseMs of [100, 250, 600]) void keepCalling(pauseMs);
@@ -80,7 +83,7 @@ async function slowPeer() {
   });
   const connectionsInAMinute = async (): Promise<number> => {
     // A connection on the loopback takes a few turns, so it stands long before any timeout.
-    while (clock.monotonicMs() < 60_000) {
+    while (clock.getMonotonicMs() < 60_000) {
       clock.pass(10);
       await turn();
     }

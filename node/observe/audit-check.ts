@@ -7,7 +7,14 @@
  * gets a new id and must be acknowledged again.
  */
 import { hash } from 'node:crypto';
-import { BYTES_MAX, entryOf, hashOf, linesOf, NOTHING, type Entry } from './audit-log.ts';
+import {
+  MAX_AUDIT_FILE_BYTES,
+  parseAuditEntry,
+  hashAuditLine,
+  readAuditLines,
+  INITIAL_HASH,
+  type AuditEntry,
+} from './audit-log.ts';
 
 const GAP_ID_HEX_DIGITS = 32;
 
@@ -21,17 +28,17 @@ export interface AuditProblem {
 
 export interface AuditReport {
   /** The number of lines in the checked file. */
-  readonly lines: number;
+  readonly lineCount: number;
   /** The problems that no operator has acknowledged. */
   readonly problems: readonly AuditProblem[];
   /** A description of each acknowledged gap, including who acknowledged it, when and why. */
   readonly acknowledged: readonly string[];
   /** The hash of the last line, or null if the log is empty. */
-  readonly last: string | null;
+  readonly lastLineHash: string | null;
   /** The nodes that signed the lines, in order. There are several if the node lost its identity and got a new one. */
   readonly signers: readonly string[];
   /** Computes the id of the gap at the end of a log that should have ended in the line with the given hash. */
-  readonly gapUpTo: (expectedLastHash: string) => string;
+  readonly computeTrailingGapId: (expectedLastHash: string) => string;
 }
 
 interface LogLine {
@@ -39,7 +46,7 @@ interface LogLine {
   readonly location: string;
   readonly hash: string;
   /** The content of the line, or null if the line is malformed or its signature is invalid. */
-  readonly entry: Entry | null;
+  readonly entry: AuditEntry | null;
 }
 
 /**
@@ -48,9 +55,9 @@ interface LogLine {
  * Anybody can sign a forged log with a key of their own, so the caller must also check the report's `signers`.
  */
 export function checkAuditLog(file: string): AuditReport {
-  const currentLines = linesOf(file).map((text, index) => parseLine(text, `line ${index + 1}`));
-  const isFirstFile = currentLines[0]?.entry?.previous === NOTHING;
-  const olderTexts = isFirstFile ? [] : linesOf(`${file}.1`);
+  const currentLines = readAuditLines(file).map((text, index) => parseLine(text, `line ${index + 1}`));
+  const isFirstFile = currentLines[0]?.entry?.previous === INITIAL_HASH;
+  const olderTexts = isFirstFile ? [] : readAuditLines(`${file}.1`);
   const olderLines = olderTexts.map((text, index) =>
     parseLine(text, `line ${index + 1} of the previous file`),
   );
@@ -58,7 +65,7 @@ export function checkAuditLog(file: string): AuditReport {
 
   // Only a full file is rotated. So a full previous file may continue an even older file that was deleted, whereas a
   // smaller file that does so has lost its first lines.
-  const isOlderFileFull = computeFileBytes(olderTexts) > BYTES_MAX;
+  const isOlderFileFull = computeFileBytes(olderTexts) > MAX_AUDIT_FILE_BYTES;
   const signers = listSigners(currentLines);
   const acknowledgementsByGap = collectAcknowledgements(allLines, signers.at(-1));
 
@@ -71,12 +78,12 @@ export function checkAuditLog(file: string): AuditReport {
   }
 
   return {
-    lines: currentLines.length,
+    lineCount: currentLines.length,
     problems,
     acknowledged,
-    last: currentLines.at(-1)?.hash ?? null,
+    lastLineHash: currentLines.at(-1)?.hash ?? null,
     signers,
-    gapUpTo: (expectedLastHash) => computeGapId('missing', allLines.at(-1), expectedLastHash),
+    computeTrailingGapId: (expectedLastHash) => computeGapId('missing', allLines.at(-1), expectedLastHash),
   };
 }
 
@@ -86,7 +93,7 @@ export function describeProblem({ text, gap }: AuditProblem): string {
 }
 
 function parseLine(text: string, location: string): LogLine {
-  return { location, hash: hashOf(text), entry: entryOf(text) };
+  return { location, hash: hashAuditLine(text), entry: parseAuditEntry(text) };
 }
 
 /** Returns the size of a file that consists of these lines, including one byte for each line break. */
@@ -145,7 +152,7 @@ function* findProblems(lines: readonly LogLine[], mayContinueDeletedFile: boolea
 
     // An incomplete line has been reported above. The line after it may refer either to the incomplete line or to the
     // last valid line.
-    const followsLastValidLine = entry.previous === (lastValidLine?.hash ?? NOTHING);
+    const followsLastValidLine = entry.previous === (lastValidLine?.hash ?? INITIAL_HASH);
     const followsPreviousLine = entry.previous === previousLine?.hash;
     const followsDeletedFile = index === 0 && mayContinueDeletedFile;
     if (!followsLastValidLine && !followsPreviousLine && !followsDeletedFile) {
@@ -170,6 +177,6 @@ function* findProblems(lines: readonly LogLine[], mayContinueDeletedFile: boolea
  * @param endHash the hash of the changed line, or of the last missing line
  */
 function computeGapId(kind: 'changed' | 'missing', lineBefore: LogLine | undefined, endHash: string): string {
-  const startHash = lineBefore?.hash ?? NOTHING;
+  const startHash = lineBefore?.hash ?? INITIAL_HASH;
   return hash('sha256', `${kind} ${startHash} ${endHash}`).slice(0, GAP_ID_HEX_DIGITS);
 }

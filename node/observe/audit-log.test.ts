@@ -18,10 +18,10 @@ it('is one chain over restarts, and members know where it ends', async () => {
   await noted('auto');
   const report = checkAuditLog(file);
   expect(report).toMatchObject({
-    lines: 3,
+    lineCount: 3,
     problems: [],
     acknowledged: [],
-    last: ends.at(-1),
+    lastLineHash: ends.at(-1),
     signers: [identity.id],
   });
   expect(readFileSync(file, 'utf8')).toMatch(/"action":"switch","by":"anna","from":"192\.0\.2\.7"/);
@@ -48,13 +48,18 @@ it.each<[string, (lines: readonly string[]) => readonly string[], readonly strin
 });
 
 it('closes only after a line that is noted while it closes', async () => {
-  const log = new AuditLog(file, { identity, logger: console, published: null, ends: () => undefined });
+  const log = new AuditLog(file, {
+    identity,
+    logger: console,
+    publishedHash: null,
+    publishLastHash: () => undefined,
+  });
   const action = { action: 'reload', by: 'the settings', from: null, detail: {} } as const;
   log.append(action);
   const closed = log.close();
   log.append(action);
   await closed;
-  expect(checkAuditLog(file).lines).toBe(2);
+  expect(checkAuditLog(file).lineCount).toBe(2);
 });
 
 it('may continue the previous file', async () => {
@@ -68,8 +73,8 @@ it('may continue the previous file', async () => {
 it('without its last line, has another end than members remember', async () => {
   await noted('p2p', 'http');
   writeFileSync(file, `${readFileSync(file, 'utf8').split('\n')[0]}\n`);
-  const { problems, last } = checkAuditLog(file);
-  expect([problems, last === ends[0], last === ends[1]]).toEqual([[], true, false]);
+  const { problems, lastLineHash } = checkAuditLog(file);
+  expect([problems, lastLineHash === ends[0], lastLineHash === ends[1]]).toEqual([[], true, false]);
 });
 
 describe('after a restart and another action', () => {
@@ -88,7 +93,7 @@ describe('after a restart and another action', () => {
     await noted('p2p', 'http');
     ends.pop();
     await noted('auto');
-    expect(checkAuditLog(file)).toMatchObject({ lines: 3, problems: [] });
+    expect(checkAuditLog(file)).toMatchObject({ lineCount: 3, problems: [] });
   });
 
   it('has the new line apart from one that a power loss cut off', async () => {
@@ -97,7 +102,7 @@ describe('after a restart and another action', () => {
     await noted('auto');
     expect(checkAuditLog(file)).toMatchObject({
       problems: [{ text: 'line 2 was changed, or is not complete' }],
-      last: ends.at(-1),
+      lastLineHash: ends.at(-1),
     });
   });
 
@@ -123,7 +128,7 @@ it.each<[string, (lines: readonly string[]) => readonly string[]]>([
 it('is complete after the second rotation, which removes the oldest lines', async () => {
   const large = 'x'.repeat(16_777_216);
   await noted(large, large, 'auto');
-  expect(checkAuditLog(file)).toMatchObject({ lines: 1, problems: [] });
+  expect(checkAuditLog(file)).toMatchObject({ lineCount: 1, problems: [] });
 });
 
 describe('an acknowledged gap', () => {
@@ -204,12 +209,12 @@ function rewrite(change: (lines: readonly string[]) => readonly string[]): void 
 /** Acknowledges the first open gap. */
 async function acknowledged(signer = identity): Promise<void> {
   const detail = { gap: checkAuditLog(file).problems[0]?.gap, reason: 'new disk' };
-  const published = ends.at(-1) ?? null;
+  const publishedHash = ends.at(-1) ?? null;
   const log = new AuditLog(file, {
     identity: signer,
     logger: console,
-    published,
-    ends: (last) => ends.push(last),
+    publishedHash,
+    publishLastHash: (last) => ends.push(last),
   });
   log.append({ action: 'acknowledge', by: 'anna', from: null, detail });
   await log.close();
@@ -220,7 +225,12 @@ function linesIn(path: string): readonly string[] {
 }
 
 async function forged(): Promise<void> {
-  const modules = { identity: testIdentity(2), logger: console, published: null, ends: () => undefined };
+  const modules = {
+    identity: testIdentity(2),
+    logger: console,
+    publishedHash: null,
+    publishLastHash: () => undefined,
+  };
   const log = new AuditLog(file, modules);
   log.append({ action: 'leave', by: 'anna', from: null, detail: {} });
   await log.close();
@@ -230,8 +240,8 @@ async function noted(...modes: readonly string[]): Promise<void> {
   const log = new AuditLog(file, {
     identity: { id: identity.id, sign: (bytes) => identity.sign(bytes) },
     logger: { error: () => undefined },
-    published: ends.at(-1) ?? null,
-    ends: (last) => ends.push(last),
+    publishedHash: ends.at(-1) ?? null,
+    publishLastHash: (last) => ends.push(last),
   });
   for (const mode of modes) log.append({ action: 'switch', by: 'anna', from: '192.0.2.7', detail: { mode } });
   await log.close();

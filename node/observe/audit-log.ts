@@ -13,33 +13,33 @@ import { hash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { Identity, Logger, OperatorAction } from '../ports.ts';
-import { isNodeId, publicKeyOf } from '../protocol/ids.ts';
+import { isNodeId, toPublicKey } from '../protocol/ids.ts';
 import { verifySignature } from '../protocol/state/signature.ts';
 
 export const AUDIT_FILE = 'audit.jsonl';
 
-export interface AuditLogModules {
+export interface AuditLogDependencies {
   readonly identity: Pick<Identity, 'id' | 'sign'>;
   readonly logger: Pick<Logger, 'error'>;
   /**
    * The hash that this node last passed to `publishLastHash`, as read from the replicated state when the node starts.
    * It is null if the node has never published a hash.
    */
-  readonly published: string | null;
+  readonly publishedHash: string | null;
   /** Publishes the hash of the log's last line to the members of the cluster. */
-  readonly ends: (last: string) => void;
+  readonly publishLastHash: (last: string) => void;
   /** Called for each action that is appended. */
-  readonly noted?: (action: OperatorAction) => void;
+  readonly onAppend?: (action: OperatorAction) => void;
 }
 
 /**
  * A log above this size is rotated to `<file>.1`, so the previous file is kept as well. The size is an estimate, and
  * holds a few tens of thousands of actions.
  */
-export const BYTES_MAX = 16_777_216;
+export const MAX_AUDIT_FILE_BYTES = 16_777_216;
 
 /** The `previous` hash of the very first line of a log. */
-export const NOTHING = '0'.repeat(64);
+export const INITIAL_HASH = '0'.repeat(64);
 
 /** This prefix is signed with each line, so that the signature is not valid for any other kind of message. */
 const SIGNATURE_DOMAIN = 'aethel/audit/v1\n';
@@ -56,17 +56,17 @@ const OWNER_ONLY_FILE_MODE = 0o600;
  */
 export class AuditLog {
   readonly #file: string;
-  readonly #dependencies: AuditLogModules;
+  readonly #dependencies: AuditLogDependencies;
   /** The hash that the next line will have in its `previous` field. */
   #lastHash: string;
   #failure: string | null = null;
   /** Resolves when all lines that were appended so far have been written. */
   #pendingWrites: Promise<void> = Promise.resolve();
 
-  constructor(file: string, dependencies: AuditLogModules) {
+  constructor(file: string, dependencies: AuditLogDependencies) {
     this.#file = file;
     this.#dependencies = dependencies;
-    this.#lastHash = findChainEnd(file, dependencies.published, dependencies.identity);
+    this.#lastHash = findChainEnd(file, dependencies.publishedHash, dependencies.identity);
   }
 
   /** The reason why the last line could not be written, or null if it was written. */
@@ -77,8 +77,8 @@ export class AuditLog {
   /** Signs a line for the action, and writes it in the background. */
   append(operatorAction: OperatorAction): void {
     const { action, by, from, detail } = operatorAction;
-    const { identity, noted } = this.#dependencies;
-    noted?.(operatorAction);
+    const { identity, onAppend } = this.#dependencies;
+    onAppend?.(operatorAction);
 
     const json = JSON.stringify({
       at: new Date().toISOString(),
@@ -96,7 +96,7 @@ export class AuditLog {
     const signature = Buffer.from(signatureBytes).toString('base64');
     const line = `${signedText},"signature":"${signature}"}`;
 
-    this.#lastHash = hashOf(line);
+    this.#lastHash = hashAuditLine(line);
     this.#pendingWrites = this.#pendingWrites.then(() => this.#writeLine(line));
   }
 
@@ -112,15 +112,15 @@ export class AuditLog {
   publishRestore(publishedHash: string | null): void {
     if (publishedHash === this.#lastHash) return;
 
-    const { identity, logger, ends } = this.#dependencies;
+    const { identity, logger, publishLastHash } = this.#dependencies;
     try {
-      const lastLine = linesOf(this.#file).at(-1) ?? '';
-      const entry = hashOf(lastLine) === this.#lastHash ? entryOf(lastLine) : null;
+      const lastLine = readAuditLines(this.#file).at(-1) ?? '';
+      const entry = hashAuditLine(lastLine) === this.#lastHash ? parseAuditEntry(lastLine) : null;
       const isOwnRestore = entry?.node === identity.id && entry.action === 'restore';
       if (!isOwnRestore || entry.detail?.mode !== 'replace') return;
 
       const continuesPublishedLine = findChainEnd(this.#file, publishedHash, identity) === this.#lastHash;
-      if (continuesPublishedLine) ends(this.#lastHash);
+      if (continuesPublishedLine) publishLastHash(this.#lastHash);
     } catch (error) {
       logger.error('the audit log cannot be read; check the file and its permissions', {
         reason: String(error),
@@ -144,12 +144,12 @@ export class AuditLog {
 
   async #writeLine(line: string): Promise<void> {
     try {
-      const isFull = existsSync(this.#file) && statSync(this.#file).size > BYTES_MAX;
+      const isFull = existsSync(this.#file) && statSync(this.#file).size > MAX_AUDIT_FILE_BYTES;
       if (isFull) renameSync(this.#file, `${this.#file}.1`);
 
       await appendLine(this.#file, line);
       this.#failure = null;
-      this.#dependencies.ends(hashOf(line));
+      this.#dependencies.publishLastHash(hashAuditLine(line));
     } catch (error) {
       this.#failure = String(error);
       this.#dependencies.logger.error(
@@ -169,21 +169,23 @@ export class AuditLog {
  * that this node really wrote, so that the check of the log finds the break.
  */
 function findChainEnd(file: string, publishedHash: string | null, identity: Pick<Identity, 'id'>): string {
-  const currentLines = linesOf(file);
-  if (publishedHash === hashOf(currentLines.at(-1))) return publishedHash;
+  const currentLines = readAuditLines(file);
+  if (publishedHash === hashAuditLine(currentLines.at(-1))) return publishedHash;
 
-  const allLines = [...linesOf(`${file}.1`), ...currentLines];
-  if (publishedHash === null) return hashOf(allLines.at(-1));
+  const allLines = [...readAuditLines(`${file}.1`), ...currentLines];
+  if (publishedHash === null) return hashAuditLine(allLines.at(-1));
 
   // A successor of the published line is as good as the published line itself. If the published line is missing, the
   // successor already reveals that, so the chain may safely continue from there.
   const isPublishedLineOrSuccessor = (line: string): boolean =>
-    hashOf(line) === publishedHash || line.includes(`"previous":"${publishedHash}"`);
+    hashAuditLine(line) === publishedHash || line.includes(`"previous":"${publishedHash}"`);
   const publishedIndex = allLines.findLastIndex(isPublishedLineOrSuccessor);
   if (publishedIndex === -1) return publishedHash;
 
-  const lastOwnLine = allLines.slice(publishedIndex).findLast((line) => entryOf(line)?.node === identity.id);
-  return lastOwnLine === undefined ? publishedHash : hashOf(lastOwnLine);
+  const lastOwnLine = allLines
+    .slice(publishedIndex)
+    .findLast((line) => parseAuditEntry(line)?.node === identity.id);
+  return lastOwnLine === undefined ? publishedHash : hashAuditLine(lastOwnLine);
 }
 
 /**
@@ -210,7 +212,7 @@ async function appendLine(file: string, line: string): Promise<void> {
  * The content of a line that has a valid signature. Anybody can sign a line with a key of their own, so the optional
  * fields may contain anything.
  */
-export interface Entry {
+export interface AuditEntry {
   /** The id of the node that signed the line. */
   readonly node: string;
   /** The hash of the previous line. */
@@ -228,7 +230,7 @@ export interface Entry {
  *
  * @returns null if the line is malformed, or was not signed by the node that it names
  */
-export function entryOf(line: string): Entry | null {
+export function parseAuditEntry(line: string): AuditEntry | null {
   const match = SIGNED_LINE_PATTERN.exec(line);
   const signedText = match?.[1] ?? '';
   const signature = match?.[2] ?? '';
@@ -248,13 +250,13 @@ export function entryOf(line: string): Entry | null {
   const isSignatureValid = verifySignature(
     Buffer.from(signature, 'base64'),
     Buffer.from(SIGNATURE_DOMAIN + signedText),
-    publicKeyOf(node),
+    toPublicKey(node),
   );
   return isSignatureValid ? { ...fields, node, previous } : null;
 }
 
 /** Returns the non-empty lines of a file, or an empty list if the file does not exist. */
-export function linesOf(file: string): readonly string[] {
+export function readAuditLines(file: string): readonly string[] {
   if (!existsSync(file)) return [];
 
   const lines = readFileSync(file, 'utf8').split('\n');
@@ -262,6 +264,6 @@ export function linesOf(file: string): readonly string[] {
 }
 
 /** Returns the SHA-256 of a line in hex. If there is no line, as in an empty log, it returns `INITIAL_HASH`. */
-export function hashOf(line: string | undefined): string {
-  return line === undefined ? NOTHING : hash('sha256', line);
+export function hashAuditLine(line: string | undefined): string {
+  return line === undefined ? INITIAL_HASH : hash('sha256', line);
 }

@@ -8,20 +8,20 @@ import type { Clock, Condition, Logger } from '../ports.ts';
 import { guardObserver } from './guard.ts';
 
 /** One health check, with the advice that an operator gets when the check finds a problem. */
-export interface Check {
+export interface HealthCheck {
   /** The name of the condition, which is also its label in the metrics. */
   readonly name: string;
   /** If set, the node is not ready while it has the condition. Otherwise the condition is only a warning. */
   readonly blocksReadiness?: true;
   /** How long the problem must last before it is reported. By default it is reported immediately. */
-  readonly afterMs?: number;
+  readonly minDurationMs?: number;
   /** If set, `minDurationMs` starts again whenever the problem's description changes, because that shows progress. */
   readonly restartsOnChange?: true;
   /**
    * Returns a description of the current problem, or a falsy value if there is none. Every request to `/ready` runs
    * this function, so it must be cheap.
    */
-  readonly find: () => string | false | null | undefined;
+  readonly findProblem: () => string | false | null | undefined;
   /** Advice on how to fix the problem. */
   readonly remedy: string | (() => string);
 }
@@ -39,13 +39,16 @@ const LOG_INTERVAL_MS = 5_000;
 export class ConditionWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly checks: readonly Check[];
-  readonly #ongoingProblems = new Map<Check, OngoingProblem>();
+  readonly checks: readonly HealthCheck[];
+  readonly #ongoingProblems = new Map<HealthCheck, OngoingProblem>();
   /** The names of the conditions that have been logged and have not ended yet. */
   #loggedNames: readonly string[] = [];
   #cancelTimer = (): void => undefined;
 
-  constructor(dependencies: { readonly clock: Clock; readonly logger: Logger }, checks: readonly Check[]) {
+  constructor(
+    dependencies: { readonly clock: Clock; readonly logger: Logger },
+    checks: readonly HealthCheck[],
+  ) {
     this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
     this.checks = checks;
@@ -61,8 +64,8 @@ export class ConditionWatch {
   }
 
   /** Runs all checks, and returns the conditions that the node has now. */
-  current(): readonly Condition[] {
-    const now = this.#clock.monotonicMs();
+  evaluate(): readonly Condition[] {
+    const now = this.#clock.getMonotonicMs();
     const conditions: Condition[] = [];
     for (const check of this.checks) {
       const condition = this.#runCheck(check, now);
@@ -72,9 +75,9 @@ export class ConditionWatch {
   }
 
   /** Returns the check's condition, or null if the check finds no problem that has lasted long enough. */
-  #runCheck(check: Check, now: number): Condition | null {
-    const { name, blocksReadiness = false, afterMs = 0, restartsOnChange = false, remedy } = check;
-    const text = check.find();
+  #runCheck(check: HealthCheck, now: number): Condition | null {
+    const { name, blocksReadiness = false, minDurationMs = 0, restartsOnChange = false, remedy } = check;
+    const text = check.findProblem();
     if (!text) {
       this.#ongoingProblems.delete(check);
       return null;
@@ -84,14 +87,14 @@ export class ConditionWatch {
     const isNewProblem = previous === undefined || (restartsOnChange && previous.text !== text);
     const sinceMs = isNewProblem ? now : previous.sinceMs;
     this.#ongoingProblems.set(check, { sinceMs, text });
-    if (now - sinceMs < afterMs) return null;
+    if (now - sinceMs < minDurationMs) return null;
 
     const remedyText = typeof remedy === 'string' ? remedy : remedy();
     return { name, blocksReadiness, text, remedy: remedyText };
   }
 
   #logChanges(): void {
-    const conditions = this.current();
+    const conditions = this.evaluate();
     const currentNames = conditions.map(({ name }) => name);
 
     for (const { name, blocksReadiness, text, remedy } of conditions) {

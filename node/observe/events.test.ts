@@ -1,5 +1,5 @@
 import type { LogFields, Logger } from '../ports.ts';
-import type { DatedEvent, LatticeEvent } from '../protocol/events.ts';
+import type { TimestampedEvent, LatticeEvent } from '../protocol/events.ts';
 import type { Digest, NodeId } from '../protocol/ids.ts';
 import { EventLog } from './events.ts';
 
@@ -79,7 +79,7 @@ it.each<[LatticeEvent, readonly string[]]>([
 
 it('numbers and dates events, and sends them to subscribers until they stop', () => {
   const { log } = start();
-  const heard: DatedEvent[] = [];
+  const heard: TimestampedEvent[] = [];
   const stop = log.subscribe((event) => heard.push(event));
   log.publish({ type: 'forced', mode: null });
   log.publish({ type: 'forced', mode: 'P2P' });
@@ -92,9 +92,9 @@ it('numbers and dates events, and sends them to subscribers until they stop', ()
 });
 
 it('keeps only the newest events', () => {
-  const { log } = start({ keptMax: 3 });
+  const { log } = start({ maxRecentEvents: 3 });
   for (let i = 0; i < 5; i += 1) log.publish({ type: 'forced', mode: null });
-  expect(log.recent().map(({ id }) => id)).toEqual([3, 4, 5]);
+  expect(log.listRecent().map(({ id }) => id)).toEqual([3, 4, 5]);
 });
 
 it('continues when a listener fails', () => {
@@ -137,10 +137,10 @@ it.each(['metrics', 'log'])(
     };
     const log = new EventLog({
       logger,
-      clock: { wallMs: () => 5 },
+      clock: { getWallMs: () => 5 },
       metrics: { observe: failIfBroken('metrics') },
     });
-    const received: DatedEvent[] = [];
+    const received: TimestampedEvent[] = [];
     log.subscribe((event) => received.push(event));
 
     log.publish({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'no gossip for 1000 ms' });
@@ -150,7 +150,7 @@ it.each(['metrics', 'log'])(
   },
 );
 
-function start(options: { keptMax?: number } = {}) {
+function start(options: { maxRecentEvents?: number } = {}) {
   const lines: string[] = [];
   const counted: number[] = [];
   const write =
@@ -167,13 +167,13 @@ function start(options: { keptMax?: number } = {}) {
   const log = new EventLog(
     {
       logger,
-      clock: { wallMs: () => 5 },
+      clock: { getWallMs: () => 5 },
       metrics: {
         observe: (event) => {
           counted.push(event.id);
         },
       },
-      urlOf: () => 'http://peer:8000',
+      findPeerUrl: () => 'http://peer:8000',
     },
     options,
   );

@@ -10,26 +10,26 @@
  * (metrics.ts), the traces (traces.ts), the health checks (condition-watch.ts) and the audit log (audit-log.ts).
  */
 import type { Clock, Logger } from '../ports.ts';
-import type { DatedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
+import type { TimestampedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { guardObserver } from './guard.ts';
 
-export interface EventLogModules {
+export interface EventLogDependencies {
   readonly logger: Logger;
-  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly clock: Pick<Clock, 'getWallMs'>;
   /** Counts each event. */
-  readonly metrics?: { observe(event: DatedEvent): void };
+  readonly metrics?: { observe(event: TimestampedEvent): void };
   /**
    * Returns the base URL of a peer, or null if it is not known. Some log lines show the URL instead of the peer's id.
    */
-  readonly urlOf?: (peer: NodeId) => string | null;
+  readonly findPeerUrl?: (peer: NodeId) => string | null;
 }
 
 export interface EventLogOptions {
   /**
    * The number of recent events that are kept for readers that connect later. The default of 1000 takes about 200 KB.
    */
-  readonly keptMax?: number;
+  readonly maxRecentEvents?: number;
 }
 
 const DEFAULT_MAX_RECENT_EVENTS = 1000;
@@ -49,28 +49,32 @@ const SIGNATURE_HEX_DIGITS = 128;
  * might fail on it. Such an error stops neither the other receivers nor the node.
  */
 export class EventLog {
-  readonly #dependencies: EventLogModules;
+  readonly #dependencies: EventLogDependencies;
   readonly #maxRecentEvents: number;
-  readonly #recentEvents: DatedEvent[] = [];
-  readonly #listeners = new Set<(event: DatedEvent) => void>();
+  readonly #recentEvents: TimestampedEvent[] = [];
+  readonly #listeners = new Set<(event: TimestampedEvent) => void>();
   #lastId = 0;
   /** The minute, counted from the epoch, to which `#refusalCount` applies. */
   #refusalMinute = 0;
   #refusalCount = 0;
 
-  constructor(dependencies: EventLogModules, options: EventLogOptions = {}) {
+  constructor(dependencies: EventLogDependencies, options: EventLogOptions = {}) {
     this.#dependencies = dependencies;
-    this.#maxRecentEvents = options.keptMax ?? DEFAULT_MAX_RECENT_EVENTS;
+    this.#maxRecentEvents = options.maxRecentEvents ?? DEFAULT_MAX_RECENT_EVENTS;
 
-    const countEvent = (datedEvent: DatedEvent): void => dependencies.metrics?.observe(datedEvent);
-    const logEvent = (datedEvent: DatedEvent): void => this.#logEvent(datedEvent);
+    const countEvent = (datedEvent: TimestampedEvent): void => dependencies.metrics?.observe(datedEvent);
+    const logEvent = (datedEvent: TimestampedEvent): void => this.#logEvent(datedEvent);
     this.#listeners.add(guardObserver('event metrics', dependencies.logger, countEvent));
     this.#listeners.add(guardObserver('event log', dependencies.logger, logEvent));
   }
 
   publish(event: LatticeEvent): void {
     this.#lastId += 1;
-    const datedEvent: DatedEvent = { id: this.#lastId, at: this.#dependencies.clock.wallMs(), event };
+    const datedEvent: TimestampedEvent = {
+      id: this.#lastId,
+      at: this.#dependencies.clock.getWallMs(),
+      event,
+    };
 
     this.#recentEvents.push(datedEvent);
     if (this.#recentEvents.length > this.#maxRecentEvents) this.#recentEvents.shift();
@@ -79,7 +83,7 @@ export class EventLog {
   }
 
   /** Calls the listener for every future event, and returns a function that ends the subscription. */
-  subscribe(listener: (event: DatedEvent) => void): () => void {
+  subscribe(listener: (event: TimestampedEvent) => void): () => void {
     const guardedListener = guardObserver('event subscriber', this.#dependencies.logger, listener);
     this.#listeners.add(guardedListener);
     return () => {
@@ -88,18 +92,18 @@ export class EventLog {
   }
 
   /** Returns the recent events, oldest first. */
-  recent(): readonly DatedEvent[] {
+  listRecent(): readonly TimestampedEvent[] {
     return [...this.#recentEvents];
   }
 
-  #logEvent({ event, at: timeMs }: DatedEvent): void {
+  #logEvent({ event, at: timeMs }: TimestampedEvent): void {
     if (event.type === 'refused') {
       const isWithinLimit = this.#countRefusal(timeMs);
       if (!isWithinLimit) return;
     }
 
     const { logger } = this.#dependencies;
-    const describePeer = (peer: NodeId): string => this.#dependencies.urlOf?.(peer) ?? peer;
+    const describePeer = (peer: NodeId): string => this.#dependencies.findPeerUrl?.(peer) ?? peer;
     const { level, tag, lines } = formatEvent(event, describePeer);
 
     // Only the first line carries the event itself as a field.

@@ -35,18 +35,18 @@ it('does not throw even if the error cannot be logged', () => {
 });
 
 it.each<[string, (metrics: NodeMetrics) => void]>([
-  ['aethel_lung_bytes_total', (metrics) => metrics.bytesOf('p2p')('in', 'beat', -1)],
+  ['aethel_lung_bytes_total', (metrics) => metrics.createByteCounter('p2p')('in', 'beat', -1)],
   ['aethel_writes_total', (metrics) => metrics.observeWrite('ok', Infinity, 1)],
   ['aethel_step_duration_seconds', (metrics) => metrics.observeStep(NaN)],
   ['aethel_commit_duration_seconds', (metrics) => metrics.observeFlush(Infinity)],
 ])('drops an impossible value of %s, and still renders the metrics', async (name, observe) => {
   const { logger, failedObservers } = createErrorLog();
-  const metrics = new NodeMetrics({ status: () => null, logger }, { withProcess: false });
+  const metrics = new NodeMetrics({ getStatus: () => null, logger }, { includeProcessMetrics: false });
 
   observe(metrics);
 
   expect(failedObservers).toEqual([name]);
-  expect(await metrics.text()).toContain('aethel_build_info');
+  expect(await metrics.scrape()).toContain('aethel_build_info');
 });
 
 it.each(['pretty', 'json'] as const)(
@@ -71,11 +71,11 @@ it('goes on checking the conditions after one of them could not be described', (
   const { logger, failedObservers } = createErrorLog();
   const clock = new HandClock();
   let checks = 0;
-  const find = (): never => {
+  const findProblem = (): never => {
     checks += 1;
     return fail();
   };
-  const watch = new ConditionWatch({ clock, logger }, [{ name: 'broken', find, remedy: '' }]);
+  const watch = new ConditionWatch({ clock, logger }, [{ name: 'broken', findProblem, remedy: '' }]);
 
   watch.start();
   clock.pass(10_000);

@@ -62,15 +62,15 @@ interface Series {
 
 /** Keeps the latest series of incidents of each kind. */
 export class Incidents {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #clock: Pick<Clock, 'getMonotonicMs'>;
   readonly #seriesByKind = new Map<IncidentKind, Series>();
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: Pick<Clock, 'getMonotonicMs'>) {
     this.#clock = clock;
   }
 
   /** Returns the latest incident of a kind, or undefined unless its series is active and has reached its threshold. */
-  last(kind: IncidentKind): Pick<Series, 'detail' | 'peer'> | undefined {
+  findLatest(kind: IncidentKind): Pick<Series, 'detail' | 'peer'> | undefined {
     const series = this.#findActiveSeries(kind);
     if (series === undefined) return undefined;
     return series.amount >= WARNING_THRESHOLDS[kind] ? series : undefined;
@@ -112,7 +112,7 @@ export class Incidents {
   #addIncident(kind: IncidentKind, text: string, amount = 1, peer: NodeId | null = null): void {
     const detail = text.slice(0, MAX_DETAIL_LENGTH).replaceAll(CONTROL_CHARACTERS, ' ');
     const previousAmount = this.#findActiveSeries(kind)?.amount ?? 0;
-    const lastAtMs = this.#clock.monotonicMs();
+    const lastAtMs = this.#clock.getMonotonicMs();
     this.#seriesByKind.set(kind, { amount: previousAmount + amount, lastAtMs, detail, peer });
   }
 
@@ -120,7 +120,7 @@ export class Incidents {
     const series = this.#seriesByKind.get(kind);
     if (series === undefined) return undefined;
 
-    const isActive = this.#clock.monotonicMs() - series.lastAtMs < SERIES_TIMEOUT_MS;
+    const isActive = this.#clock.getMonotonicMs() - series.lastAtMs < SERIES_TIMEOUT_MS;
     return isActive ? series : undefined;
   }
 }

@@ -19,7 +19,7 @@ import { dirname } from 'node:path';
 import { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createStream } from 'rotating-file-stream';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 
 /**
  * The reasons why a log line can be lost: the reader is too `slow`, the disk is `full`, the reader is `gone`, or
@@ -29,7 +29,7 @@ export const DROP_REASONS = ['slow', 'full', 'gone', 'failed'] as const;
 export type DropReason = (typeof DROP_REASONS)[number];
 
 /** A place to which log lines are written. */
-export interface Destination {
+export interface LogDestination {
   readonly name: 'stdout' | 'file';
   /** Opens the stream. It is called for the first line, and again after a failure. It may throw a system error. */
   open(): Writable;
@@ -40,14 +40,14 @@ export interface Destination {
   writeAtExit(text: string): void;
 }
 
-export interface LogOutputModules {
-  readonly destination: Destination;
+export interface LogOutputDependencies {
+  readonly destination: LogDestination;
   /** Called whenever lines are lost. */
-  readonly dropped: (reason: DropReason, lineCount: number) => void;
+  readonly onLinesDropped: (reason: DropReason, lineCount: number) => void;
   /** Called once when lines begin to be lost, with the system's error code. */
-  readonly failed: (reason: DropReason, code: string) => void;
+  readonly onFailure: (reason: DropReason, code: string) => void;
   /** Formats the log line that reports how many lines were lost, including its line break. */
-  readonly gapLine: (lineCount: number) => string;
+  readonly formatDropNotice: (lineCount: number) => string;
 }
 
 /**
@@ -65,7 +65,7 @@ const RETRY_DELAY_MS = 1_000;
  * lost.
  */
 export class LogOutput extends Writable {
-  readonly #dependencies: LogOutputModules;
+  readonly #dependencies: LogOutputDependencies;
   /** The stream is null until the first write, and after a failed write. */
   #stream: Writable | null = null;
   #queue: string[] = [];
@@ -80,7 +80,7 @@ export class LogOutput extends Writable {
   /** Whether the destination may end in an incomplete line, because a full disk took only part of a write. */
   #mayEndInPartialLine = false;
 
-  constructor(dependencies: LogOutputModules) {
+  constructor(dependencies: LogOutputDependencies) {
     super({ decodeStrings: false });
     this.#dependencies = dependencies;
   }
@@ -137,7 +137,7 @@ export class LogOutput extends Writable {
     do {
       const lines = this.#drainQueue();
       const dropCount = this.#unreportedDropCount;
-      const dropNotice = dropCount === 0 ? '' : this.#dependencies.gapLine(dropCount);
+      const dropNotice = dropCount === 0 ? '' : this.#dependencies.formatDropNotice(dropCount);
       const leadingBreak = this.#mayEndInPartialLine ? '\n' : '';
 
       const error = await this.#tryWrite(leadingBreak + lines.join('') + dropNotice);
@@ -177,7 +177,7 @@ export class LogOutput extends Writable {
 
   /** Drops the lines of the failed write and all queued lines, and pauses before the next attempt. */
   #handleWriteFailure(error: unknown, failedLineCount: number): void {
-    const code = codeOf(error);
+    const code = getErrorCode(error);
     const reason = toDropReason(code);
     this.#stream = null;
     if (reason === 'full') this.#mayEndInPartialLine = true;
@@ -199,11 +199,11 @@ export class LogOutput extends Writable {
    */
   #recordDroppedLines(lineCount: number, reason: DropReason, code?: string): void {
     this.#unreportedDropCount += lineCount;
-    this.#dependencies.dropped(reason, lineCount);
+    this.#dependencies.onLinesDropped(reason, lineCount);
     if (this.#failure !== null || code === undefined) return;
 
     this.#failure = `${this.#dependencies.destination.name} (${code})`;
-    this.#dependencies.failed(reason, code);
+    this.#dependencies.onFailure(reason, code);
   }
 
   /** Empties the queue, and returns its lines. */
@@ -229,7 +229,7 @@ const ignoreError = (): void => undefined;
  * are therefore written with `writeFile`, which runs in Node's thread pool. Windows is the exception, because its
  * console must be written through `process.stdout`.
  */
-export function standardOutput(): Destination {
+export function createStdoutDestination(): LogDestination {
   const stats = process.platform === 'win32' ? null : fstatSync(STDOUT_FD);
   const usesProcessStdout = stats === null || stats.isFIFO() || stats.isSocket();
 
@@ -262,7 +262,7 @@ const READ_WRITE_PERMISSIONS = 0o666;
  * @param maxBytes the size at which the file is renamed to `<path>.old` and a new file is started, or 0 to never
  *   rotate. Symbolic links, pipes and devices are never rotated.
  */
-export function logFile(path: string, maxBytes: number): Destination {
+export function createFileDestination(path: string, maxBytes: number): LogDestination {
   let canRotate = maxBytes > 0;
   // Node accepts numeric flags here, but its type declarations allow only strings.
   const flags = APPEND_FLAGS as unknown as string;

@@ -157,7 +157,7 @@ describe('a log file', () => {
       format: 'json',
       node: 'nodeA',
       file,
-      fileBytesMax: 1_000,
+      maxFileBytes: 1_000,
       out,
     });
     for (let i = 0; i < 50; i += 1) {
@@ -177,7 +177,7 @@ describe('a log file', () => {
     const file = join(directory, 'stuck.log');
     writeFileSync(file, 'x'.repeat(2_000));
     mkdirSync(`${file}.old`);
-    const { log } = make({ file, fileBytesMax: 1_000 });
+    const { log } = make({ file, maxFileBytes: 1_000 });
     log.info('lost');
     await eventually(() => textOf(file).includes('log lines were dropped'));
     log.info('kept');
@@ -267,7 +267,7 @@ function make(more: Partial<LoggerOptions> = {}): { log: NodeLogger; out: FakeDe
 }
 
 function droppedBy(log: NodeLogger, reason: string): number {
-  return log.dropped().find((one) => one.sink === 'stdout' && one.reason === reason)?.lines ?? 0;
+  return log.listDroppedLines().find((one) => one.sink === 'stdout' && one.reason === reason)?.lines ?? 0;
 }
 
 /** Empty while a rotation has moved the file. */

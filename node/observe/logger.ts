@@ -14,10 +14,10 @@ import type { LogFields, Logger } from '../ports.ts';
 import { guardObserver } from './guard.ts';
 import {
   DROP_REASONS,
-  logFile,
+  createFileDestination,
   LogOutput,
-  standardOutput,
-  type Destination,
+  createStdoutDestination,
+  type LogDestination,
   type DropReason,
 } from './log-output.ts';
 
@@ -28,14 +28,14 @@ interface LogSettings {
   /** The path of a file to append to, or null for no file. Its directory is created if necessary. */
   readonly file: string | null;
   /** The size at which the file is rotated. If it is 0 or omitted, the file is never rotated. */
-  readonly fileBytesMax?: number;
+  readonly maxFileBytes?: number;
 }
 
 export interface LoggerOptions extends LogSettings {
   /** The name of this node, which is written on every line. */
   readonly node: string;
   /** Replaces standard output as the main destination. */
-  readonly out?: Destination;
+  readonly out?: LogDestination;
 }
 
 /** A logger, together with the controls that the node's start-up and shutdown code needs. */
@@ -45,7 +45,7 @@ export interface NodeLogger extends Logger {
   /** The reason why lines are currently being lost, such as `file (ENOSPC)`, or null if no lines are being lost. */
   readonly failure: string | null;
   /** Returns how many lines have been lost since the start, for each destination and reason. */
-  dropped(): readonly DroppedLines[];
+  listDroppedLines(): readonly DroppedLines[];
   /** Writes as many queued lines as possible synchronously, for a process that is about to exit. */
   flush(): void;
   /** Resolves when the operating system has accepted every line, or after half a second at the latest. */
@@ -57,7 +57,7 @@ export interface NodeLogger extends Logger {
  * `aethel_log_lines_dropped_total`.
  */
 export interface DroppedLines {
-  readonly sink: Destination['name'];
+  readonly sink: LogDestination['name'];
   readonly reason: DropReason;
   readonly lines: number;
 }
@@ -73,7 +73,7 @@ interface AttachedOutput {
   readonly transport: winston.transport;
 }
 
-const DESTINATION_NAMES: readonly Destination['name'][] = ['stdout', 'file'];
+const DESTINATION_NAMES: readonly LogDestination['name'][] = ['stdout', 'file'];
 
 /** The time that a slow reader gets for the last lines. It is short, because the whole shutdown may take only 5 s. */
 const CLOSE_TIMEOUT_MS = 500;
@@ -105,20 +105,20 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     DROP_REASONS.map((reason) => ({ sink, reason, lines: 0 })),
   );
 
-  const attachDestination = (destination: Destination): AttachedOutput => {
+  const attachDestination = (destination: LogDestination): AttachedOutput => {
     const sink = destination.name;
     const output = new LogOutput({
       destination,
-      dropped: (reason, lineCount) => {
+      onLinesDropped: (reason, lineCount) => {
         for (const counter of dropCounters) {
           if (counter.sink === sink && counter.reason === reason) counter.lines += lineCount;
         }
       },
-      failed: (reason, code) => {
+      onFailure: (reason, code) => {
         const warn = createLogMethod('warn');
         warn('log lines cannot be written', { tag: 'LOG', sink, reason, code });
       },
-      gapLine: (lineCount) => formatDroppedLinesWarning(logger.format, sink, lineCount),
+      formatDropNotice: (lineCount) => formatDroppedLinesWarning(logger.format, sink, lineCount),
     });
 
     const transport = new winston.transports.Stream({ stream: output, eol: '\n' });
@@ -128,10 +128,10 @@ export function createLogger(options: LoggerOptions): NodeLogger {
 
   const attachFile = (settings: LogSettings): AttachedOutput | null => {
     if (settings.file === null) return null;
-    return attachDestination(logFile(settings.file, settings.fileBytesMax ?? 0));
+    return attachDestination(createFileDestination(settings.file, settings.maxFileBytes ?? 0));
   };
 
-  const stdout = attachDestination(options.out ?? standardOutput());
+  const stdout = attachDestination(options.out ?? createStdoutDestination());
   let file = attachFile(options);
 
   return {
@@ -152,7 +152,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     get failure() {
       return stdout.output.failure ?? file?.output.failure ?? null;
     },
-    dropped: () => dropCounters,
+    listDroppedLines: () => dropCounters,
     flush: () => {
       stdout.output.flush();
       file?.output.flush();
@@ -179,7 +179,7 @@ function createFormat(settings: LogSettings, nodeName: string): winston.Logform.
  */
 function formatDroppedLinesWarning(
   format: winston.Logform.Format,
-  sink: Destination['name'],
+  sink: LogDestination['name'],
   lineCount: number,
 ): string {
   const record = {

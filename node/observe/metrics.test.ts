@@ -1,7 +1,7 @@
-import type { LatticeApi, NodeStatus, WriteAnswer } from '../ports.ts';
+import type { LatticeApi, NodeStatus, WriteOutcomeWithRoot } from '../ports.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { Digest, NodeId } from '../protocol/ids.ts';
-import { NodeMetrics, meteredApi } from './metrics.ts';
+import { NodeMetrics, instrumentApi } from './metrics.ts';
 
 const peer = '12D3KooWPeer' as NodeId;
 const root = 'a'.repeat(64) as Digest;
@@ -34,9 +34,9 @@ const EVENTS: readonly LatticeEvent[] = [
 ];
 
 it('counts every event, without a peer, key or reason in the labels', async () => {
-  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
+  const metrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
   EVENTS.forEach((event, i) => metrics.observe({ id: i + 1, at: 0, event }));
-  const text = await metrics.text();
+  const text = await metrics.scrape();
   expect(text).toContain(
     'aethel_mode_switches_total{from="P2P",to="HTTP",reason="p2p_silent_http_answers"} 1',
   );
@@ -52,10 +52,10 @@ it('counts every event, without a peer, key or reason in the labels', async () =
 
 it('reads the gauges at each scrape', async () => {
   let mode: NodeStatus['mode'] = 'P2P';
-  const metrics = new NodeMetrics({ status: () => statusIn(mode) }, { withProcess: false });
-  expect(await metrics.text()).toContain('aethel_sync_mode{mode="P2P"} 1');
+  const metrics = new NodeMetrics({ getStatus: () => statusIn(mode) }, { includeProcessMetrics: false });
+  expect(await metrics.scrape()).toContain('aethel_sync_mode{mode="P2P"} 1');
   mode = 'HTTP';
-  const text = await metrics.text();
+  const text = await metrics.scrape();
   expect(text).toContain('aethel_sync_mode{mode="P2P"} 0');
   expect(text).toContain('aethel_sync_mode{mode="HTTP"} 1');
   expect(text).toContain('aethel_peers{lung="p2p",state="dead"} 1');
@@ -70,10 +70,10 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
   }));
   const conditions = checks.slice(1).map((check) => ({ ...check, text: '', remedy: '' }));
   const metrics = new NodeMetrics(
-    { status: () => ({ ...statusIn('NONE'), conditions }), checks: () => checks },
-    { withProcess: false },
+    { getStatus: () => ({ ...statusIn('NONE'), conditions }), listChecks: () => checks },
+    { includeProcessMetrics: false },
   );
-  const text = await metrics.text();
+  const text = await metrics.scrape();
   expect(text.match(/aethel_not_ready{reason="\w+"} 1/g)).toEqual([
     'aethel_not_ready{reason="clock"} 1',
     'aethel_not_ready{reason="lungs"} 1',
@@ -97,31 +97,34 @@ it('tells why the node is not ready, who counts, and how full the state is', asy
 
 it('reports the age of the newest evidence of each lung', async () => {
   let http: readonly (number | null)[] = [5_000, null, 1_250];
-  const metrics = new NodeMetrics({ status: () => statusIn('P2P', http) }, { withProcess: false });
-  const text = await metrics.text();
+  const metrics = new NodeMetrics(
+    { getStatus: () => statusIn('P2P', http) },
+    { includeProcessMetrics: false },
+  );
+  const text = await metrics.scrape();
   expect(text).toContain('aethel_evidence_age_seconds{lung="http"} 1.25');
   expect(text).not.toContain('aethel_evidence_age_seconds{lung="p2p"}');
   http = [null];
-  expect(await metrics.text()).not.toContain('aethel_evidence_age_seconds{');
+  expect(await metrics.scrape()).not.toContain('aethel_evidence_age_seconds{');
 });
 
 it('counts the bytes of each lung by direction and kind', async () => {
-  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
-  const p2p = metrics.bytesOf('p2p');
-  const overHttp = metrics.bytesOf('http');
+  const metrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
+  const p2p = metrics.createByteCounter('p2p');
+  const overHttp = metrics.createByteCounter('http');
   p2p('out', 'beat', 72);
   p2p('out', 'beat', 72);
   overHttp('in', 'poll', 400);
-  const text = await metrics.text();
+  const text = await metrics.scrape();
   expect(text).toContain('aethel_lung_bytes_total{lung="p2p",direction="out",kind="beat"} 144');
   expect(text).toContain('aethel_lung_bytes_total{lung="http",direction="in",kind="poll"} 400');
 });
 
 it("measures durations in seconds, and ends every metric's name in its unit", async () => {
-  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
+  const metrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
   metrics.observeStep(0.000_04);
   metrics.observeFlush(0.000_3);
-  const text = await metrics.text();
+  const text = await metrics.scrape();
   expect(text).toContain('aethel_step_duration_seconds_bucket{le="0.00005"} 1');
   expect(text).toContain('aethel_commit_duration_seconds_sum 0.0003');
   const counters = [...text.matchAll(/^# TYPE (\S+) counter$/gm)].map(([, name]) => name);
@@ -130,32 +133,32 @@ it("measures durations in seconds, and ends every metric's name in its unit", as
 });
 
 it('includes the metrics of the process', async () => {
-  const text = await new NodeMetrics({ status: () => null }).text();
+  const text = await new NodeMetrics({ getStatus: () => null }).scrape();
   expect(text).toContain('process_resident_memory_bytes');
   expect(text).toContain('nodejs_eventloop_lag_seconds');
 });
 
 it('passes on the options of a read', () => {
-  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
+  const metrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
   const echo = { read: (...given: unknown[]) => given } as unknown as LatticeApi;
-  expect(meteredApi(echo, metrics).read('k', { isForProof: true })).toEqual(['k', { isForProof: true }]);
+  expect(instrumentApi(echo, metrics).read('k', { isForProof: true })).toEqual(['k', { isForProof: true }]);
 });
 
 it('counts writes by outcome, and passes them on unchanged', async () => {
-  const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
-  const outcomes: (WriteAnswer | Error)[] = [
+  const metrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
+  const outcomes: (WriteOutcomeWithRoot | Error)[] = [
     { ok: true, written: [], root, acks: 1 },
     { ok: false, reason: 'not-found', key: 'a', index: 0, winner: null, root },
     new Error('disk'),
   ];
-  const api = meteredApi(
+  const api = instrumentApi(
     {
       write: async () => {
         const next = outcomes.shift();
         if (next === undefined || next instanceof Error) throw next ?? new Error('no more');
         return next;
       },
-      status: () => statusIn('NONE'),
+      getStatus: () => statusIn('NONE'),
     } as unknown as LatticeApi,
     metrics,
   );
@@ -173,8 +176,8 @@ it('counts writes by outcome, and passes them on unchanged', async () => {
     root,
   });
   await expect(api.write(entries, null, null)).rejects.toThrow('disk');
-  expect(api.status().mode).toBe('NONE');
-  const text = await metrics.text();
+  expect(api.getStatus().mode).toBe('NONE');
+  const text = await metrics.scrape();
   for (const outcome of ['ok', 'not-found', 'failed']) {
     expect(text).toContain(`aethel_writes_total{outcome="${outcome}"} 2`);
   }
@@ -184,7 +187,7 @@ it('counts writes by outcome, and passes them on unchanged', async () => {
 const silent = (countsUntilMs: number | null): NodeStatus['members']['absent'][number] => ({
   id: peer,
   silentMs: 1,
-  heardAtMs: 1,
+  lastSeenAtMs: 1,
   countsUntilMs,
 });
 
@@ -201,23 +204,23 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     modeSince: 0,
     lastSwitch: null,
     root,
-    usage: { memory: { bytes: 5, bytesMax: 9 }, store: { bytes: 6, bytesMax: Infinity } },
+    usage: { memory: { bytes: 5, maxBytes: 9 }, store: { bytes: 6, maxBytes: Infinity } },
     size: 7,
     siblings: 2,
     tombstones: 3,
-    peers: heardMs.map((lastHeardMs) => ({
+    peers: heardMs.map((timeSinceLastSeenMs) => ({
       peerId: peer,
       zone: 'b',
       url: null,
-      p2p: { state: 'dead', lastHeardMs: null, rttMs: null },
-      http: { state: 'alive', lastHeardMs, rttMs: 1 },
+      p2p: { state: 'dead', timeSinceLastSeenMs: null, rttMs: null },
+      http: { state: 'alive', timeSinceLastSeenMs, rttMs: 1 },
       root: 'b'.repeat(64) as Digest,
       stableSerial: 4,
     })),
     members: {
       admitted: null,
       activeView: null,
-      counting: [],
+      countedIds: [],
       isMember: true,
       counted: 2,
       majority: 2,

@@ -11,24 +11,24 @@
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { ProblemSlug } from '../errors.ts';
-import type { CountBytes, LatticeApi, Logger, NodeStatus, OperatorAction } from '../ports.ts';
-import type { Check } from './condition-watch.ts';
+import type { TrafficCounter, LatticeApi, Logger, NodeStatus, OperatorAction } from '../ports.ts';
+import type { HealthCheck } from './condition-watch.ts';
 import { guardObserver } from './guard.ts';
 import type { DroppedLines } from './logger.ts';
 import type { WriteOutcome } from '../protocol/inputs-effects.ts';
-import type { DatedEvent, LinkState, LungName, SyncMode } from '../protocol/events.ts';
+import type { TimestampedEvent, LinkState, LungName, SyncMode } from '../protocol/events.ts';
 import { VERSION } from '../version.ts';
 import type { Traces } from './traces.ts';
 
-export interface MetricsModules {
+export interface MetricsDependencies {
   /** Returns the node's current status, or null while the node is still being assembled. */
-  readonly status: () => NodeStatus | null;
+  readonly getStatus: () => NodeStatus | null;
   /** Returns all health checks, so that a check that finds no problem can be reported as 0. */
-  readonly checks?: () => readonly Pick<Check, 'name' | 'blocksReadiness'>[];
+  readonly listChecks?: () => readonly Pick<HealthCheck, 'name' | 'blocksReadiness'>[];
   /** Returns the TLS certificates that are in use, each with the name of its setting and its expiry time. */
-  readonly certificates?: () => readonly { readonly setting: string; readonly untilMs: number }[];
+  readonly listCertificates?: () => readonly { readonly setting: string; readonly untilMs: number }[];
   /** Returns how many log lines have been lost since the start. */
-  readonly dropped?: () => readonly DroppedLines[];
+  readonly listDroppedLines?: () => readonly DroppedLines[];
   /** Receives an error when a metric rejects a value. Without a logger, such a value is dropped silently. */
   readonly logger?: Pick<Logger, 'error'>;
 }
@@ -38,7 +38,7 @@ export interface MetricsOptions {
    * Whether to include the process's metrics for CPU, memory, the event loop and garbage collection. The default is
    * true.
    */
-  readonly withProcess?: boolean;
+  readonly includeProcessMetrics?: boolean;
 }
 
 /** The outcome of a write. `failed` means that the write ended with an error and was not acknowledged. */
@@ -77,7 +77,7 @@ const EVENT_LOOP_SAMPLE_INTERVAL_MS = 1_000;
  */
 export class NodeMetrics {
   readonly #registry = new Registry();
-  readonly #dependencies: MetricsModules;
+  readonly #dependencies: MetricsDependencies;
 
   readonly #modeChanges = this.#createCounter(
     'aethel_mode_switches_total',
@@ -260,7 +260,7 @@ export class NodeMetrics {
     ['lung'],
   );
 
-  constructor(dependencies: MetricsModules, options: MetricsOptions = {}) {
+  constructor(dependencies: MetricsDependencies, options: MetricsOptions = {}) {
     this.#dependencies = dependencies;
 
     const buildInfo = this.#createGauge('aethel_build_info', 'Always 1; the label is the version', [
@@ -268,8 +268,8 @@ export class NodeMetrics {
     ]);
     buildInfo.set({ version: VERSION }, 1);
 
-    const { withProcess = true } = options;
-    if (withProcess) {
+    const { includeProcessMetrics = true } = options;
+    if (includeProcessMetrics) {
       collectDefaultMetrics({
         register: this.#registry,
         eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_INTERVAL_MS,
@@ -278,7 +278,7 @@ export class NodeMetrics {
   }
 
   /** Updates the counters for an event of the core. */
-  observe({ event }: DatedEvent): void {
+  observe({ event }: TimestampedEvent): void {
     switch (event.type) {
       case 'mode':
         this.#modeChanges.inc({
@@ -362,17 +362,17 @@ export class NodeMetrics {
   }
 
   /** Returns the function with which a lung reports the bytes that it sends and receives. */
-  bytesOf(lung: LungName): CountBytes {
+  createByteCounter(lung: LungName): TrafficCounter {
     return (direction, kind, bytes) => this.#lungBytes.inc({ lung, direction, kind }, bytes);
   }
 
   /** Updates the gauges, and returns all metrics in version 0.0.4 of Prometheus's text format. */
-  text(): Promise<string> {
+  scrape(): Promise<string> {
     this.#updateGauges();
 
     // The logger keeps the totals itself. A counter cannot be set, so it is reset and then incremented by each total.
     this.#droppedLogLines.reset();
-    const droppedLines = this.#dependencies.dropped?.() ?? [];
+    const droppedLines = this.#dependencies.listDroppedLines?.() ?? [];
     for (const { sink, reason, lines } of droppedLines) this.#droppedLogLines.inc({ sink, reason }, lines);
 
     return this.#registry.metrics();
@@ -382,12 +382,12 @@ export class NodeMetrics {
    * Returns the definitions of all registered metrics, for the generated documentation. They are typed as plain objects
    * because prom-client's type is wrong: it omits `labelNames`, and declares `type` as a number.
    */
-  definitions(): readonly object[] {
+  listDefinitions(): readonly object[] {
     return this.#registry.getMetricsAsArray();
   }
 
   #updateGauges(): void {
-    const status = this.#dependencies.status();
+    const status = this.#dependencies.getStatus();
     if (status === null) return;
 
     this.#keyCount.set(status.size);
@@ -422,7 +422,7 @@ export class NodeMetrics {
     const warnings = conditions.filter((condition) => !condition.blocksReadiness);
     this.#warningCount.set(warnings.length);
 
-    const healthChecks = this.#dependencies.checks?.() ?? [];
+    const healthChecks = this.#dependencies.listChecks?.() ?? [];
     for (const { name, blocksReadiness } of healthChecks) {
       const gauge: Gauge = blocksReadiness ? this.#notReadyReasons : this.#degradedConditions;
       const hasCondition = conditions.some((condition) => condition.name === name);
@@ -431,7 +431,7 @@ export class NodeMetrics {
   }
 
   #updateCertificateGauges(): void {
-    const tlsCertificates = this.#dependencies.certificates?.() ?? [];
+    const tlsCertificates = this.#dependencies.listCertificates?.() ?? [];
     // One setting may name several certificates. The earliest expiry is set last, so it overwrites the others.
     const latestExpiryFirst = tlsCertificates.toSorted((a, b) => b.untilMs - a.untilMs);
     for (const { setting, untilMs } of latestExpiryFirst)
@@ -461,15 +461,17 @@ export class NodeMetrics {
 
   #updateUsageGauges({ usage }: NodeStatus): void {
     for (const location of ['memory', 'store'] as const) {
-      const { bytes, bytesMax } = usage[location];
+      const { bytes, maxBytes } = usage[location];
       this.#stateBytes.set({ in: location }, bytes);
-      if (Number.isFinite(bytesMax)) this.#maxStateBytes.set({ in: location }, bytesMax);
+      if (Number.isFinite(maxBytes)) this.#maxStateBytes.set({ in: location }, maxBytes);
     }
   }
 
   /** Reports the health of the peers on one lung, and how long ago any peer was last seen there. */
   #updateLungGauges({ peers }: NodeStatus, lung: LungName): void {
-    const lastSeenAgesMs = peers.map((peer) => peer[lung].lastHeardMs).filter((ageMs) => ageMs !== null);
+    const lastSeenAgesMs = peers
+      .map((peer) => peer[lung].timeSinceLastSeenMs)
+      .filter((ageMs) => ageMs !== null);
     if (lastSeenAgesMs.length === 0) this.#lastSeenAge.remove({ lung });
     else this.#lastSeenAge.set({ lung }, Math.min(...lastSeenAgesMs) / 1000);
 
@@ -512,10 +514,10 @@ export class NodeMetrics {
 }
 
 /** Wraps the node's API so that every write is counted, timed and traced. All other methods are passed through. */
-export function meteredApi(
+export function instrumentApi(
   api: LatticeApi,
   metrics: NodeMetrics,
-  traces: Pick<Traces, 'answered'> | null = null,
+  traces: Pick<Traces, 'recordWrite'> | null = null,
 ): LatticeApi {
   return {
     write: (entries, precondition, acks, deadlineMs) => {
@@ -528,7 +530,7 @@ export function meteredApi(
       return api.write(entries, precondition, acks, deadlineMs).then(
         (result) => {
           recordOutcome(result.ok ? 'ok' : result.reason);
-          traces?.answered(result, startedAtMs);
+          traces?.recordWrite(result, startedAtMs);
           return result;
         },
         (error: unknown) => {
@@ -540,23 +542,23 @@ export function meteredApi(
     // Spreading the arguments ensures that no optional argument is dropped, which the compiler would not notice.
     // one.
     read: (...args) => api.read(...args),
-    proof: (...args) => api.proof(...args),
-    commitLog: (...args) => api.commitLog(...args),
-    state: (...args) => api.state(...args),
-    awaitChange: (...args) => api.awaitChange(...args),
-    entries: (...args) => api.entries(...args),
-    keys: (...args) => api.keys(...args),
+    createProof: (...args) => api.createProof(...args),
+    readCommitLog: (...args) => api.readCommitLog(...args),
+    readStateSummary: (...args) => api.readStateSummary(...args),
+    waitForChange: (...args) => api.waitForChange(...args),
+    listEntries: (...args) => api.listEntries(...args),
+    listKeys: (...args) => api.listKeys(...args),
     watch: (...args) => api.watch(...args),
-    status: (...args) => api.status(...args),
-    force: (...args) => api.force(...args),
-    certify: (...args) => api.certify(...args),
-    judge: (...args) => api.judge(...args),
-    leave: (...args) => api.leave(...args),
-    caughtUp: (need) => api.caughtUp(need),
-    backup: (...args) => api.backup(...args),
-    conditions: (...args) => api.conditions(...args),
+    getStatus: (...args) => api.getStatus(...args),
+    forceMode: (...args) => api.forceMode(...args),
+    applyCertificates: (...args) => api.applyCertificates(...args),
+    applyMembershipDecision: (...args) => api.applyMembershipDecision(...args),
+    leaveCluster: (...args) => api.leaveCluster(...args),
+    waitUntilCaughtUp: (need) => api.waitUntilCaughtUp(need),
+    streamBackup: (...args) => api.streamBackup(...args),
+    listConditions: (...args) => api.listConditions(...args),
     subscribe: (...args) => api.subscribe(...args),
-    spansOf: (writes) => api.spansOf(writes),
+    computeSpans: (writes) => api.computeSpans(writes),
     hasSpan: (span) => api.hasSpan(span),
     isCutOff: () => api.isCutOff(),
     sign: (...args) => api.sign(...args),

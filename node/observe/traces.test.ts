@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { eventually } from '../test/support/http-client.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import type { WriteAnswer } from '../ports.ts';
+import type { WriteOutcomeWithRoot } from '../ports.ts';
 import { Traces } from './traces.ts';
 
 const servers: Server[] = [];
@@ -16,7 +16,7 @@ afterEach(() => {
 
 it.each([200, 500])('does not read the endless answer %i of a receiver', async (status) => {
   const { traces, asked } = await traced(1);
-  traces.answered(answerOf(1), 0);
+  traces.recordWrite(answerOf(1), 0);
   const [, response] = await asked;
   // More than the buffers of both sockets hold.
   const bytesMax = 64 * 2 ** 20;
@@ -38,7 +38,7 @@ it.each([200, 500])('does not read the endless answer %i of a receiver', async (
 
 it('gives up a receiver that answers one byte at a time', async () => {
   const { traces, clock, asked } = await traced(1);
-  traces.answered(answerOf(1), 0);
+  traces.recordWrite(answerOf(1), 0);
   const [, response] = await asked;
   const drip = setInterval(() => response.write(' '), 100);
   response.once('close', () => clearInterval(drip)).flushHeaders();
@@ -49,7 +49,7 @@ it('gives up a receiver that answers one byte at a time', async () => {
 
 it('warns when the receiver refuses the spans', async () => {
   const { traces, asked } = await traced(1);
-  traces.answered(answerOf(1), 0);
+  traces.recordWrite(answerOf(1), 0);
   (await asked)[1].writeHead(500).end();
   await eventually(() => traces.failure !== null);
   expect(traces.failure).toBe('Internal Server Error');
@@ -57,25 +57,27 @@ it('warns when the receiver refuses the spans', async () => {
 
 it("adds one span to the client's trace, however many records the request writes", async () => {
   const { traces, asked } = await traced(0);
-  traces.began({ headers: { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` } } as never);
-  traces.answered(answerOf(3), 0);
+  traces.handleRequestStart({
+    headers: { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` },
+  } as never);
+  traces.recordWrite(answerOf(3), 0);
   const spans = [{ traceId: 'a'.repeat(32), links: [{}, {}, {}] }];
   expect(await json((await asked)[0])).toMatchObject({ resourceSpans: [{ scopeSpans: [{ spans }] }] });
 });
 
-async function traced(share: number) {
+async function traced(sampleRate: number) {
   const server = createServer().listen(0, '127.0.0.1');
   servers.push(server);
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const clock = new HandClock();
 
-  const traces = new Traces({ clock }, { url, share, self: testIdentity(1).id, name: 'a' });
+  const traces = new Traces({ clock }, { url, sampleRate, nodeId: testIdentity(1).id, nodeName: 'a' });
   const asked = once(server, 'request') as Promise<[IncomingMessage, ServerResponse]>;
   return { traces, clock, asked };
 }
 
-function answerOf(records: number): WriteAnswer {
+function answerOf(records: number): WriteOutcomeWithRoot {
   const written = Array.from({ length: records }, (_, i) => ({ version: String(i + 1).repeat(64) }));
-  return { ok: true, written } as unknown as WriteAnswer;
+  return { ok: true, written } as unknown as WriteOutcomeWithRoot;
 }

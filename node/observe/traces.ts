@@ -35,12 +35,12 @@ import {
   TracerProvider,
   type SpanExporter,
 } from '@opentelemetry/sdk-trace';
-import type { Clock, BatchWriter, Logger, WriteAnswer } from '../ports.ts';
+import type { Clock, BatchWriter, Logger, WriteOutcomeWithRoot } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { VERSION } from '../version.ts';
 import { guardObserver } from './guard.ts';
 
-export interface TracesModules {
+export interface TracesDependencies {
   readonly clock: Clock;
   /** Receives an error when a span cannot be recorded. */
   readonly logger?: Pick<Logger, 'error'>;
@@ -50,11 +50,11 @@ export interface TracesOptions {
   /** The base URL of the trace collector. Spans are sent to `/v1/traces` below it. */
   readonly url: string;
   /** The fraction of records that are traced, from 0 to 1. */
-  readonly share: number;
+  readonly sampleRate: number;
   /** The id of this node. */
-  readonly self: NodeId;
+  readonly nodeId: NodeId;
   /** The name of this node. */
-  readonly name: string;
+  readonly nodeName: string;
 }
 
 type SpanName = 'write' | 'store';
@@ -105,7 +105,7 @@ export class Traces {
   #nextIds: SpanContext | null = null;
   #failure: string | null = null;
 
-  constructor({ clock, logger }: TracesModules, options: TracesOptions) {
+  constructor({ clock, logger }: TracesDependencies, options: TracesOptions) {
     this.#options = options;
     this.#recordSpan = guardObserver('traces', logger, this.#recordSpanUnguarded.bind(this));
 
@@ -117,8 +117,8 @@ export class Traces {
       resource: resourceFromAttributes({
         'service.name': 'aethel',
         'service.version': VERSION,
-        'service.instance.id': options.self,
-        'host.name': options.name,
+        'service.instance.id': options.nodeId,
+        'host.name': options.nodeName,
       }),
       idGenerator: {
         generateTraceId: () => this.#nextIds?.traceId ?? randomIds.generateTraceId(),
@@ -141,7 +141,7 @@ export class Traces {
   }
 
   /** Stores the client's `traceparent` header in the async context of a request. Call it when the request begins. */
-  began({ headers }: IncomingMessage): void {
+  handleRequestStart({ headers }: IncomingMessage): void {
     const { traceparent } = headers;
     // A value is stored even if the header is missing, because requests on one connection may share an async context.
     this.#traceparentStorage.enterWith(typeof traceparent === 'string' ? traceparent : '');
@@ -152,7 +152,7 @@ export class Traces {
    *
    * @param startedAtMs the value of `performance.now()` when the write was requested
    */
-  answered(result: WriteAnswer, startedAtMs: number): void {
+  recordWrite(result: WriteOutcomeWithRoot, startedAtMs: number): void {
     // The `version` of a written entry is the id of its record.
     const recordIds = result.ok ? result.written.map(({ version }) => version) : [];
     const spanOptions = {
@@ -176,7 +176,7 @@ export class Traces {
   }
 
   /** Wraps the writer of the node's store, so that a `store` span is recorded for each sampled record. */
-  around(batchWriter: BatchWriter): BatchWriter {
+  wrapBatchWriter(batchWriter: BatchWriter): BatchWriter {
     return {
       writeRecords: async (batch) => {
         const startedAtMs = performance.now();
@@ -200,14 +200,14 @@ export class Traces {
     this.#nextIds = rootIds ?? null;
 
     const span = this.#tracer.startSpan(name, spanOptions, context);
-    span.setAttribute('aethel.node', this.#options.name);
+    span.setAttribute('aethel.node', this.#options.nodeName);
     span.end();
   }
 
   /** Record ids are uniformly distributed, so comparing their end with a threshold selects the configured fraction. */
   #isSampled(recordId: string): boolean {
     const samplingValue = parseInt(recordId.slice(-SAMPLING_HEX_DIGITS), 16);
-    return samplingValue < this.#options.share * SAMPLING_RANGE;
+    return samplingValue < this.#options.sampleRate * SAMPLING_RANGE;
   }
 }
 
@@ -243,7 +243,7 @@ function createExporter(
   return {
     export: (spans, onResult) => {
       let timeoutMessage: string | null = null;
-      const cancelDeadline = clock.after(EXPORT_DEADLINE_MS, () => {
+      const cancelDeadline = clock.setTimer(EXPORT_DEADLINE_MS, () => {
         timeoutMessage = `no complete response within ${EXPORT_DEADLINE_MS} ms`;
         // Destroying the agent closes its sockets, which ends the export with an error.
         agent.destroy();

@@ -20,7 +20,7 @@ let invariantErrorHandler: ((error: InvariantError) => never) | null = null;
  * Sets the function that ends the process when an invariant is violated. The handler is called before the error is
  * thrown, so that no `catch` block further up the stack can swallow the error.
  */
-export function onBrokenInvariant(handler: (error: InvariantError) => never): void {
+export function setInvariantErrorHandler(handler: (error: InvariantError) => never): void {
   invariantErrorHandler = handler;
 }
 

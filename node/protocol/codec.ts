@@ -51,32 +51,32 @@ export class ByteWriter {
     return this.#length;
   }
 
-  u8(value: number): this {
+  writeU8(value: number): this {
     const offset = this.#reserveForInteger(1, value, 0xff);
     this.#buffer.writeUInt8(value, offset);
     return this;
   }
 
-  u16(value: number): this {
+  writeU16(value: number): this {
     const offset = this.#reserveForInteger(2, value, 0xffff);
     this.#buffer.writeUInt16BE(value, offset);
     return this;
   }
 
-  u32(value: number): this {
+  writeU32(value: number): this {
     const offset = this.#reserveForInteger(4, value, 0xffff_ffff);
     this.#buffer.writeUInt32BE(value, offset);
     return this;
   }
 
-  u48(value: number): this {
+  writeU48(value: number): this {
     const offset = this.#reserveForInteger(6, value, MAX_U48);
     this.#buffer.writeUIntBE(value, offset, 6);
     return this;
   }
 
   /** Writes eight bytes. The value must be a safe integer, which means at most 2^53-1. */
-  u64(value: number): this {
+  writeU64(value: number): this {
     const offset = this.#reserveForInteger(8, value, Number.MAX_SAFE_INTEGER);
     this.#buffer.writeUInt32BE(Math.floor(value / 2 ** 32), offset);
     this.#buffer.writeUInt32BE(value % 2 ** 32, offset + 4);
@@ -84,7 +84,7 @@ export class ByteWriter {
   }
 
   /** Writes a safe integer in as few bytes as possible, with seven bits per byte and the lowest bits first (LEB128). */
-  varint(value: number): this {
+  writeVarint(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) throw new CodecError(`${value} is not an integer >= 0`);
 
     let offset = this.#reserve(countVarintBytes(value));
@@ -99,14 +99,14 @@ export class ByteWriter {
   }
 
   /** Writes the bytes without a length prefix, so the reader must know their length. */
-  bytes(value: Uint8Array): this {
+  writeBytes(value: Uint8Array): this {
     const offset = this.#reserve(value.length);
     this.#buffer.set(value, offset);
     return this;
   }
 
   /** Writes 32 bytes that are given as 64 lower-case hex characters, such as a digest or a record id. */
-  hex32(value: string): this {
+  writeHex32(value: string): this {
     if (!HEX_32_PATTERN.test(value)) throw new CodecError('not 64 lower-case hex characters');
 
     const offset = this.#reserve(32);
@@ -115,25 +115,25 @@ export class ByteWriter {
   }
 
   /** Writes the text's length in bytes as a u16, followed by at most 65535 bytes of UTF-8. */
-  text16(value: string): this {
+  writeText16(value: string): this {
     const byteCount = countUtf8Bytes(value);
-    return this.u16(byteCount).#writeUtf8(value, byteCount);
+    return this.writeU16(byteCount).#writeUtf8(value, byteCount);
   }
 
   /** Writes the text's length in bytes as a u32, followed by the text in UTF-8. */
-  text32(value: string): this {
+  writeText32(value: string): this {
     const byteCount = countUtf8Bytes(value);
-    return this.u32(byteCount).#writeUtf8(value, byteCount);
+    return this.writeU32(byteCount).#writeUtf8(value, byteCount);
   }
 
   /** Writes the length as a u32, followed by the bytes. */
-  block32(value: Uint8Array): this {
-    return this.u32(value.length).bytes(value);
+  writeBlock32(value: Uint8Array): this {
+    return this.writeU32(value.length).writeBytes(value);
   }
 
   /** Writes the length as a varint, followed by the bytes. */
-  block(value: Uint8Array): this {
-    return this.varint(value.length).bytes(value);
+  writeBlock(value: Uint8Array): this {
+    return this.writeVarint(value.length).writeBytes(value);
   }
 
   /** Returns a copy of the bytes that have been written. */
@@ -187,52 +187,52 @@ export class ByteCounter extends ByteWriter {
     return this.#byteCount;
   }
 
-  override u8(): this {
+  override writeU8(): this {
     return this.#add(1);
   }
 
-  override u16(): this {
+  override writeU16(): this {
     return this.#add(2);
   }
 
-  override u32(): this {
+  override writeU32(): this {
     return this.#add(4);
   }
 
-  override u48(): this {
+  override writeU48(): this {
     return this.#add(6);
   }
 
-  override u64(): this {
+  override writeU64(): this {
     return this.#add(8);
   }
 
-  override varint(value: number): this {
+  override writeVarint(value: number): this {
     return this.#add(countVarintBytes(value));
   }
 
-  override bytes(value: Uint8Array): this {
+  override writeBytes(value: Uint8Array): this {
     return this.#add(value.length);
   }
 
-  override hex32(): this {
+  override writeHex32(): this {
     return this.#add(32);
   }
 
-  override text16(value: string): this {
+  override writeText16(value: string): this {
     return this.#add(2 + countUtf8Bytes(value));
   }
 
-  override text32(value: string): this {
+  override writeText32(value: string): this {
     return this.#add(4 + countUtf8Bytes(value));
   }
 
-  override block32(value: Uint8Array): this {
+  override writeBlock32(value: Uint8Array): this {
     return this.#add(4 + value.length);
   }
 
-  override block(value: Uint8Array): this {
-    return this.varint(value.length).#add(value.length);
+  override writeBlock(value: Uint8Array): this {
+    return this.writeVarint(value.length).#add(value.length);
   }
 
   #add(byteCount: number): this {
@@ -254,27 +254,27 @@ export class ByteReader {
     this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
-  get remaining(): number {
+  get remainingBytes(): number {
     return this.#buffer.length - this.#offset;
   }
 
-  u8(): number {
+  readU8(): number {
     return this.#buffer.readUInt8(this.#consume(1));
   }
 
-  u16(): number {
+  readU16(): number {
     return this.#buffer.readUInt16BE(this.#consume(2));
   }
 
-  u32(): number {
+  readU32(): number {
     return this.#buffer.readUInt32BE(this.#consume(4));
   }
 
-  u48(): number {
+  readU48(): number {
     return this.#buffer.readUIntBE(this.#consume(6), 6);
   }
 
-  u64(): number {
+  readU64(): number {
     const offset = this.#consume(8);
     const value = this.#buffer.readUInt32BE(offset) * 2 ** 32 + this.#buffer.readUInt32BE(offset + 4);
     if (!Number.isSafeInteger(value)) throw new CodecError('number above 2^53-1');
@@ -282,10 +282,10 @@ export class ByteReader {
   }
 
   /** Reads a LEB128 number. An encoding that is longer than necessary is rejected as malformed. */
-  varint(): number {
+  readVarint(): number {
     let value = 0;
     for (let placeValue = 1; ; placeValue *= VARINT_BASE) {
-      const byte = this.u8();
+      const byte = this.readU8();
       value += (byte & VARINT_DIGIT_MASK) * placeValue;
       if (!Number.isSafeInteger(value)) throw new CodecError('number above 2^53-1');
 
@@ -298,13 +298,13 @@ export class ByteReader {
     }
   }
 
-  bytes(length: number): Uint8Array {
+  readBytes(length: number): Uint8Array {
     const offset = this.#consume(length);
     return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + offset, length);
   }
 
   /** Copies the next `length` bytes into `target` without consuming them. */
-  copyAhead(length: number, target: Buffer, targetOffset: number): void {
+  peekInto(length: number, target: Buffer, targetOffset: number): void {
     // `#consume` is called for its bounds check, and the read position is then restored.
     const offset = this.#consume(length);
     this.#offset = offset;
@@ -313,38 +313,38 @@ export class ByteReader {
   }
 
   /** Reads 32 bytes, and returns them as 64 lower-case hex characters. */
-  hex32(): string {
+  readHex32(): string {
     const offset = this.#consume(32);
     return this.#buffer.toString('hex', offset, offset + 32);
   }
 
   /** Reads UTF-8 text that is preceded by its length in bytes as a u16. */
-  text16(maxBytes: number): string {
-    return this.#readUtf8(this.u16(), maxBytes);
+  readText16(maxBytes: number): string {
+    return this.#readUtf8(this.readU16(), maxBytes);
   }
 
   /** Reads UTF-8 text that is preceded by its length in bytes as a u32. */
-  text32(maxBytes: number): string {
-    return this.#readUtf8(this.u32(), maxBytes);
+  readText32(maxBytes: number): string {
+    return this.#readUtf8(this.readU32(), maxBytes);
   }
 
   /** Reads bytes that are preceded by their length as a u32. */
-  block32(maxBytes: number): Uint8Array {
-    const length = this.u32();
+  readBlock32(maxBytes: number): Uint8Array {
+    const length = this.readU32();
     if (length > maxBytes) throw new CodecError(`block of ${length} bytes, at most ${maxBytes}`);
-    return this.bytes(length);
+    return this.readBytes(length);
   }
 
   /** Reads bytes that are preceded by their length as a varint. */
-  block(maxBytes: number): Uint8Array {
-    const length = this.varint();
+  readBlock(maxBytes: number): Uint8Array {
+    const length = this.readVarint();
     if (length > maxBytes) throw new CodecError(`block of ${length} bytes, at most ${maxBytes}`);
-    return this.bytes(length);
+    return this.readBytes(length);
   }
 
   /** Throws a `CodecError` if the input has unread bytes. */
-  end(): void {
-    if (this.remaining > 0) throw new CodecError(`${this.remaining} bytes too many`);
+  expectEnd(): void {
+    if (this.remainingBytes > 0) throw new CodecError(`${this.remainingBytes} bytes too many`);
   }
 
   #readUtf8(length: number, maxBytes: number): string {
@@ -365,7 +365,8 @@ export class ByteReader {
 
   /** Advances the read position by `byteCount` bytes, and returns the previous position. */
   #consume(byteCount: number): number {
-    if (byteCount > this.remaining) throw new CodecError(`${byteCount} bytes wanted, ${this.remaining} left`);
+    if (byteCount > this.remainingBytes)
+      throw new CodecError(`${byteCount} bytes wanted, ${this.remainingBytes} left`);
 
     const offset = this.#offset;
     this.#offset += byteCount;
@@ -374,7 +375,7 @@ export class ByteReader {
 }
 
 /** Runs the operation and returns its result. If the operation throws a `CodecError`, returns an `invalid` result. */
-export function orInvalid<T>(operation: () => T): T | { ok: false; reason: 'invalid'; detail: string } {
+export function catchCodecError<T>(operation: () => T): T | { ok: false; reason: 'invalid'; detail: string } {
   try {
     return operation();
   } catch (error) {

@@ -4,7 +4,7 @@ import { Core } from './core.ts';
 import { CORE_DEFAULTS, type Policy } from './defaults.ts';
 import type { LungName } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
-import { NEIGHBOURS_MAX } from './contact/neighbours.ts';
+import { MAX_RING_NEIGHBOURS } from './contact/neighbours.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 
 const { policy, detector } = CORE_DEFAULTS;
@@ -29,9 +29,9 @@ it('knows that it lacks refused records until all members have its root, not jus
   node.beatFrom(roomy, false, false, 1, 'f'.repeat(64) as Digest);
   node.step({ type: 'gossip', peer: roomy, records: [record], awaited: null });
   node.beatFrom(full, false);
-  expect(node.core.usage().isShort).toBe(true);
+  expect(node.core.getSpaceUsage().lacksSpace).toBe(true);
   node.beatFrom(roomy, false);
-  expect(node.core.usage().isShort).toBe(false);
+  expect(node.core.getSpaceUsage().lacksSpace).toBe(false);
 });
 
 describe('an idle node', () => {
@@ -66,10 +66,10 @@ describe('an idle node', () => {
 describe('a node with nothing to do for a while', () => {
   it('beats half as often, says so, and is back at its pace, at once, with the first write', () => {
     const node = new Node(1);
-    node.run(policy.restAfterMs + 1_000);
+    node.run(policy.idleAfterMs + 1_000);
     node.beats.clear();
     node.run(5_000);
-    expect(node.beats.get(node.peer(0))).toBe(5_000 / policy.restBeatMs);
+    expect(node.beats.get(node.peer(0))).toBe(5_000 / policy.idleHeartbeatMs);
     expect(node.lastBeacon).toMatchObject({ isResting: true });
     node.beats.clear();
     node.write(null);
@@ -79,26 +79,26 @@ describe('a node with nothing to do for a while', () => {
   });
 
   it('keeps its slow heartbeats when there is news among many members, and tells of it as soon', () => {
-    const node = new Node(2 * NEIGHBOURS_MAX);
-    node.run(policy.restAfterMs + 1_000);
+    const node = new Node(2 * MAX_RING_NEIGHBOURS);
+    node.run(policy.idleAfterMs + 1_000);
     node.pace = 0;
     const told = node.rootsTold;
     node.write(null);
     node.run(policy.tickMs);
     expect(node.rootsTold).toBe(told + 1);
     node.run(2_000);
-    expect(node.pace).toBe(policy.restBeatMs);
+    expect(node.pace).toBe(policy.idleHeartbeatMs);
   });
 
   it('beats half as often on a machine that has too much to do, too, and asks a cut member less often', () => {
     const node = new Node(1, ['p2p', 'http']);
     node.lagMs = 400;
     node.run(2_000);
-    expect(node.pace).toBe(policy.restBeatMs);
+    expect(node.pace).toBe(policy.idleHeartbeatMs);
     expect(node.lastBeacon).toMatchObject({ isResting: true });
     node.mute = true;
     node.run(10_000);
-    expect(node.core.mode().mode).toBe('HTTP');
+    expect(node.core.getModeReport().mode).toBe('HTTP');
     const polls = (): number => [...node.pollsAt.values()].reduce((sum, count) => sum + count, 0);
     const before = polls();
     node.run(10_000);
@@ -122,16 +122,16 @@ describe('a node with nothing to do for a while', () => {
 
   it('joins the heartbeat of a near resting member when its own is due soon, and never that of a distant one', () => {
     const node = new Node(2);
-    node.run(policy.restAfterMs + 1_000);
+    node.run(policy.idleAfterMs + 1_000);
     node.runUntilBeat();
     const heartbeats = (from: NodeId, rttMs: number): number => {
       const before = node.beats.get(node.peer(1)) ?? 0;
       node.beatFrom(from, true, true, rttMs);
       return (node.beats.get(node.peer(1)) ?? 0) - before;
     };
-    node.run(policy.restBeatMs * 0.3);
+    node.run(policy.idleHeartbeatMs * 0.3);
     expect(heartbeats(node.peer(0), 1)).toBe(0);
-    node.run(policy.restBeatMs * 0.2);
+    node.run(policy.idleHeartbeatMs * 0.2);
     expect(heartbeats(node.peer(0), 200)).toBe(0);
     expect(heartbeats(node.peer(0), 1)).toBe(1);
     expect(heartbeats(node.peer(0), 1)).toBe(0);
@@ -139,23 +139,23 @@ describe('a node with nothing to do for a while', () => {
 
   it('wakes for nothing between its heartbeats while all are heard with them', () => {
     const node = new Node(3);
-    node.run(policy.restAfterMs + 1_000);
+    node.run(policy.idleAfterMs + 1_000);
     node.runUntilBeat();
     node.timers = 0;
     for (let i = 0; i < 10; i += 1) {
       for (const peer of [0, 1, 2]) node.beatFrom(node.peer(peer), true, true);
       node.mute = true;
-      node.run(policy.restBeatMs);
+      node.run(policy.idleHeartbeatMs);
     }
     expect(node.timers).toBe(10);
   });
 
   it('polls all its members to keep HTTP warm in the moment of one heartbeat', () => {
     const node = new Node(4, ['p2p', 'http']);
-    node.run(policy.restAfterMs + 1_000);
+    node.run(policy.idleAfterMs + 1_000);
     node.pollsAt.clear();
-    node.run(5 * policy.warmPollMs);
-    const bursts = [...node.pollsAt].filter(([at]) => at > policy.restAfterMs + 2 * policy.warmPollMs);
+    node.run(5 * policy.keepAlivePollMs);
+    const bursts = [...node.pollsAt].filter(([at]) => at > policy.idleAfterMs + 2 * policy.keepAlivePollMs);
     expect(bursts.length).toBeGreaterThanOrEqual(2);
     expect(bursts.map(([, polls]) => polls)).toEqual(bursts.map(() => 4));
     for (const [at] of bursts) expect(node.beatsAt).toContain(at);
@@ -164,8 +164,8 @@ describe('a node with nothing to do for a while', () => {
   it('does not rest while P2P does not carry', () => {
     const node = new Node(1, ['p2p', 'http']);
     node.mute = true;
-    node.run(2 * policy.restAfterMs);
-    expect(node.core.mode().mode).toBe('HTTP');
+    node.run(2 * policy.idleAfterMs);
+    expect(node.core.getModeReport().mode).toBe('HTTP');
     expect(node.pace).toBe(policy.beatMs);
   });
 
@@ -178,7 +178,7 @@ describe('a node with nothing to do for a while', () => {
     node.run(1_500);
     expect(node.states.map(({ to }) => to)).toEqual(['suspect', 'dead']);
     const [suspect = 0, dead = 0] = node.states.map(({ at }) => at - 1_000);
-    expect(suspect).toBeGreaterThanOrEqual(detector.restingSuspectMs);
+    expect(suspect).toBeGreaterThanOrEqual(detector.idleSuspectMs);
     expect(dead).toBeLessThanOrEqual(detector.suspicionMs + policy.tickMs);
   });
 });
@@ -186,12 +186,12 @@ describe('a node with nothing to do for a while', () => {
 describe('a node that knows many', () => {
   it('beats for its neighbours, and for one of the others in turn until all have heard', () => {
     const node = new Node(20);
-    node.run(2 * policy.restAfterMs);
+    node.run(2 * policy.idleAfterMs);
     node.beats.clear();
-    node.run(20 * policy.restBeatMs);
+    node.run(20 * policy.idleHeartbeatMs);
     const often = [...node.beats.values()].filter((count) => count >= 18);
-    expect(often.length).toBeLessThanOrEqual(NEIGHBOURS_MAX);
-    expect(often.length).toBeGreaterThanOrEqual(NEIGHBOURS_MAX / 2);
+    expect(often.length).toBeLessThanOrEqual(MAX_RING_NEIGHBOURS);
+    expect(often.length).toBeGreaterThanOrEqual(MAX_RING_NEIGHBOURS / 2);
     expect(node.beats.size).toBe(20);
   });
 
@@ -230,8 +230,8 @@ describe('a node that knows many', () => {
     node.mute = true;
     node.polls.clear();
     node.run(3_000);
-    expect(node.polls.size).toBeLessThanOrEqual(2 * NEIGHBOURS_MAX);
-    expect(node.core.mode().mode).toBe('HTTP');
+    expect(node.polls.size).toBeLessThanOrEqual(2 * MAX_RING_NEIGHBOURS);
+    expect(node.core.getModeReport().mode).toBe('HTTP');
   });
 });
 
@@ -243,9 +243,9 @@ describe('a member that left', () => {
     node.silent.add(gone);
     node.step({ type: 'link', peer: gone, lung: 'p2p', state: 'down', reason: 'closed' });
     node.run(policy.forgetMs - MINUTE_MS);
-    expect(node.core.peers().map(({ id }) => id)).toContain(gone);
+    expect(node.core.getPeerReports().map(({ id }) => id)).toContain(gone);
     node.run(2 * MINUTE_MS);
-    expect(node.core.peers().map(({ id }) => id)).toEqual([node.peer(1)]);
+    expect(node.core.getPeerReports().map(({ id }) => id)).toEqual([node.peer(1)]);
   });
 
   it('counts for w= after it was forgotten until the absence time is over, however long the node has been up', () => {
@@ -256,15 +256,19 @@ describe('a member that left', () => {
     node.silent.add(gone);
     node.step({ type: 'link', peer: gone, lung: 'p2p', state: 'down', reason: 'closed' });
     node.run(policy.forgetMs + 2 * MINUTE_MS);
-    expect(node.core.peers().map(({ id }) => id)).toEqual([node.peer(1)]);
-    const { counted, majority, absent } = node.core.members();
+    expect(node.core.getPeerReports().map(({ id }) => id)).toEqual([node.peer(1)]);
+    const { counted, majority, absent } = node.core.getMembersReport();
     expect({ counted, majority }).toEqual({ counted: 3, majority: 2 });
     const silentMs = absent[0]?.silentMs ?? 0;
-    const heardAtMs = node.wallMs - silentMs;
+    const lastSeenAtMs = node.wallMs - silentMs;
     const countsUntilMs = node.wallMs + absenceMs - silentMs;
-    expect(absent).toEqual([{ id: gone, silentMs, heardAtMs, countsUntilMs }]);
+    expect(absent).toEqual([{ id: gone, silentMs, lastSeenAtMs, countsUntilMs }]);
     node.run(absenceMs - policy.forgetMs);
-    expect(node.core.members()).toMatchObject({ counted: 2, majority: 2, absent: [{ countsUntilMs: null }] });
+    expect(node.core.getMembersReport()).toMatchObject({
+      counted: 2,
+      majority: 2,
+      absent: [{ countsUntilMs: null }],
+    });
   });
 });
 
@@ -284,16 +288,16 @@ describe('what is heard over P2P without a link', () => {
     const peer = node.peer(0);
     node.mute = true;
     node.run(2_000);
-    expect(node.core.mode().mode).toBe('HTTP');
+    expect(node.core.getModeReport().mode).toBe('HTTP');
     node.step({ type: 'gossip', peer, records: [] });
     node.step({ type: 'request-arriving', peer, lung: 'p2p' });
     node.beatFrom(peer, true);
     node.run(1_000);
-    expect([node.states, node.core.mode().mode]).toEqual([[], 'HTTP']);
+    expect([node.states, node.core.getModeReport().mode]).toEqual([[], 'HTTP']);
     node.step({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' });
     node.mute = false;
     node.run(1_000);
-    expect(node.core.mode().mode).toBe('P2P');
+    expect(node.core.getModeReport().mode).toBe('P2P');
   });
 });
 
@@ -304,7 +308,7 @@ it('signs nothing while it heals, not even about itself', () => {
   for (const about of [{ shutdown: 'stopped' }, { auditEnd: '0'.repeat(64) }] as const)
     node.step({ type: 'write', writes: [{ ...write, ...about }] });
   expect(node.outcomes).toMatchObject([{ reason: 'healing' }, { reason: 'healing' }]);
-  expect(node.core.state.recordCount()).toBe(0);
+  expect(node.core.state.countRecords()).toBe(0);
 });
 
 describe('a node whose identity another live process has', () => {
@@ -316,7 +320,7 @@ describe('a node whose identity another live process has', () => {
     node.step({ type: 'twin', peer: node.self, instance: 'ab', sinceMs: EPOCH_MS, isOlder });
     node.write(null);
     expect(node.outcomes).toMatchObject([outcome]);
-    expect(node.core.retirement === null).toBe(!isOlder);
+    expect(node.core.writeStopReason === null).toBe(!isOlder);
   });
 
   it("goes on where the identity is a member's", () => {
@@ -334,7 +338,7 @@ describe('a write that waits for members', () => {
     node.mute = true;
     node.isHttpMute = true;
     node.run(detector.suspicionMs + 2 * policy.tickMs + policy.beatMs);
-    expect(node.core.mode().mode).toBe('NONE');
+    expect(node.core.getModeReport().mode).toBe('NONE');
     node.write({ need: 2, timeoutMs: 5_000 });
     node.write({ need: 1, timeoutMs: 5_000 });
     expect(node.outcomes).toMatchObject([
@@ -377,13 +381,13 @@ class Node {
     members: number,
     lungs: readonly LungName[] = ['p2p'],
     more: Partial<Policy> = {},
-    storeBytesMax = Infinity,
+    maxStoreBytes = Infinity,
   ) {
     const self = testIdentity(1);
     this.#peers = Array.from({ length: members }, (_, i) => testIdentity(i + 2).id);
     this.core = new Core(
       { self: self.id, sign: (bytes) => self.sign(bytes), rng: () => 0.5 },
-      { ...CORE_DEFAULTS, policy: { ...policy, ...more }, storeBytesMax },
+      { ...CORE_DEFAULTS, policy: { ...policy, ...more }, maxStoreBytes },
     );
     this.step({ type: 'start', loss: null });
     for (const lung of lungs) {
@@ -419,7 +423,7 @@ class Node {
     isWatching: boolean,
     isResting = false,
     rttMs = 1,
-    root = this.core.state.root(),
+    root = this.core.state.getRoot(),
   ): void {
     const beacon = {
       root,
@@ -435,7 +439,8 @@ class Node {
   /** To the moment in which it has sent its heartbeats. */
   runUntilBeat(): void {
     const before = this.beats.get(this.peer(0));
-    for (let ms = 0; this.beats.get(this.peer(0)) === before && ms < policy.restBeatMs; ms += 1) this.run(1);
+    for (let ms = 0; this.beats.get(this.peer(0)) === before && ms < policy.idleHeartbeatMs; ms += 1)
+      this.run(1);
   }
 
   run(ms: number): void {
@@ -463,7 +468,7 @@ class Node {
   #answerPoll(peer: NodeId): void {
     if (this.isHttpMute) return;
     const beacon = {
-      root: this.core.state.root(),
+      root: this.core.state.getRoot(),
       records: 0,
       wallMs: null,
       isWatching: false,
@@ -499,7 +504,7 @@ class Node {
           this.states.push({ at: this.#now, peer: effect.event.peer, to: effect.event.to });
         return;
       case 'persist':
-        this.kept.push(this.core.metadata().members.map(({ id }) => id));
+        this.kept.push(this.core.getMetadata().members.map(({ id }) => id));
         return;
       case 'publish':
       case 'acknowledge':

@@ -19,12 +19,12 @@
  * - A tick is the periodic step in which the modules check their timeouts and do background work.
  */
 import { always, sometimes } from './assertions.ts';
-import type { Effect, Input, Now, TimerName, WriteOutcome, WriteRequest } from './inputs-effects.ts';
-import { orInvalid } from './codec.ts';
-import type { CoreModules, CoreOptions, Kept } from './defaults.ts';
-import type { Cause, LungName } from './events.ts';
-import { needOf } from './gossip/acks.ts';
-import type { WaitingWrite } from './gossip/gossip.ts';
+import type { Effect, Input, StepContext, TimerName, WriteOutcome, WriteRequest } from './inputs-effects.ts';
+import { catchCodecError } from './codec.ts';
+import type { CoreDependencies, CoreOptions, SavedCoreState } from './defaults.ts';
+import type { RecordOrigin, LungName } from './events.ts';
+import { computeRequiredAcks } from './gossip/acks.ts';
+import type { AppliedWrite } from './gossip/gossip.ts';
 import type { Digest, NodeId } from './ids.ts';
 import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
 import type {
@@ -37,15 +37,15 @@ import type {
   RecoveryReport,
   StateView,
 } from './read-view.ts';
-import { wireModules, type Modules } from './wiring.ts';
+import { wireModules, type WiredModules } from './wiring.ts';
 import { decodeMetadata, type CurrentMetadata } from './state/metadata.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
 import { VersionVector } from './state/version-vector.ts';
 import type { Session } from './sync/session.ts';
-import { isPush, recordsOf, type Offered } from './sync/messages.ts';
+import { isPush, getMessageRecords, type OfferedRecordsOutcome } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
-import { describeClock, TIED_CLOCKS } from './upkeep/own-clock.ts';
+import { describeClockProblem, TIED_CLOCKS_MESSAGE } from './upkeep/own-clock.ts';
 
 type WriteRefusal = Extract<WriteOutcome, { readonly ok: false }>;
 
@@ -62,32 +62,32 @@ export class Core implements ReadView {
   readonly #selfId: NodeId;
 
   // `WiredModules` in wiring.ts describes each of these modules.
-  readonly #step: Modules['step'];
-  readonly #replica: Modules['replica'];
-  readonly #contact: Modules['contact'];
-  readonly #roster: Modules['roster'];
-  readonly #mode: Modules['mode'];
-  readonly #refusals: Modules['refusals'];
-  readonly #recordFilter: Modules['filter'];
-  readonly #clock: Modules['clock'];
-  readonly #duplicateIdGuard: Modules['twin'];
-  readonly #tombstones: Modules['tombstones'];
-  readonly #expiries: Modules['expiries'];
-  readonly #repair: Modules['repair'];
-  readonly #exchanges: Modules['exchanges'];
-  readonly #rateLimiter: Modules['rateLimiter'];
-  readonly #reconciler: Modules['reconciler'];
-  readonly #initialSync: Modules['initialSync'];
-  readonly #recovery: Modules['recovery'];
-  readonly #gossip: Modules['gossip'];
-  readonly #createResponse: Modules['answerTo'];
+  readonly #step: WiredModules['step'];
+  readonly #replica: WiredModules['replica'];
+  readonly #contact: WiredModules['contact'];
+  readonly #roster: WiredModules['roster'];
+  readonly #mode: WiredModules['mode'];
+  readonly #refusals: WiredModules['refusals'];
+  readonly #recordFilter: WiredModules['recordFilter'];
+  readonly #clock: WiredModules['clock'];
+  readonly #duplicateIdGuard: WiredModules['duplicateIdGuard'];
+  readonly #tombstones: WiredModules['tombstones'];
+  readonly #expiries: WiredModules['expiries'];
+  readonly #repair: WiredModules['repair'];
+  readonly #exchanges: WiredModules['exchanges'];
+  readonly #rateLimiter: WiredModules['rateLimiter'];
+  readonly #reconciler: WiredModules['reconciler'];
+  readonly #initialSync: WiredModules['initialSync'];
+  readonly #recovery: WiredModules['recovery'];
+  readonly #gossip: WiredModules['gossip'];
+  readonly #createResponse: WiredModules['createResponse'];
 
   /** The root at the start or in the latest `root` event. It is null before the start. */
   #lastReportedRoot: Digest | null = null;
   /** How the most recent new records reached this node. The next `root` event names this as its cause. */
-  #lastChangeOrigin: Cause = 'write';
+  #lastChangeOrigin: RecordOrigin = 'write';
 
-  constructor(dependencies: CoreModules, options: CoreOptions) {
+  constructor(dependencies: CoreDependencies, options: CoreOptions) {
     const modules = wireModules(dependencies, options);
     this.#selfId = dependencies.self;
     this.#step = modules.step;
@@ -96,9 +96,9 @@ export class Core implements ReadView {
     this.#roster = modules.roster;
     this.#mode = modules.mode;
     this.#refusals = modules.refusals;
-    this.#recordFilter = modules.filter;
+    this.#recordFilter = modules.recordFilter;
     this.#clock = modules.clock;
-    this.#duplicateIdGuard = modules.twin;
+    this.#duplicateIdGuard = modules.duplicateIdGuard;
     this.#tombstones = modules.tombstones;
     this.#expiries = modules.expiries;
     this.#repair = modules.repair;
@@ -108,12 +108,12 @@ export class Core implements ReadView {
     this.#initialSync = modules.initialSync;
     this.#recovery = modules.recovery;
     this.#gossip = modules.gossip;
-    this.#createResponse = modules.answerTo;
+    this.#createResponse = modules.createResponse;
   }
 
   /** Restores the stored state like `loadCooperatively`, but without pausing. */
-  load(savedState: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): void {
-    runToEnd(this.loading(savedState, records, wallMs));
+  load(savedState: SavedCoreState | null, records: Iterable<LoadedRecord>, wallMs: number): void {
+    runToEnd(this.loadCooperatively(savedState, records, wallMs));
   }
 
   /**
@@ -123,36 +123,40 @@ export class Core implements ReadView {
    * @param savedState The data that the store saved in addition to the records. If the store has only records, this
    *   parameter or its `metadata` is null. The node then remembers less, which is safe.
    */
-  *loading(savedState: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): CooperativeTask<void> {
+  *loadCooperatively(
+    savedState: SavedCoreState | null,
+    records: Iterable<LoadedRecord>,
+    wallMs: number,
+  ): CooperativeTask<void> {
     const metadataBytes = savedState?.metadata ?? null;
     const metadata = metadataBytes === null ? null : decodeMetadata(metadataBytes);
 
-    yield* this.#replica.loading(savedState, records, metadata, wallMs);
+    yield* this.#replica.load(savedState, records, metadata, wallMs);
     // mutation point: remember-members
     this.#contact.members.load(metadata?.members ?? []);
   }
 
   /** Processes one input, and returns the effects that the caller must perform, in order. */
-  step(input: Input, now: Now): readonly Effect[] {
+  step(input: Input, now: StepContext): readonly Effect[] {
     this.#step.begin(now);
-    this.#contact.advance();
+    this.#contact.beginStep();
 
     this.#dispatch(input);
 
     // Any input may have changed the mode, the member list or the progress of a recovery.
     this.#updateMode();
     this.#recordFilter.emitIncidents();
-    this.#roster.learn();
+    this.#roster.onStepEnd();
     if (input.type === 'start') this.#recovery.checkForNewcomer(input.isJoining ?? false);
     this.#recovery.update();
 
     // A change of the members must be persisted even if no record has changed.
-    const mustPersistMembers = this.#contact.members.drainDue();
+    const mustPersistMembers = this.#contact.members.drainNeedsPersisting();
     const changes = this.#replica.drainChanges(mustPersistMembers);
     const hasOnlyMemberChanges =
       changes !== null && mustPersistMembers && changes.put.length + changes.remove.length === 0;
     const hasRecordChanges = changes !== null && !hasOnlyMemberChanges;
-    this.#contact.respond(hasRecordChanges);
+    this.#contact.endStep(hasRecordChanges);
 
     const effects = this.#step.end();
     const confirmsUnstoredWrite =
@@ -166,7 +170,7 @@ export class Core implements ReadView {
 
   /** Passes the input to the modules that handle its type. Inputs from non-members are dropped. */
   #dispatch(input: Input): void {
-    if (this.#roster.rejects(input)) return;
+    if (this.#roster.rejectIfFromNonMember(input)) return;
 
     switch (input.type) {
       case 'start':
@@ -176,18 +180,18 @@ export class Core implements ReadView {
         this.#handleTimer(input.timer);
         break;
       case 'lung':
-        this.#contact.reach.setLung(input.lung, input.state === 'up');
+        this.#contact.reachability.setLungRunning(input.lung, input.state === 'up');
         this.#step.emit(input);
         break;
       case 'link':
-        if (input.state === 'up') this.#contact.linkUp(input);
-        else this.#contact.linkDown(input);
+        if (input.state === 'up') this.#contact.handleLinkUp(input);
+        else this.#contact.handleLinkDown(input);
         break;
       case 'peer-seen':
         if (input.peer !== this.#selfId) this.#handlePeerSeen(input);
         break;
       case 'silent':
-        this.#contact.silent(input);
+        this.#contact.handlePollFailure(input);
         break;
       case 'write':
         this.#handleWrites(input.writes);
@@ -196,12 +200,12 @@ export class Core implements ReadView {
         this.#handleGossip(input);
         break;
       case 'acknowledged':
-        this.#contact.heard(input.peer, 'p2p');
-        this.#gossip.acknowledged(input.peer, input);
+        this.#contact.markSeen(input.peer, 'p2p');
+        this.#gossip.handleBatchAck(input.peer, input);
         break;
       case 'relayed':
-        this.#contact.heard(input.peer, 'p2p');
-        this.#gossip.relayed(input);
+        this.#contact.markSeen(input.peer, 'p2p');
+        this.#gossip.handleRelayedAcks(input);
         break;
       case 'request-arriving':
         this.#handlePartialRequest(input);
@@ -222,7 +226,7 @@ export class Core implements ReadView {
         this.#handleOperatorCertificates(input);
         break;
       case 'twin':
-        this.#duplicateIdGuard.meet(input);
+        this.#duplicateIdGuard.onDuplicateDetected(input);
         break;
       case 'force':
         this.#handleForcedMode(input);
@@ -232,11 +236,11 @@ export class Core implements ReadView {
 
   /** Handles an operator's command to use only one lung or, if `mode` is null, to choose the lung automatically. */
   #handleForcedMode({ mode }: TaggedInput<'force'>): void {
-    const staysAutomatic = mode === null && this.mode().forced === null;
+    const staysAutomatic = mode === null && this.getModeReport().forced === null;
 
     this.#mode.force(mode);
     this.#step.emit({ type: 'forced', mode });
-    this.#contact.serveAll();
+    this.#contact.updateServingLungs();
 
     // If the choice was automatic already, the command changes nothing. The node then polls all peers instead, so that
     // its choice is based on fresh information.
@@ -250,8 +254,8 @@ export class Core implements ReadView {
     this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
     this.#mode.start();
-    this.#lastReportedRoot = this.#replica.root();
-    this.#contact.cadence.start();
+    this.#lastReportedRoot = this.#replica.getRoot();
+    this.#contact.timerScheduler.start();
   }
 
   // ── Timers ─────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -259,14 +263,14 @@ export class Core implements ReadView {
   #handleTimer(timer: TimerName): void {
     switch (timer) {
       case 'tick':
-        this.#contact.cadence.tickCame();
+        this.#contact.timerScheduler.handleTickTimer();
         this.#runTick();
         break;
       case 'beat':
         this.#runHeartbeat();
         break;
       case 'gossip':
-        this.#gossip.pump();
+        this.#gossip.sendDueMessages();
         break;
       case 'collect':
         this.#tombstones.collect();
@@ -274,60 +278,60 @@ export class Core implements ReadView {
       default:
         if (timer.startsWith(ACK_TIMER_PREFIX)) {
           const requestNumber = Number(timer.slice(ACK_TIMER_PREFIX.length));
-          this.#gossip.expire(requestNumber);
+          this.#gossip.handleWriteTimeout(requestNumber);
         } else {
           const peer = timer.slice(POLL_TIMER_PREFIX.length) as NodeId;
-          this.#contact.poll(peer);
+          this.#contact.sendPoll(peer);
         }
     }
   }
 
   /** Sends the heartbeats. An idle node also runs its tick and sends its polls now, so that it wakes up only once. */
   #runHeartbeat(): void {
-    const isTickDue = this.#contact.cadence.beat();
+    const isTickDue = this.#contact.timerScheduler.scheduleNextHeartbeat();
     if (isTickDue) this.#runTick();
 
-    this.#contact.beatAll();
-    this.#contact.pollTogether();
+    this.#contact.sendHeartbeats();
+    this.#contact.sendUpcomingKeepAlivePolls();
   }
 
   #runTick(): void {
-    const { cadence } = this.#contact;
-    cadence.beginTick();
+    const { timerScheduler } = this.#contact;
+    timerScheduler.beginTick();
 
     this.#checkPeers();
     this.#writeMaintenanceRecords();
 
-    if (this.#recordFilter.mayAcceptMore()) this.#reconciler.retryAll();
+    if (this.#recordFilter.expireRefusals()) this.#reconciler.retryRefusedRecords();
     this.#tombstones.collect();
     this.#initialSync.update();
-    this.#repair.tick();
+    this.#repair.onTick();
 
-    this.#gossip.emitHedged();
+    this.#gossip.emitFallbackPushEvent();
     this.#reportRootIfChanged();
 
     const isBusy = this.#mode.state.mode !== 'P2P' || !this.#reconciler.isIdle || !this.#gossip.isIdle;
-    cadence.endTick(isBusy);
+    timerScheduler.endTick(isBusy);
   }
 
   /** Checks the health of all peers, starts the sessions that are due, and requests overdue acknowledgements. */
   #checkPeers(): void {
-    this.#contact.sweep();
-    this.#gossip.inviteLate();
+    this.#contact.checkPeerHealth();
+    this.#gossip.requestAcksFromPassiveMembers();
 
-    for (const peer of this.#contact.ids()) {
-      const isStillKnown = this.#contact.lookAt(peer);
-      if (isStillKnown) this.#reconciler.consider(peer);
-      this.#gossip.askForAcks(peer);
+    for (const peer of this.#contact.listPeerIds()) {
+      const isStillKnown = this.#contact.maintainPeer(peer);
+      if (isStillKnown) this.#reconciler.startSessionIfDue(peer);
+      this.#gossip.sendAckRequest(peer);
     }
   }
 
   /** Lets the modules write the records that this node creates without a client's request, and sends those records. */
   #writeMaintenanceRecords(): void {
-    const membershipRecords = this.#roster.sweep();
-    const recordsWithCorrectedTimestamps = this.#clock.judge();
-    const conflictResolutions = this.#recordFilter.siblingLimiter.resolveDue();
-    const expiryTombstones = this.#expiries.end();
+    const membershipRecords = this.#roster.onTick();
+    const recordsWithCorrectedTimestamps = this.#clock.evaluate();
+    const conflictResolutions = this.#recordFilter.siblingLimiter.resolveDueConflicts();
+    const expiryTombstones = this.#expiries.expireDueValues();
 
     this.#spreadAsLocalWrite([
       ...membershipRecords,
@@ -338,11 +342,11 @@ export class Core implements ReadView {
   }
 
   #reportRootIfChanged(): void {
-    const root = this.#replica.root();
+    const root = this.#replica.getRoot();
     if (root === this.#lastReportedRoot) return;
 
     this.#lastReportedRoot = root;
-    this.#step.emit({ type: 'root', root, size: this.#replica.size(), cause: this.#lastChangeOrigin });
+    this.#step.emit({ type: 'root', root, size: this.#replica.countKeys(), cause: this.#lastChangeOrigin });
   }
 
   // ── Members and their health ───────────────────────────────────────────────────────────────────────────────────────
@@ -351,47 +355,47 @@ export class Core implements ReadView {
   #handlePeerSeen({ peer, lung, rttMs, beacon, wallMs }: TaggedInput<'peer-seen'>): void {
     // Requests that were sent while the link was failing may be lost. The session on that link is therefore aborted, so
     // that a new session can repeat them at once.
-    const { state } = this.#contact.health(peer, lung);
+    const { state } = this.#contact.getLinkHealth(peer, lung);
     const wasLinkFailing = state === 'suspect' || state === 'dead';
-    if (beacon !== null && wasLinkFailing) this.#reconciler.giveUp(peer, lung, 'lung_back');
+    if (beacon !== null && wasLinkFailing) this.#reconciler.abortSession(peer, lung, 'lung_back');
 
     // The beacon is recorded before the peer is marked as seen, because a change of its health may start a session.
-    this.#contact.meet(peer);
+    this.#contact.registerPeer(peer);
     if (beacon !== null) this.#reconciler.onBeacon(peer, beacon);
-    this.#contact.heard(peer, lung, rttMs);
+    this.#contact.markSeen(peer, lung, rttMs);
 
     const peerWallMs = beacon?.wallMs ?? wallMs;
-    if (peerWallMs !== undefined) this.#clock.onReport(peer, peerWallMs);
+    if (peerWallMs !== undefined) this.#clock.onPeerTime(peer, peerWallMs);
 
-    const admissionCertificates = this.#roster.meet(peer, lung);
+    const admissionCertificates = this.#roster.admitIfEligible(peer, lung);
     this.#spreadAsLocalWrite(admissionCertificates);
 
     if (beacon === null) return;
     this.#initialSync.onBeacon(peer, beacon);
     this.#recovery.onBeacon(peer, beacon);
-    this.#contact.onPace(peer, lung, beacon);
-    this.#reconciler.consider(peer);
+    this.#contact.handleBeacon(peer, lung, beacon);
+    this.#reconciler.startSessionIfDue(peer);
 
     // Only a P2P heartbeat affects the timers of this node's own ticks and heartbeats.
     if (lung === 'http') return;
-    const { cadence } = this.#contact;
-    cadence.postponeDoubt();
-    if (cadence.joins(beacon.isResting, rttMs)) this.#runHeartbeat();
+    const { timerScheduler } = this.#contact;
+    timerScheduler.postponeTimeoutCheck();
+    if (timerScheduler.shouldAlignHeartbeat(beacon.isResting, rttMs)) this.#runHeartbeat();
   }
 
   /** Decides which lung carries the data, and applies the consequences if that has changed. */
   #updateMode(): void {
-    const reachedCounts = this.#contact.reached();
-    const modeChange = this.#mode.judge(reachedCounts);
+    const reachedCounts = this.#contact.countReachedPeers();
+    const modeChange = this.#mode.evaluate(reachedCounts);
     if (modeChange === null) return;
 
     const { from, to, reason } = modeChange;
-    this.#contact.cadence.requestTick();
+    this.#contact.timerScheduler.requestTick();
     this.#step.emit({ type: 'mode', from, to, reason });
 
-    const hasLostP2p = from === 'P2P' && reachedCounts.p2pReached === 0;
-    if (hasLostP2p) this.#contact.giveUpNonNeighbours(reason);
-    this.#contact.serveAll();
+    const hasLostP2p = from === 'P2P' && reachedCounts.p2pReachedCount === 0;
+    if (hasLostP2p) this.#contact.markNonNeighboursDead(reason);
+    this.#contact.updateServingLungs();
   }
 
   // ── Writes and received records ────────────────────────────────────────────────────────────────────────────────────
@@ -403,24 +407,24 @@ export class Core implements ReadView {
 
     // The waiting writes are registered first, so that the gossip with their records requests acknowledgements.
     for (const write of accepted) {
-      if (write.need > 1) this.#gossip.await(write);
+      if (write.requiredAcks > 1) this.#gossip.startWaitingForAcks(write);
     }
 
     const newRecords = accepted.flatMap((write) => write.result.records);
     this.#spreadAsLocalWrite(newRecords);
 
     for (const write of accepted) {
-      if (write.need <= 1) this.#gossip.answerAlone(write);
+      if (write.requiredAcks <= 1) this.#gossip.replyWithoutWaiting(write);
     }
   }
 
   /** Applies one write to the local state. If the write is refused, replies to the client and returns null. */
-  #applyWrite(write: WriteRequest): WaitingWrite | null {
+  #applyWrite(write: WriteRequest): AppliedWrite | null {
     const { request, precondition, acks } = write;
 
     // This node's own copy counts as one acknowledgement.
     // mutation point: members-needed
-    const requiredAcks = acks === null ? 1 : needOf(acks.need, this.#roster.count);
+    const requiredAcks = acks === null ? 1 : computeRequiredAcks(acks.need, this.#roster.count);
     if (acks?.need === 'majority')
       always(2 * requiredAcks > this.#roster.count, 'any two majorities overlap');
     if (acks?.need === 'all') {
@@ -433,84 +437,86 @@ export class Core implements ReadView {
       return null;
     }
 
-    const result = orInvalid(() => {
-      const entries = this.#roster.entriesOf(write);
-      const entriesWithExpiry = this.#expiries.dated(entries);
+    const result = catchCodecError(() => {
+      const entries = this.#roster.createWriteEntries(write);
+      const entriesWithExpiry = this.#expiries.applyTtls(entries);
       return this.#replica.write(entriesWithExpiry, precondition, this.#step.wallMs);
     });
     if (!result.ok) {
       this.#replyToWrite(
         request,
-        result.reason === 'full' ? { ...result, remedy: this.howToFreeSpace() } : result,
+        result.reason === 'full' ? { ...result, remedy: this.getFreeSpaceAdvice() } : result,
       );
       return null;
     }
 
     // If nothing was written, other members have nothing to acknowledge.
     const hasWrittenRecords = result.written.length > 0;
-    return { request, need: hasWrittenRecords ? requiredAcks : 1, acks, result };
+    return { request, requiredAcks: hasWrittenRecords ? requiredAcks : 1, acks, result };
   }
 
   /** Returns the reason why this node cannot accept the write now, or null if it can. The write is not applied here. */
   #findWriteRefusal(write: WriteRequest, requiredAcks: number): WriteRefusal | null {
     if (this.isHealing) return { ok: false, reason: 'healing' };
-    if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
+    if (this.writeStopReason !== null) return { ok: false, reason: 'twin', detail: this.writeStopReason };
     sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     if (!this.countsForQuorum && needsQuorumMember(write)) return { ok: false, reason: 'recovering' };
 
     // The wall clock may have been set since the last tick. Checking it again may rewrite some of this node's records.
-    const recordsWithCorrectedTimestamps = this.#clock.judgeIfSet();
+    const recordsWithCorrectedTimestamps = this.#clock.evaluateIfNeeded();
     this.#spreadAsLocalWrite(recordsWithCorrectedTimestamps);
 
-    const clockReport = this.clock();
+    const clockReport = this.getClockReport();
     sometimes(!clockReport.isSane, 'a node with a wrong clock refuses a write');
     // mutation point: refuse-with-bad-clock
-    if (!clockReport.isSane) return { ok: false, reason: 'clock', detail: describeClock(clockReport) };
+    if (!clockReport.isSane) return { ok: false, reason: 'clock', detail: describeClockProblem(clockReport) };
 
     // In a tie, half of the known clocks disagree with this node's clock, so no reliable expiry time can be computed.
     if (this.#clock.isTied && hasTimeToLive(write))
-      return { ok: false, reason: 'clock', detail: TIED_CLOCKS };
+      return { ok: false, reason: 'clock', detail: TIED_CLOCKS_MESSAGE };
 
     const requiredZones = write.acks?.zones ?? 0;
     if (requiredZones > 0)
-      return this.#roster.refusalOfZones(requiredZones) ?? this.#roster.refusal(requiredAcks);
+      return (
+        this.#roster.checkReachableZones(requiredZones) ?? this.#roster.checkReachableMembers(requiredAcks)
+      );
 
     // mutation point: accept-alone
     if (requiredAcks <= 1) return null;
-    return this.#roster.refusal(requiredAcks);
+    return this.#roster.checkReachableMembers(requiredAcks);
   }
 
   #replyToWrite(request: number, outcome: WriteOutcome): void {
-    this.#step.output({ type: 'reply', request, outcome });
+    this.#step.addEffect({ type: 'reply', request, outcome });
   }
 
   /** Merges the certificates by which the operator admits or revokes members, and sends them like local writes. */
   #handleOperatorCertificates({ records }: TaggedInput<'certified'>): void {
-    const { fresh } = this.#recordFilter.merge(records, this.#selfId, 'http');
-    this.#spreadAsLocalWrite(fresh);
+    const { newRecords } = this.#recordFilter.merge(records, this.#selfId, 'http');
+    this.#spreadAsLocalWrite(newRecords);
   }
 
   #handleGossip(batch: TaggedInput<'gossip'>): void {
     const { peer, records } = batch;
-    this.#contact.heard(peer, 'p2p');
-    this.#gossip.heard(records);
+    this.#contact.markSeen(peer, 'p2p');
+    this.#gossip.noteGossipedRecords(records);
 
     const mergeOutcome = this.#mergeAndSpread(records, 'gossip', peer, 'p2p');
-    const reportedOutcome = this.#recovery.withholdAcknowledgement(mergeOutcome, records.length);
-    this.#gossip.acknowledge(batch, reportedOutcome);
+    const reportedOutcome = this.#recovery.withholdAcknowledgementIfRecovering(mergeOutcome, records.length);
+    this.#gossip.acknowledgeBatch(batch, reportedOutcome);
   }
 
   /** Merges records that one of this node's sessions has fetched. Other members learn of them when the session ends. */
   #mergeSessionRecords(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
     // mutation point: merge-answer
-    const { fresh, refused } = this.#recordFilter.merge(records, peer, lung);
+    const { newRecords, refused } = this.#recordFilter.merge(records, peer, lung);
 
-    if (fresh.length > 0) this.#lastChangeOrigin = 'sync';
-    this.#initialSync.learn(fresh);
-    session.learn(fresh, this.#step.now);
-    if (refused > 0) session.markGap();
+    if (newRecords.length > 0) this.#lastChangeOrigin = 'sync';
+    this.#initialSync.onNewRecords(newRecords);
+    session.onNewRecords(newRecords, this.#step.now);
+    if (refused > 0) session.onRecordRefused();
   }
 
   /**
@@ -520,10 +526,10 @@ export class Core implements ReadView {
    */
   #mergeAndSpread(
     records: readonly VerifiedRecord[],
-    origin: Cause,
+    origin: RecordOrigin,
     sender: NodeId,
     lung: LungName,
-  ): Offered {
+  ): OfferedRecordsOutcome {
     // Until this node has the member list, it trusts no peer and takes nothing but membership certificates.
     if (!this.#recovery.hasMemberList) {
       // Only a session sends the certificates in order. Gossip or a push could deliver an admission without the rest.
@@ -531,9 +537,9 @@ export class Core implements ReadView {
       return { refused: records.length, covered: [] };
     }
 
-    const { fresh, refused, covered } = this.#recordFilter.merge(records, sender, lung);
-    this.#initialSync.learn(fresh);
-    this.#spread(fresh, origin, sender);
+    const { newRecords, refused, covered } = this.#recordFilter.merge(records, sender, lung);
+    this.#initialSync.onNewRecords(newRecords);
+    this.#spread(newRecords, origin, sender);
     return { refused, covered };
   }
 
@@ -546,7 +552,7 @@ export class Core implements ReadView {
    *
    * @param sender The peer that sent the records, or null for local writes.
    */
-  #spread(records: readonly SignedRecord[], origin: Cause, sender: NodeId | null): void {
+  #spread(records: readonly SignedRecord[], origin: RecordOrigin, sender: NodeId | null): void {
     if (records.length === 0) return;
 
     if (origin === 'write') this.#replica.seal();
@@ -558,7 +564,7 @@ export class Core implements ReadView {
 
   /** Handles the first records of a peer's request, while the remaining records are still being verified. */
   #handlePartialRequest({ peer, lung, records }: TaggedInput<'request-arriving'>): void {
-    this.#contact.heard(peer, lung);
+    this.#contact.markSeen(peer, lung);
     if (records !== undefined) this.#mergeAndSpread(records, 'sync', peer, lung);
     this.#reconciler.onRequest(peer);
   }
@@ -570,92 +576,92 @@ export class Core implements ReadView {
     message,
     recordsMax: maxRecords,
   }: TaggedInput<'request-received'>): void {
-    this.#contact.heard(peer, lung);
+    this.#contact.markSeen(peer, lung);
 
     if (!this.#rateLimiter.tryAcquire(peer)) {
       const reason = 'too_many_questions';
       this.#step.emit({ type: 'refused', peer, lung, what: 'message', reason });
-      this.#step.output({ type: 'send-response', exchange, message: { type: 'refused', reason } });
+      this.#step.addEffect({ type: 'send-response', exchange, message: { type: 'refused', reason } });
       return;
     }
 
     // The peer's version vector may reveal writes by this node that are missing here because of a restored backup.
-    if (message.type === 'delta') this.#reconciler.checkOwnSequence(peer, message.vector);
+    if (message.type === 'delta') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
-    const records = recordsOf(message);
+    const records = getMessageRecords(message);
     const isPushRequest = isPush(message);
     // mutation point: merge-request
     const mergeOutcome = this.#mergeAndSpread(records, isPushRequest ? 'push' : 'sync', peer, lung);
     const reportedOutcome = isPushRequest
-      ? this.#recovery.withholdAcknowledgement(mergeOutcome, records.length)
+      ? this.#recovery.withholdAcknowledgementIfRecovering(mergeOutcome, records.length)
       : mergeOutcome;
 
-    this.#reconciler.onRoot(peer, message.root);
+    this.#reconciler.onPeerRoot(peer, message.root);
     this.#recovery.onRequest(peer, message);
 
     // A response normally omits the records that this node's own session is already sending to the peer. A peer that
     // fetches the membership certificates needs a complete response.
     const mustBeComplete = this.#recovery.mayBeCertificateFetch(peer, message);
-    const recordsToOmit = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(peer);
+    const recordsToOmit = mustBeComplete ? new VersionVector() : this.#reconciler.getOutgoingDots(peer);
     const response = this.#createResponse(message, reportedOutcome, recordsToOmit, maxRecords);
-    this.#step.output({ type: 'send-response', exchange, message: response });
+    this.#step.addEffect({ type: 'send-response', exchange, message: response });
 
     if (!isPushRequest) this.#reconciler.onRequest(peer, message);
   }
 
   /** Merges the first records of a page and requests the next page, while the rest of the page is being verified. */
   #handlePartialResponse({ peer, lung, exchange, after, records }: TaggedInput<'response-arriving'>): void {
-    this.#contact.heard(peer, lung);
+    this.#contact.markSeen(peer, lung);
 
-    const pendingExchange = this.#exchanges.get(exchange);
+    const pendingExchange = this.#exchanges.findPending(exchange);
     if (pendingExchange?.kind !== 'session') return;
 
     const { session } = pendingExchange;
     this.#mergeSessionRecords(session, records);
-    session.countArrived(records.length);
-    session.heardAt = this.#step.now;
+    session.countEarlyRecords(records.length);
+    session.lastResponseAt = this.#step.now;
 
-    const nextPageRequest = after === null ? null : session.nextAhead(after, this.#replica);
+    const nextPageRequest = after === null ? null : session.createPrefetchRequest(after, this.#replica);
     sometimes(nextPageRequest !== null, 'a page is requested while the one before it is verified');
-    if (nextPageRequest !== null) this.#exchanges.ask(peer, lung, nextPageRequest, pendingExchange);
+    if (nextPageRequest !== null) this.#exchanges.sendRequest(peer, lung, nextPageRequest, pendingExchange);
   }
 
   #handleResponse({ peer, lung, exchange, message }: TaggedInput<'response-received'>): void {
-    this.#contact.heard(peer, lung);
+    this.#contact.markSeen(peer, lung);
 
-    const pendingExchange = this.#exchanges.answered(exchange, peer, lung, message);
+    const pendingExchange = this.#exchanges.onResponse(exchange, peer, lung, message);
     if (pendingExchange === null) return;
 
     // The peer's version vector may reveal writes by this node that are missing here because of a restored backup. The
     // check runs before the merge, because the merge raises this node's sequence number without reporting that.
-    if (message.type === 'missing') this.#reconciler.checkOwnSequence(peer, message.vector);
+    if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
     // The recovery module merges fetched certificates itself, below.
     if (pendingExchange.kind === 'session') {
-      this.#mergeSessionRecords(pendingExchange.session, recordsOf(message));
+      this.#mergeSessionRecords(pendingExchange.session, getMessageRecords(message));
     } else if (pendingExchange.kind !== 'certificates') {
-      this.#mergeAndSpread(recordsOf(message), 'sync', peer, lung);
+      this.#mergeAndSpread(getMessageRecords(message), 'sync', peer, lung);
     }
 
     // The check runs again, because a record by this node in the response may have made the peer's vector credible.
-    if (message.type === 'missing') this.#reconciler.checkOwnSequence(peer, message.vector);
-    if (message.type !== 'refused') this.#reconciler.onRoot(peer, message.root);
+    if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
+    if (message.type !== 'refused') this.#reconciler.onPeerRoot(peer, message.root);
 
     switch (pendingExchange.kind) {
       case 'push':
-        this.#gossip.pushed(peer);
+        this.#gossip.handlePushResponse(peer);
         break;
       case 'ack':
-        this.#gossip.answered(peer, lung, message.type === 'transferred' ? message : null);
+        this.#gossip.handleAckResponse(peer, lung, message.type === 'transferred' ? message : null);
         break;
       case 'repair':
-        this.#repair.answered();
+        this.#repair.onRequestFinished();
         break;
       case 'certificates':
-        this.#recovery.onCertificates(peer, lung, message);
+        this.#recovery.onCertificateResponse(peer, lung, message);
         break;
       case 'session':
-        this.#reconciler.onReply(pendingExchange.session, message);
+        this.#reconciler.onResponse(pendingExchange.session, message);
         break;
     }
   }
@@ -663,31 +669,32 @@ export class Core implements ReadView {
   #handleRequestFailure(input: TaggedInput<'request-failed'>): void {
     const { peer, lung, exchange, reason } = input;
     const sizeFailure = input.doubt ?? null;
-    this.#contact.doubt(peer, lung);
+    this.#contact.handleRequestFailure(peer, lung);
 
-    const pendingExchange = this.#exchanges.failed(exchange, peer, lung, sizeFailure);
+    const pendingExchange = this.#exchanges.onFailure(exchange, peer, lung, sizeFailure);
     if (pendingExchange === null) return;
 
     switch (pendingExchange.kind) {
       case 'push':
         // The next session must deliver the records that the push did not.
         this.#gossip.stopPushing(peer);
-        this.#reconciler.hurry(peer);
+        this.#reconciler.markUrgent(peer);
         break;
       case 'ack':
         // Over HTTP, the request for an acknowledgement may have carried the records in place of a push.
-        if (lung === 'http') this.#reconciler.hurry(peer);
-        this.#gossip.failedToAcknowledge(peer);
+        if (lung === 'http') this.#reconciler.markUrgent(peer);
+        this.#gossip.handleAckRequestFailure(peer);
         break;
       case 'repair':
-        this.#repair.answered();
+        this.#repair.onRequestFinished();
         break;
       case 'certificates':
-        this.#recovery.onCertificates(peer, lung, null);
+        this.#recovery.onCertificateResponse(peer, lung, null);
         break;
       case 'session': {
-        const canRetryWithFewerRecords = sizeFailure === 'refused' && pendingExchange.sent.records > 1;
-        this.#reconciler.fail(pendingExchange.session, reason, canRetryWithFewerRecords);
+        const canRetryWithFewerRecords =
+          sizeFailure === 'refused' && pendingExchange.requestPayload.recordCount > 1;
+        this.#reconciler.onRequestFailed(pendingExchange.session, reason, canRetryWithFewerRecords);
         break;
       }
     }
@@ -699,8 +706,8 @@ export class Core implements ReadView {
     return this.#replica;
   }
 
-  get retirement(): string | null {
-    return this.#duplicateIdGuard.retirement;
+  get writeStopReason(): string | null {
+    return this.#duplicateIdGuard.writeStopReason;
   }
 
   get initialSync(): ReadView['initialSync'] {
@@ -709,12 +716,12 @@ export class Core implements ReadView {
   }
 
   /** The flags by which this node's beacons report whether the node has caught up since its start. */
-  get syncFlags(): Modules['initialSync']['told'] {
-    return this.#initialSync.told;
+  get syncFlags(): WiredModules['initialSync']['beaconFlags'] {
+    return this.#initialSync.beaconFlags;
   }
 
-  healthAt(now: number): number {
-    return this.#step.health.multiplierAt(now, this.#contact.cadence.dueAt);
+  getHealthMultiplier(now: number): number {
+    return this.#step.health.computeMultiplierAt(now, this.#contact.timerScheduler.nextTimerDueAt);
   }
 
   get isHealing(): boolean {
@@ -730,7 +737,7 @@ export class Core implements ReadView {
   }
 
   getRecoveryReport(): RecoveryReport | null {
-    return this.#recovery.report();
+    return this.#recovery.getReport();
   }
 
   get memberListVersion(): number {
@@ -738,61 +745,61 @@ export class Core implements ReadView {
   }
 
   getMemberSnapshot(): MemberSnapshot {
-    const knownMembers = [...this.#contact.members.known()];
+    const knownMembers = [...this.#contact.members.listKnownMembers()];
     // The time is 0 for a member from which this node has never received a message.
-    const seenMembers = knownMembers.filter((member) => member.heardAtMs > 0);
+    const seenMembers = knownMembers.filter((member) => member.lastSeenAtMs > 0);
 
     return {
-      counting: this.counting(),
+      counting: this.listCountedMembers(),
       heard: seenMembers.map((member) => member.id),
       certificates: this.#roster.certificates.getDecisions(),
     };
   }
 
-  mode(): ModeReport {
-    return this.#mode.report();
+  getModeReport(): ModeReport {
+    return this.#mode.createReport();
   }
 
-  clock(): ClockReport {
-    return this.#clock.report();
+  getClockReport(): ClockReport {
+    return this.#clock.getReport();
   }
 
-  usage(): ReturnType<ReadView['usage']> {
+  getSpaceUsage(): ReturnType<ReadView['getSpaceUsage']> {
     const { memory, store } = this.#replica.quotas;
-    return { memory, store, isShort: this.#refusals.lacksSpace };
+    return { memory, store, lacksSpace: this.#refusals.lacksSpace };
   }
 
-  howToFreeSpace(): string {
-    return this.#tombstones.howToFreeSpace(this.members().absent);
+  getFreeSpaceAdvice(): string {
+    return this.#tombstones.getFreeSpaceAdvice(this.getMembersReport().absent);
   }
 
-  get expirySuspension(): string | null {
-    return this.#expiries.suspension;
+  get expirySuspensionReason(): string | null {
+    return this.#expiries.suspensionReason;
   }
 
-  awaitedByTombstones(): readonly NodeId[] {
+  listMembersDelayingCollection(): readonly NodeId[] {
     if (this.#replica.tombstoneCount === 0) return [];
-    return this.#tombstones.awaited(this.members().absent);
+    return this.#tombstones.listBlockingMembers(this.getMembersReport().absent);
   }
 
-  counting(): readonly NodeId[] {
-    return this.#contact.members.getCountingIds();
+  listCountedMembers(): readonly NodeId[] {
+    return this.#contact.members.listCountedIds();
   }
 
   get damagedValues(): ReadView['damagedValues'] {
-    return this.#repair.damaged;
+    return this.#repair.damagedValueCounts;
   }
 
-  metadata(): CurrentMetadata {
+  getMetadata(): CurrentMetadata {
     const vector = this.#replica.vector.clone();
-    const replicaMetadata = this.#replica.remembered(vector);
-    const memberMetadata = this.#contact.members.kept();
+    const replicaMetadata = this.#replica.getMetadataToStore(vector);
+    const memberMetadata = this.#contact.members.getStorableState();
     return { ...replicaMetadata, ...memberMetadata };
   }
 
-  peers(): readonly PeerReport[] {
-    return this.#contact.report().map((peerHealth) => {
-      const syncReport = this.#reconciler.reportOf(peerHealth.id);
+  getPeerReports(): readonly PeerReport[] {
+    return this.#contact.listPeerHealth().map((peerHealth) => {
+      const syncReport = this.#reconciler.getPeerReport(peerHealth.id);
       return { ...peerHealth, ...syncReport };
     });
   }
@@ -801,16 +808,16 @@ export class Core implements ReadView {
     return this.#reconciler.hasWrites(author, firstSequence, lastSequence);
   }
 
-  members(): MembersReport {
-    return this.#roster.report();
+  getMembersReport(): MembersReport {
+    return this.#roster.createReport();
   }
 
-  zoneOf(id: NodeId): string | null {
-    return this.#roster.zones.of(id);
+  findZone(id: NodeId): string | null {
+    return this.#roster.zones.findZone(id);
   }
 
-  isOutsider(id: NodeId): boolean {
-    return this.#roster.isOutsider(id);
+  isNonMember(id: NodeId): boolean {
+    return this.#roster.isNonMember(id);
   }
 }
 

@@ -10,22 +10,22 @@ import {
 } from './contact/options.ts';
 import type { NodeId } from './ids.ts';
 import { MODE_DEFAULTS, type ModeOptions } from './mode/options.ts';
-import { AHEAD_MAX_MS } from './state/options.ts';
-import type { BodyReader } from './state/memory/bodies.ts';
-import type { FindShared } from './state/memory/packed-records.ts';
+import { MAX_TIMESTAMP_LEAD_MS } from './state/options.ts';
+import type { BodyReader } from './state/memory/record-bodies.ts';
+import type { SharedRecordLookup } from './state/memory/packed-records.ts';
 import type { DiskQuota } from './state/quotas.ts';
 import {
   GOSSIP_DEFAULTS,
-  QUEUES_DEFAULTS,
+  GOSSIP_QUEUE_DEFAULTS,
   type GossipOptions,
-  type QueuesOptions,
+  type GossipQueueOptions,
 } from './gossip/options.ts';
 import { MEMBERS_DEFAULTS, type MembershipOptions } from './members/options.ts';
 import {
-  ANSWER_DEFAULTS,
+  RESPONDER_DEFAULTS,
   SESSION_DEFAULTS,
   SYNC_DEFAULTS,
-  type AnswerOptions,
+  type ResponderOptions,
   type SessionOptions,
   type SyncOptions,
 } from './sync/options.ts';
@@ -33,24 +33,24 @@ import { UPKEEP_DEFAULTS, type UpkeepOptions } from './upkeep/options.ts';
 
 /** The options of the core's modules, merged into one object. Option names must therefore be unique across modules. */
 export interface Policy
-  extends ContactOptions, GossipOptions, QueuesOptions, MembershipOptions, SyncOptions, UpkeepOptions {
-  readonly answer: AnswerOptions;
+  extends ContactOptions, GossipOptions, GossipQueueOptions, MembershipOptions, SyncOptions, UpkeepOptions {
+  readonly response: ResponderOptions;
   readonly session: SessionOptions;
 }
 
 export const POLICY_DEFAULTS: Policy = {
   ...CONTACT_DEFAULTS,
   ...GOSSIP_DEFAULTS,
-  ...QUEUES_DEFAULTS,
+  ...GOSSIP_QUEUE_DEFAULTS,
   ...MEMBERS_DEFAULTS,
   ...SYNC_DEFAULTS,
   ...UPKEEP_DEFAULTS,
-  answer: ANSWER_DEFAULTS,
+  response: RESPONDER_DEFAULTS,
   session: SESSION_DEFAULTS,
 };
 
 /** The things that the caller must give to the core, which has no access to keys, randomness or storage of its own. */
-export interface CoreModules {
+export interface CoreDependencies {
   /** The id of this node. */
   readonly self: NodeId;
   /** Signs bytes with this node's private key. */
@@ -61,7 +61,7 @@ export interface CoreModules {
    * Looks up records that already exist as objects, so that many cores in one process can share them (see
    * `RecordStore`). By default, no records are shared.
    */
-  readonly sharedRecords?: FindShared;
+  readonly findSharedRecord?: SharedRecordLookup;
   /** Reads the bytes of large records from the store. By default, all records are kept in memory. */
   readonly bodies?: BodyReader;
   /** Decides whether the records of other members fit on the disk. By default, all records fit. */
@@ -73,16 +73,18 @@ export interface CoreOptions {
   readonly policy: Policy;
   readonly detector: DetectorOptions;
   readonly mode: ModeOptions;
-  /** A record whose timestamp is further ahead of this node's clock than this is refused. See `AHEAD_MAX_MS`. */
-  readonly aheadMaxMs: number;
+  /**
+   * A record whose timestamp is further ahead of this node's clock than this is refused. See `MAX_TIMESTAMP_LEAD_MS`.
+   */
+  readonly maxTimestampLeadMs: number;
   /** The maximum size of the records in memory. By default, there is no limit. */
-  readonly stateBytesMax?: number;
+  readonly maxStateBytes?: number;
   /** The maximum size of the records in the store. By default, there is no limit. */
-  readonly storeBytesMax?: number;
+  readonly maxStoreBytes?: number;
 }
 
 /** The data that the store saves in addition to the records. The core restores this data when it starts. */
-export interface Kept {
+export interface SavedCoreState {
   /** The last sequence number that this node has used for a record. */
   readonly sequence: number;
   /** The wall-clock part of the greatest timestamp that this node has seen. */
@@ -97,5 +99,5 @@ export const CORE_DEFAULTS: CoreOptions = {
   policy: POLICY_DEFAULTS,
   detector: DETECTOR_DEFAULTS,
   mode: MODE_DEFAULTS,
-  aheadMaxMs: AHEAD_MAX_MS,
+  maxTimestampLeadMs: MAX_TIMESTAMP_LEAD_MS,
 };

@@ -19,7 +19,7 @@ export type LinkState = 'unknown' | 'alive' | 'suspect' | 'dead';
  * How a record reached this node: by a local `write`, by `gossip` over P2P, by a direct `push` over HTTP, or by `sync`
  * (anti-entropy, in which two nodes compare their states and repair the difference).
  */
-export type Cause = 'write' | 'gossip' | 'push' | 'sync';
+export type RecordOrigin = 'write' | 'gossip' | 'push' | 'sync';
 
 /**
  * The strategies of anti-entropy, from the cheapest to the most expensive:
@@ -38,14 +38,14 @@ export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'descent';
  * - `left`: The member has left the cluster permanently.
  * - `dismissed`: The member is no longer on the member list.
  */
-export type CountingReason = 'met' | 'silent' | 'resting' | 'left' | 'dismissed';
+export type MemberCountReason = 'met' | 'silent' | 'resting' | 'left' | 'dismissed';
 
 /** Reports that a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
-export interface Counting {
+export interface MemberCountChange {
   readonly id: NodeId;
   /** Whether the member counts from now on. */
   readonly counts: boolean;
-  readonly reason: CountingReason;
+  readonly reason: MemberCountReason;
 }
 
 /** An event of a node. "Lattice" is the project's name for a cluster of nodes. */
@@ -66,7 +66,7 @@ export type LatticeEvent =
       readonly reason: string;
     }
   /** The Merkle root of this node's state has changed. */
-  | { readonly type: 'root'; readonly root: Digest; readonly size: number; readonly cause: Cause }
+  | { readonly type: 'root'; readonly root: Digest; readonly size: number; readonly cause: RecordOrigin }
   /** A peer's Merkle root (`remote`) differs from this node's root (`local`). */
   | {
       readonly type: 'divergence';
@@ -128,7 +128,7 @@ export type LatticeEvent =
       readonly type: 'equivocation';
       readonly author: NodeId;
       readonly sequence: number;
-      /** The author's two signed statements. See `evidenceOf`. */
+      /** The author's two signed statements. See `formatCommitEvidence`. */
       readonly evidence: readonly [string, string];
     }
   /**
@@ -142,7 +142,7 @@ export type LatticeEvent =
       readonly peer: NodeId;
       /** Whether the member counts from now on. */
       readonly counts: boolean;
-      readonly reason: CountingReason;
+      readonly reason: MemberCountReason;
       /** The number of members that count now, including this node. */
       readonly members: number;
     }
@@ -210,7 +210,7 @@ export type LatticeEvent =
     };
 
 /** An event together with its time and a serial number. */
-export interface DatedEvent {
+export interface TimestampedEvent {
   /** Increases by one with each event of a process. */
   readonly id: number;
   /** The wall-clock time of the event, in ms since the epoch. */

@@ -29,15 +29,15 @@ export const FAILPOINTS = {
 export type Failpoint = keyof typeof FAILPOINTS;
 
 /** Reports that an operation has reached a failpoint. The promise resolves when the operation may continue. */
-export type ReachFailpoint = (point: Failpoint) => Promise<void>;
+export type FailpointHook = (point: Failpoint) => Promise<void>;
 
 /** The name of the file in the node's state directory from which the node reads the failpoints to activate. */
 export const FAILPOINTS_FILE = 'failpoints';
 
 /** The log messages about failpoints, which tests search for. */
-export const FAILPOINT_LOG = {
+export const FAILPOINT_LOG_MESSAGES = {
   /** This message is logged at each start. */
-  on: 'TEST MODE: failpoints are on, and may crash this node',
+  enabled: 'TEST MODE: failpoints are on, and may crash this node',
   /** This message is logged before a failpoint pauses or crashes the node. */
-  fires: 'TEST MODE: a failpoint fires',
+  triggered: 'TEST MODE: a failpoint fires',
 } as const;

@@ -44,7 +44,7 @@ const MAX_CACHED_IDS = 10_000;
 const recentIdsByFirstByte: { readonly publicKey: Uint8Array; readonly id: NodeId }[] = [];
 
 /** Returns the id of the node that has this 32-byte public key. */
-export function nodeIdOf(publicKey: Uint8Array): NodeId {
+export function toNodeId(publicKey: Uint8Array): NodeId {
   if (publicKey.length !== PUBLIC_KEY_BYTES) throw new RangeError(`public key of ${publicKey.length} bytes`);
 
   const firstByte = publicKey[0] ?? 0;
@@ -62,7 +62,7 @@ export function nodeIdOf(publicKey: Uint8Array): NodeId {
  *
  * @throws RangeError if the id is not an Ed25519 peer id.
  */
-export function publicKeyOf(id: NodeId): Uint8Array {
+export function toPublicKey(id: NodeId): Uint8Array {
   const cachedKey = publicKeysById.get(id);
   if (cachedKey !== undefined) return cachedKey;
 

@@ -15,28 +15,28 @@
  * - An exchange is one request between two nodes, together with its response.
  */
 import type { LatticeEvent, LungName } from './events.ts';
-import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
+import type { AwaitedBatch, BatchAcknowledgement, RelayedAcks } from './gossip/batch.ts';
 import type { Digest, NodeId, RecordId } from './ids.ts';
-import type { MemberVerdict } from './members/certificate.ts';
+import type { MembershipDecision } from './members/certificate.ts';
 import type { ShutdownNotice } from './members/shutdown.ts';
-import type { Before } from './state/pending-changes.ts';
+import type { PreviousKeyState } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { VersionVector } from './state/version-vector.ts';
 import type {
-  Mismatch,
+  WriteMismatch,
   Precondition,
   RecordSummary,
   StoredRecord,
-  Usage,
+  QuotaUsage,
   WriteEntry,
-  Written,
+  WriteEntryResult,
 } from './state/write.ts';
 import type { SizeFailure } from './sync/page-size.ts';
-import type { SyncReply, SyncRequest } from './sync/messages.ts';
+import type { SyncResponse, SyncRequest } from './sync/messages.ts';
 
 /** The time and the conditions that the driver passes with every input. The core has no other source of time. */
-export interface Now {
+export interface StepContext {
   /** The wall clock, in ms since the epoch. It may jump in either direction. */
   readonly wallMs: number;
   /** The monotonic clock, in ms since an arbitrary start. It never goes back. */
@@ -80,7 +80,7 @@ export interface Beacon {
 }
 
 /** States which members must have a write on disk before the client gets its reply. */
-export interface AckDemand {
+export interface AckRequirement {
   /** The required number of members, including this node. */
   readonly need: number | 'majority' | 'all';
   /** The number of zones that those members must span. It is at most `need`. By default, zones do not matter. */
@@ -101,7 +101,7 @@ export interface Acknowledgement {
 export type WriteOutcome =
   | {
       readonly ok: true;
-      readonly written: readonly Written[];
+      readonly written: readonly WriteEntryResult[];
       /** The number of members that have the write on disk, including this node. */
       readonly acks: number;
       /** The signed acknowledgements of those members. They are present only if the client requested them. */
@@ -139,16 +139,16 @@ export type WriteOutcome =
   /** An older process that is still running has the same identity as this node. */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
   /** The write's precondition is not met, or there is nothing to delete. */
-  | Mismatch
+  | WriteMismatch
   /** There is no space left in memory or in the store. */
   | ({
       readonly ok: false;
       readonly reason: 'full';
       /** The resource that is full. */
-      readonly of: 'memory' | 'store';
+      readonly quota: 'memory' | 'store';
       /** Advice for the operator on how to free space. */
       readonly remedy: string;
-    } & Usage)
+    } & QuotaUsage)
   /** An entry is invalid, for example because it exceeds a limit or its text has a lone surrogate. */
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 
@@ -170,7 +170,7 @@ export interface WriteRequest {
   readonly entries: readonly WriteEntry[];
   readonly precondition: Precondition | null;
   /** The acknowledgements that the write waits for, or null if storing the write on this node is enough. */
-  readonly acks: AckDemand | null;
+  readonly acks: AckRequirement | null;
   /**
    * The deadline in ms since the epoch. After it, the driver replies with the reason `late` and does not pass the write
    * to the core. By default, there is no deadline.
@@ -182,7 +182,7 @@ export interface WriteRequest {
    * If present, the node writes this admission or removal of other nodes instead of the entries. See
    * members/certificate-index.ts.
    */
-  readonly verdict?: MemberVerdict;
+  readonly verdict?: MembershipDecision;
   /**
    * If present, the node writes this hash of the last line of its audit log instead of the entries. See
    * members/audit-end.ts.
@@ -191,7 +191,7 @@ export interface WriteRequest {
 }
 
 /** Describes a loss of records from this node's store. */
-export interface Loss {
+export interface RecordLoss {
   /** When the loss was detected, in ms since the epoch. */
   readonly atMs: number;
   /** The members from which the node had received messages before the loss, or null if that list is lost too. */
@@ -209,7 +209,7 @@ export interface RecoveryPlan {
 /** What the node found in its state directory. */
 export interface StartConditions {
   /** What the store lost, or null if the store is intact. */
-  readonly loss: Loss | null;
+  readonly loss: RecordLoss | null;
   /**
    * Whether the node has never caught up with the cluster. Having stored values then does not prove that the node knows
    * the cluster.
@@ -261,12 +261,12 @@ export type Input =
        * Identifies the node that waits for acknowledgements of this batch. It is absent or null if no node waits, or if
        * some records of the batch failed verification.
        */
-      readonly awaited?: Awaited | null;
+      readonly awaited?: AwaitedBatch | null;
     }
   /** The peer states that all records of a batch are on its disk. The core verifies the signature. */
   | ({ readonly type: 'acknowledged'; readonly peer: NodeId } & BatchAcknowledgement)
   /** The peer forwards the acknowledgements of other members. */
-  | ({ readonly type: 'relayed'; readonly peer: NodeId } & Relayed)
+  | ({ readonly type: 'relayed'; readonly peer: NodeId } & RelayedAcks)
   /** A request from the peer has arrived, but its records are still being verified. */
   | {
       readonly type: 'request-arriving';
@@ -301,7 +301,7 @@ export type Input =
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
-      readonly message: SyncReply<VerifiedRecord>;
+      readonly message: SyncResponse<VerifiedRecord>;
     }
   /** The request of a `send-request` effect has failed. */
   | {
@@ -341,7 +341,7 @@ export type Effect =
        * Has one entry for each change of a key. The first entry for a key lists the key's live records before this
        * step.
        */
-      readonly before: readonly Before[];
+      readonly before: readonly PreviousKeyState[];
       /** The commits (groups of records with one signature) that this node signed in this step. */
       readonly commits: readonly LogEntry[];
       /** The last sequence number that this node has used. It must be durable before the records leave the node. */
@@ -358,12 +358,12 @@ export type Effect =
       readonly type: 'publish';
       readonly records: readonly SignedRecord[];
       /** Identifies the batch if this node waits for acknowledgements of it, and is null otherwise. */
-      readonly awaited: Awaited | null;
+      readonly awaited: AwaitedBatch | null;
     }
   /** Notifies the author of a batch over P2P that the batch's records are durable on this node. */
   | ({ readonly type: 'acknowledge'; readonly peer: NodeId } & BatchAcknowledgement)
   /** Forwards acknowledgements over P2P towards the author of a batch. They may include this node's own. */
-  | ({ readonly type: 'relay'; readonly peer: NodeId } & Relayed)
+  | ({ readonly type: 'relay'; readonly peer: NodeId } & RelayedAcks)
   /** Restricts the P2P lung to links with these peers. If `peers` is null, the lung links with all members. */
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null }
   /** Sends a heartbeat on the direct stream of a P2P link. */
@@ -382,7 +382,7 @@ export type Effect =
       readonly message: SyncRequest;
     }
   /** Sends the response to the `request-received` input with the same exchange number. */
-  | { readonly type: 'send-response'; readonly exchange: number; readonly message: SyncReply }
+  | { readonly type: 'send-response'; readonly exchange: number; readonly message: SyncResponse }
   /**
    * Closes the connection to a peer, usually a P2P connection that has gone silent. The lung decides when to dial
    * again.
@@ -393,4 +393,4 @@ export type Effect =
   /** Reports an event for logs and metrics. */
   | { readonly type: 'emit'; readonly event: LatticeEvent };
 
-export type { Precondition, RecordSummary, WriteEntry, Written };
+export type { Precondition, RecordSummary, WriteEntry, WriteEntryResult };

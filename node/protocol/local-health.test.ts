@@ -13,11 +13,11 @@ describe('the local health multiplier', () => {
   });
 
   it('loses half of its excess in two seconds', () => {
-    expect(after(400).multiplierAt(2_500, 2_500)).toBeCloseTo(2);
+    expect(after(400).computeMultiplierAt(2_500, 2_500)).toBeCloseTo(2);
   });
 
   it('includes a timer that is overdue now', () => {
-    expect(after(0).multiplierAt(900, 500)).toBeCloseTo(3);
+    expect(after(0).computeMultiplierAt(900, 500)).toBeCloseTo(3);
   });
 
   it.each([50, 400, 1_600, 3_600_000])('counts a stall of %d ms as less than 200 ms', (lateMs) => {

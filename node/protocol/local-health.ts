@@ -37,7 +37,7 @@ const TOLERATED_SCORE = 0.75;
  * At or above this multiplier, a node saves work by sending heartbeats less often and performing fewer handshakes. The
  * value corresponds to timers that are 100 ms late.
  */
-export const OVERLOADED = 1.5;
+export const OVERLOADED_MULTIPLIER = 1.5;
 
 /**
  * Computes the local health multiplier, and provides a "scaled clock" that runs slower while the multiplier is high.
@@ -62,9 +62,9 @@ export class LocalHealth {
     const presumedSuspendedAt = Math.max(previousStepAt, timerDueAt) + MAX_SCORE * DELAY_PER_POINT_MS;
     const runningMs = Math.min(now, presumedSuspendedAt) - previousStepAt;
 
-    this.#multiplier = this.multiplierAt(now, timerDueAt);
+    this.#multiplier = this.computeMultiplierAt(now, timerDueAt);
     // mutation point: scaled-time
-    this.#scaledNow += Math.max(0, runningMs) / this.dilation;
+    this.#scaledNow += Math.max(0, runningMs) / this.slowdownFactor;
     this.#lastStepAt = now;
   }
 
@@ -74,7 +74,7 @@ export class LocalHealth {
   }
 
   /** Computes the multiplier at a time between two steps. The result includes a delay that no step has measured yet. */
-  multiplierAt(now: number, timerDueAt: number): number {
+  computeMultiplierAt(now: number, timerDueAt: number): number {
     const elapsedMs = now - (this.#lastStepAt ?? now);
     // mutation point: fade-health
     const decayedScore = (this.#multiplier - 1) * 2 ** (-elapsedMs / SCORE_HALF_LIFE_MS);
@@ -87,7 +87,7 @@ export class LocalHealth {
    * The number of real milliseconds per millisecond of the scaled clock. The factor exceeds 1 only if the load is
    * higher than the failure detector tolerates anyway.
    */
-  get dilation(): number {
+  get slowdownFactor(): number {
     return Math.max(1, this.#multiplier - TOLERATED_SCORE);
   }
 

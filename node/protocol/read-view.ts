@@ -14,49 +14,49 @@ import type { LinkHealth } from './contact/detector.ts';
 import type { CurrentMetadata } from './state/metadata.ts';
 import type { SignedRecord } from './state/record.ts';
 import type { Replica } from './state/replica.ts';
-import type { Usage } from './state/write.ts';
+import type { QuotaUsage } from './state/write.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
 
 /** The queries that callers may make between two steps of the core. */
 export interface ReadView {
   readonly state: StateView;
-  mode(): ModeReport;
+  getModeReport(): ModeReport;
   /** Reports whether this node's clock is accurate enough to timestamp writes. */
-  clock(): ClockReport;
+  getClockReport(): ClockReport;
   /**
    * Returns the factor, from 1 to 9, by which this node lengthens its timeouts because it is overloaded.
    *
    * @param now The time on the monotonic clock, in ms.
    */
-  healthAt(now: number): number;
+  getHealthMultiplier(now: number): number;
   /** Reports how many members count, and which members are currently silent. */
-  members(): MembersReport;
+  getMembersReport(): MembersReport;
   /** Returns the zone (site or rack) of this node or of another node, or null if no zone is known. */
-  zoneOf(id: NodeId): string | null;
+  findZone(id: NodeId): string | null;
   /** Returns whether the operator has revoked the given node or has admitted only others. All members ignore it. */
-  isOutsider(id: NodeId): boolean;
+  isNonMember(id: NodeId): boolean;
   /** Returns whether the state contains the author's writes in this range, or the records that replaced them. */
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean;
   /** Returns a report for each peer, in the order of first contact. */
-  peers(): readonly PeerReport[];
+  getPeerReports(): readonly PeerReport[];
   /** Returns how much space the records occupy in memory and in the store. */
-  usage(): {
-    readonly memory: Usage;
-    readonly store: Usage;
+  getSpaceUsage(): {
+    readonly memory: QuotaUsage;
+    readonly store: QuotaUsage;
     /** Whether other members have records that this node refused for lack of space. */
-    readonly isShort: boolean;
+    readonly lacksSpace: boolean;
   };
   /** Returns advice for the operator of a full node, as complete sentences. */
-  howToFreeSpace(): string;
+  getFreeSpaceAdvice(): string;
   /** The reason why values currently outlive their time-to-live, or null if they expire normally. */
-  readonly expirySuspension: string | null;
+  readonly expirySuspensionReason: string | null;
   /**
    * Lists the silent members that delay the garbage collection of tombstones. The list is empty if there are no
    * tombstones.
    */
-  awaitedByTombstones(): readonly NodeId[];
+  listMembersDelayingCollection(): readonly NodeId[];
   /** Lists the members that count, excluding this node. */
-  counting(): readonly NodeId[];
+  listCountedMembers(): readonly NodeId[];
   /** The numbers of large values that cannot be read from the store. */
   readonly damagedValues: {
     /** These values are requested from other members. */
@@ -65,7 +65,7 @@ export interface ReadView {
     readonly unreachable: number;
   };
   /** The reason why this node has stopped accepting writes, or null if it has not stopped. */
-  readonly retirement: string | null;
+  readonly writeStopReason: string | null;
   /** Whether the store has lost records that the node has not yet fetched again. */
   readonly isHealing: boolean;
   /** Whether this node has caught up with the cluster since its start. */
@@ -83,7 +83,7 @@ export interface ReadView {
    * Returns the metadata that the store saves in addition to the records. The caller must read it when a flush begins,
    * before the next step.
    */
-  metadata(): CurrentMetadata;
+  getMetadata(): CurrentMetadata;
 }
 
 /** The progress of a node that has lost records, or of a newcomer that lacks the operator's member list. */
@@ -111,25 +111,25 @@ export interface MemberSnapshot {
 /** Read-only access to the records. */
 export type StateView = Pick<
   Replica,
-  | 'entriesAfter'
+  | 'listEntriesAfter'
   | 'get'
   | 'hasValue'
-  | 'keysIn'
+  | 'iterateKeys'
   | 'lastSerial'
-  | 'live'
-  | 'liveDots'
+  | 'getLiveRecords'
+  | 'iterateLiveDots'
   | 'log'
-  | 'record'
-  | 'recordCount'
-  | 'recordsOf'
-  | 'rootWithout'
-  | 'root'
-  | 'siblingCount'
-  | 'size'
+  | 'findRecord'
+  | 'countRecords'
+  | 'getRecordsByDot'
+  | 'computeRootWithout'
+  | 'getRoot'
+  | 'countSiblings'
+  | 'countKeys'
   | 'tombstoneCount'
   | 'trie'
   | 'vector'
-  | 'versionOf'
+  | 'getKeyVersion'
 >;
 
 /** Reports which lung carries the data, and why. */
@@ -184,7 +184,7 @@ export interface AbsentMember {
   /** How long the member has been silent. Only the time during which this node was running is included. */
   readonly silentMs: number;
   /** When the member was last seen, in ms since the epoch, or null if that is unknown. */
-  readonly heardAtMs: number | null;
+  readonly lastSeenAtMs: number | null;
   /**
    * When the member will stop counting if it stays silent and this node keeps running, in ms since the epoch. It is
    * null if the member has already stopped counting.

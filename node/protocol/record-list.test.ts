@@ -1,8 +1,19 @@
 import fc from 'fast-check';
 import { testCommits, testIdentity, testRecord } from '../../test/support/records.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
-import { listBytes, ListBytes, readRecords, writeRecords } from './record-list.ts';
-import { decodeRecord, signedOf, STAMP_AT, verifyRecord, type SignedRecord } from './state/record.ts';
+import {
+  estimateRecordListBytes,
+  RecordListSizeEstimator,
+  readRecords,
+  writeRecords,
+} from './record-list.ts';
+import {
+  decodeRecord,
+  getSignedStatement,
+  RECORD_TIMESTAMP_OFFSET,
+  verifyRecord,
+  type SignedRecord,
+} from './state/record.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
 const BYTES_MAX = 1_048_576;
@@ -30,8 +41,10 @@ describe('records in a message', () => {
         const read = readAll(written(records));
         expect(read.map(({ bytes }) => bytes)).toEqual(records.map(({ bytes }) => bytes));
         for (const record of read) {
-          const { signed: _known, ...alone } = record;
-          expect(Buffer.compare(signedOf(record).message, signedOf(alone).message)).toBe(0);
+          const { signedStatement: _known, ...alone } = record;
+          expect(Buffer.compare(getSignedStatement(record).message, getSignedStatement(alone).message)).toBe(
+            0,
+          );
           expect(verifyRecord(record)).toBe(record);
         }
         expect(written(read)).toEqual(written(records));
@@ -63,7 +76,7 @@ describe('records in a message', () => {
   it('take no more room than was counted, and hardly less', () => {
     fc.assert(
       fc.property(lists, (records) => {
-        const list = new ListBytes();
+        const list = new RecordListSizeEstimator();
         const counted = records.reduce((sum, record) => sum + list.add(record), 0);
         const length = written(records).length;
         expect(counted + 8).toBeGreaterThanOrEqual(length);
@@ -75,16 +88,16 @@ describe('records in a message', () => {
   it('are counted as they are in a message, not as they are alone', () => {
     const commit = commits[4] ?? [];
     const alone = commit.reduce((sum, { bytes }) => sum + bytes.length, 0);
-    expect(listBytes(commit)).toBeGreaterThanOrEqual(written(commit).length - 8);
-    expect(listBytes(commit)).toBeLessThan(alone / 2);
+    expect(estimateRecordListBytes(commit)).toBeGreaterThanOrEqual(written(commit).length - 8);
+    expect(estimateRecordListBytes(commit)).toBeLessThan(alone / 2);
   });
 
   it('are limited in number, however small they are', () => {
     const [record] = all;
-    const list = new ListBytes();
+    const list = new RecordListSizeEstimator();
     const added = Array.from({ length: 10_001 }, () => (record === undefined ? 0 : list.add(record)));
     expect(added.indexOf(Infinity)).toBe(10_000);
-    expect(() => readAll(new ByteWriter(8).varint(32_769).finish())).toThrow('message of 32769 records');
+    expect(() => readAll(new ByteWriter(8).writeVarint(32_769).finish())).toThrow('message of 32769 records');
   });
 
   it('are refused if their commit ends after the greatest sequence', () => {
@@ -92,13 +105,17 @@ describe('records in a message', () => {
     // Count, leaves and author stand before the first sequence, which takes one byte here.
     const bytes = written(pair);
     const from = (first: number): Uint8Array =>
-      Buffer.concat([bytes.subarray(0, 34), new ByteWriter(8).varint(first).finish(), bytes.subarray(35)]);
+      Buffer.concat([
+        bytes.subarray(0, 34),
+        new ByteWriter(8).writeVarint(first).finish(),
+        bytes.subarray(35),
+      ]);
     const [lowest, greatest] = readAll(from(Number.MAX_SAFE_INTEGER - 1));
     expect(greatest?.dot.sequence).toBe(Number.MAX_SAFE_INTEGER);
     expect(() => readAll(from(Number.MAX_SAFE_INTEGER))).toThrow('ends after sequence');
 
     const alone = Buffer.from(lowest?.bytes ?? []);
-    alone.writeBigUInt64BE(BigInt(Number.MAX_SAFE_INTEGER), STAMP_AT - 8);
+    alone.writeBigUInt64BE(BigInt(Number.MAX_SAFE_INTEGER), RECORD_TIMESTAMP_OFFSET - 8);
     expect(() => decodeRecord(alone)).toThrow('ends after sequence');
   });
 
@@ -118,6 +135,6 @@ function written(records: readonly SignedRecord[]): Uint8Array {
 function readAll(bytes: Uint8Array): readonly SignedRecord[] {
   const reader = new ByteReader(bytes);
   const records = readRecords(reader, BYTES_MAX);
-  reader.end();
+  reader.expectEnd();
   return records;
 }

@@ -25,27 +25,40 @@
  * Every group must be as long as possible, so that the same records in the same order have only one encoding.
  */
 import { CodecError, type ByteReader, type ByteWriter } from './codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf } from './ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey } from './ids.ts';
 import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
-import { HASH_BYTES, lackingIn, lackingOfRun, LEAVES_MAX, PartialTree } from './state/log/commit-tree.ts';
 import {
-  checkPlace,
-  SEAL_HEAD_BYTES,
-  sealBytes,
-  statementOf,
-  writeSealHead,
+  HASH_BYTES,
+  listMissingHashes,
+  countMissingHashes,
+  MAX_COMMIT_RECORDS,
+  PartialCommitTree,
+} from './state/log/commit-tree.ts';
+import {
+  checkPositionInCommit,
+  SEAL_HEADER_BYTES,
+  computeSealBytes,
+  encodeCommitStatement,
+  writeSealHeader,
   type Seal,
 } from './state/log/commit.ts';
-import { ID_AT } from './state/kept-record.ts';
-import { receiveRecord, type ReceivedRecord } from './state/received-record.ts';
-import { bodyBytesOf, EXPIRES, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
+import { STORED_ID_OFFSET } from './state/stored-form.ts';
+import { readReceivedRecord, type ReceivedRecord } from './state/received-record.ts';
+import {
+  computeBodyLength,
+  EXPIRES_FLAG,
+  getRecordFlags,
+  readRecordSeal,
+  RECORD_TIMESTAMP_OFFSET,
+  type SignedRecord,
+} from './state/record.ts';
 import { SIGNATURE_BYTES } from './state/signature.ts';
 
 /** The maximum number of records that this node accepts in a response to its own request. */
 const MAX_RECORDS_PER_RESPONSE = 32_768;
 
 /** The maximum number of records that this node puts into one message, or accepts in a message it did not request. */
-export const WRITTEN_MAX = 10_000;
+export const MAX_RECORDS_PER_MESSAGE = 10_000;
 
 /**
  * The cooperative functions yield after this many records, or at the end of the commit that is in progress. Processing
@@ -73,17 +86,20 @@ interface SealedRecord {
  * @throws CodecError if the list exceeds the writer's size limit.
  */
 export function writeRecords(writer: ByteWriter, records: readonly SignedRecord[]): void {
-  runToEnd(writingRecords(writer, records));
+  runToEnd(writeRecordsCooperatively(writer, records));
 }
 
 /** Does the same as `writeRecords`, but yields regularly so that the caller can do other work. */
-export function* writingRecords(writer: ByteWriter, records: readonly SignedRecord[]): CooperativeTask<void> {
-  writer.varint(records.length);
+export function* writeRecordsCooperatively(
+  writer: ByteWriter,
+  records: readonly SignedRecord[],
+): CooperativeTask<void> {
+  writer.writeVarint(records.length);
 
   let group: SealedRecord[] = [];
   let recordsSinceYield = 0;
   for (const record of records) {
-    const seal = sealOf(record);
+    const seal = readRecordSeal(record);
     const previous = group.at(-1);
     if (previous !== undefined && !canFollowInGroup(previous, record, seal)) {
       writeGroup(writer, group);
@@ -112,16 +128,16 @@ export function readRecords(
   maxBodyBytes: number,
   maxRecords?: number,
 ): readonly SignedRecord[] {
-  return runToEnd(readingRecords(reader, maxBodyBytes, maxRecords));
+  return runToEnd(readRecordsCooperatively(reader, maxBodyBytes, maxRecords));
 }
 
 /** Does the same as `readRecords`, but yields regularly so that the caller can do other work. */
-export function* readingRecords(
+export function* readRecordsCooperatively(
   reader: ByteReader,
   maxBodyBytes: number,
   maxRecords: number = MAX_RECORDS_PER_RESPONSE,
 ): CooperativeTask<readonly SignedRecord[]> {
-  const recordCount = reader.varint();
+  const recordCount = reader.readVarint();
   if (recordCount > maxRecords)
     throw new CodecError(`message of ${recordCount} records, at most ${maxRecords}`);
 
@@ -133,7 +149,7 @@ export function* readingRecords(
       yield;
     }
 
-    const leafCount = reader.varint();
+    const leafCount = reader.readVarint();
     const group = readGroup(reader, leafCount, recordCount - records.length, maxBodyBytes);
 
     const previousRecord = records.at(-1);
@@ -155,8 +171,8 @@ export function* readingRecords(
  * @param maxBodyBytes The size limit for the body of each record.
  */
 export function readRecordGroup(reader: ByteReader, maxBodyBytes: number): readonly SignedRecord[] {
-  const leafCount = reader.varint();
-  return readGroup(reader, leafCount, LEAVES_MAX, maxBodyBytes);
+  const leafCount = reader.readVarint();
+  return readGroup(reader, leafCount, MAX_COMMIT_RECORDS, maxBodyBytes);
 }
 
 /**
@@ -185,7 +201,7 @@ export function mayBeginGroup(bytes: Uint8Array, startOffset: number): boolean {
   };
 
   const leafCount = readVarint();
-  if (leafCount < 1 || leafCount > LEAVES_MAX) return false;
+  if (leafCount < 1 || leafCount > MAX_COMMIT_RECORDS) return false;
 
   offset += PUBLIC_KEY_BYTES;
   const firstSequence = readVarint();
@@ -196,7 +212,7 @@ export function mayBeginGroup(bytes: Uint8Array, startOffset: number): boolean {
 
   const fitsInCommit = groupSize + skippedCount <= leafCount;
   // The flag of an expiring value is the highest valid value of the flags.
-  const hasValidFlags = flags <= EXPIRES;
+  const hasValidFlags = flags <= EXPIRES_FLAG;
   return firstSequence >= 1 && fitsInCommit && hasValidFlags;
 }
 
@@ -205,27 +221,27 @@ function writeGroup(writer: ByteWriter, group: readonly SealedRecord[]): void {
   if (firstInGroup === undefined) return;
 
   const { author, sequence } = firstInGroup.record.dot;
-  const { leaves, index, previous, signature } = firstInGroup.seal;
+  const { leafCount, index, previousHash, signature } = firstInGroup.seal;
   const firstSequenceOfCommit = sequence - index;
-  writer.varint(leaves);
-  writer.bytes(publicKeyOf(author));
-  writer.varint(firstSequenceOfCommit);
-  writer.bytes(previous);
-  writer.bytes(signature);
-  writer.varint(group.length - 1);
+  writer.writeVarint(leafCount);
+  writer.writeBytes(toPublicKey(author));
+  writer.writeVarint(firstSequenceOfCommit);
+  writer.writeBytes(previousHash);
+  writer.writeBytes(signature);
+  writer.writeVarint(group.length - 1);
 
   let expectedIndex = 0;
   for (const { record, seal } of group) {
     const { bytes } = record;
     const skippedCount = seal.index - expectedIndex;
-    writer.varint(skippedCount);
-    writer.u8(flagsOf(record));
-    writer.block(bytes.subarray(STAMP_AT, bodyBytesOf(bytes)));
+    writer.writeVarint(skippedCount);
+    writer.writeU8(getRecordFlags(record));
+    writer.writeBlock(bytes.subarray(RECORD_TIMESTAMP_OFFSET, computeBodyLength(bytes)));
     expectedIndex = seal.index + 1;
   }
 
   const seals = group.map(({ seal }) => seal);
-  for (const hash of lackingIn(leaves, seals)) writer.bytes(hash);
+  for (const hash of listMissingHashes(leafCount, seals)) writer.writeBytes(hash);
 }
 
 /** Reads the rest of a group, after the caller has read its first field, `leafCount`. */
@@ -235,49 +251,55 @@ function readGroup(
   maxGroupSize: number,
   maxBodyBytes: number,
 ): readonly SignedRecord[] {
-  const authorKey = reader.bytes(PUBLIC_KEY_BYTES);
-  const authorId = nodeIdOf(authorKey);
-  const firstSequence = reader.varint();
+  const authorKey = reader.readBytes(PUBLIC_KEY_BYTES);
+  const authorId = toNodeId(authorKey);
+  const firstSequence = reader.readVarint();
   // These two fields are copied, because a record may stay in memory for longer than the message.
-  const previousCommitHash = reader.bytes(HASH_BYTES).slice();
-  const signature = reader.bytes(SIGNATURE_BYTES).slice();
-  const groupSize = reader.varint() + 1;
+  const previousCommitHash = reader.readBytes(HASH_BYTES).slice();
+  const signature = reader.readBytes(SIGNATURE_BYTES).slice();
+  const groupSize = reader.readVarint() + 1;
   if (groupSize > maxGroupSize)
     throw new CodecError(`group of ${groupSize} records, at most ${maxGroupSize}`);
-  checkPlace(leafCount, 0, firstSequence);
+  checkPositionInCommit(leafCount, 0, firstSequence);
 
   // All records of the group share this object. The signed message is filled in below, once the tree's root is known.
   const signedCommit = { message: EMPTY_BYTES, signature };
-  const tree = new PartialTree(leafCount);
+  const tree = new PartialCommitTree(leafCount);
   const group: ReceivedRecord[] = [];
   let expectedIndex = 0;
   while (group.length < groupSize) {
-    const skippedCount = reader.varint();
+    const skippedCount = reader.readVarint();
     const index = expectedIndex + skippedCount;
     if (index >= leafCount) throw new CodecError(`record ${index} of a commit of ${leafCount}`);
 
     const recordHeader = {
       author: authorKey,
       dot: { author: authorId, sequence: firstSequence + index },
-      flags: reader.u8(),
-      sealBytes: sealBytes(leafCount, index),
-      signed: signedCommit,
+      flags: reader.readU8(),
+      sealBytes: computeSealBytes(leafCount, index),
+      signedStatement: signedCommit,
     };
-    const record = receiveRecord(reader, recordHeader, maxBodyBytes);
-    tree.addIn(index, record.kept, ID_AT);
+    const record = readReceivedRecord(reader, recordHeader, maxBodyBytes);
+    tree.addLeafFromBytes(index, record.storedForm, STORED_ID_OFFSET);
     group.push(record);
     expectedIndex = index + 1;
   }
 
-  const treeRoot = tree.join(() => reader.bytes(HASH_BYTES));
-  signedCommit.message = statementOf(authorKey, firstSequence, leafCount, previousCommitHash, treeRoot);
+  const treeRoot = tree.computeRoot(() => reader.readBytes(HASH_BYTES));
+  signedCommit.message = encodeCommitStatement(
+    authorKey,
+    firstSequence,
+    leafCount,
+    previousCommitHash,
+    treeRoot,
+  );
 
   // Each record has reserved space for its seal at the end of its bytes. With the tree complete, it can be filled in.
-  const commitHead = { leaves: leafCount, previous: previousCommitHash, signature };
+  const commitHead = { leafCount, previousHash: previousCommitHash, signature };
   for (const { dot, bytes } of group) {
     const index = dot.sequence - firstSequence;
-    const sealOffset = bytes.length - sealBytes(leafCount, index);
-    const pathOffset = writeSealHead(commitHead, index, bytes, sealOffset);
+    const sealOffset = bytes.length - computeSealBytes(leafCount, index);
+    const pathOffset = writeSealHeader(commitHead, index, bytes, sealOffset);
     tree.writePath(index, bytes, pathOffset);
   }
   return group;
@@ -291,23 +313,23 @@ function canFollowInGroup(previous: SealedRecord, record: SignedRecord, seal: Se
     indexDistance > 0 &&
     previous.record.dot.author === record.dot.author &&
     sequenceDistance === indexDistance &&
-    seal.hasHeadOf(previous.seal)
+    seal.hasSameCommitHeader(previous.seal)
   );
 }
 
 function belongInSameGroup(previousRecord: SignedRecord, nextRecord: SignedRecord): boolean {
-  const previous = { record: previousRecord, seal: sealOf(previousRecord) };
-  return canFollowInGroup(previous, nextRecord, sealOf(nextRecord));
+  const previous = { record: previousRecord, seal: readRecordSeal(previousRecord) };
+  return canFollowInGroup(previous, nextRecord, readRecordSeal(nextRecord));
 }
 
 /** Estimates the number of bytes that these records occupy in one message. */
-export function listBytes(records: readonly SignedRecord[]): number {
-  const estimator = new ListBytes();
+export function estimateRecordListBytes(records: readonly SignedRecord[]): number {
+  const estimator = new RecordListSizeEstimator();
   return records.reduce((totalBytes, record) => totalBytes + estimator.add(record), 0);
 }
 
 /** Estimates the encoded size of a list while records are added to it in order. The estimate may be slightly high. */
-export class ListBytes {
+export class RecordListSizeEstimator {
   #recordCount = 0;
   #previous: SealedRecord | null = null;
   /** The current run of consecutive records of one commit: its first index, and the number of hashes that it needs. */
@@ -319,23 +341,23 @@ export class ListBytes {
    */
   add(record: SignedRecord): number {
     this.#recordCount += 1;
-    if (this.#recordCount > WRITTEN_MAX) return Infinity;
+    if (this.#recordCount > MAX_RECORDS_PER_MESSAGE) return Infinity;
 
-    const seal = sealOf(record);
+    const seal = readRecordSeal(record);
     const previous = this.#previous;
     this.#previous = { record, seal };
-    const recordBytes = MAX_RECORD_OVERHEAD_BYTES + bodyBytesOf(record.bytes) - STAMP_AT;
+    const recordBytes = MAX_RECORD_OVERHEAD_BYTES + computeBodyLength(record.bytes) - RECORD_TIMESTAMP_OFFSET;
 
     const isInSameGroup = previous !== null && canFollowInGroup(previous, record, seal);
     const extendsRun = isInSameGroup && seal.index === previous.seal.index + 1;
     if (extendsRun) {
       const previousHashCount = this.#run.hashCount;
-      this.#run.hashCount = lackingOfRun(seal.leaves, this.#run.firstIndex, seal.index);
+      this.#run.hashCount = countMissingHashes(seal.leafCount, this.#run.firstIndex, seal.index);
       return recordBytes + (this.#run.hashCount - previousHashCount) * HASH_BYTES;
     }
 
     this.#run = { firstIndex: seal.index, hashCount: seal.path.length / HASH_BYTES };
-    const groupHeaderBytes = isInSameGroup ? 0 : PUBLIC_KEY_BYTES + MAX_SEQUENCE_BYTES + SEAL_HEAD_BYTES;
+    const groupHeaderBytes = isInSameGroup ? 0 : PUBLIC_KEY_BYTES + MAX_SEQUENCE_BYTES + SEAL_HEADER_BYTES;
     return recordBytes + seal.path.length + groupHeaderBytes;
   }
 }

@@ -19,7 +19,7 @@ const KIB = 1_024;
  * The minimum and maximum of each limit. The keys are logged and are part of the hash from which each value is derived,
  * so renaming a key changes the limits that a seed produces.
  */
-export const SMALL_RANGES = {
+export const SMALL_LIMIT_RANGES = {
   // These limits apply to anti-entropy, in which two nodes compare their states and transfer the difference in pages.
   pageBytes: [4 * KIB, 64 * KIB],
   pageRecords: [8, 128],
@@ -63,14 +63,14 @@ export const SMALL_RANGES = {
   changeLogBytes: [512 * KIB, 1_024 * KIB],
 } as const;
 
-export type SmallLimits = Readonly<Record<keyof typeof SMALL_RANGES, number>>;
+export type SmallLimits = Readonly<Record<keyof typeof SMALL_LIMIT_RANGES, number>>;
 
 /**
  * Picks each limit from its range on a logarithmic scale. A limit depends only on the seed and on its own name, so
  * adding a new limit changes no other limit.
  */
-export function smallLimitsOf(seed: number): SmallLimits {
-  const entries = Object.entries(SMALL_RANGES).map(([name, range]) => {
+export function generateSmallLimits(seed: number): SmallLimits {
+  const entries = Object.entries(SMALL_LIMIT_RANGES).map(([name, range]) => {
     const [min, max] = range;
     const digest = createHash('sha256').update(`${seed} ${name}`).digest();
     const randomFraction = digest.readUInt32BE() / 2 ** 32;
@@ -81,7 +81,7 @@ export function smallLimitsOf(seed: number): SmallLimits {
 }
 
 /** Returns a copy of the core's options in which the small limits replace the normal limits. */
-export function withSmallLimits(options: CoreOptions, limits: SmallLimits): CoreOptions {
+export function applySmallLimits(options: CoreOptions, limits: SmallLimits): CoreOptions {
   const { policy } = options;
   const { pageBytes, pageRecords, batchBytes, queueRecords } = limits;
 
@@ -89,33 +89,33 @@ export function withSmallLimits(options: CoreOptions, limits: SmallLimits): Core
     ...options,
     policy: {
       ...policy,
-      answer: {
-        ...policy.answer,
-        recordBytesMax: pageBytes,
-        recordsMax: pageRecords,
-        hashesMax: limits.hashesMax,
+      response: {
+        ...policy.response,
+        maxRecordBytes: pageBytes,
+        maxRecords: pageRecords,
+        maxHashes: limits.hashesMax,
       },
       session: {
         ...policy.session,
-        pullBytesMax: pageBytes,
-        pushBytesMax: pageBytes,
-        pushRecordsMax: pageRecords,
-        wantMax: pageRecords,
-        subtreesMax: limits.subtreesMax,
-        snapshotMin: limits.snapshotMin,
+        maxPullBytes: pageBytes,
+        maxPushBytes: pageBytes,
+        maxPushRecords: pageRecords,
+        maxRequestedIds: pageRecords,
+        maxSubtreesPerRequest: limits.subtreesMax,
+        snapshotThreshold: limits.snapshotMin,
       },
-      fetchMin: limits.fetchMin,
-      sessionsMax: limits.sessionsMax,
-      fullPauseMinMs: limits.fullPauseMs,
-      fullPauseMaxMs: 2 * limits.fullPauseMs,
-      rumors: { ...policy.rumors, batchBytesMax: batchBytes, waitingMax: queueRecords },
-      pushes: { ...policy.pushes, batchBytesMax: batchBytes, waitingMax: queueRecords },
-      announcements: { ...policy.announcements, waitingMax: queueRecords },
-      announceMax: limits.announceMax,
+      largeDifferenceThreshold: limits.fetchMin,
+      maxSessions: limits.sessionsMax,
+      minFullComparisonPauseMs: limits.fullPauseMs,
+      maxFullComparisonPauseMs: 2 * limits.fullPauseMs,
+      gossipBatches: { ...policy.gossipBatches, maxBatchBytes: batchBytes, maxQueuedRecords: queueRecords },
+      pushes: { ...policy.pushes, maxBatchBytes: batchBytes, maxQueuedRecords: queueRecords },
+      announcements: { ...policy.announcements, maxQueuedRecords: queueRecords },
+      maxAnnouncedRecords: limits.announceMax,
       collectAfterMs: limits.collectAfterMs,
       collectEveryMs: limits.collectEveryMs,
-      collectMax: limits.collectMax,
-      restampMax: limits.restampMax,
+      collectBatchSize: limits.collectMax,
+      maxTimestampRewritesPerTick: limits.restampMax,
       scrubPauseMs: limits.scrubPauseMs,
       stoppedMs: limits.stoppedMs,
       absenceMs: limits.absenceMs,

@@ -5,7 +5,7 @@
  * All modules share one `Step` instance. They therefore need not pass times and effects to each other, and no module
  * can act between two steps.
  */
-import type { Effect, Now, TimerName } from './inputs-effects.ts';
+import type { Effect, StepContext, TimerName } from './inputs-effects.ts';
 import type { LatticeEvent } from './events.ts';
 import { LocalHealth } from './local-health.ts';
 
@@ -13,10 +13,10 @@ import { LocalHealth } from './local-health.ts';
 export class Step {
   /** Measures how overloaded this node is. */
   readonly health = new LocalHealth();
-  #now: Now = { wallMs: 0, monotonicMs: 0 };
+  #now: StepContext = { wallMs: 0, monotonicMs: 0 };
   #effects: Effect[] = [];
 
-  begin(now: Now): void {
+  begin(now: StepContext): void {
     this.#now = now;
     this.#effects = [];
   }
@@ -39,7 +39,7 @@ export class Step {
   }
 
   /** The number of other nodes that the settings and DNS point to. */
-  get seeds(): number {
+  get seedNodeCount(): number {
     return this.#now.seeds ?? 0;
   }
 
@@ -49,12 +49,12 @@ export class Step {
   }
 
   /** Lengthens a timeout or a pause according to this node's load, by applying the local health multiplier. */
-  scaledMs(durationMs: number): number {
+  scaleByLoad(durationMs: number): number {
     return durationMs * this.health.multiplier;
   }
 
   /** Adds an effect to the result of this step. */
-  output(effect: Effect): void {
+  addEffect(effect: Effect): void {
     this.#effects.push(effect);
   }
 
@@ -73,6 +73,6 @@ export class Step {
  *
  * @param maxDeviation The largest deviation as a fraction of the duration. For example, 0.1 means ±10 %.
  */
-export function jitter(durationMs: number, maxDeviation: number, rng: () => number): number {
+export function addJitter(durationMs: number, maxDeviation: number, rng: () => number): number {
   return durationMs * (1 - maxDeviation + 2 * maxDeviation * rng());
 }

@@ -9,7 +9,7 @@ import type { Digest, NodeId } from './ids.ts';
 import type { VerifiedRecord } from './state/record.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { VersionVector } from './state/version-vector.ts';
-import { recordsOf, type SyncReply, type SyncRequest } from './sync/messages.ts';
+import { getMessageRecords, type SyncResponse, type SyncRequest } from './sync/messages.ts';
 
 const START = 1_767_225_600_000;
 const OTHER_ROOT = 'a'.repeat(64) as Digest;
@@ -128,7 +128,7 @@ describe('a member whose clock is five minutes ahead', () => {
     expect(pair.events(0, 'refused')).toHaveLength(50);
     // Once in vain, and the one that was written here.
     expect(carried(pair).records).toBeLessThanOrEqual(51);
-    pair.run(AHEAD_MS - 60_000 - CORE_DEFAULTS.aheadMaxMs - 1_000);
+    pair.run(AHEAD_MS - 60_000 - CORE_DEFAULTS.maxTimestampLeadMs - 1_000);
     expect([pair.sizeOf(0), carried(pair).records <= 51]).toEqual([1, true]);
     pair.run(20_000);
     expect(pair.roots().size).toBe(1);
@@ -172,7 +172,7 @@ describe('a member that asks without end', () => {
   });
 });
 
-function missing(): SyncReply & { type: 'missing' } {
+function missing(): SyncResponse & { type: 'missing' } {
   return {
     type: 'missing',
     root: OTHER_ROOT,
@@ -199,12 +199,12 @@ class Pair {
   /** whose questions are lost */
   mute: number | null = null;
   /** what the second one answers; null: as it would */
-  answerOf: (request: SyncRequest) => SyncReply | 'never' | null = () => null;
+  answerOf: (request: SyncRequest) => SyncResponse | 'never' | null = () => null;
   readonly #events: LatticeEvent[][] = [[], []];
   readonly #cores: readonly Core[];
   readonly #timers: Map<string, { readonly core: number; readonly at: number }>[] = [new Map(), new Map()];
   readonly #queue: { readonly at: number; readonly core: number; readonly input: Input }[] = [];
-  readonly #replies = new Map<number, (reply: SyncReply) => void>();
+  readonly #replies = new Map<number, (reply: SyncResponse) => void>();
   #now = 0;
   #next = 1_000_000;
 
@@ -231,9 +231,9 @@ class Pair {
   }
 
   /** The other one's question, answered at once. */
-  ask(core: number, message: SyncRequest<VerifiedRecord>): SyncReply {
+  ask(core: number, message: SyncRequest<VerifiedRecord>): SyncResponse {
     const exchange = this.#next++;
-    const replies: SyncReply[] = [];
+    const replies: SyncResponse[] = [];
     this.#replies.set(exchange, (reply) => replies.push(reply));
     this.step(core, { type: 'request-received', peer: this.#id(1 - core), lung: 'p2p', exchange, message });
     const [reply] = replies;
@@ -242,11 +242,11 @@ class Pair {
   }
 
   sizeOf(core: number): number {
-    return this.#cores[core]?.state.size() ?? 0;
+    return this.#cores[core]?.state.countKeys() ?? 0;
   }
 
   rootOf(core: number): Digest {
-    return this.#cores[core]?.state.root() ?? OTHER_ROOT;
+    return this.#cores[core]?.state.getRoot() ?? OTHER_ROOT;
   }
 
   roots(): Set<Digest> {
@@ -307,13 +307,13 @@ class Pair {
         const forced = core === 0 ? this.answerOf(message) : null;
         if (forced === 'never') return lost();
         const reply = forced ?? this.ask(other, message as SyncRequest<VerifiedRecord>);
-        this.carried += recordsOf(message).length + recordsOf(reply).length;
+        this.carried += getMessageRecords(message).length + getMessageRecords(reply).length;
         return later(core, {
           type: 'response-received',
           peer,
           lung,
           exchange,
-          message: reply as SyncReply<VerifiedRecord>,
+          message: reply as SyncResponse<VerifiedRecord>,
         });
       }
       case 'send-response':

@@ -8,25 +8,25 @@
  * In this file, a lung is one of the node's two transports (libp2p or HTTP), and a session is one run of anti-entropy,
  * in which two nodes compare their states and repair the difference.
  */
-import { Contact, type ContactListeners } from './contact/contact.ts';
-import type { CoreModules, CoreOptions } from './defaults.ts';
-import { needOf } from './gossip/acks.ts';
+import { ContactManager, type ContactListeners } from './contact/contact.ts';
+import type { CoreDependencies, CoreOptions } from './defaults.ts';
+import { computeRequiredAcks } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
-import { certificateKey } from './members/certificate.ts';
+import { toCertificateKey } from './members/certificate.ts';
 import { Roster } from './members/roster.ts';
 import { Suspicions } from './members/suspicions.ts';
 import { Zones } from './members/zones.ts';
 import { CurrentMode } from './mode/current-mode.ts';
-import { acknowledgerOf } from './state/acknowledgement.ts';
-import { Bodies } from './state/memory/bodies.ts';
+import { createAcknowledgementSigner } from './state/acknowledgement.ts';
+import { RecordBodies } from './state/memory/record-bodies.ts';
 import { Replica } from './state/replica.ts';
 import type { VersionVector } from './state/version-vector.ts';
 import { Step } from './step.ts';
-import { answer } from './sync/answer.ts';
+import { createSyncResponse } from './sync/responder.ts';
 import { Exchanges } from './sync/exchanges.ts';
 import { InitialSync } from './sync/initial-sync.ts';
-import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
+import type { OfferedRecordsOutcome, SyncResponse, SyncRequest } from './sync/messages.ts';
 import { RateLimiter } from './sync/rate-limiter.ts';
 import { Reconciler } from './sync/reconciler.ts';
 import { Recovery } from './sync/recovery.ts';
@@ -49,19 +49,19 @@ import { DuplicateIdGuard } from './upkeep/duplicate-id.ts';
  */
 type ResponseFactory = (
   request: SyncRequest,
-  mergeOutcome: Offered,
+  mergeOutcome: OfferedRecordsOutcome,
   recordsToOmit: VersionVector,
   maxRecords?: number,
-) => SyncReply;
+) => SyncResponse;
 
 /** The connected modules of one core. */
-export interface Modules {
+export interface WiredModules {
   /** Holds the time of the current step, and collects the step's effects. */
   readonly step: Step;
   /** Holds the records. */
   readonly replica: Replica;
   /** Tracks which peers are reachable over which lung, and sends heartbeats and polls. */
-  readonly contact: Contact;
+  readonly contact: ContactManager;
   /** Decides which nodes are members, and how many of them count towards write quorums. */
   readonly roster: Roster;
   /** Decides which lung carries the data. */
@@ -69,11 +69,11 @@ export interface Modules {
   /** Remembers the records that were refused for now, so that they are not requested again. */
   readonly refusals: Refusals;
   /** Merges or refuses the records that peers send. */
-  readonly filter: RecordFilter;
+  readonly recordFilter: RecordFilter;
   /** Compares this node's wall clock with the clocks of its peers. */
   readonly clock: OwnClock;
   /** Stops this node's writes if an older process has the same identity. */
-  readonly twin: DuplicateIdGuard;
+  readonly duplicateIdGuard: DuplicateIdGuard;
   /** Garbage-collects tombstones, which are the records of deletes and expiries. */
   readonly tombstones: TombstoneCollector;
   /** Deletes the records whose time-to-live has ended. */
@@ -92,43 +92,46 @@ export interface Modules {
   readonly recovery: Recovery;
   /** Sends new records to the members, and collects their acknowledgements. */
   readonly gossip: Gossip;
-  readonly answerTo: ResponseFactory;
+  readonly createResponse: ResponseFactory;
 }
 
 /** Creates all modules of one core, and gives each module the functions that it needs from the other modules. */
-export function wireModules(dependencies: CoreModules, options: CoreOptions): Modules {
+export function wireModules(dependencies: CoreDependencies, options: CoreOptions): WiredModules {
   const { self, rng } = dependencies;
-  const { policy, aheadMaxMs } = options;
+  const { policy, maxTimestampLeadMs } = options;
   const step = new Step();
 
   // These modules hold the records, and decide which records are accepted.
-  const bodies = new Bodies(dependencies.bodies ?? null);
+  const bodies = new RecordBodies(dependencies.bodies ?? null);
   const hasSyncedWithAllMembers = (): boolean =>
-    members.size > 0 && members.every((id) => reconciler.stableSerialOf(id) > 0);
+    members.size > 0 && members.every((id) => reconciler.getStableSerial(id) > 0);
   const replica: Replica = new Replica(
-    { ...dependencies, bodies, knowsOwnPast: hasSyncedWithAllMembers },
+    { ...dependencies, bodies, hasAllOwnWrites: hasSyncedWithAllMembers },
     {
-      aheadMaxMs,
-      bytesMax: options.stateBytesMax ?? Infinity,
-      storeBytesMax: options.storeBytesMax ?? Infinity,
+      maxTimestampLeadMs,
+      maxMemoryBytes: options.maxStateBytes ?? Infinity,
+      maxStoreBytes: options.maxStoreBytes ?? Infinity,
       disk: dependencies.disk ?? null,
     },
   );
 
-  const refusals = new Refusals(aheadMaxMs);
+  const refusals = new Refusals(maxTimestampLeadMs);
   const duplicateIdGuard = new DuplicateIdGuard(step, self);
-  const mayWrite = (): boolean =>
-    duplicateIdGuard.retirement === null && clock.report().isSane && !initialSync.isHealing;
-  const siblingLimiter = new SiblingLimiter({ step, replica, rng, mayWrite });
+  const canWrite = (): boolean =>
+    duplicateIdGuard.writeStopReason === null && clock.getReport().isSane && !initialSync.isHealing;
+  const siblingLimiter = new SiblingLimiter({ step, replica, rng, canWrite });
   const recordFilter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
-    isMet: (id) => contact.knows(id) || members.counts(id),
-    lacksTombstone: (id) => reconciler.compareSoon(id),
+    isKnownNode: (id) => contact.hasPeer(id) || members.isCounted(id),
+    onPeerLacksTombstone: (id) => reconciler.requestFullComparison(id),
   });
 
   // These modules track the peers and the lungs.
   const currentMode = new CurrentMode(step, options.mode);
   const getModeState = (): CurrentMode['state'] => currentMode.state;
-  const zones: Zones = new Zones({ self, replica, changed: () => contact.zoneChanged() }, policy.zone);
+  const zones: Zones = new Zones(
+    { self, replica, onZoneChanged: () => contact.handleZoneChange() },
+    policy.zone,
+  );
 
   const getListeningModules = (): ListeningModules => ({
     contact,
@@ -139,54 +142,54 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
     gossip,
     clock,
   });
-  const contact: Contact = new Contact(
+  const contact: ContactManager = new ContactManager(
     {
       step,
       self,
       rng,
-      mode: getModeState,
-      root: () => replica.root(),
-      zoneOf: (id) => zones.of(id),
-      isOutsider: (id) => roster.isOutsider(id),
+      getModeState,
+      getRoot: () => replica.getRoot(),
+      findZone: (id) => zones.findZone(id),
+      isNonMember: (id) => roster.isNonMember(id),
       isSuspected: (id) => suspicions.isSuspected(id),
-      isFed: () => gossip.isFed,
-      beaconFor: (id) => ({ ...reconciler.beaconFor(id), ...initialSync.told }),
+      isReceivingRecordsWithoutPolling: () => gossip.isReceivingRecordsWithoutPolling,
+      createStateSummary: (id) => ({ ...reconciler.createBeaconState(id), ...initialSync.beaconFlags }),
       listeners: createContactListeners(getListeningModules),
     },
     policy,
     options.detector,
   );
-  const { reach, members, view } = contact;
-  const wasSeenRecently = (id: NodeId): boolean => reach.isHeard(id);
-  const requestTick = (): void => contact.cadence.requestTick();
+  const { reachability, members, view } = contact;
+  const wasSeenRecently = (id: NodeId): boolean => reachability.wasSeenRecently(id);
+  const requestTick = (): void => contact.timerScheduler.requestTick();
 
   /**
    * In a large cluster, a node monitors only a few members directly. The other members are called passive. This
    * function lists the passive members that count towards quorums, have a known URL and are not reported as down.
    */
   const listMembersPresumedUp = (): readonly NodeId[] =>
-    [...view.urls].filter((id) => members.counts(id) && contact.presumes(id));
+    [...view.membersWithUrl].filter((id) => members.isCounted(id) && contact.isPresumedUp(id));
 
   // These modules decide who is a member, and whether this node's clock can be trusted.
-  const suspicions = new Suspicions({ self, step, replica, view, members, isHeard: wasSeenRecently }, policy);
+  const suspicions = new Suspicions({ self, step, replica, view, members, wasSeenRecently }, policy);
   const clock = new OwnClock(
     {
       step,
       replica,
       hasMembers: () => members.size > 0,
-      mayJudge: (id) => members.counting === 0 || members.counts(id),
-      isRetired: () => duplicateIdGuard.retirement !== null || initialSync.isHealing,
+      canVote: (id) => members.countedMemberCount === 0 || members.isCounted(id),
+      areWritesStopped: () => duplicateIdGuard.writeStopReason !== null || initialSync.isHealing,
     },
     policy,
-    aheadMaxMs,
+    maxTimestampLeadMs,
   );
 
   const isExpectedToRespond = (id: NodeId): boolean => {
-    if (!reach.mayAnswer(id)) return false;
+    if (!reachability.isExpectedToRespond(id)) return false;
 
     // In a large cluster, a brief contact gives a passive member an HTTP link even if the member is reported as down.
     // The link alone is therefore not enough.
-    const isReportedDown = view.active !== null && view.isDown(id);
+    const isReportedDown = view.activeMembers !== null && view.isDown(id);
     return !isReportedDown || wasSeenRecently(id);
   };
   const roster: Roster = new Roster(
@@ -198,17 +201,17 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
       zones,
       suspicions,
       view,
-      isPresumed: (id) => contact.presumes(id),
+      isPresumedUp: (id) => contact.isPresumedUp(id),
       contact,
       requestTick,
-      isHeard: wasSeenRecently,
-      mayAnswer: isExpectedToRespond,
-      hasOurTime: (id) => clock.isSharedBy(id),
+      wasSeenRecently,
+      isExpectedToRespond,
+      isClockInSync: (id) => clock.isInSyncWithPeer(id),
       hasCaughtUp: () => initialSync.state === 'done',
       hasMemberList: () => recovery.hasMemberList,
       countsForQuorum: () => recovery.countsForQuorum,
-      majorityOf: (memberCount) => needOf('majority', memberCount),
-      mayWrite,
+      computeMajoritySize: (memberCount) => computeRequiredAcks('majority', memberCount),
+      mayWrite: canWrite,
     },
     policy,
   );
@@ -217,10 +220,10 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
   const exchanges = new Exchanges({
     step,
     state: replica,
-    unwanted: refusals,
-    isTaken: (id, record) => clock.isTakenBy(id, record),
+    unwantedRecords: refusals,
+    isAcceptedByPeer: (id, record) => clock.isAcceptedByPeer(id, record),
   });
-  const rateLimiter = new RateLimiter(step, policy.questionsMax);
+  const rateLimiter = new RateLimiter(step, policy.maxPeerRequestsPerSecond);
   const listPeerSyncStates = (): Reconciler['peers'] => reconciler.peers;
 
   // If the cluster has no operator, each node signs membership certificates itself.
@@ -229,20 +232,20 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
     step,
     self,
     authority: certificateAuthority,
-    getCertificateKey: (id) => certificateKey(certificateAuthority, id),
+    getCertificateKey: (id) => toCertificateKey(certificateAuthority, id),
     replica,
     roster,
     exchanges,
     refusals,
-    peers: listPeerSyncStates,
-    isHeard: wasSeenRecently,
+    listPeers: listPeerSyncStates,
+    wasSeenRecently,
     isAbsent: (id) => members.isAbsent(id),
-    getCountingMembers: () => members.getCountingIds(),
-    lungFor: (id) => reach.lungFor(id),
-    merge: (records, sender, lung) => recordFilter.merge(records, sender, lung).refused,
+    getCountingMembers: () => members.listCountedIds(),
+    chooseLung: (id) => reachability.chooseLung(id),
+    mergeRecords: (records, sender, lung) => recordFilter.merge(records, sender, lung).refused,
     isInitialSyncDone: () => initialSync.state === 'done',
     invite: (id) => {
-      if (view.urls.has(id) && contact.presumes(id)) contact.invite(id);
+      if (view.membersWithUrl.has(id) && contact.isPresumedUp(id)) contact.openTemporaryContact(id);
     },
   });
 
@@ -253,12 +256,12 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
       rng,
       replica,
       exchanges,
-      reach,
+      reach: reachability,
       onDifferentRoot: (divergenceMs) => contact.onDifferentRoot(divergenceMs),
       dependsOnPolls: (author) => contact.dependsOnPolls(author),
       isNeighbour: (id) => contact.isNeighbour(id),
-      isFullMesh: () => view.active === null,
-      rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
+      isFullMesh: () => view.activeMembers === null,
+      getRttMs: (id, lung) => contact.getLinkHealth(id, lung).rttMs ?? 0,
       refusals,
       recovery,
       announce: (records, sender) => gossip.announce(records, sender),
@@ -268,42 +271,42 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
 
   const listOperatorCertificatesForSelf = () => {
     if (policy.operator === null) return [];
-    return replica.live(certificateKey(policy.operator, self));
+    return replica.getLiveRecords(toCertificateKey(policy.operator, self));
   };
   const initialSync: InitialSync = new InitialSync({
     step,
     self,
-    admissions: listOperatorCertificatesForSelf,
+    listAdmissions: listOperatorCertificatesForSelf,
     replica,
     members,
     refusals,
     recovery,
-    isHeard: wasSeenRecently,
-    peers: listPeerSyncStates,
+    wasSeenRecently,
+    listPeers: listPeerSyncStates,
   });
 
   // The gossip module sends new records.
-  const signAcknowledgement = acknowledgerOf(self, dependencies.sign);
+  const signAcknowledgement = createAcknowledgementSigner(self, dependencies.sign);
   const gossip: Gossip = new Gossip(
     {
       step,
       self,
       rng,
-      ids: () => contact.ids(),
-      isMember: (id) => members.counts(id),
-      zonesOf: (ids) => zones.tally(ids).size,
-      passive: {
-        isThere: () => view.active !== null,
-        has: (id) => view.isPassive(id),
-        count: () => members.counting,
-        askable: listMembersPresumedUp,
-        invite: (id) => contact.invite(id),
+      listPeerIds: () => contact.listPeerIds(),
+      isCountedMember: (id) => members.isCounted(id),
+      countZones: (ids) => zones.countMembersByZone(ids).size,
+      partialView: {
+        isLargeCluster: () => view.activeMembers !== null,
+        isPassive: (id) => view.isPassive(id),
+        countMembers: () => members.countedMemberCount,
+        listAvailablePassiveMembers: listMembersPresumedUp,
+        openTemporaryContact: (id) => contact.openTemporaryContact(id),
       },
-      reach,
+      reachability,
       exchanges,
-      acknowledge: signAcknowledgement,
-      isLacked: (record) => reconciler.isLacked(record.dot),
-      mode: getModeState,
+      signAcknowledgement,
+      mayBeMissingElsewhere: (record) => reconciler.isMissingOnAnyPeer(record.dot),
+      getModeState,
       requestTick,
     },
     policy,
@@ -317,20 +320,20 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
       members,
       view,
       pruner: reconciler.pruner,
-      stableSerialOf: (id) => reconciler.stableSerialOf(id),
+      getStableSerial: (id) => reconciler.getStableSerial(id),
     },
     policy,
   );
 
   const getAgreedWallMs = (): number | null => {
-    const medianWallMs = clock.agreedMs();
+    const medianWallMs = clock.getClusterTimeMs();
     if (medianWallMs !== null) return medianWallMs;
 
     // No peer has reported its clock. Only a node without other members may rely on its own clock alone.
-    return members.counting === 0 ? step.wallMs : null;
+    return members.countedMemberCount === 0 ? step.wallMs : null;
   };
   const listLiveMembers = (): readonly NodeId[] => {
-    const recentlySeenPeers = [...contact.ids()].filter(wasSeenRecently);
+    const recentlySeenPeers = [...contact.listPeerIds()].filter(wasSeenRecently);
     const uniqueIds = new Set([...recentlySeenPeers, ...listMembersPresumedUp()]);
     return [...uniqueIds];
   };
@@ -339,17 +342,24 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
     rng,
     self,
     replica,
-    agreedMs: getAgreedWallMs,
-    heard: listLiveMembers,
-    mayWrite: () => mayWrite() && roster.isMember,
+    getClusterTimeMs: getAgreedWallMs,
+    listOnlineMembers: listLiveMembers,
+    canWrite: () => canWrite() && roster.isMember,
   });
 
-  const scrub = new Scrub({ step, records: replica.large, bodies }, policy);
-  const repair = new Repair({ step, bodies, scrub, exchanges, reach, ids: () => contact.ids() });
+  const scrub = new Scrub({ step, records: replica.largeRecords, bodies }, policy);
+  const repair = new Repair({
+    step,
+    bodies,
+    scrub,
+    exchanges,
+    reach: reachability,
+    listPeerIds: () => contact.listPeerIds(),
+  });
 
   const respondFromState: ResponseFactory = (request, mergeOutcome, recordsToOmit, maxRecords = Infinity) => {
-    const limits = { ...policy.answer, recordsMax: Math.min(maxRecords, policy.answer.recordsMax) };
-    return answer(
+    const limits = { ...policy.response, maxRecords: Math.min(maxRecords, policy.response.maxRecords) };
+    return createSyncResponse(
       request,
       { ...mergeOutcome, acknowledge: signAcknowledgement },
       recordsToOmit,
@@ -365,9 +375,9 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
     roster,
     mode: currentMode,
     refusals,
-    filter: recordFilter,
+    recordFilter,
     clock,
-    twin: duplicateIdGuard,
+    duplicateIdGuard,
     tombstones,
     expiries,
     repair,
@@ -377,13 +387,13 @@ export function wireModules(dependencies: CoreModules, options: CoreOptions): Mo
     initialSync,
     recovery,
     gossip,
-    answerTo: respondFromState,
+    createResponse: respondFromState,
   };
 }
 
 /** The modules that the listeners of the contact module use. */
 type ListeningModules = Pick<
-  Modules,
+  WiredModules,
   'contact' | 'exchanges' | 'rateLimiter' | 'reconciler' | 'recovery' | 'gossip' | 'clock'
 >;
 
@@ -395,14 +405,14 @@ type ListeningModules = Pick<
  */
 function createContactListeners(getModules: () => ListeningModules): ContactListeners {
   return {
-    met: (id) => {
+    onPeerAdded: (id) => {
       const { exchanges, rateLimiter, reconciler } = getModules();
-      exchanges.meet(id);
-      rateLimiter.meet(id);
-      reconciler.meet(id);
+      exchanges.addPeer(id);
+      rateLimiter.addPeer(id);
+      reconciler.addPeer(id);
     },
 
-    forgot: (id) => {
+    onPeerForgotten: (id) => {
       const { exchanges, rateLimiter, reconciler, recovery, gossip, clock } = getModules();
       reconciler.forget(id);
       recovery.forget(id);
@@ -412,28 +422,28 @@ function createContactListeners(getModules: () => ListeningModules): ContactList
       clock.forget(id);
     },
 
-    changed: ({ peer, lung, from, to }) => {
+    onHealthChanged: ({ peer, lung, from, to }) => {
       const { contact, exchanges, reconciler, gossip } = getModules();
-      gossip.doubtFeed();
-      if (from === 'dead') exchanges.renew(peer, lung);
+      gossip.handlePeerHealthChange();
+      if (from === 'dead') exchanges.onLungRecovered(peer, lung);
 
       // A session on a suspect link is aborted only if the other lung is usable. Otherwise the session may yet finish.
-      const preferredLung = to === 'alive' ? null : contact.reach.lungFor(peer);
+      const preferredLung = to === 'alive' ? null : contact.reachability.chooseLung(peer);
       const shouldSwitchLung = preferredLung !== null && preferredLung !== lung;
-      if (to === 'dead' || shouldSwitchLung) reconciler.giveUp(peer, lung, 'lung_in_doubt');
+      if (to === 'dead' || shouldSwitchLung) reconciler.abortSession(peer, lung, 'lung_in_doubt');
 
       // A pending request for an acknowledgement is repeated over the other lung.
       if (shouldSwitchLung) {
         const hadPendingAckRequest = exchanges.abandonAck(peer, lung);
-        if (hadPendingAckRequest) gossip.askAgain(peer, 'abandoned');
+        if (hadPendingAckRequest) gossip.retryAckRequest(peer, 'abandoned');
       }
 
       const wasUnreachable = from === 'dead' || from === 'unknown';
-      reconciler.startOver(peer, wasUnreachable);
+      reconciler.resetSchedule(peer, wasUnreachable);
     },
 
-    unassisted: (id) => getModules().gossip.stopPushing(id),
+    onHttpNotNeeded: (id) => getModules().gossip.stopPushing(id),
 
-    consider: (id) => getModules().reconciler.consider(id),
+    onSessionMayBeDue: (id) => getModules().reconciler.startSessionIfDue(id),
   };
 }

@@ -8,7 +8,7 @@ const ADDRESS = '/ip4/127.0.0.1/tcp/9000';
 describe('address lookup', () => {
   it('pass on where a member listens', async () => {
     const { lookup, introduced, timers } = make([[ADDRESS, `${ADDRESS}1`]]);
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await turn();
     expect(introduced).toEqual([ADDRESS, `${ADDRESS}1`]);
     expect(timers).toEqual([]);
@@ -16,7 +16,7 @@ describe('address lookup', () => {
 
   it('ask again at growing intervals while a member is silent or does not listen yet', async () => {
     const { lookup, introduced, timers } = make([null, [], [ADDRESS]]);
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await turn();
     await fire(timers, 500);
     await fire(timers, 1_000);
@@ -29,27 +29,27 @@ describe('address lookup', () => {
       firstMs: 1_000,
       isKnown: () => isKnown,
     });
-    lookup.met(PEER);
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
+    lookup.startLookup(PEER);
     await fire(timers, 1_000);
     expect([introduced, timers]).toEqual([[], []]);
     isKnown = false;
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await fire(timers, 1_000);
     expect(introduced).toEqual([ADDRESS]);
     lookup.stop();
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     expect(timers).toEqual([]);
   });
 
   it('end after a number of attempts, and at once when stopped', async () => {
     const { lookup, timers } = make([]);
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await turn();
     await fire(timers, 500);
     await fire(timers, 1_000);
     expect(timers).toEqual([]);
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await turn();
     lookup.stop();
     expect(timers).toEqual([]);
@@ -60,10 +60,10 @@ describe('address lookup', () => {
     let now = 0;
     const answers = [0, 1, 2, 0, 3, 4].map(answer);
     const { lookup, introduced } = make(answers, { monotonicMs: () => now });
-    for (const peer of [PEER, PEER, PEER, PEER, 'other' as NodeId]) lookup.met(peer);
+    for (const peer of [PEER, PEER, PEER, PEER, 'other' as NodeId]) lookup.startLookup(peer);
     await turn();
     now = 600_000;
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     await turn();
     expect(introduced).toEqual([0, 1, 0, 3, 4].flatMap(answer));
   });
@@ -74,7 +74,7 @@ describe('address lookup', () => {
       putOffMs: 8_000,
       isKnown: () => isKnown,
     });
-    lookup.met(PEER);
+    lookup.startLookup(PEER);
     isKnown = true;
     await fire(timers, 8_000);
     expect(introduced).toEqual([]);
@@ -89,14 +89,19 @@ interface Timer {
 
 function make(
   answers: (readonly string[] | null)[],
-  { firstMs = 0, putOffMs = 0, isKnown = (): boolean => false, monotonicMs = (): number => 0 } = {},
+  {
+    firstMs: initialDelayMs = 0,
+    putOffMs = 0,
+    isKnown: isAddressKnown = (): boolean => false,
+    monotonicMs: getMonotonicMs = (): number => 0,
+  } = {},
 ) {
   const introduced: string[] = [];
   const timers: Timer[] = [];
   const clock: Clock = {
-    wallMs: () => 0,
-    monotonicMs,
-    after: (ms, run) => {
+    getWallMs: () => 0,
+    getMonotonicMs,
+    setTimer: (ms, run) => {
       const timer = { ms, run };
       timers.push(timer);
       return () => {
@@ -108,12 +113,12 @@ function make(
   const lookup = new AddressLookup(
     {
       clock,
-      isKnown,
-      addressesOf: async () => answers.shift() ?? null,
-      introduce: (address) => introduced.push(address),
-      putOffMs: () => putOffMs,
+      isAddressKnown,
+      requestAddresses: async () => answers.shift() ?? null,
+      addAddress: (address) => introduced.push(address),
+      getOverloadDelayMs: () => putOffMs,
     },
-    { firstMs, retryMinMs: 500, triesMax: 3 },
+    { initialDelayMs, minRetryDelayMs: 500, maxAttempts: 3 },
   );
   return { lookup, introduced, timers };
 }

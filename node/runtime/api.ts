@@ -18,10 +18,10 @@ import type { ChangeLog } from './change-log.ts';
 import { writeBackup } from './backup.ts';
 import type { DiskReserve } from './disk-reserve.ts';
 import type { Driver } from './driver.ts';
-import { assertWhole } from './entry.ts';
-import type { Leaving } from './leaving.ts';
-import { Listing } from './listing.ts';
-import { Reads } from './reads.ts';
+import { assertValueIsIntact } from './entry.ts';
+import type { ClusterDeparture } from './cluster-departure.ts';
+import { RangeReader } from './range-reader.ts';
+import { KeyReader } from './key-reader.ts';
 import { Watcher } from './watcher.ts';
 import type {
   Clock,
@@ -30,59 +30,59 @@ import type {
   KeyPage,
   LatticeApi,
   LinkStatus,
-  Listed,
-  Need,
+  ListingRange,
+  CatchUpRequirement,
   NodeStatus,
   PeerStatus,
   ReadEntry,
-  Span,
+  WriteSpan,
   StateSummary,
-  WriteAnswer,
+  WriteOutcomeWithRoot,
 } from '../ports.ts';
-import type { Held } from '../protocol/backup/format.ts';
-import type { AckDemand, Precondition, WriteEntry } from '../protocol/inputs-effects.ts';
-import { readCertificate, type MemberVerdict } from '../protocol/members/certificate.ts';
-import type { DatedEvent } from '../protocol/events.ts';
+import type { ResumePosition } from '../protocol/backup/format.ts';
+import type { AckRequirement, Precondition, WriteEntry } from '../protocol/inputs-effects.ts';
+import { decodeOperatorCertificate, type MembershipDecision } from '../protocol/members/certificate.ts';
+import type { TimestampedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
 import { needsQuorumMember } from '../protocol/sync/recovery.ts';
-import { polledVector } from '../protocol/sync/gossip-progress.ts';
+import { copyVectorForPoll } from '../protocol/sync/gossip-progress.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
-import { isWhole } from '../protocol/state/memory/bodies.ts';
-import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
+import { isBodyAvailable } from '../protocol/state/memory/record-bodies.ts';
+import { createProofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
 /** Facts about the node that come from outside the runtime, such as from its settings and its transports. */
 interface NodeEnvironment {
   readonly name: string;
   /** The number of the node's state directory on a shared volume, or null if the node has its own directory. */
   readonly slot: number | null;
-  readonly p2p: () => NodeStatus['p2p'];
-  readonly httpUrls: () => readonly string[];
-  readonly urlOf: (peer: NodeId) => string | null;
+  readonly getP2pStatus: () => NodeStatus['p2p'];
+  readonly listHttpUrls: () => readonly string[];
+  readonly findHttpUrl: (peer: NodeId) => string | null;
   /** Lists the problems that the node has now. */
-  readonly conditions: () => readonly Condition[];
+  readonly listConditions: () => readonly Condition[];
   /** Subscribes to the node's events, and returns the function that unsubscribes. */
-  readonly subscribe: (listener: (event: DatedEvent) => void) => () => void;
+  readonly subscribe: (listener: (event: TimestampedEvent) => void) => () => void;
   /** Returns whether a known address or a DNS name may lead to another node. */
-  readonly expectsOthers: () => boolean;
+  readonly isExpectingOtherNodes: () => boolean;
   /** The id of the operator, who signs the certificates that admit members. Null if the cluster has no operator. */
   readonly operator: NodeId | null;
   /** Returns the reason why writes would be lost although the store accepts them, or null if there is none. */
-  readonly storeFailure: () => Error | null;
+  readonly getStoreFailure: () => Error | null;
 }
 
 /** The parts of the node that the API reads and writes. */
-export interface ApiModules {
+export interface ApiDependencies {
   readonly driver: Driver;
   readonly core: ReadView;
   readonly identity: Identity;
-  readonly surroundings: NodeEnvironment;
-  readonly reserve: DiskReserve;
-  readonly leaving: Leaving;
-  readonly changes: ChangeLog;
-  readonly storage: { commitLog(): CommitLog | null };
-  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  readonly environment: NodeEnvironment;
+  readonly diskReserve: DiskReserve;
+  readonly departure: ClusterDeparture;
+  readonly changeLog: ChangeLog;
+  readonly storage: { readCommitLog(): CommitLog | null };
+  readonly clock: Pick<Clock, 'setTimer' | 'getMonotonicMs'>;
 }
 
 /**
@@ -98,23 +98,23 @@ const HEALING_MESSAGE =
 
 /** The `LatticeApi` of a running node. The public methods are documented on that interface, in ports.ts. */
 export class Api implements LatticeApi {
-  readonly #dependencies: ApiModules;
-  readonly #rangeReader: Listing;
-  readonly #keyReader: Reads;
+  readonly #dependencies: ApiDependencies;
+  readonly #rangeReader: RangeReader;
+  readonly #keyReader: KeyReader;
 
-  constructor(dependencies: ApiModules) {
+  constructor(dependencies: ApiDependencies) {
     this.#dependencies = dependencies;
-    this.#rangeReader = new Listing(dependencies);
-    this.#keyReader = new Reads(dependencies);
+    this.#rangeReader = new RangeReader(dependencies);
+    this.#keyReader = new KeyReader(dependencies);
   }
 
   write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
-    acks: AckDemand | null,
+    acks: AckRequirement | null,
     deadlineMs?: number,
-  ): Promise<WriteAnswer> {
-    const { core, driver, reserve } = this.#dependencies;
+  ): Promise<WriteOutcomeWithRoot> {
+    const { core, driver, diskReserve } = this.#dependencies;
     const refusal = this.#findWriteRefusal(entries);
     if (refusal !== null) return Promise.reject(refusal);
 
@@ -136,11 +136,13 @@ export class Api implements LatticeApi {
       precondition !== null || dependsOnMemberCount || this.#hasDeleteOfAbsentKey(entries);
     const requirement = precondition === null ? 'absence' : 'all';
     if (!this.#isCaughtUp(requirement) && dependsOnRecords()) {
-      return this.caughtUp(requirement).then(() => this.write(entries, precondition, acks, deadlineMs));
+      return this.waitUntilCaughtUp(requirement).then(() =>
+        this.write(entries, precondition, acks, deadlineMs),
+      );
     }
 
-    const submitWrite = (): Promise<WriteAnswer> =>
-      reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+    const submitWrite = (): Promise<WriteOutcomeWithRoot> =>
+      diskReserve.writeIfSpaceAllows(entries, () => driver.write(entries, precondition, acks, deadlineMs));
     const mustWaitForRecovery = !core.countsForQuorum && needsQuorumMember({ precondition, acks });
     if (!mustWaitForRecovery) return submitWrite();
 
@@ -148,7 +150,7 @@ export class Api implements LatticeApi {
     return this.#waitBrieflyUntil(() => core.countsForQuorum).then(submitWrite);
   }
 
-  async caughtUp(requirement: Need): Promise<void> {
+  async waitUntilCaughtUp(requirement: CatchUpRequirement): Promise<void> {
     this.#assertNotHealing();
     if (this.#isCaughtUp(requirement)) return;
 
@@ -159,10 +161,10 @@ export class Api implements LatticeApi {
   /** Polls the condition for up to `MAX_CATCH_UP_WAIT_MS`, and resolves with whether it has become true. */
   async #waitBrieflyUntil(isSatisfied: () => boolean): Promise<boolean> {
     const { clock } = this.#dependencies;
-    const deadlineMs = clock.monotonicMs() + MAX_CATCH_UP_WAIT_MS;
+    const deadlineMs = clock.getMonotonicMs() + MAX_CATCH_UP_WAIT_MS;
     while (!isSatisfied()) {
-      if (clock.monotonicMs() >= deadlineMs) return false;
-      await new Promise<void>((resolve) => clock.after(CATCH_UP_POLL_INTERVAL_MS, resolve));
+      if (clock.getMonotonicMs() >= deadlineMs) return false;
+      await new Promise<void>((resolve) => clock.setTimer(CATCH_UP_POLL_INTERVAL_MS, resolve));
     }
     return true;
   }
@@ -173,11 +175,11 @@ export class Api implements LatticeApi {
 
   /** Returns the error with which the write must be rejected, or null if the write may proceed. */
   #findWriteRefusal(entries: readonly WriteEntry[]): Error | null {
-    const { surroundings, leaving } = this.#dependencies;
-    const storeError = this.#findDamageError(entries) ?? surroundings.storeFailure();
+    const { environment, departure } = this.#dependencies;
+    const storeError = this.#findDamageError(entries) ?? environment.getStoreFailure();
     if (storeError !== null) return storeError;
 
-    return leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null;
+    return departure.isInProgress ? new NodeStoppingError({ mayBeWritten: false }) : null;
   }
 
   /**
@@ -189,7 +191,7 @@ export class Api implements LatticeApi {
     if (isHealing) return new NodeHealingError(HEALING_MESSAGE);
     if (damagedValues.unreachable === 0) return null;
 
-    const areOldValuesIntact = entries.every(({ key }) => state.live(key).every(isWhole));
+    const areOldValuesIntact = entries.every(({ key }) => state.getLiveRecords(key).every(isBodyAvailable));
     if (areOldValuesIntact) return null;
     return new NodeHealingError(
       'The key’s current value is damaged in this node’s store, so this node cannot replace it (see `aethel ' +
@@ -206,7 +208,7 @@ export class Api implements LatticeApi {
    * Returns whether the node has caught up far enough to claim that a key is absent (`absence`), or that it has all
    * records (`all`). A node that reaches no other member may claim the first, as it would during any partition.
    */
-  #isCaughtUp(requirement: Need): boolean {
+  #isCaughtUp(requirement: CatchUpRequirement): boolean {
     const { initialSync } = this.#dependencies.core;
     return initialSync === 'done' || (initialSync === 'alone' && requirement === 'absence');
   }
@@ -216,20 +218,20 @@ export class Api implements LatticeApi {
    * itself as the whole cluster.
    */
   #isWaitingToJoin(): boolean {
-    const { core, identity, surroundings } = this.#dependencies;
+    const { core, identity, environment } = this.#dependencies;
 
     // The version vector names the author of every record that the node has seen. Members admit each other with
     // records, so the vector also names members that have left.
     const { vector } = core.state;
-    const isSelfAnAuthor = vector.rangesOf(identity.id) > 0;
+    const isSelfAnAuthor = vector.countAuthorRanges(identity.id) > 0;
     const otherAuthorCount = isSelfAnAuthor ? vector.authorCount - 1 : vector.authorCount;
 
     // The operator is an author too, and this node's own admission reveals nothing about the other members. Other
     // authors therefore count only if the node also has the member list.
     const hasMetMembers = otherAuthorCount > 0 && core.hasMemberList;
-    if (hasMetMembers || core.members().counted > 1) return false;
+    if (hasMetMembers || core.getMembersReport().counted > 1) return false;
 
-    return surroundings.expectsOthers();
+    return environment.isExpectingOtherNodes();
   }
 
   read(
@@ -239,32 +241,32 @@ export class Api implements LatticeApi {
     this.#assertNotHealing();
 
     const canReadNow = this.#isCaughtUp('absence') || this.#dependencies.core.state.hasValue(key);
-    if (!canReadNow) return this.caughtUp('absence').then(() => this.read(key, options));
+    if (!canReadNow) return this.waitUntilCaughtUp('absence').then(() => this.read(key, options));
     return this.#keyReader.read(key, options?.isForProof);
   }
 
-  spansOf(writes: Parameters<LatticeApi['spansOf']>[0]): readonly Span[] {
+  computeSpans(writes: Parameters<LatticeApi['computeSpans']>[0]): readonly WriteSpan[] {
     const { state } = this.#dependencies.core;
     // A dot is a record's author and sequence number. A write without a dot stands for its key's current records.
-    const listCurrentDots = (key: string) => state.live(key).map((record) => record.dot);
+    const listCurrentDots = (key: string) => state.getLiveRecords(key).map((record) => record.dot);
     const dots = writes.flatMap((write) => write.dot ?? listCurrentDots(write.key));
 
     // Dots share a span if they belong to the same run, that is, to consecutive sequence numbers of one author.
-    const spansByRun = new Map<string, Span>();
+    const spansByRun = new Map<string, WriteSpan>();
     for (const dot of dots) {
       const { author, sequence } = dot;
-      const runStart = state.vector.startOfRange(dot);
+      const runStart = state.vector.getRangeStart(dot);
       const runKey = author + runStart;
 
       const span = spansByRun.get(runKey);
       const from = Math.min(span?.from ?? sequence, sequence);
       const to = Math.max(span?.to ?? sequence, sequence);
-      spansByRun.set(runKey, { author, run: runStart, from, to });
+      spansByRun.set(runKey, { author, runStart, from, to });
     }
     return [...spansByRun.values()];
   }
 
-  hasSpan({ author, from, to }: Span): boolean {
+  hasSpan({ author, from, to }: WriteSpan): boolean {
     const { core, driver, identity } = this.#dependencies;
     // While the store refuses writes, reads return the data on disk, which may lack the records of other authors.
     if (driver.failure !== null && author !== identity.id) return false;
@@ -272,97 +274,97 @@ export class Api implements LatticeApi {
   }
 
   isCutOff(): boolean {
-    const { core, surroundings } = this.#dependencies;
-    const reachesNobody = core.mode().mode === 'NONE';
+    const { core, environment } = this.#dependencies;
+    const reachesNobody = core.getModeReport().mode === 'NONE';
     if (!reachesNobody) return false;
 
-    return core.members().counted > 1 || surroundings.expectsOthers();
+    return core.getMembersReport().counted > 1 || environment.isExpectingOtherNodes();
   }
 
-  async proof(key: string): Promise<ProofDocument> {
+  async createProof(key: string): Promise<ProofDocument> {
     const { driver, core, identity } = this.#dependencies;
     this.#assertNotHealing();
-    core.state.live(key).forEach(assertWhole);
+    core.state.getLiveRecords(key).forEach(assertValueIsIntact);
 
-    const signedRoot = signRoot(core.state.root(), driver.now().wallMs, identity);
-    const document = proofDocument(core.state, key, signedRoot);
+    const signedRoot = signRoot(core.state.getRoot(), driver.getNow().wallMs, identity);
+    const document = createProofDocument(core.state, key, signedRoot);
 
-    const isDurable = await driver.flushed();
+    const isDurable = await driver.waitForFlush();
     if (!isDurable && driver.failure !== null) throw driver.failure;
     return document;
   }
 
-  commitLog(): CommitLog | null {
-    return this.#dependencies.storage.commitLog();
+  readCommitLog(): CommitLog | null {
+    return this.#dependencies.storage.readCommitLog();
   }
 
-  async state(includesVector = false): Promise<StateSummary> {
+  async readStateSummary(includesVector = false): Promise<StateSummary> {
     const { core, driver } = this.#dependencies;
     const { state } = core;
-    const vector = includesVector ? polledVector(state.vector) : null;
-    const summary = { root: state.root(), size: state.size(), log: state.log.end, vector };
+    const vector = includesVector ? copyVectorForPoll(state.vector) : null;
+    const summary = { root: state.getRoot(), size: state.countKeys(), log: state.log.end, vector };
 
-    const isDurable = await driver.flushed();
+    const isDurable = await driver.waitForFlush();
     return isDurable ? summary : { ...driver.durableState, log: null };
   }
 
-  async entries(
-    range: Listed,
+  async listEntries(
+    range: ListingRange,
     limit: number,
-    bytesMax: number,
+    maxBytes: number,
     isLenient = false,
-  ): ReturnType<LatticeApi['entries']> {
+  ): ReturnType<LatticeApi['listEntries']> {
     this.#assertNotHealing();
-    return this.#rangeReader.entries(range, { limit, bytesMax, isLenient });
+    return this.#rangeReader.listEntries(range, { limit, maxBytes, isLenient });
   }
 
-  async keys(range: Listed, limit: number): Promise<KeyPage> {
+  async listKeys(range: ListingRange, limit: number): Promise<KeyPage> {
     this.#assertNotHealing();
-    return this.#rangeReader.keys(range, limit);
+    return this.#rangeReader.listKeys(range, limit);
   }
 
   watch(prefix: string, cursor: string | null, wake: () => void, isLenient = false): Watcher {
-    const { driver, changes } = this.#dependencies;
+    const { driver, changeLog } = this.#dependencies;
     this.#assertNotHealing();
 
     // A watcher sees only durable changes, so records whose flush was deferred are flushed now.
-    driver.hurry();
-    return new Watcher({ changes, listing: this.#rangeReader, isLenient }, prefix, cursor, wake);
+    driver.expediteFlush();
+    return new Watcher({ changeLog, rangeReader: this.#rangeReader, isLenient }, prefix, cursor, wake);
   }
 
-  status(): NodeStatus {
-    const { core, identity, surroundings, driver } = this.#dependencies;
-    const modeReport = core.mode();
-    const nowMs = driver.now().monotonicMs;
+  getStatus(): NodeStatus {
+    const { core, identity, environment, driver } = this.#dependencies;
+    const modeReport = core.getModeReport();
+    const nowMs = driver.getNow().monotonicMs;
     return {
-      name: surroundings.name,
-      slot: surroundings.slot,
+      name: environment.name,
+      slot: environment.slot,
       peerId: identity.id,
-      zone: core.zoneOf(identity.id),
-      p2p: surroundings.p2p(),
-      httpUrls: surroundings.httpUrls(),
+      zone: core.findZone(identity.id),
+      p2p: environment.getP2pStatus(),
+      httpUrls: environment.listHttpUrls(),
       mode: modeReport.mode,
       forcedMode: modeReport.forced,
       modeSince: modeReport.since,
       lastSwitch: modeReport.lastSwitch,
-      root: core.state.root(),
-      size: core.state.size(),
-      siblings: core.state.siblingCount(),
+      root: core.state.getRoot(),
+      size: core.state.countKeys(),
+      siblings: core.state.countSiblings(),
       tombstones: core.state.tombstoneCount,
-      usage: core.usage(),
-      peers: core.peers().map((peer) => this.#toPeerStatus(peer, nowMs)),
-      members: { ...core.members(), counting: core.counting() },
-      localHealth: core.healthAt(nowMs),
-      conditions: this.conditions(),
+      usage: core.getSpaceUsage(),
+      peers: core.getPeerReports().map((peer) => this.#toPeerStatus(peer, nowMs)),
+      members: { ...core.getMembersReport(), countedIds: core.listCountedMembers() },
+      localHealth: core.getHealthMultiplier(nowMs),
+      conditions: this.listConditions(),
     };
   }
 
   #toPeerStatus(peer: PeerReport, nowMs: number): PeerStatus {
-    const { core, surroundings } = this.#dependencies;
+    const { core, environment } = this.#dependencies;
     return {
       peerId: peer.id,
-      zone: core.zoneOf(peer.id),
-      url: surroundings.urlOf(peer.id),
+      zone: core.findZone(peer.id),
+      url: environment.findHttpUrl(peer.id),
       p2p: toLinkStatus(peer.p2p, nowMs),
       http: toLinkStatus(peer.http, nowMs),
       root: peer.root,
@@ -370,13 +372,13 @@ export class Api implements LatticeApi {
     };
   }
 
-  force(mode: 'P2P' | 'HTTP' | null): void {
+  forceMode(mode: 'P2P' | 'HTTP' | null): void {
     this.#dependencies.driver.dispatch({ type: 'force', mode });
   }
 
-  async certify(certificates: readonly Uint8Array[]): ReturnType<LatticeApi['certify']> {
-    const { driver, core, surroundings } = this.#dependencies;
-    const { operator } = surroundings;
+  async applyCertificates(certificates: readonly Uint8Array[]): ReturnType<LatticeApi['applyCertificates']> {
+    const { driver, core, environment } = this.#dependencies;
+    const { operator } = environment;
     if (operator === null)
       return {
         ok: false,
@@ -386,7 +388,7 @@ export class Api implements LatticeApi {
       };
 
     const records = certificates
-      .map((bytes) => readCertificate(bytes, operator))
+      .map((bytes) => decodeOperatorCertificate(bytes, operator))
       .filter((record) => record !== null);
     if (records.length < certificates.length) {
       return {
@@ -398,10 +400,10 @@ export class Api implements LatticeApi {
     }
 
     driver.dispatch({ type: 'certified', records });
-    const isDurable = await driver.flushed();
+    const isDurable = await driver.waitForFlush();
     if (!isDurable && driver.failure !== null) throw driver.failure;
 
-    const areAllAccepted = records.every(({ id }) => core.state.record(id) !== null);
+    const areAllAccepted = records.every(({ id }) => core.state.findRecord(id) !== null);
     if (areAllAccepted) return { ok: true };
     return {
       ok: false,
@@ -411,10 +413,12 @@ export class Api implements LatticeApi {
     };
   }
 
-  async judge(decision: MemberVerdict): ReturnType<LatticeApi['judge']> {
-    const { driver, identity, surroundings } = this.#dependencies;
+  async applyMembershipDecision(
+    decision: MembershipDecision,
+  ): ReturnType<LatticeApi['applyMembershipDecision']> {
+    const { driver, identity, environment } = this.#dependencies;
     this.#assertNotHealing();
-    if (surroundings.operator !== null) {
+    if (environment.operator !== null) {
       return {
         ok: false,
         reason:
@@ -422,7 +426,7 @@ export class Api implements LatticeApi {
           'command with --operator DIR, where DIR contains the operator’s key.',
       };
     }
-    if (decision.about.includes(identity.id)) {
+    if (decision.nodeIds.includes(identity.id)) {
       return {
         ok: false,
         reason:
@@ -431,7 +435,7 @@ export class Api implements LatticeApi {
       };
     }
 
-    const outcome = await driver.judge(decision);
+    const outcome = await driver.writeMembershipDecision(decision);
     return outcome.ok
       ? { ok: true }
       : {
@@ -442,36 +446,36 @@ export class Api implements LatticeApi {
         };
   }
 
-  async leave(): Promise<string | null> {
+  async leaveCluster(): Promise<string | null> {
     if (this.#dependencies.core.isHealing)
       return (
         'Its store has lost records, so it cannot hand over its data. Run `aethel doctor`, and retry when the ' +
         'node has recovered.'
       );
-    return this.#dependencies.leaving.leave();
+    return this.#dependencies.departure.leave();
   }
 
-  backup(resumePoint: Held): AsyncGenerator<Uint8Array, void, undefined> {
+  streamBackup(resumePoint: ResumePosition): AsyncGenerator<Uint8Array, void, undefined> {
     const { driver, core, identity, clock } = this.#dependencies;
     this.#assertNotHealing();
     return writeBackup({ driver, state: core.state, identity, clock }, resumePoint);
   }
 
-  conditions(): readonly Condition[] {
-    return this.#dependencies.surroundings.conditions();
+  listConditions(): readonly Condition[] {
+    return this.#dependencies.environment.listConditions();
   }
 
-  subscribe(listener: (event: DatedEvent) => void): () => void {
-    return this.#dependencies.surroundings.subscribe(listener);
+  subscribe(listener: (event: TimestampedEvent) => void): () => void {
+    return this.#dependencies.environment.subscribe(listener);
   }
 
   sign(bytes: Uint8Array): Uint8Array {
     return this.#dependencies.identity.sign(bytes);
   }
 
-  async awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
+  async waitForChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
     const { driver, core } = this.#dependencies;
-    if (core.state.root() !== root) return;
+    if (core.state.getRoot() !== root) return;
 
     await new Promise<void>((resolve) => {
       const stopWaiting = (): void => {
@@ -482,7 +486,7 @@ export class Api implements LatticeApi {
       };
 
       const unsubscribe = driver.onChange(() => {
-        if (core.state.root() !== root) stopWaiting();
+        if (core.state.getRoot() !== root) stopWaiting();
       });
       const timer = setTimeout(stopWaiting, waitMs);
       signal.addEventListener('abort', stopWaiting, { once: true });
@@ -491,7 +495,7 @@ export class Api implements LatticeApi {
   }
 }
 
-function toLinkStatus({ state, heardAt, rttMs }: LinkHealth, nowMs: number): LinkStatus {
-  const timeSinceLastSeenMs = heardAt === null ? null : Math.max(0, Math.round(nowMs - heardAt));
-  return { state, lastHeardMs: timeSinceLastSeenMs, rttMs };
+function toLinkStatus({ state, lastSeenAt, rttMs }: LinkHealth, nowMs: number): LinkStatus {
+  const timeSinceLastSeenMs = lastSeenAt === null ? null : Math.max(0, Math.round(nowMs - lastSeenAt));
+  return { state, timeSinceLastSeenMs, rttMs };
 }

@@ -10,10 +10,10 @@ import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 const OPTIONS = {
   ...BACKUP_OPTIONS,
   pageBytes: 2_000,
-  lastKeys: 10,
-  laterKeys: 20,
-  waitingKeys: 40,
-  stalledPages: 20,
+  maxKeysInFinalStep: 10,
+  maxDeferredKeys: 20,
+  maxChangedKeys: 40,
+  maxPagesWithoutProgress: 20,
 };
 
 it('ends whole although far more keys change during the walk than may wait', async () => {
@@ -22,10 +22,10 @@ it('ends whole although far more keys change during the walk than may wait', asy
   let rootAtEnd = '';
   for await (const piece of backup) {
     pieces.push(piece);
-    rootAtEnd = core.state.root();
+    rootAtEnd = core.state.getRoot();
     await write([`new/${pieces.length}`, `new/${pieces.length}b`, `old/${(pieces.length * 37) % 600}`]);
   }
-  expect(2 * pieces.length).toBeGreaterThan(OPTIONS.waitingKeys);
+  expect(2 * pieces.length).toBeGreaterThan(OPTIONS.maxChangedKeys);
   expect(readBackup(Buffer.concat(pieces)).note.root).toBe(rootAtEnd);
 });
 
@@ -76,10 +76,10 @@ async function nodeWith(keys: number) {
     return () => clearImmediate(immediate);
   };
   const clock: Clock = {
-    wallMs: () => 1_767_225_600_000,
-    monotonicMs: () => 0,
+    getWallMs: () => 1_767_225_600_000,
+    getMonotonicMs: () => 0,
     // Only the short waits of the group commit end.
-    after: (ms, run) => (ms < 10 ? soon(ms, run) : () => undefined),
+    setTimer: (ms, run) => (ms < 10 ? soon(ms, run) : () => undefined),
   };
   const logger = { error() {}, warn() {}, info() {}, debug() {} };
   const batchWriter = { writeRecords: async (): Promise<void> => undefined };
@@ -90,6 +90,6 @@ async function nodeWith(keys: number) {
       null,
     );
   for (let i = 0; i < keys; i += 100) await write(Array.from({ length: 100 }, (_, n) => `old/${i + n}`));
-  const modules = { driver, state: core.state, identity, clock: { after: soon } };
+  const modules = { driver, state: core.state, identity, clock: { setTimer: soon } };
   return { core, batchWriter, write, backup: writeBackup(modules, new Map(), OPTIONS) };
 }

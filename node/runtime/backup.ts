@@ -11,21 +11,21 @@
  * Pages are small and far apart. While clients write, a backup uses a twentieth of the main thread's time.
  */
 import type { Clock, Identity } from '../ports.ts';
-import { BackupWriter, type Held } from '../protocol/backup/format.ts';
+import { BackupWriter, type ResumePosition } from '../protocol/backup/format.ts';
 import type { StateView } from '../protocol/read-view.ts';
 import { hasValue } from '../protocol/state/key-view.ts';
-import { isWhole } from '../protocol/state/memory/bodies.ts';
-import { pathOf } from '../protocol/state/merkle.ts';
+import { isBodyAvailable } from '../protocol/state/memory/record-bodies.ts';
+import { computeKeyPath } from '../protocol/state/merkle.ts';
 import type { Dot, SignedRecord } from '../protocol/state/record.ts';
 import { writeStateNote } from '../protocol/state/proof/state-note.ts';
 import type { Driver } from './driver.ts';
 
 /** The state that a backup reads, and the identity that signs its root. */
-export interface BackupModules {
-  readonly driver: Pick<Driver, 'failure' | 'now' | 'onChange' | 'flushed'>;
+export interface BackupDependencies {
+  readonly driver: Pick<Driver, 'failure' | 'getNow' | 'onChange' | 'waitForFlush'>;
   readonly state: StateView;
   readonly identity: Identity;
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'setTimer'>;
 }
 
 /** The size of a backup's pages, the pauses between them, and the limits on keys that change during the backup. */
@@ -33,37 +33,37 @@ export const BACKUP_OPTIONS = {
   /** The size of one page, which takes 1 to 5 ms of work. The value is a guess. A larger page delays writes longer. */
   pageBytes: 131_072,
   /** The pause after a page while the state is changing, as a multiple of the time that the page took. */
-  pauseBusy: 19,
+  busyPauseFactor: 19,
   /** The pause after a page while the state is not changing, as a multiple of the time that the page took. */
-  pauseQuiet: 0.5,
+  idlePauseFactor: 0.5,
   /**
    * Caps the pause after an unusually slow page. The backup fails if more than `maxChangedKeys - maxDeferredKeys` keys
    * change during one pause.
    */
-  pauseMsMax: 250,
+  maxPauseMs: 250,
   /** The maximum number of changed keys that are sent in the final step, with the root. They take a few ms. */
-  lastKeys: 200,
+  maxKeysInFinalStep: 200,
   /**
    * The maximum number of changed keys that may be deferred until the end of the scan. Deferring is useful because an
    * interrupted backup can be resumed only up to the first changed key in the file.
    */
-  laterKeys: 50_000,
+  maxDeferredKeys: 50_000,
   /**
    * The maximum number of changed keys that have not been sent again, which take about 20 MB. Above this limit, the
    * backup fails, because its reader is slower than the writers.
    */
-  waitingKeys: 100_000,
+  maxChangedKeys: 100_000,
   /**
    * The backup also fails if it sends this many pages, about 250 MB, and the number of unsent changed keys reaches no
    * new minimum. This limit is needed because writers who overwrite the same keys never reach `maxChangedKeys`. The
    * value is a guess. A higher value lets a backup outlast longer bursts of writes.
    */
-  stalledPages: 2_000,
+  maxPagesWithoutProgress: 2_000,
   /**
    * The maximum number of pages, about 8 MB, that may wait until their records are on disk. The value is a guess. With
    * too few pages, a backup cannot overtake clients that write in batches.
    */
-  heldPages: 64,
+  maxPendingPages: 64,
 };
 
 /**
@@ -108,8 +108,8 @@ interface ScanPage {
  * @throws if the node cannot complete the backup
  */
 export async function* writeBackup(
-  dependencies: BackupModules,
-  resumePoint: Held,
+  dependencies: BackupDependencies,
+  resumePoint: ResumePosition,
   options = BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { driver } = dependencies;
@@ -130,13 +130,13 @@ export async function* writeBackup(
   const isOldestPageSettled = (): boolean => typeof pendingPages[0]?.flushResult === 'boolean';
 
   for await (const bytes of generatePages(dependencies, resumePoint, options)) {
-    const page: PendingPage = { bytes, flushResult: driver.flushed() };
+    const page: PendingPage = { bytes, flushResult: driver.waitForFlush() };
     void Promise.resolve(page.flushResult).then((isDurable) => {
       page.flushResult = isDurable;
     });
     pendingPages.push(page);
 
-    while (isOldestPageSettled() || pendingPages.length > options.heldPages) {
+    while (isOldestPageSettled() || pendingPages.length > options.maxPendingPages) {
       const oldestPage = pendingPages.shift();
       if (oldestPage !== undefined) yield waitForDurableBytes(oldestPage);
     }
@@ -147,8 +147,8 @@ export async function* writeBackup(
 
 /** Yields the encoded pages of the backup, whether or not their records are durable yet. */
 async function* generatePages(
-  dependencies: BackupModules,
-  resumePoint: Held,
+  dependencies: BackupDependencies,
+  resumePoint: ResumePosition,
   options: typeof BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { driver, state, clock } = dependencies;
@@ -174,21 +174,21 @@ async function* generatePages(
     let cursor: Dot | null = null;
     do {
       const startedAtMs = performance.now();
-      const page = readScanPage(context, state.liveDots(vectorAtStart, cursor));
+      const page = readScanPage(context, state.iterateLiveDots(vectorAtStart, cursor));
       cursor = page.nextCursor;
       const bytes = encodeScanPage(context, page.records, resumePoint);
       const workMs = performance.now() - startedAtMs;
       yield bytes;
 
-      const pauseFactor = hasChangedSinceLastPage ? options.pauseBusy : options.pauseQuiet;
+      const pauseFactor = hasChangedSinceLastPage ? options.busyPauseFactor : options.idlePauseFactor;
       hasChangedSinceLastPage = false;
-      const pauseMs = Math.min(options.pauseMsMax, Math.ceil(workMs * pauseFactor));
-      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+      const pauseMs = Math.min(options.maxPauseMs, Math.ceil(workMs * pauseFactor));
+      await new Promise<void>((resolve) => clock.setTimer(pauseMs, resolve));
 
-      yield* resendChangedKeys(context, options.laterKeys, options);
+      yield* resendChangedKeys(context, options.maxDeferredKeys, options);
     } while (cursor !== null);
 
-    yield* resendChangedKeys(context, options.lastKeys, options);
+    yield* resendChangedKeys(context, options.maxKeysInFinalStep, options);
     yield encodeFinalParts(context, dependencies);
   } finally {
     unsubscribe();
@@ -213,7 +213,7 @@ async function* resendChangedKeys(
     const hasMadeProgress = changedKeys.size < lowestKeyCount;
     pagesWithoutProgress = hasMadeProgress ? 0 : pagesWithoutProgress + 1;
     lowestKeyCount = Math.min(lowestKeyCount, changedKeys.size);
-    if (changedKeys.size > options.waitingKeys || pagesWithoutProgress > options.stalledPages) {
+    if (changedKeys.size > options.maxChangedKeys || pagesWithoutProgress > options.maxPagesWithoutProgress) {
       throw new Error(
         'the backup was aborted because its download is slower than the writers change keys; retry over a ' +
           'faster connection, or when there are fewer writes',
@@ -229,7 +229,7 @@ async function* resendChangedKeys(
  * Encodes the end of the file: the remaining changed keys, the omitted keys and the signed root. This function is
  * synchronous, so the state cannot change before the root is signed.
  */
-function encodeFinalParts(context: BackupContext, { driver, identity }: BackupModules): Uint8Array {
+function encodeFinalParts(context: BackupContext, { driver, identity }: BackupDependencies): Uint8Array {
   const { writer, state, changedKeys, damagedKeys } = context;
   const parts: Uint8Array[] = [];
 
@@ -237,19 +237,22 @@ function encodeFinalParts(context: BackupContext, { driver, identity }: BackupMo
   for (const key of damagedKeys) changedKeys.add(key);
   while (changedKeys.size > 0) parts.push(takeChangedKeysPage(context));
 
-  const lostRecords = [...damagedKeys].flatMap((key) => state.live(key).filter((record) => !isWhole(record)));
+  const lostRecords = [...damagedKeys].flatMap((key) =>
+    state.getLiveRecords(key).filter((record) => !isBodyAvailable(record)),
+  );
   const omittedKeys = [...new Set(lostRecords.map(({ key }) => key))];
   for (let start = 0; start < omittedKeys.length; start += MAX_OMITTED_KEYS_PER_PART) {
-    parts.push(writer.omitted(omittedKeys.slice(start, start + MAX_OMITTED_KEYS_PER_PART)));
+    parts.push(writer.encodeOmittedKeys(omittedKeys.slice(start, start + MAX_OMITTED_KEYS_PER_PART)));
   }
 
   // The signed size and root describe the state without the lost records.
-  const hasReadableValue = (key: string): boolean => hasValue(state.live(key).filter(isWhole));
+  const hasReadableValue = (key: string): boolean =>
+    hasValue(state.getLiveRecords(key).filter(isBodyAvailable));
   const keysWithLostValue = omittedKeys.filter((key) => state.hasValue(key) && !hasReadableValue(key));
-  const size = state.size() - keysWithLostValue.length;
-  const root = state.rootWithout(lostRecords);
+  const size = state.countKeys() - keysWithLostValue.length;
+  const root = state.computeRootWithout(lostRecords);
   const logEnd = state.log.end;
-  const signedNote = writeStateNote({ size, root, timestamp: driver.now().wallMs, log: logEnd }, identity);
+  const signedNote = writeStateNote({ size, root, timestamp: driver.getNow().wallMs, log: logEnd }, identity);
   parts.push(writer.end(signedNote));
 
   return Buffer.concat(parts);
@@ -260,7 +263,7 @@ function readScanPage({ state, pageBytes }: BackupContext, dots: Iterable<Dot>):
   const records: SignedRecord[] = [];
   let totalBytes = 0;
   for (const dot of dots) {
-    for (const record of state.recordsOf(dot)) {
+    for (const record of state.getRecordsByDot(dot)) {
       records.push(record);
       totalBytes += record.bytes.length;
     }
@@ -273,7 +276,7 @@ function readScanPage({ state, pageBytes }: BackupContext, dots: Iterable<Dot>):
 function encodeScanPage(
   context: BackupContext,
   pageRecords: readonly SignedRecord[],
-  resumePoint: Held,
+  resumePoint: ResumePosition,
 ): Uint8Array {
   const { writer, damagedKeys } = context;
   const records = excludeDamagedRecords(pageRecords, damagedKeys);
@@ -282,11 +285,11 @@ function encodeScanPage(
   const parts: Uint8Array[] = [];
 
   const knownIds = records.filter(isKnownToReader).map(({ id }) => id);
-  if (knownIds.length > 0) parts.push(writer.held(knownIds));
+  if (knownIds.length > 0) parts.push(writer.encodeReceivedIds(knownIds));
 
   const newRecords = records.filter((record) => !isKnownToReader(record));
   for (let start = 0; start < newRecords.length; start += MAX_RECORDS_PER_PART) {
-    parts.push(writer.records(newRecords.slice(start, start + MAX_RECORDS_PER_PART)));
+    parts.push(writer.encodeRecords(newRecords.slice(start, start + MAX_RECORDS_PER_PART)));
   }
   return Buffer.concat(parts);
 }
@@ -303,8 +306,8 @@ function takeChangedKeysPage(context: BackupContext): Uint8Array {
 
   for (const key of changedKeys) {
     changedKeys.delete(key);
-    merklePaths.push(pathOf(key));
-    for (const record of excludeDamagedRecords(state.live(key), damagedKeys)) {
+    merklePaths.push(computeKeyPath(key));
+    for (const record of excludeDamagedRecords(state.getLiveRecords(key), damagedKeys)) {
       records.push(record);
       totalBytes += record.bytes.length;
     }
@@ -313,7 +316,7 @@ function takeChangedKeysPage(context: BackupContext): Uint8Array {
 
   // Records that were signed together share one signature in the file only if they are adjacent.
   records.sort(compareByAuthorAndSequence);
-  return Buffer.concat([writer.anew(merklePaths), writer.records(records)]);
+  return Buffer.concat([writer.encodeSupersededKeys(merklePaths), writer.encodeRecords(records)]);
 }
 
 /** Returns the records whose values the store can read, and adds the keys of the other records to `damagedKeys`. */
@@ -323,7 +326,7 @@ function excludeDamagedRecords(
 ): readonly SignedRecord[] {
   const readableRecords: SignedRecord[] = [];
   for (const record of records) {
-    if (isWhole(record)) readableRecords.push(record);
+    if (isBodyAvailable(record)) readableRecords.push(record);
     else damagedKeys.add(record.key);
   }
   return readableRecords;

@@ -11,34 +11,34 @@
 import { randomBytes } from 'node:crypto';
 import { NodeHealingError } from '../errors.ts';
 import type { Clock, ReadEntry } from '../ports.ts';
-import { isExpiry } from '../protocol/state/expiry.ts';
-import { versionOf } from '../protocol/state/key-view.ts';
+import { isExpiryTombstone } from '../protocol/state/expiry.ts';
+import { computeKeyVersion } from '../protocol/state/key-view.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
-import type { Group } from './group-commit.ts';
-import type { Seen } from './durable-view.ts';
-import { entryOf } from './entry.ts';
-import { bytesOf } from './page.ts';
+import type { FlushGroup } from './group-commit.ts';
+import type { KeySnapshot } from './durable-view.ts';
+import { toReadEntry } from './entry.ts';
+import { computeEntryBytes } from './page.ts';
 
 /** How much the log keeps, and for how long. */
 export interface ChangeLogOptions {
   /** The size limit of the log. Each change counts with its key, its values and `CHANGE_OVERHEAD_BYTES`. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
   /** How long the log is maintained after the last watcher has disconnected, so that the watcher can resume. */
-  readonly lingerMs: number;
+  readonly retentionMs: number;
 }
 
 /**
  * Both defaults are guesses. 8 MiB hold about ten seconds of changes at 3,000 small writes a second, and a client whose
  * connection breaks usually reconnects within seconds.
  */
-export const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 60_000 };
+export const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { maxBytes: 8_388_608, retentionMs: 60_000 };
 
 /** The memory that a change takes besides its key and values, estimated from V8's object sizes. */
 const CHANGE_OVERHEAD_BYTES = 250;
 const LOG_ID_BYTES = 9;
 
 /** The new visible state of a key after a flush. */
-export interface Change {
+export interface KeyChange {
   readonly key: string;
   /** The new entry, or null if the key no longer has a value. */
   readonly entry: ReadEntry | null;
@@ -46,54 +46,54 @@ export interface Change {
   readonly isExpired: boolean;
 }
 
-export interface ChangeLogModules {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+export interface ChangeLogDependencies {
+  readonly clock: Pick<Clock, 'getMonotonicMs'>;
   /** Returns the state of a key on disk. */
-  readonly durable: (key: string) => Seen;
+  readonly readDurableKey: (key: string) => KeySnapshot;
 }
 
 /** A bounded log of durable changes. Changes have consecutive positions, by which watchers read them. */
 export class ChangeLog {
-  readonly #dependencies: ChangeLogModules;
+  readonly #dependencies: ChangeLogDependencies;
   readonly #options: ChangeLogOptions;
   readonly #listeners = new Set<() => void>();
   /** The monotonic time at which the last watcher disconnected, or null if no watcher is expected to return. */
   #lastWatcherLeftAtMs: number | null = null;
   #id = createLogId();
   /** The changes, oldest first. The first `#evictedCount` elements are null, and are cut off in bulk later. */
-  #changes: (Change | null)[] = [];
+  #changes: (KeyChange | null)[] = [];
   #evictedCount = 0;
   /** The position of `#changes[0]`. */
   #basePosition = 0;
   #totalBytes = 0;
 
-  constructor(dependencies: ChangeLogModules, options: ChangeLogOptions = CHANGE_LOG_DEFAULTS) {
+  constructor(dependencies: ChangeLogDependencies, options: ChangeLogOptions = CHANGE_LOG_DEFAULTS) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
 
   /** A random id, which changes whenever the log is reset. A position is valid only together with this id. */
-  get life(): string {
+  get id(): string {
     return this.#id;
   }
 
   /** The position that the next change will get. */
-  get end(): number {
+  get endPosition(): number {
     return this.#basePosition + this.#changes.length;
   }
 
-  get isWatched(): boolean {
+  get hasWatchers(): boolean {
     return this.#listeners.size > 0;
   }
 
   /** Returns whether the log has all changes from this position on. */
-  has(logId: string, position: number): boolean {
+  hasPosition(logId: string, position: number): boolean {
     const oldestPosition = this.#basePosition + this.#evictedCount;
-    return logId === this.#id && position >= oldestPosition && position <= this.end;
+    return logId === this.#id && position >= oldestPosition && position <= this.endPosition;
   }
 
   /** Returns the change at this position, or null if the log has none there. */
-  at(position: number): Change | null {
+  findChange(position: number): KeyChange | null {
     return this.#changes[position - this.#basePosition] ?? null;
   }
 
@@ -103,12 +103,12 @@ export class ChangeLog {
    * @param listener is called after each flush that changed something
    * @returns a function that unsubscribes
    */
-  join(listener: () => void): () => void {
+  subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => {
       const wasSubscribed = this.#listeners.delete(listener);
       if (wasSubscribed && this.#listeners.size === 0) {
-        this.#lastWatcherLeftAtMs = this.#dependencies.clock.monotonicMs();
+        this.#lastWatcherLeftAtMs = this.#dependencies.clock.getMonotonicMs();
       }
     };
   }
@@ -116,30 +116,30 @@ export class ChangeLog {
   /**
    * Records the changes of a flush. Call this method as soon as the flush has ended, before the state changes again.
    */
-  onDurable(group: Pick<Group, 'before' | 'changedKeys'>): void {
-    if (!this.isWatched) {
+  onDurable(group: Pick<FlushGroup, 'findPreviousRecords' | 'listChangedKeys'>): void {
+    if (!this.hasWatchers) {
       if (this.#lastWatcherLeftAtMs === null) return;
 
-      const unwatchedMs = this.#dependencies.clock.monotonicMs() - this.#lastWatcherLeftAtMs;
-      if (unwatchedMs > this.#options.lingerMs) {
+      const unwatchedMs = this.#dependencies.clock.getMonotonicMs() - this.#lastWatcherLeftAtMs;
+      if (unwatchedMs > this.#options.retentionMs) {
         this.#reset();
         this.#lastWatcherLeftAtMs = null;
         return;
       }
     }
 
-    const previousEnd = this.end;
+    const previousEnd = this.endPosition;
     this.#appendChanges(group);
-    if (this.end === previousEnd) return;
+    if (this.endPosition === previousEnd) return;
 
     for (const listener of this.#listeners) listener();
   }
 
-  #appendChanges(group: Pick<Group, 'before' | 'changedKeys'>): void {
+  #appendChanges(group: Pick<FlushGroup, 'findPreviousRecords' | 'listChangedKeys'>): void {
     try {
-      for (const key of group.changedKeys()) {
+      for (const key of group.listChangedKeys()) {
         // Reserved keys hold the cluster's own data, which watchers do not see.
-        if (!isReserved(key)) this.#appendIfChanged(key, group.before(key) ?? []);
+        if (!isReserved(key)) this.#appendIfChanged(key, group.findPreviousRecords(key) ?? []);
       }
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
@@ -148,19 +148,19 @@ export class ChangeLog {
     }
   }
 
-  #appendIfChanged(key: string, previousRecords: Parameters<typeof versionOf>[0]): void {
-    const snapshot = this.#dependencies.durable(key);
-    const previousVersion = versionOf(previousRecords);
+  #appendIfChanged(key: string, previousRecords: Parameters<typeof computeKeyVersion>[0]): void {
+    const snapshot = this.#dependencies.readDurableKey(key);
+    const previousVersion = computeKeyVersion(previousRecords);
     // mutation point: is-unchanged
     if (snapshot.version === previousVersion) return;
 
-    const isExpired = snapshot.view !== null && isExpiry(snapshot.view.winner);
-    const entry = snapshot.version === null ? null : entryOf(snapshot);
-    const change: Change = { key, entry, isExpired };
+    const isExpired = snapshot.view !== null && isExpiryTombstone(snapshot.view.winner);
+    const entry = snapshot.version === null ? null : toReadEntry(snapshot);
+    const change: KeyChange = { key, entry, isExpired };
     this.#changes.push(change);
     this.#totalBytes += estimateChangeBytes(change);
 
-    while (this.#totalBytes > this.#options.bytesMax) this.#evictOldest();
+    while (this.#totalBytes > this.#options.maxBytes) this.#evictOldest();
   }
 
   #evictOldest(): void {
@@ -182,7 +182,7 @@ export class ChangeLog {
   /** Discards all changes and invalidates the positions of all watchers. */
   #reset(): void {
     // The end position advances by one, so that `onDurable` notices a difference and notifies the watchers.
-    this.#basePosition = this.end + 1;
+    this.#basePosition = this.endPosition + 1;
     this.#changes = [];
     this.#evictedCount = 0;
     this.#totalBytes = 0;
@@ -194,7 +194,7 @@ function createLogId(): string {
   return randomBytes(LOG_ID_BYTES).toString('base64url');
 }
 
-function estimateChangeBytes({ key, entry }: Change): number {
-  const contentBytes = entry === null ? Buffer.byteLength(key) : bytesOf(entry);
+function estimateChangeBytes({ key, entry }: KeyChange): number {
+  const contentBytes = entry === null ? Buffer.byteLength(key) : computeEntryBytes(entry);
   return CHANGE_OVERHEAD_BYTES + contentBytes;
 }

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { testIdentity } from '../../test/support/records.ts';
 import type { WriteEntry } from '../protocol/inputs-effects.ts';
-import { auditEndKey } from '../protocol/members/audit-end.ts';
+import { getAuditEndKey } from '../protocol/members/audit-end.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
 const MIB = 1_048_576;
@@ -41,7 +41,7 @@ describe('members’ records', () => {
   it('count until they are durable', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
     const durable = Promise.withResolvers<boolean>();
-    reserve.follow({ flushed: () => durable.promise, eventuallyFlushed: () => durable.promise });
+    reserve.setDriver({ waitForFlush: () => durable.promise, waitForScheduledFlush: () => durable.promise });
     expect(reserve.tryReserve(large)).toBe(true);
     await setImmediate();
     expect([reserve.tryReserve(large), await accepts(reserve, PUT)]).toEqual([false, false]);
@@ -53,12 +53,12 @@ describe('members’ records', () => {
   it('are not refused near the limit because earlier ones wait for a deferred flush', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
     let flush = Promise.withResolvers<boolean>();
-    const flushed = (): boolean => {
+    const waitForFlush = (): boolean => {
       flush.resolve(true);
       flush = Promise.withResolvers();
       return true;
     };
-    reserve.follow({ flushed, eventuallyFlushed: () => flush.promise });
+    reserve.setDriver({ waitForFlush, waitForScheduledFlush: () => flush.promise });
     for (let step = 0; step < 200; step += 1) {
       expect(reserve.tryReserve(small)).toBe(true);
       await setImmediate();
@@ -67,7 +67,7 @@ describe('members’ records', () => {
 
   it('may use the reserve under reserved keys', () => {
     const reserve = reserveOf({ room: 5, used: 100, live: 100 });
-    const reserved = { ...small, key: auditEndKey(testIdentity(1).id) };
+    const reserved = { ...small, key: getAuditEndKey(testIdentity(1).id) };
     expect([reserve.tryReserve(small), reserve.tryReserve(reserved)]).toEqual([false, true]);
   });
 
@@ -99,20 +99,20 @@ describe('members’ records', () => {
 
 function reserveOf(disk: { room: number; used: number; live: number }): DiskReserve {
   return new DiskReserve({
-    howToFreeSpace: () => 'Delete keys.',
-    space: () => ({
+    describeHowToFreeSpace: () => 'Delete keys.',
+    measureSpace: () => ({
       roomBytes: disk.room * MIB,
       usedBytes: disk.used * MIB,
       liveBytes: disk.live * MIB,
       leafBytes: 0,
     }),
     hasKey: () => true,
-    clock: { monotonicMs: () => 0 },
+    clock: { getMonotonicMs: () => 0 },
   });
 }
 
 function accepts(reserve: DiskReserve, entries: readonly WriteEntry[]): Promise<boolean> {
-  return reserve.guard(entries, () => Promise.resolve(true)).catch(() => false);
+  return reserve.writeIfSpaceAllows(entries, () => Promise.resolve(true)).catch(() => false);
 }
 
 function deletes(count: number): WriteEntry[] {

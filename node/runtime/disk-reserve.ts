@@ -14,7 +14,7 @@
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, DiskSpace } from '../ports.ts';
 import type { WriteEntry } from '../protocol/inputs-effects.ts';
-import { HEADROOM_SHARE } from '../protocol/state/options.ts';
+import { HEADROOM_FRACTION } from '../protocol/state/options.ts';
 import type { DiskQuota } from '../protocol/state/quotas.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import type { Driver } from './driver.ts';
@@ -25,20 +25,20 @@ import type { Driver } from './driver.ts';
  */
 type IncomingEntry = WriteEntry & { readonly bytes?: Uint8Array };
 
-export interface DiskReserveModules {
+export interface DiskReserveDependencies {
   /** Measures the store and its disk. Returns null if the space cannot be measured. */
-  readonly space: () => DiskSpace | null;
+  readonly measureSpace: () => DiskSpace | null;
   /** Returns whether the store has a record for this key. */
   readonly hasKey: (key: string) => boolean;
   /** Returns the advice for the operator that is added to the error message. */
-  readonly howToFreeSpace: () => string;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly describeHowToFreeSpace: () => string;
+  readonly clock: Pick<Clock, 'getMonotonicMs'>;
 }
 
-type FlushWaiter = Pick<Driver, 'eventuallyFlushed' | 'flushed'>;
+type FlushWaiter = Pick<Driver, 'waitForScheduledFlush' | 'waitForFlush'>;
 
 /** The node warns when this fraction of a quota or of the disk is used. The value is a guess. */
-export const NEARLY_FULL = 0.85;
+export const NEARLY_FULL_RATIO = 0.85;
 const MIB = 1_048_576;
 const PAGE_BYTES = 4_096;
 
@@ -76,14 +76,14 @@ const MAX_MEASUREMENT_AGE_MS = 100;
 /** The store counts as near its limit when the unmeasured writes may take this fraction of the spare space. */
 const NEAR_LIMIT_RATIO = 1 / 4;
 /**
- * Refused records are requested again when the spare space reaches `HEADROOM_SHARE` of the store's size or this limit,
- * whichever is less. The value is a guess.
+ * Refused records are requested again when the spare space reaches `HEADROOM_FRACTION` of the store's size or this
+ * limit, whichever is less. The value is a guess.
  */
 const MAX_REQUIRED_HEADROOM_BYTES = 64 * MIB;
 
 /** Refuses new values before the disk is so full that deletes would fail too. */
 export class DiskReserve implements DiskQuota {
-  readonly #dependencies: DiskReserveModules;
+  readonly #dependencies: DiskReserveDependencies;
   #driver: FlushWaiter | null = null;
   #lastMeasurement: DiskSpace | null = null;
   #measuredAtMs = -Infinity;
@@ -101,7 +101,7 @@ export class DiskReserve implements DiskQuota {
    */
   #smallestRefusedSize: 'small' | 'large' | null = null;
 
-  constructor(dependencies: DiskReserveModules) {
+  constructor(dependencies: DiskReserveDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -109,14 +109,14 @@ export class DiskReserve implements DiskQuota {
    * Calls `write` if a client's entries fit on the disk. Otherwise rejects with the code DISK_RESERVE, and writes
    * nothing.
    */
-  guard<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
+  writeIfSpaceAllows<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
     const canUseReserve = false;
     const bytes = this.#estimateBytesIfFitting(entries, canUseReserve);
     if (bytes === null) {
       return Promise.reject(
         new StorageFailedError({
           code: 'DISK_RESERVE',
-          detail: `the disk is nearly full. ${this.#dependencies.howToFreeSpace()}`,
+          detail: `the disk is nearly full. ${this.#dependencies.describeHowToFreeSpace()}`,
         }),
       );
     }
@@ -135,7 +135,7 @@ export class DiskReserve implements DiskQuota {
   /**
    * Supplies the driver. The constructor cannot take it, because the driver needs the core, which needs the reserve.
    */
-  follow(driver: FlushWaiter): void {
+  setDriver(driver: FlushWaiter): void {
     this.#driver = driver;
   }
 
@@ -167,35 +167,38 @@ export class DiskReserve implements DiskQuota {
    * records again, so the refusal is forgotten.
    */
   hasHeadroom(): boolean {
-    if (this.isShort) return false;
+    if (this.isRefusingRecords) return false;
 
     this.#smallestRefusedSize = null;
     return true;
   }
 
   /** Whether members' records were refused, and there is no room for them yet. */
-  get isShort(): boolean {
+  get isRefusingRecords(): boolean {
     if (this.#smallestRefusedSize === null) return false;
 
-    const space = this.#dependencies.space();
+    const space = this.#dependencies.measureSpace();
     if (space === null) return false;
 
     const isTooSmallForReserve = space.liveBytes + this.#pendingBytes + MIB < MIN_STORE_BYTES_FOR_RESERVE;
     if (isTooSmallForReserve) return false;
 
-    const proportionalHeadroomBytes = Math.min(space.liveBytes * HEADROOM_SHARE, MAX_REQUIRED_HEADROOM_BYTES);
+    const proportionalHeadroomBytes = Math.min(
+      space.liveBytes * HEADROOM_FRACTION,
+      MAX_REQUIRED_HEADROOM_BYTES,
+    );
     const requiredHeadroomBytes = Math.max(MIB, proportionalHeadroomBytes);
     const spareBytes = computeSpareBytes(space, this.#smallestRefusedSize === 'small');
     return spareBytes - this.#pendingBytes < requiredHeadroomBytes;
   }
 
   get isNearlyFull(): boolean {
-    const space = this.#dependencies.space();
+    const space = this.#dependencies.measureSpace();
     if (space === null || space.liveBytes < MIN_STORE_BYTES_FOR_RESERVE) return false;
 
     // With this much spare space, the data takes exactly `NEARLY_FULL_RATIO` of the space that it could take.
-    const warningThresholdBytes = space.liveBytes * (1 / NEARLY_FULL - 1);
-    return this.isShort || computeSpareBytes(space) < Math.max(MIB, warningThresholdBytes);
+    const warningThresholdBytes = space.liveBytes * (1 / NEARLY_FULL_RATIO - 1);
+    return this.isRefusingRecords || computeSpareBytes(space) < Math.max(MIB, warningThresholdBytes);
   }
 
   /**
@@ -207,7 +210,9 @@ export class DiskReserve implements DiskQuota {
     this.#currentStepBytes = 0;
 
     // Near the limit, the flush is not deferred, because pending records would hold space that other writes need.
-    const flushResult = this.#isNearLimit ? this.#driver?.flushed() : this.#driver?.eventuallyFlushed();
+    const flushResult = this.#isNearLimit
+      ? this.#driver?.waitForFlush()
+      : this.#driver?.waitForScheduledFlush();
     await flushResult;
     this.#pendingBytes -= bytes;
   }
@@ -218,7 +223,7 @@ export class DiskReserve implements DiskQuota {
    */
   #estimateBytesIfFitting(entries: readonly IncomingEntry[], canUseReserve: boolean): number | null {
     const { clock, hasKey } = this.#dependencies;
-    if (clock.monotonicMs() - this.#measuredAtMs > MAX_MEASUREMENT_AGE_MS) this.#measure();
+    if (clock.getMonotonicMs() - this.#measuredAtMs > MAX_MEASUREMENT_AGE_MS) this.#measure();
     if (this.#lastMeasurement === null) return 0;
 
     // Far from the limit, assume that every key exists. This upper bound saves a measurement and the key lookups.
@@ -243,8 +248,8 @@ export class DiskReserve implements DiskQuota {
   }
 
   #measure(): DiskSpace | null {
-    this.#lastMeasurement = this.#dependencies.space();
-    this.#measuredAtMs = this.#dependencies.clock.monotonicMs();
+    this.#lastMeasurement = this.#dependencies.measureSpace();
+    this.#measuredAtMs = this.#dependencies.clock.getMonotonicMs();
     this.#unmeasuredBytes = this.#pendingBytes;
     return this.#lastMeasurement;
   }

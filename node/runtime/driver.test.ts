@@ -4,23 +4,27 @@ import { MemoryStorage, newMemoryDisk } from '../test/support/memory-storage.ts'
 import type { Clock, BatchWriter, RecordBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
-import type { ReachFailpoint } from '../protocol/failpoints.ts';
+import type { FailpointHook } from '../protocol/failpoints.ts';
 import type { Digest } from '../protocol/ids.ts';
-import { ackStatement } from '../protocol/state/acknowledgement.ts';
+import { encodeAckStatement } from '../protocol/state/acknowledgement.ts';
 import { decodeMetadata, encodeMetadata } from '../protocol/state/metadata.ts';
-import { keptForm } from '../protocol/state/kept-record.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
 import { ALL_KEYS } from '../protocol/state/key-range.ts';
-import { sealOf, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
+import { readRecordSeal, verifyRecord, type VerifiedRecord } from '../protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
-import { decodeRequest } from '../protocol/sync/codec.ts';
-import { recordsOf as offeredIn, type SyncReply, type SyncRequest } from '../protocol/sync/messages.ts';
+import { decodeSyncRequest } from '../protocol/sync/codec.ts';
+import {
+  getMessageRecords as offeredIn,
+  type SyncResponse,
+  type SyncRequest,
+} from '../protocol/sync/messages.ts';
 import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
 import { GROUP_COMMIT_DEFAULTS } from './group-commit.ts';
-import { Listing } from './listing.ts';
-import { Reads } from './reads.ts';
+import { RangeReader } from './range-reader.ts';
+import { KeyReader } from './key-reader.ts';
 
 describe('the driver', () => {
   it('tells nobody of a record before it is durable: neither the writer nor a member', async () => {
@@ -48,7 +52,7 @@ describe('the driver', () => {
     void driver.write([{ key: 'other', value: '1' }], null);
     await store.asked(1);
     const entries = [{ key: 'hot', value: `"${'v'.repeat(10_000)}"` }];
-    for (let n = 0; n < GROUP_COMMIT_DEFAULTS.stepEntriesMax; n += 1) void driver.write(entries, null);
+    for (let n = 0; n < GROUP_COMMIT_DEFAULTS.maxQueuedEntries; n += 1) void driver.write(entries, null);
     expect(driver.backlogBytes).toBeGreaterThan(10_000);
     store.finish();
     await store.asked(2);
@@ -69,29 +73,29 @@ describe('the driver', () => {
 
   it('collects further tombstones only when the last ones are durable', async () => {
     const { clock, store, core } = await collecting();
-    const { collectMax, collectPauseMs } = UPKEEP_DEFAULTS;
+    const { collectBatchSize, collectPauseMs } = UPKEEP_DEFAULTS;
     clock.pass(10 * collectPauseMs);
     await turn();
-    expect(core.state.tombstoneCount).toBe(2 * collectMax);
+    expect(core.state.tombstoneCount).toBe(2 * collectBatchSize);
     store.finish();
     await store.asked(4);
-    expect(core.state.tombstoneCount).toBe(collectMax);
+    expect(core.state.tombstoneCount).toBe(collectBatchSize);
   });
 
   it('collects no tombstones while the store refuses writes, and goes on afterwards', async () => {
     const { clock, store, core } = await collecting();
-    const { collectMax } = UPKEEP_DEFAULTS;
+    const { collectBatchSize } = UPKEEP_DEFAULTS;
     for (let flush = 4; flush < 8; flush++) {
       store.fail(new Error('disk full'));
       await turn();
-      clock.pass(GROUP_COMMIT_DEFAULTS.retryMs);
+      clock.pass(GROUP_COMMIT_DEFAULTS.retryDelayMs);
       await store.asked(flush);
     }
-    expect(core.state.tombstoneCount).toBe(2 * collectMax);
+    expect(core.state.tombstoneCount).toBe(2 * collectBatchSize);
     store.finish();
     await turn();
-    clock.pass(CONTACT_DEFAULTS.restBeatMs);
-    expect(core.state.tombstoneCount).toBeLessThan(2 * collectMax);
+    clock.pass(CONTACT_DEFAULTS.idleHeartbeatMs);
+    expect(core.state.tombstoneCount).toBeLessThan(2 * collectBatchSize);
   });
 
   it('drops a write whose deadline passes while it waits behind a stalled flush', async () => {
@@ -103,7 +107,7 @@ describe('the driver', () => {
     store.finish();
     expect(await stalled).toMatchObject({ ok: true });
     expect(await late).toMatchObject({ ok: false, reason: 'late' });
-    expect(await driver.flushed()).toBe(true);
+    expect(await driver.waitForFlush()).toBe(true);
     expect(store.batches).toHaveLength(1);
   });
 
@@ -251,13 +255,13 @@ describe('the driver', () => {
     const writes = [1, 2, 3].map((n) => driver.write([{ key: `k${n}`, value: '1' }], null));
     await store.asked(1);
     const stored = [...(store.batches[0]?.put.values() ?? [])];
-    expect(stored.map((record) => sealOf(record).leaves)).toEqual([3, 3, 3]);
+    expect(stored.map((record) => readRecordSeal(record).leafCount)).toEqual([3, 3, 3]);
     for (const record of stored) expect(verifyRecord(record)).not.toBeNull();
     store.finish();
     await Promise.all(writes);
     await turn();
     const [ask] = sent.flatMap((effect) =>
-      effect.type === 'send-request' ? [decodeRequest(effect.bytes)] : [],
+      effect.type === 'send-request' ? [decodeSyncRequest(effect.bytes)] : [],
     );
     const told = ask?.type === 'transfer' ? ask.records : [];
     expect(told.map(({ id }) => id)).toEqual(stored.map(({ id }) => id));
@@ -285,7 +289,7 @@ describe('the driver', () => {
     await Promise.all(writes);
     const [last, ...others] = store.batches[0]?.put.values() ?? [];
     expect(others).toEqual([]);
-    expect(last && sealOf(last)).toMatchObject({ leaves: 2, index: 1 });
+    expect(last && readRecordSeal(last)).toMatchObject({ leafCount: 2, index: 1 });
   });
 
   it('stores only the last of several records of one key in one flush', async () => {
@@ -304,19 +308,19 @@ describe('the driver', () => {
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
     let isSettled = false;
-    const settling = Promise.resolve(driver.flushed()).then(() => {
+    const settling = Promise.resolve(driver.waitForFlush()).then(() => {
       isSettled = true;
     });
     await turn();
     expect(isSettled).toBe(false);
     store.finish();
     await Promise.all([writing, settling]);
-    await driver.flushed();
+    await driver.waitForFlush();
   });
 
   it('lets only reads of the changed key wait for a flush, and only a limited number', async () => {
     const { driver, core, store } = make();
-    const reads = new Reads({ driver, core });
+    const reads = new KeyReader({ driver, core });
     const first = driver.write(
       ['changed', 'other'].map((key) => ({ key, value: '1' })),
       null,
@@ -344,11 +348,11 @@ describe('the driver', () => {
     await expect(refused).rejects.toThrow('disk full');
     await expect(driver.write([{ key: 'l', value: '1' }], null)).rejects.toThrow('disk full');
     expect(driver.failure?.message).toBe('disk full');
-    await fire(GROUP_COMMIT_DEFAULTS.retryMs);
+    await fire(GROUP_COMMIT_DEFAULTS.retryDelayMs);
     await store.asked(2);
     expect(store.batches[1]).toEqual(store.batches[0]);
     store.finish();
-    await driver.flushed();
+    await driver.waitForFlush();
     await turn();
     expect(driver.failure).toBeNull();
     const after = driver.write([{ key: 'm', value: '1' }], null);
@@ -372,7 +376,7 @@ describe('the driver', () => {
         driver.write([{ key: 'l', value: '3' }], null),
       ]);
       await store.asked(2);
-      const waiting = driver.flushed();
+      const waiting = driver.waitForFlush();
       store.fail(new Error('disk full'));
       const outcomes = await refused;
       expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
@@ -382,19 +386,19 @@ describe('the driver', () => {
 
     it('shows each key as the disk has it, at once', async () => {
       const { driver } = await failing();
-      expect(await driver.flushed()).toBe(false);
-      expect(driver.durable('k').view?.winner.value).toBe('1');
-      expect(driver.durable('l')).toEqual({ view: null, version: null });
-      expect(driver.unflushedKeys()).toEqual(['k', 'l']);
+      expect(await driver.waitForFlush()).toBe(false);
+      expect(driver.readDurableKey('k').view?.winner.value).toBe('1');
+      expect(driver.readDurableKey('l')).toEqual({ view: null, version: null });
+      expect(driver.listUnflushedKeys()).toEqual(['k', 'l']);
     });
 
     it('answers members without undurable records and without a claim to have seen them', async () => {
       const { driver, core } = await failing();
       const [k, l] = ['k', 'l'].map((key) => core.state.get(key)?.winner);
       if (k === undefined || l === undefined) throw new Error('both are in memory');
-      const answers: (SyncReply | null)[] = [];
+      const answers: (SyncResponse | null)[] = [];
       const ask = (message: SyncRequest<VerifiedRecord>): void => {
-        const exchange = driver.expectAnswer((reply) => answers.push(reply));
+        const exchange = driver.registerIncomingRequest((reply) => answers.push(reply));
         driver.dispatch({
           type: 'request-received',
           peer: testIdentity(2).id,
@@ -403,7 +407,7 @@ describe('the driver', () => {
           message,
         });
       };
-      const root = core.state.root();
+      const root = core.state.getRoot();
       ask({ type: 'transfer', root, want: [k.id, l.id], records: [] });
       ask({ type: 'compare', root, subtrees: [{ prefix: '', digest: '0'.repeat(64) as Digest }] });
       ask({ type: 'delta', root, vector: new VersionVector(), after: null, bytesMax: 1_000, records: [] });
@@ -420,34 +424,34 @@ describe('the driver', () => {
       driver.dispatch({ type: 'link', peer: testIdentity(2).id, lung: 'p2p', state: 'up', reason: 'test' });
       driver.dispatch({ type: 'timer', timer: 'beat' });
       const { root } = driver.durableState;
-      expect(root).not.toBe(core.state.root());
+      expect(root).not.toBe(core.state.getRoot());
       expect(sent.findLast(({ type }) => type === 'beat')).toMatchObject({ beacon: { root, vector: null } });
     });
 
     it('never tells a member that its record is durable here', async () => {
       const { driver, core } = await failing();
-      const answers: (SyncReply | null)[] = [];
-      const exchange = driver.expectAnswer((reply) => answers.push(reply));
+      const answers: (SyncResponse | null)[] = [];
+      const exchange = driver.registerIncomingRequest((reply) => answers.push(reply));
       const offered = testRecord({ author: testIdentity(2), key: 'm' });
       driver.dispatch({
         type: 'request-received',
         peer: testIdentity(2).id,
         lung: 'http',
         exchange,
-        message: { type: 'transfer', root: core.state.root(), want: [], records: [offered] },
+        message: { type: 'transfer', root: core.state.getRoot(), want: [], records: [offered] },
       });
       expect(answers).toEqual([null]);
     });
 
     it('tells everything once a flush succeeds', async () => {
       const { driver, store, fire } = await failing();
-      await fire(GROUP_COMMIT_DEFAULTS.retryMs);
+      await fire(GROUP_COMMIT_DEFAULTS.retryDelayMs);
       await store.asked(3);
       store.finish();
       await turn();
-      expect(await driver.flushed()).toBe(true);
-      expect(driver.durable('k').view?.winner.value).toBe('2');
-      expect(driver.unflushedKeys()).toEqual([]);
+      expect(await driver.waitForFlush()).toBe(true);
+      expect(driver.readDurableKey('k').view?.winner.value).toBe('2');
+      expect(driver.listUnflushedKeys()).toEqual([]);
     });
   });
 
@@ -467,15 +471,15 @@ describe('the driver', () => {
     const storage = new MemoryStorage();
     let wholes = 0;
     const writeRecords: BatchWriter['writeRecords'] = (batch) => {
-      wholes += Number(batch.meta.follows === undefined);
+      wholes += Number(batch.meta.appendOffset === undefined);
       return batchWriterOf(storage).writeRecords(batch);
     };
     const { driver, core } = make({ batchWriter: { writeRecords }, members: 40 });
     for (let n = 1; n <= 60; n += 1) {
       await driver.write([{ key: 'k', value: `${n}` }], null);
       const stored = decodeMetadata(storage.load().meta?.metadata ?? new Uint8Array());
-      expect([stored.vector.count, stored.members.length]).toEqual([n, 40]);
-      expect(Buffer.from(stored.head)).toEqual(Buffer.from(core.metadata().head));
+      expect([stored.vector.dotCount, stored.members.length]).toEqual([n, 40]);
+      expect(Buffer.from(stored.lastCommitHash)).toEqual(Buffer.from(core.getMetadata().lastCommitHash));
     }
     expect(wholes).toBeLessThan(5);
   });
@@ -507,7 +511,7 @@ describe('the driver', () => {
     const entries = Array.from({ length: 30 }, (_, n) => ({ key: `k${n}`, value }));
     void driver.write(entries, null, { need: 2, timeoutMs: 1_000 });
     await turn();
-    await driver.flushed();
+    await driver.waitForFlush();
     await turn();
     const asks = sent.filter((effect) => effect.type === 'send-request');
     expect(asks.length).toBeGreaterThan(0);
@@ -516,12 +520,12 @@ describe('the driver', () => {
 
   it('shows the state of the last flush while the disk refuses', async () => {
     const { driver, core, store } = make();
-    const before = core.state.root();
+    const before = core.state.getRoot();
     const refused = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
     store.fail(new Error('disk full'));
     await expect(refused).rejects.toThrow('disk full');
-    expect(core.state.root()).not.toBe(before);
+    expect(core.state.getRoot()).not.toBe(before);
     expect(driver.durableState).toEqual({ root: before, size: 0 });
   });
 
@@ -553,13 +557,13 @@ it('lists without unpacking deleted keys, and shows a key until its delete is du
   void write('c', null);
   await store.asked(2);
   const unpacked: string[] = [];
-  const live = core.state.live.bind(core.state);
-  core.state.live = (key) => {
+  const live = core.state.getLiveRecords.bind(core.state);
+  core.state.getLiveRecords = (key) => {
     unpacked.push(key);
     return live(key);
   };
 
-  const { entries } = new Listing(made).durableEntries(ALL_KEYS, { limit: 10, bytesMax: Infinity });
+  const { entries } = new RangeReader(made).listDurableEntries(ALL_KEYS, { limit: 10, maxBytes: Infinity });
 
   expect([entries.map(({ key }) => key), unpacked]).toEqual([['c', 'd'], ['d']]);
 });
@@ -578,7 +582,7 @@ describe('a write that waits for a member', () => {
     };
     driver.write([{ key: 'k', value: '1' }], null, { need: 2, timeoutMs: TIMEOUT_MS }).then(tell, tell);
     await store.asked(1);
-    const root = core.state.root();
+    const root = core.state.getRoot();
     const author = testIdentity(2);
     driver.dispatch({
       type: 'request-arriving',
@@ -594,7 +598,9 @@ describe('a write that waits for a member', () => {
     store.finish();
     await store.asked(2);
     for (const { peer, exchange, bytes } of sent.filter((effect) => effect.type === 'send-request')) {
-      const acknowledgement = testIdentity(2).sign(ackStatement(peer, offeredIn(decodeRequest(bytes))));
+      const acknowledgement = testIdentity(2).sign(
+        encodeAckStatement(peer, offeredIn(decodeSyncRequest(bytes))),
+      );
       const taken = { root, answered: 0, refused: 0, covered: [], records: [], acknowledgement };
       driver.dispatch({
         type: 'response-received',
@@ -627,7 +633,7 @@ describe('a write that waits for a member', () => {
 });
 
 describe('gossiped records', () => {
-  const { lazyMs, lazyBytesMax } = GROUP_COMMIT_DEFAULTS;
+  const { deferredFlushIntervalMs, maxDeferredBytes } = GROUP_COMMIT_DEFAULTS;
   const peer = testIdentity(2).id;
   const recordsOf = (sequence: number, value = '1'): VerifiedRecord[] => [
     testRecord({ author: testIdentity(2), sequence, key: `k${sequence}`, value }),
@@ -653,8 +659,8 @@ describe('gossiped records', () => {
 
   it('are flushed at once by a quiet node, and then once in an interval', async () => {
     const { driver, clock, stored } = await deferring();
-    const settled = driver.eventuallyFlushed();
-    clock.pass(lazyMs - 1);
+    const settled = driver.waitForScheduledFlush();
+    clock.pass(deferredFlushIntervalMs - 1);
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(4) });
     expect(await stored()).toEqual(['k1']);
     clock.pass(1);
@@ -663,7 +669,7 @@ describe('gossiped records', () => {
   });
 
   it.each<[string, (made: ReturnType<typeof make>) => unknown]>([
-    ['a reader', (made) => new Reads(made).read('k2')],
+    ['a reader', (made) => new KeyReader(made).read('k2')],
     ['a writer', ({ driver }) => driver.write([{ key: 'own', value: '1' }], null)],
     [
       'a heartbeat, which names their root',
@@ -676,7 +682,7 @@ describe('gossiped records', () => {
         driver.dispatch({ type: 'timer', timer: `poll:${peer}` });
       },
     ],
-    ['a caller in a hurry', ({ driver }) => driver.hurry()],
+    ['a caller in a hurry', ({ driver }) => driver.expediteFlush()],
     ['a stop', ({ driver }) => driver.stop(1_000)],
     [
       'an author that wants an acknowledgement',
@@ -691,7 +697,7 @@ describe('gossiped records', () => {
       'many bytes',
       ({ driver }) => {
         const records = [4, 5, 6, 7].flatMap((sequence) =>
-          recordsOf(sequence, `"${'v'.repeat(lazyBytesMax / 4)}"`),
+          recordsOf(sequence, `"${'v'.repeat(maxDeferredBytes / 4)}"`),
         );
         driver.dispatch({ type: 'gossip', peer, records });
       },
@@ -708,7 +714,7 @@ describe('gossiped records', () => {
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(1) });
     await store.asked(1);
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(2) });
-    void driver.flushed();
+    void driver.waitForFlush();
     store.finish();
     await store.asked(2);
     expect(store.batches.map(keysOf)).toEqual([['k1'], ['k2']]);
@@ -773,11 +779,11 @@ class HeldStore implements BatchWriter {
 }
 
 /** A lone node with three steps of tombstones to collect. The first step waits for the disk, in flush 3. */
-async function collecting(failpoint?: ReachFailpoint) {
+async function collecting(failpoint?: FailpointHook) {
   const clock = new HandClock();
   const { driver, store, core, time } = make({ members: 0, clock, failpoint });
-  const { collectMax, collectEveryMs } = UPKEEP_DEFAULTS;
-  const keys = Array.from({ length: 3 * collectMax }, (_, n) => `k${n}`);
+  const { collectBatchSize, collectEveryMs } = UPKEEP_DEFAULTS;
+  const keys = Array.from({ length: 3 * collectBatchSize }, (_, n) => `k${n}`);
   for (const [round, value] of ['1', null].entries()) {
     const written = driver.write(
       keys.map((key) => ({ key, value })),
@@ -788,7 +794,7 @@ async function collecting(failpoint?: ReachFailpoint) {
     await written;
   }
   // Ticks collect too. After the one that the writes have requested, the next is further away than this test looks.
-  clock.pass(CONTACT_DEFAULTS.wakeMs);
+  clock.pass(CONTACT_DEFAULTS.wakeUpTickDelayMs);
   for (const rounds of [10.5, 0.5]) {
     time.wallMs += rounds * collectEveryMs;
     driver.dispatch({ type: 'timer', timer: 'collect' });
@@ -798,7 +804,7 @@ async function collecting(failpoint?: ReachFailpoint) {
 }
 
 interface MakeOptions {
-  readonly failpoint?: ReachFailpoint | undefined;
+  readonly failpoint?: FailpointHook | undefined;
   readonly batchWriter?: BatchWriter;
   /** for monotonic time and timers. Default: time stands still, and `fire` runs timers */
   readonly clock?: Clock;
@@ -809,7 +815,12 @@ interface MakeOptions {
 }
 
 function make(options: MakeOptions = {}) {
-  const { batchWriter = new HeldStore(), members = 1, stepped, isWatched = () => false } = options;
+  const {
+    batchWriter = new HeldStore(),
+    members = 1,
+    stepped,
+    isWatched: hasWatchers = () => false,
+  } = options;
   const identity = testIdentity(1);
   const core = new Core(
     {
@@ -822,11 +833,11 @@ function make(options: MakeOptions = {}) {
   const met = Array.from({ length: members }, (_, n) => ({
     id: testIdentity(n + 2).id,
     silentMs: 0,
-    heardAtMs: 1,
+    lastSeenAtMs: 1,
   }));
   const metadata = encodeMetadata({
-    head: new Uint8Array(32),
-    forgottenMs: 0,
+    lastCommitHash: new Uint8Array(32),
+    newestForgottenWallMs: 0,
     vector: new VersionVector(),
     members: met,
   });
@@ -836,10 +847,10 @@ function make(options: MakeOptions = {}) {
   const timers: { ms: number; run: () => void }[] = [];
   const time = { wallMs: 1_767_225_600_000 };
   const clock: Clock = {
-    wallMs: () => time.wallMs,
-    monotonicMs: () => options.clock?.monotonicMs() ?? 0,
-    after: (ms, run) => {
-      if (options.clock !== undefined) return options.clock.after(ms, run);
+    getWallMs: () => time.wallMs,
+    getMonotonicMs: () => options.clock?.getMonotonicMs() ?? 0,
+    setTimer: (ms, run) => {
+      if (options.clock !== undefined) return options.clock.setTimer(ms, run);
       timers.push({ ms, run });
       return () => {};
     },
@@ -858,11 +869,11 @@ function make(options: MakeOptions = {}) {
       batchWriter,
       clock,
       logger: quiet,
-      isWatched,
-      failpoint: options.failpoint,
+      hasWatchers,
+      reachFailpoint: options.failpoint,
       emit: () => {},
       lungs: { http: lung, p2p: lung },
-      stepped: () => {
+      onStepped: () => {
         steps += 1;
         stepped?.();
       },
@@ -881,7 +892,7 @@ function batchWriterOf(storage: Storage): BatchWriter {
     writeRecords: ({ put, ...batch }) =>
       storage.write({
         ...batch,
-        put: Array.from(put, ([serial, record]) => ({ serial, bytes: keptForm(record) })),
+        put: Array.from(put, ([serial, record]) => ({ serial, bytes: toStoredForm(record) })),
       }),
   };
 }

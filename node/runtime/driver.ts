@@ -17,13 +17,13 @@
  * - api.ts serves the clients' requests.
  * - lifecycle.ts starts and stops the node.
  */
-import type { Clock, BatchWriter, Logger, Lung, LungEffect, WriteAnswer } from '../ports.ts';
+import type { Clock, BatchWriter, Logger, Lung, LungEffect, WriteOutcomeWithRoot } from '../ports.ts';
 import { NodeStoppingError } from '../errors.ts';
 import type {
-  AckDemand,
+  AckRequirement,
   Effect,
   Input,
-  Now,
+  StepContext,
   Precondition,
   TimerName,
   WriteEntry,
@@ -33,22 +33,28 @@ import { CodecError } from '../protocol/codec.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
 import { encodeAcknowledgement, encodeBatch, encodeRelayed } from '../protocol/gossip/batch.ts';
-import type { MemberVerdict } from '../protocol/members/certificate.ts';
+import type { MembershipDecision } from '../protocol/members/certificate.ts';
 import type { ShutdownNotice } from '../protocol/members/shutdown.ts';
-import { encodeRequest } from '../protocol/sync/codec.ts';
-import { recordsOf, type SyncReply } from '../protocol/sync/messages.ts';
-import { seenOf, withoutUndurable, withRoot, type Seen, type RecordEffect } from './durable-view.ts';
+import { encodeSyncRequest } from '../protocol/sync/codec.ts';
+import { getMessageRecords, type SyncResponse } from '../protocol/sync/messages.ts';
+import {
+  createKeySnapshot,
+  removeUnflushedRecords,
+  replaceMessageRoot,
+  type KeySnapshot,
+  type RecordEffect,
+} from './durable-view.ts';
 import {
   GROUP_COMMIT_DEFAULTS,
   GroupCommit,
-  type GroupCommitModules,
+  type GroupCommitDependencies,
   type GroupCommitOptions,
   type HeldEffect,
   type RootAndSize,
 } from './group-commit.ts';
 
 /** The core, and the collaborators that perform its effects. */
-export interface DriverModules {
+export interface DriverDependencies {
   readonly core: Core;
   readonly batchWriter: BatchWriter;
   readonly clock: Clock;
@@ -62,17 +68,17 @@ export interface DriverModules {
    */
   readonly crash?: (error: unknown) => never;
   /** Is called after each step of the core, with the duration of the step. */
-  readonly stepped?: (seconds: number) => void;
+  readonly onStepped?: (seconds: number) => void;
   /** Is called after each successful flush, with the duration of the flush. */
   readonly onFlushed?: (seconds: number) => void;
   /** Is called with each group of changes that has become durable. */
-  readonly onDurable?: NonNullable<GroupCommitModules['onDurable']>;
+  readonly onDurable?: NonNullable<GroupCommitDependencies['onDurable']>;
   /** Lets tests pause or crash the node at named points of a flush. */
-  readonly failpoint?: GroupCommitModules['failpoint'];
+  readonly reachFailpoint?: GroupCommitDependencies['reachFailpoint'];
   /** Returns whether a client is watching changes through `onDurable`. If so, no flush is deferred. */
-  readonly isWatched?: () => boolean;
+  readonly hasWatchers?: () => boolean;
   /** Returns the number of other nodes that the settings and DNS point to. Default 0. */
-  readonly seeds?: () => number;
+  readonly countSeedNodes?: () => number;
 }
 
 /** The driver's timeout, and the options of its group commit. */
@@ -96,11 +102,11 @@ type HeartbeatEffect = Extract<Effect, { readonly type: 'beat' }>;
 type RequestEffect = Extract<Effect, { readonly type: 'send-request' }>;
 
 /** Receives the core's reply to a member's request, or null if the request is refused. */
-type ReplyCallback = (reply: SyncReply | null) => void;
+type ReplyCallback = (reply: SyncResponse | null) => void;
 
 /** The functions that settle the promise of an unfinished write. */
 interface PendingWrite {
-  readonly resolve: (result: WriteAnswer) => void;
+  readonly resolve: (result: WriteOutcomeWithRoot) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -109,7 +115,7 @@ interface PendingWrite {
  * requests that wait for a response.
  */
 export class Driver {
-  readonly #dependencies: DriverModules;
+  readonly #dependencies: DriverDependencies;
   readonly #options: DriverOptions;
   readonly #groupCommit: GroupCommit;
   /** For each running timer, the function that cancels it. */
@@ -134,23 +140,23 @@ export class Driver {
   #onAllWritesFinished = (): void => undefined;
   #isStopping = false;
 
-  constructor(dependencies: DriverModules, options: DriverOptions) {
+  constructor(dependencies: DriverDependencies, options: DriverOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#groupCommit = new GroupCommit(
       {
         ...dependencies,
-        step: (writes) => this.dispatch({ type: 'write', writes }),
+        applyWrites: (writes) => this.dispatch({ type: 'write', writes }),
         perform: (effect) => this.#send(effect),
-        performDurable: (effect) => this.#sendWithoutUnflushedRecords(effect),
-        refuse: (requestId, failure) => this.#takePendingWrite(requestId)?.reject(failure),
+        performWithoutUnflushedRecords: (effect) => this.#sendWithoutUnflushedRecords(effect),
+        rejectWrite: (requestId, failure) => this.#takePendingWrite(requestId)?.reject(failure),
       },
       options.groupCommit,
     );
   }
 
   /** Becomes false as soon as the node begins to stop. */
-  get acceptsWrites(): boolean {
+  get isAcceptingWrites(): boolean {
     return this.#isAcceptingWrites;
   }
 
@@ -168,13 +174,13 @@ export class Driver {
   }
 
   /** Returns the current time and the other outside facts that the core receives with every input. */
-  now(): Now {
+  getNow(): StepContext {
     const { clock } = this.#dependencies;
     return {
-      wallMs: clock.wallMs(),
-      monotonicMs: clock.monotonicMs(),
+      wallMs: clock.getWallMs(),
+      monotonicMs: clock.getMonotonicMs(),
       isStoreFailing: this.failure !== null,
-      seeds: this.#dependencies.seeds?.() ?? 0,
+      seeds: this.#dependencies.countSeedNodes?.() ?? 0,
     };
   }
 
@@ -190,11 +196,11 @@ export class Driver {
 
   #step(input: Input): void {
     const startedAtMs = performance.now();
-    if (input.type === 'request-received' && recordsOf(input.message).length > 0) {
+    if (input.type === 'request-received' && getMessageRecords(input.message).length > 0) {
       this.#exchangesWithRecords.add(input.exchange);
     }
-    const effects = this.#dependencies.core.step(input, this.now());
-    this.#dependencies.stepped?.((performance.now() - startedAtMs) / 1000);
+    const effects = this.#dependencies.core.step(input, this.getNow());
+    this.#dependencies.onStepped?.((performance.now() - startedAtMs) / 1000);
 
     let persistEffect: PersistEffect | null = null;
     for (const effect of effects) {
@@ -211,24 +217,24 @@ export class Driver {
   write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
-    acks: AckDemand | null = null,
+    acks: AckRequirement | null = null,
     deadlineMs?: number,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteOutcomeWithRoot> {
     return this.#submitWrite({ entries, precondition, acks, deadlineMs });
   }
 
   /** Writes a signed record which announces that this node stops or leaves. Resolves like any other write. */
-  announceShutdown(shutdown: ShutdownNotice, acks: AckDemand): Promise<WriteAnswer> {
+  announceShutdown(shutdown: ShutdownNotice, acks: AckRequirement): Promise<WriteOutcomeWithRoot> {
     return this.#submitWrite({ entries: [], precondition: null, acks, shutdown });
   }
 
   /** Writes a signed record of an operator's decision to admit or remove other members. */
-  judge(verdict: MemberVerdict): Promise<WriteAnswer> {
+  writeMembershipDecision(verdict: MembershipDecision): Promise<WriteOutcomeWithRoot> {
     return this.#submitWrite({ entries: [], precondition: null, acks: null, verdict });
   }
 
   /** Writes a signed record that identifies the last line of this node's audit log. */
-  auditEndsWith(auditEnd: string): Promise<WriteAnswer> {
+  writeAuditLogEnd(auditEnd: string): Promise<WriteOutcomeWithRoot> {
     return this.#submitWrite({ entries: [], precondition: null, acks: null, auditEnd });
   }
 
@@ -238,7 +244,7 @@ export class Driver {
    * @param onReply receives the core's reply as soon as the reply is safe to send
    * @returns the exchange id, which links the request to its reply
    */
-  expectAnswer(onReply: ReplyCallback): number {
+  registerIncomingRequest(onReply: ReplyCallback): number {
     const exchangeId = this.#nextExchangeId;
     this.#nextExchangeId += 1;
     this.#replyCallbacks.set(exchangeId, onReply);
@@ -250,18 +256,18 @@ export class Driver {
    *
    * @returns false if the store refuses writes. Readers must then use `readDurableKey` instead of the core's state.
    */
-  flushed(): boolean | Promise<boolean> {
-    return this.#groupCommit.flushed();
+  waitForFlush(): boolean | Promise<boolean> {
+    return this.#groupCommit.waitForFlush();
   }
 
   /** Makes sure that the flush of the changes so far is not deferred. */
-  hurry(): void {
-    this.#groupCommit.hurry();
+  expediteFlush(): void {
+    this.#groupCommit.expediteFlush();
   }
 
   /** Waits like `waitForFlush`, but does not expedite a deferred flush. */
-  eventuallyFlushed(): boolean | Promise<boolean> {
-    return this.#groupCommit.eventuallyFlushed();
+  waitForScheduledFlush(): boolean | Promise<boolean> {
+    return this.#groupCommit.waitForScheduledFlush();
   }
 
   /** The Merkle root and size of the state on disk. See `GroupCommit.durableState`. */
@@ -270,8 +276,8 @@ export class Driver {
   }
 
   /** Returns the state of a key on disk, without the changes that have not been flushed yet. */
-  durable(key: string): Seen {
-    return seenOf(key, this.#groupCommit.durable(key));
+  readDurableKey(key: string): KeySnapshot {
+    return createKeySnapshot(key, this.#groupCommit.readDurableRecords(key));
   }
 
   /** Returns whether the last change of this key is on disk. */
@@ -280,8 +286,8 @@ export class Driver {
   }
 
   /** Lists the keys whose last change is not on disk yet. */
-  unflushedKeys(): readonly string[] {
-    return this.#groupCommit.unflushedKeys();
+  listUnflushedKeys(): readonly string[] {
+    return this.#groupCommit.listUnflushedKeys();
   }
 
   /**
@@ -305,7 +311,7 @@ export class Driver {
 
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onAllWritesFinished = resolve;
-    const cancelTimeout = this.#dependencies.clock.after(timeoutMs, resolve);
+    const cancelTimeout = this.#dependencies.clock.setTimer(timeoutMs, resolve);
     await promise.finally(cancelTimeout);
   }
 
@@ -321,8 +327,8 @@ export class Driver {
     this.dispatch({ type: 'timer', timer: 'gossip' });
 
     const timeout = Promise.withResolvers<void>();
-    const cancelTimeout = this.#dependencies.clock.after(drainTimeoutMs, timeout.resolve);
-    await Promise.race([this.flushed(), timeout.promise]);
+    const cancelTimeout = this.#dependencies.clock.setTimer(drainTimeoutMs, timeout.resolve);
+    await Promise.race([this.waitForFlush(), timeout.promise]);
     cancelTimeout();
 
     for (const cancelTimer of this.#cancelTimerByName.values()) cancelTimer();
@@ -338,7 +344,7 @@ export class Driver {
     this.#exchangesWithRecords.clear();
   }
 
-  #submitWrite(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
+  #submitWrite(write: Omit<WriteRequest, 'request'>): Promise<WriteOutcomeWithRoot> {
     return new Promise((resolve, reject) => {
       if (!this.#isAcceptingWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
@@ -367,21 +373,21 @@ export class Driver {
     switch (effect.type) {
       case 'persist': {
         // Records that arrive by gossip are already on their author's disk, so only a watcher would wait for them.
-        const canDeferFlush = input.type === 'gossip' && this.#dependencies.isWatched?.() !== true;
+        const canDeferFlush = input.type === 'gossip' && this.#dependencies.hasWatchers?.() !== true;
         this.#groupCommit.persist(effect, canDeferFlush);
         return;
       }
       case 'reply':
         // A reply that a later input causes, such as a member's acknowledgement, belongs to an earlier write.
-        if (input.type === 'write') this.#groupCommit.release(effect);
-        else this.#groupCommit.releaseLate(effect);
+        if (input.type === 'write') this.#groupCommit.performWhenDurable(effect);
+        else this.#groupCommit.replyToEarlierWrite(effect);
         return;
       case 'publish':
       case 'acknowledge':
       case 'relay':
       case 'send-request':
       case 'send-response':
-        this.#groupCommit.release(effect);
+        this.#groupCommit.performWhenDurable(effect);
         return;
       case 'beat':
         this.#sendHeartbeat(effect);
@@ -391,7 +397,7 @@ export class Driver {
         return;
       case 'poll':
         // Like a heartbeat, a poll contains this node's Merkle root.
-        this.#groupCommit.hurry();
+        this.#groupCommit.expediteFlush();
         this.#performOnLung('http', effect);
         return;
       case 'reset':
@@ -410,7 +416,7 @@ export class Driver {
   #sendHeartbeat(effect: HeartbeatEffect): void {
     // Members assume that the state behind a heartbeat's Merkle root is on disk. The root may therefore be ahead of the
     // disk by one flush at most.
-    this.#groupCommit.hurry();
+    this.#groupCommit.expediteFlush();
     if (this.failure === null) {
       this.#performOnLung('p2p', effect);
       return;
@@ -451,7 +457,7 @@ export class Driver {
   }
 
   #sendRequest(effect: RequestEffect): void {
-    const bytes = this.#tryEncode(() => encodeRequest(effect.message));
+    const bytes = this.#tryEncode(() => encodeSyncRequest(effect.message));
     if (bytes === null) {
       this.#reportUnsentRequest(effect, 'too_large');
       return;
@@ -473,8 +479,11 @@ export class Driver {
       return;
     }
 
-    const effectWithDurableRoot = withRoot(effect, this.durableState.root);
-    const safeEffect = withoutUndurable(effectWithDurableRoot, this.#groupCommit.undurable());
+    const effectWithDurableRoot = replaceMessageRoot(effect, this.durableState.root);
+    const safeEffect = removeUnflushedRecords(
+      effectWithDurableRoot,
+      this.#groupCommit.getUnflushedRecordIds(),
+    );
     if (safeEffect !== null) this.#send(safeEffect);
     else if (effect.type === 'send-request') this.#reportUnsentRequest(effect, 'not_durable');
   }
@@ -485,7 +494,7 @@ export class Driver {
   }
 
   /** Passes the reply to the callback of a member's request. A null reply refuses the request. */
-  #respond(exchangeId: number, reply: SyncReply | null): void {
+  #respond(exchangeId: number, reply: SyncResponse | null): void {
     const onReply = this.#replyCallbacks.get(exchangeId);
     this.#replyCallbacks.delete(exchangeId);
     this.#exchangesWithRecords.delete(exchangeId);
@@ -520,7 +529,7 @@ export class Driver {
     this.#cancelTimerByName.delete(timer);
     if (delayMs === null || this.#isStopping) return;
 
-    const cancelTimer = this.#dependencies.clock.after(delayMs, () => {
+    const cancelTimer = this.#dependencies.clock.setTimer(delayMs, () => {
       const fire = (): void => {
         const isCancelledOrReplaced = this.#cancelTimerByName.get(timer) !== cancelTimer;
         if (isCancelledOrReplaced) return;
@@ -531,7 +540,7 @@ export class Driver {
 
       // The timer that garbage-collects tombstones (the records of deletes) first waits for the disk. Collection would
       // otherwise outrun the disk, and clients' writes would wait in flushes with thousands of tombstones.
-      const flushResult = timer === 'collect' ? this.flushed() : true;
+      const flushResult = timer === 'collect' ? this.waitForFlush() : true;
       const mustWaitForFlush = typeof flushResult !== 'boolean';
       if (mustWaitForFlush) void flushResult.then(() => setImmediate(fire));
       else fire();

@@ -11,14 +11,14 @@
 import type { Effect } from '../protocol/inputs-effects.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
-import { versionOf, viewOf, type KeyView } from '../protocol/state/key-view.ts';
+import { computeKeyVersion, toKeyView, type KeyView } from '../protocol/state/key-view.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
-import { recordsOf } from '../protocol/sync/messages.ts';
+import { getMessageRecords } from '../protocol/sync/messages.ts';
 
 const EMPTY_VERSION_VECTOR = new VersionVector();
 
 /** The state of a key at one moment. */
-export interface Seen {
+export interface KeySnapshot {
   /** The key's winning record and the concurrent records that lost to it, or null if the key has no records. */
   readonly view: KeyView | null;
   /** The version that clients see, or null if the key has no value. */
@@ -26,8 +26,8 @@ export interface Seen {
 }
 
 /** Creates the snapshot of a key from its live records, which are the records that no later write has replaced. */
-export function seenOf(key: string, liveRecords: readonly SignedRecord[]): Seen {
-  return { view: viewOf(key, liveRecords), version: versionOf(liveRecords) };
+export function createKeySnapshot(key: string, liveRecords: readonly SignedRecord[]): KeySnapshot {
+  return { view: toKeyView(key, liveRecords), version: computeKeyVersion(liveRecords) };
 }
 
 /** An effect of the protocol core that sends a message which may contain records. */
@@ -41,7 +41,7 @@ type ResponseEffect = Extract<RecordEffect, { readonly type: 'send-response' }>;
  * caller passes the root of the state on disk, because a member with an equal root concludes that this node has stored
  * the member's records.
  */
-export function withRoot(effect: RecordEffect, root: Digest): RecordEffect {
+export function replaceMessageRoot(effect: RecordEffect, root: Digest): RecordEffect {
   // Requests and responses are handled in separate statements so that TypeScript can narrow the message type.
   if (effect.type === 'send-request') return { ...effect, message: { ...effect.message, root } };
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
@@ -49,7 +49,7 @@ export function withRoot(effect: RecordEffect, root: Digest): RecordEffect {
 }
 
 /** Returns the effect without the records that are not on disk, or null if the message must not be sent at all. */
-export function withoutUndurable(
+export function removeUnflushedRecords(
   effect: RecordEffect,
   unflushedIds: ReadonlySet<RecordId>,
 ): RecordEffect | null {
@@ -74,7 +74,7 @@ function restrictRequest(effect: RequestEffect, unflushedIds: ReadonlySet<Record
 
   // Other requests are sent completely or not at all. If some records were left out, the response would look as if the
   // member had accepted those records too.
-  const hasUnflushedRecords = recordsOf(message).some(({ id }) => unflushedIds.has(id));
+  const hasUnflushedRecords = getMessageRecords(message).some(({ id }) => unflushedIds.has(id));
   return hasUnflushedRecords ? null : effect;
 }
 

@@ -7,10 +7,10 @@
  */
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
-import { contenders, summaryOf } from '../protocol/state/key-view.ts';
-import { isWhole } from '../protocol/state/memory/bodies.ts';
+import { listCompetingRecords, toRecordSummary } from '../protocol/state/key-view.ts';
+import { isBodyAvailable } from '../protocol/state/memory/record-bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
-import { seenOf, type Seen } from './durable-view.ts';
+import { createKeySnapshot, type KeySnapshot } from './durable-view.ts';
 
 /** An error message shows at most this many characters of a key. */
 const MAX_KEY_CHARS_IN_ERROR = 80;
@@ -22,10 +22,10 @@ const entryCache = new WeakMap<SignedRecord, ReadEntry>();
  * Returns the entry for a key's live records, as `toReadEntry` does for a snapshot. This function is faster for a
  * record without siblings that has been read before.
  */
-export function entryIn(key: string, liveRecords: readonly SignedRecord[]): ReadEntry | null {
+export function getEntryFromRecords(key: string, liveRecords: readonly SignedRecord[]): ReadEntry | null {
   const onlyRecord = liveRecords.length === 1 ? liveRecords[0] : undefined;
   const cachedEntry = onlyRecord === undefined ? undefined : entryCache.get(onlyRecord);
-  return cachedEntry ?? entryOf(seenOf(key, liveRecords));
+  return cachedEntry ?? toReadEntry(createKeySnapshot(key, liveRecords));
 }
 
 /**
@@ -33,13 +33,13 @@ export function entryIn(key: string, liveRecords: readonly SignedRecord[]): Read
  *
  * @throws NodeHealingError if the store has lost one of the key's values
  */
-export function entryOf({ view, version }: Seen): ReadEntry | null {
+export function toReadEntry({ view, version }: KeySnapshot): ReadEntry | null {
   if (view === null) return null;
 
   const { winner } = view;
-  const siblings = contenders(view.siblings);
-  assertWhole(winner);
-  siblings.forEach(assertWhole);
+  const siblings = listCompetingRecords(view.siblings);
+  assertValueIsIntact(winner);
+  siblings.forEach(assertValueIsIntact);
 
   if (siblings.length === 0) {
     // A tombstone without siblings leaves nothing to show.
@@ -56,7 +56,7 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
-    siblings: siblings.map(summaryOf),
+    siblings: siblings.map(toRecordSummary),
     ...(expiresAt === undefined ? undefined : { expiresAt }),
   };
   if (siblings.length === 0) entryCache.set(winner, entry);
@@ -64,8 +64,8 @@ export function entryOf({ view, version }: Seen): ReadEntry | null {
 }
 
 /** Throws a `NodeHealingError` if the store has lost the value of this record. */
-export function assertWhole(record: SignedRecord): void {
-  if (isWhole(record)) return;
+export function assertValueIsIntact(record: SignedRecord): void {
+  if (isBodyAvailable(record)) return;
 
   const quotedKey = JSON.stringify(record.key.slice(0, MAX_KEY_CHARS_IN_ERROR));
   throw new NodeHealingError(

@@ -2,12 +2,12 @@ import { HandClock } from '../../test/support/hand-clock.ts';
 import {
   FAIR_SCHEDULER_DEFAULTS,
   FairScheduler,
-  future,
+  startCallbackTask,
   type FairSchedulerOptions,
-  type Message,
+  type InboxMessage,
 } from './fair-scheduler.ts';
 
-const { sliceMs, inboxMessagesMax, tasksMax } = FAIR_SCHEDULER_DEFAULTS;
+const { sliceMs, maxMessagesPerInbox, maxActiveTasks } = FAIR_SCHEDULER_DEFAULTS;
 
 describe('a member that floods', () => {
   it('gets one slice in each turn of the event loop', () => {
@@ -46,11 +46,11 @@ describe('a member that floods', () => {
     const { send, dropped } = make();
     for (let n = 0; n < 1_000; n += 1) send('liar', { pieceMs: sliceMs });
     send('honest', {});
-    expect([dropped('liar'), dropped('honest')]).toEqual([1_000 - 1 - inboxMessagesMax, 0]);
+    expect([dropped('liar'), dropped('honest')]).toEqual([1_000 - 1 - maxMessagesPerInbox, 0]);
   });
 
   it('loses its own messages when all inboxes together are full', () => {
-    const { send, dropped } = make({ waitingBytesMax: 1_000 });
+    const { send, dropped } = make({ maxWaitingBytes: 1_000 });
     for (let n = 0; n < 11; n += 1) send('liar', { pieceMs: sliceMs, bytes: 100 });
     send('honest', { bytes: 250 });
     expect([dropped('liar'), dropped('honest')]).toEqual([3, 0]);
@@ -59,7 +59,7 @@ describe('a member that floods', () => {
   it('gets one slice of a turn for its heartbeats, and does not use up that of others', () => {
     const { scheduler, turn, cpu } = make();
     const beat = (sender: string): boolean =>
-      scheduler.tryNow(sender, () => {
+      scheduler.tryRunImmediately(sender, () => {
         cpu.ms += 1;
       });
     const heard = Array.from({ length: 100 }, () => beat('liar')).filter(Boolean);
@@ -78,14 +78,14 @@ it('handles only a limited number of messages at a time, however many send', () 
     turn();
     underWay.push(begun.length - crowd.reduce((sum, liar) => sum + handled(liar), 0));
   }
-  expect([Math.max(...underWay), begun.length, underWay.at(-1)]).toEqual([tasksMax, 100, 0]);
+  expect([Math.max(...underWay), begun.length, underWay.at(-1)]).toEqual([maxActiveTasks, 100, 0]);
 });
 
 it('drops a message that has waited for too long', () => {
   const { clock, send, turn, handled, dropped } = make();
   send('member', { pieceMs: sliceMs });
-  send('member', { waitMsMax: 100 });
-  send('member', { waitMsMax: 101 });
+  send('member', { maxWaitMs: 100 });
+  send('member', { maxWaitMs: 101 });
   clock.pass(101);
   turn();
   expect([handled('member'), dropped('member')]).toEqual([2, 1]);
@@ -95,12 +95,12 @@ it('keeps the order of an inbox while a task waits, and lets other inboxes run',
   const { scheduler, send, begun } = make();
   let tell = (_value: string): void => undefined;
   scheduler.submit('slow', {
-    lane: 'gossip',
+    queue: 'gossip',
     bytes: 1,
-    waitMsMax: Infinity,
+    maxWaitMs: Infinity,
     *handle() {
       begun.push(
-        yield* future<string>((done) => {
+        yield* startCallbackTask<string>((done) => {
           tell = done;
         }),
       );
@@ -117,12 +117,12 @@ it('keeps the order of an inbox while a task waits, and lets other inboxes run',
 
 it('handles gossip while any number of questions wait for the disk, also of the same sender', () => {
   const { scheduler, send, handled } = make();
-  for (let n = 0; n < 2 * tasksMax; n += 1)
+  for (let n = 0; n < 2 * maxActiveTasks; n += 1)
     scheduler.submit(`member ${n}`, {
-      lane: 'questions',
+      queue: 'questions',
       bytes: 1,
-      waitMsMax: Infinity,
-      handle: () => future(() => undefined),
+      maxWaitMs: Infinity,
+      handle: () => startCallbackTask(() => undefined),
       drop: () => undefined,
     });
   send('member 0', {});
@@ -133,7 +133,7 @@ it('handles gossip while any number of questions wait for the disk, also of the 
 it('gives the heartbeats of many flooding members one slice together, and still hears each once', () => {
   const { scheduler, cpu } = make();
   const beat = (sender: string): boolean =>
-    scheduler.tryNow(sender, () => {
+    scheduler.tryRunImmediately(sender, () => {
       cpu.ms += 1;
     });
   for (let n = 0; n < 1_000; n += 1) beat(`liar ${Math.floor(n / 100)}`);
@@ -141,7 +141,7 @@ it('gives the heartbeats of many flooding members one slice together, and still 
   expect(beat('honest')).toBe(true);
 });
 
-interface Work extends Partial<Pick<Message, 'bytes' | 'waitMsMax'>> {
+interface Work extends Partial<Pick<InboxMessage, 'bytes' | 'maxWaitMs'>> {
   readonly pieces?: number;
   readonly pieceMs?: number;
   readonly weight?: number;
@@ -152,16 +152,16 @@ function make(options: Partial<FairSchedulerOptions> = {}) {
   const cpu = { ms: 0 };
   const due: (() => void)[] = [];
   const scheduler = new FairScheduler(
-    { clock, cpuMs: () => cpu.ms, nextTurn: (run) => due.push(run) },
+    { clock, readCpuMs: () => cpu.ms, scheduleNextTurn: (run) => due.push(run) },
     { ...FAIR_SCHEDULER_DEFAULTS, ...options },
   );
   const [begun, handled, dropped]: [string[], string[], string[]] = [[], [], []];
   const send = (sender: string, work: Work): void => {
-    const { pieces = 1, pieceMs = 0, weight = 1, bytes = 1, waitMsMax = Infinity } = work;
+    const { pieces = 1, pieceMs = 0, weight = 1, bytes = 1, maxWaitMs = Infinity } = work;
     scheduler.submit(sender, {
-      lane: 'gossip',
+      queue: 'gossip',
       bytes,
-      waitMsMax,
+      maxWaitMs,
       *handle(cost) {
         begun.push(sender);
         cost.weight = weight;

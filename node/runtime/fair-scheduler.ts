@@ -30,32 +30,32 @@ export interface FairSchedulerOptions {
    * The maximum number of messages that wait in one inbox. The default of 256 is a guess, and holds several seconds of
    * an honest peer's gossip.
    */
-  readonly inboxMessagesMax: number;
+  readonly maxMessagesPerInbox: number;
   /**
    * The maximum size of the waiting messages of all inboxes. Default 32 MiB, which is eight of the largest messages.
    */
-  readonly waitingBytesMax: number;
+  readonly maxWaitingBytes: number;
   /**
    * The maximum number of unfinished tasks for each `QueueName`, across all senders. Each task may hold 4 MiB of
    * records. The default of 16 is a guess, and equals the number of members in a fully connected cluster.
    */
-  readonly tasksMax: number;
+  readonly maxActiveTasks: number;
 }
 
 export const FAIR_SCHEDULER_DEFAULTS: FairSchedulerOptions = {
   sliceMs: 20,
-  inboxMessagesMax: 256,
-  waitingBytesMax: 33_554_432,
-  tasksMax: 16,
+  maxMessagesPerInbox: 256,
+  maxWaitingBytes: 33_554_432,
+  maxActiveTasks: 16,
 };
 
 /** The scheduler's sources of time. */
-export interface FairSchedulerModules {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+export interface FairSchedulerDependencies {
+  readonly clock: Pick<Clock, 'getMonotonicMs'>;
   /** Returns the processor time that this thread has used so far. By default, the operating system's figure is used. */
-  readonly cpuMs?: () => number;
+  readonly readCpuMs?: () => number;
   /** Runs the callback in the next turn of the event loop. The default is `setImmediate`. */
-  readonly nextTurn?: (callback: () => void) => void;
+  readonly scheduleNextTurn?: (callback: () => void) => void;
 }
 
 /**
@@ -65,7 +65,7 @@ export interface FairSchedulerModules {
 export type Task<T = void> = Generator<void | Promise<void>, T, void>;
 
 /** Lets a task make its processor time count more. */
-export interface Cost {
+export interface TaskCost {
   /** The factor by which the task's time counts against the time slice. It starts at 1, and the task may raise it. */
   weight: number;
 }
@@ -77,30 +77,30 @@ export interface Cost {
  * - `questions` holds the sender's requests to this node.
  * - `replies` holds the sender's responses to this node's requests.
  */
-export type Lane = 'gossip' | 'questions' | 'replies';
+export type QueueName = 'gossip' | 'questions' | 'replies';
 
 /** A message for an inbox. The scheduler calls either `handle` or `drop`, exactly once. */
-export interface Message {
-  readonly lane: Lane;
+export interface InboxMessage {
+  readonly queue: QueueName;
   readonly bytes: number;
   /** The message is dropped if it has waited longer than this. */
-  readonly waitMsMax: number;
-  readonly handle: (cost: Cost) => Task;
+  readonly maxWaitMs: number;
+  readonly handle: (cost: TaskCost) => Task;
   readonly drop: () => void;
 }
 
 /** A task that has started and has not finished. */
 interface ActiveTask {
   readonly task: Task;
-  readonly cost: Cost;
+  readonly cost: TaskCost;
 }
 
 /** The messages of one sender in one queue. */
 interface Inbox {
   /** The key of this inbox in `FairScheduler.#inboxes`. */
   readonly key: string;
-  readonly lane: Lane;
-  readonly waitingMessages: { readonly message: Message; readonly expiresAtMs: number }[];
+  readonly queue: QueueName;
+  readonly waitingMessages: { readonly message: InboxMessage; readonly expiresAtMs: number }[];
   waitingBytes: number;
   activeTask: ActiveTask | null;
   /** Whether the active task is waiting for a promise. */
@@ -124,24 +124,24 @@ interface TurnUsage {
 
 /** Holds the inboxes of all peers, and decides which inbox runs next. */
 export class FairScheduler {
-  readonly #clock: FairSchedulerModules['clock'];
+  readonly #clock: FairSchedulerDependencies['clock'];
   readonly #readCpuMs: () => number;
   readonly #scheduleNextTurn: (callback: () => void) => void;
   readonly #options: FairSchedulerOptions;
   /** The inboxes that have work. An inbox is removed as soon as it is idle. */
   readonly #inboxes = new Map<string, Inbox>();
   #totalWaitingBytes = 0;
-  readonly #activeTaskCounts: Record<Lane, number> = { gossip: 0, questions: 0, replies: 0 };
+  readonly #activeTaskCounts: Record<QueueName, number> = { gossip: 0, questions: 0, replies: 0 };
   /** The virtual time of fair queueing: the `usedCpuMs` that the most recently run inbox had before its step. */
   #virtualTimeMs = 0;
   /** The usage in the current turn of the event loop, or null if nothing has run in this turn. */
   #turnUsage: TurnUsage | null = null;
   #isRunning = false;
 
-  constructor(dependencies: FairSchedulerModules, options: FairSchedulerOptions) {
+  constructor(dependencies: FairSchedulerDependencies, options: FairSchedulerOptions) {
     this.#clock = dependencies.clock;
-    this.#readCpuMs = dependencies.cpuMs ?? readThreadCpuMs;
-    this.#scheduleNextTurn = dependencies.nextTurn ?? setImmediate;
+    this.#readCpuMs = dependencies.readCpuMs ?? readThreadCpuMs;
+    this.#scheduleNextTurn = dependencies.scheduleNextTurn ?? setImmediate;
     this.#options = options;
   }
 
@@ -149,17 +149,17 @@ export class FairScheduler {
    * Adds a message to the sender's inbox. If the time slice is not used up, the message may be handled before this
    * method returns.
    */
-  submit(sender: string, message: Message): void {
-    const inbox = this.#getOrCreateInbox(sender, message.lane);
-    if (inbox.waitingMessages.length >= this.#options.inboxMessagesMax) {
+  submit(sender: string, message: InboxMessage): void {
+    const inbox = this.#getOrCreateInbox(sender, message.queue);
+    if (inbox.waitingMessages.length >= this.#options.maxMessagesPerInbox) {
       message.drop();
       return;
     }
 
-    const expiresAtMs = this.#clock.monotonicMs() + message.waitMsMax;
+    const expiresAtMs = this.#clock.getMonotonicMs() + message.maxWaitMs;
     inbox.waitingMessages.push({ message, expiresAtMs });
     this.#addWaitingBytes(inbox, message.bytes);
-    while (this.#totalWaitingBytes > this.#options.waitingBytesMax) this.#dropFromLargestInbox();
+    while (this.#totalWaitingBytes > this.#options.maxWaitingBytes) this.#dropFromLargestInbox();
 
     this.#runReadyTasks();
   }
@@ -172,7 +172,7 @@ export class FairScheduler {
    *
    * @returns whether the work was run
    */
-  tryNow(sender: string, work: () => void): boolean {
+  tryRunImmediately(sender: string, work: () => void): boolean {
     const usage = this.#getOrStartTurnUsage();
     const isBudgetExhausted = usage.urgentMs >= this.#options.sliceMs;
     if (isBudgetExhausted && usage.urgentSenders.has(sender)) return false;
@@ -184,11 +184,11 @@ export class FairScheduler {
     return true;
   }
 
-  #getOrCreateInbox(sender: string, queueName: Lane): Inbox {
+  #getOrCreateInbox(sender: string, queueName: QueueName): Inbox {
     const key = `${sender} ${queueName}`;
     const inbox = this.#inboxes.get(key) ?? {
       key,
-      lane: queueName,
+      queue: queueName,
       waitingMessages: [],
       waitingBytes: 0,
       activeTask: null,
@@ -241,7 +241,7 @@ export class FairScheduler {
 
     let nextInbox: Inbox | null = null;
     for (const inbox of this.#inboxes.values()) {
-      const canStartTask = this.#activeTaskCounts[inbox.lane] < this.#options.tasksMax;
+      const canStartTask = this.#activeTaskCounts[inbox.queue] < this.#options.maxActiveTasks;
       const isReady = inbox.activeTask === null ? canStartTask : !inbox.isPaused;
       if (isReady && inbox.usedCpuMs < (nextInbox?.usedCpuMs ?? Infinity)) nextInbox = inbox;
     }
@@ -267,7 +267,7 @@ export class FairScheduler {
 
     if (step.done === true) {
       inbox.activeTask = null;
-      this.#activeTaskCounts[inbox.lane] -= 1;
+      this.#activeTaskCounts[inbox.queue] -= 1;
       this.#removeIfIdle(inbox);
     } else if (step.value !== undefined) {
       void this.#pauseUntil(inbox, step.value);
@@ -281,12 +281,12 @@ export class FairScheduler {
 
     const { message, expiresAtMs } = oldestEntry;
     this.#addWaitingBytes(inbox, -message.bytes);
-    if (this.#clock.monotonicMs() > expiresAtMs) {
+    if (this.#clock.getMonotonicMs() > expiresAtMs) {
       message.drop();
       return null;
     }
 
-    this.#activeTaskCounts[inbox.lane] += 1;
+    this.#activeTaskCounts[inbox.queue] += 1;
     const cost = { weight: 1 };
     return { task: message.handle(cost), cost };
   }
@@ -322,7 +322,7 @@ export class FairScheduler {
  * Wraps a callback-style operation in a task. `start` is called immediately, and the task returns the value that
  * `start` passes to its callback. The task pauses only if that value has not arrived yet.
  */
-export function future<T>(start: (onResult: (value: T) => void) => void): Task<T> {
+export function startCallbackTask<T>(start: (onResult: (value: T) => void) => void): Task<T> {
   const { promise, resolve } = Promise.withResolvers<void>();
   let result: { readonly value: T } | null = null;
   start((value) => {

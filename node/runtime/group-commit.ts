@@ -27,10 +27,10 @@ import { StorageFailedError } from '../errors.ts';
 import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
 import { always } from '../protocol/assertions.ts';
 import type { Effect, WriteRequest } from '../protocol/inputs-effects.ts';
-import type { ReachFailpoint } from '../protocol/failpoints.ts';
+import type { FailpointHook } from '../protocol/failpoints.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
-import { recalled, type FormerRecord } from '../protocol/state/former-record.ts';
+import { restoreRecordBody, type FormerRecord } from '../protocol/state/former-record.ts';
 import { MetadataLog, type MetadataUpdate } from '../protocol/state/metadata-log.ts';
 import type { LogEntry } from '../protocol/state/log/log-page.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
@@ -42,7 +42,7 @@ export interface GroupCommitOptions {
    * When the queued writes have this many entries, they are passed to the core without waiting for the next flush.
    * Default 64, which takes the core 2 ms. A higher value saves signatures, but blocks the event loop for longer.
    */
-  readonly stepEntriesMax: number;
+  readonly maxQueuedEntries: number;
   /**
    * The longest time that a flush waits for further writes. Default 20 ms. With 5 ms, five nodes on two cores flushed
    * smaller groups, and their write throughput fell by a sixth. A higher value delays the first writes after a period
@@ -50,45 +50,45 @@ export interface GroupCommitOptions {
    */
   readonly lingerMs: number;
   /** A flush waits for further writes only if at least this many were in flight. The default of 4 is a guess. */
-  readonly lingerWritesMin: number;
+  readonly minWritesToLinger: number;
   /**
    * A flush with this many writes never waits for more. Default 16, because a larger group saves little and leaves the
    * node idle.
    */
-  readonly lingerWritesMax: number;
+  readonly maxWritesToAwait: number;
   /**
    * The time between two flushes that nobody waits for. The default of 100 ms is a guess, and covers two gossip batches
    * of a busy author. A node that crashes has to fetch the gossip of this period again.
    */
-  readonly lazyMs: number;
+  readonly deferredFlushIntervalMs: number;
   /**
    * The flush of a group of this size is never deferred. Default 192 KiB, which is about 200 small records. A higher
    * value delays a write or read that has to wait for such a group.
    */
-  readonly lazyBytesMax: number;
+  readonly maxDeferredBytes: number;
   /** The pause before a failed flush is retried. Default 500 ms. */
-  readonly retryMs: number;
+  readonly retryDelayMs: number;
   /**
    * A flush that takes longer than this counts as failed. The default of 10 s is a guess. For comparison, CockroachDB
    * ends its process after 20 s.
    */
-  readonly stallMs: number;
+  readonly stallTimeoutMs: number;
   /**
    * Up to this size, each flush stores the node's complete metadata. Above it, most flushes append only the changes.
    * `MetadataLog` supplies the default.
    */
-  readonly wholeBytesMax?: number;
+  readonly maxFullMetadataBytes?: number;
 }
 
 export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
-  stepEntriesMax: 64,
+  maxQueuedEntries: 64,
   lingerMs: 20,
-  lingerWritesMin: 4,
-  lingerWritesMax: 16,
-  lazyMs: 100,
-  lazyBytesMax: 196_608,
-  retryMs: 500,
-  stallMs: 10_000,
+  minWritesToLinger: 4,
+  maxWritesToAwait: 16,
+  deferredFlushIntervalMs: 100,
+  maxDeferredBytes: 196_608,
+  retryDelayMs: 500,
+  stallTimeoutMs: 10_000,
 };
 
 /** An effect that reveals records or confirms that they are stored. It is held back until its group is on disk. */
@@ -100,25 +100,25 @@ export type HeldEffect = Extract<
 type PersistEffect = Extract<Effect, { readonly type: 'persist' }>;
 
 /** The collaborators of the group commit, which the driver provides. */
-export interface GroupCommitModules {
+export interface GroupCommitDependencies {
   readonly core: ReadView;
   readonly batchWriter: BatchWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Passes writes to the core. The resulting effects come back through `persist` and `performWhenDurable`. */
-  readonly step: (writes: readonly WriteRequest[]) => void;
+  readonly applyWrites: (writes: readonly WriteRequest[]) => void;
   /** Performs an effect whose records are on disk. */
   readonly perform: (effect: HeldEffect) => void;
   /** Performs an effect while the store refuses writes, and leaves out the records that are not on disk. */
-  readonly performDurable: (effect: Exclude<HeldEffect, { readonly type: 'reply' }>) => void;
+  readonly performWithoutUnflushedRecords: (effect: Exclude<HeldEffect, { readonly type: 'reply' }>) => void;
   /** Rejects a client's write. */
-  readonly refuse: (requestId: number, failure: Error) => void;
+  readonly rejectWrite: (requestId: number, failure: Error) => void;
   /** Is called after each successful flush, with the duration of the flush. */
   readonly onFlushed?: (seconds: number) => void;
   /** Is called when a group is on disk. All changes since the start of its flush are in the next group. */
-  readonly onDurable?: (group: Pick<Group, 'before' | 'changedKeys'>) => void;
+  readonly onDurable?: (group: Pick<FlushGroup, 'findPreviousRecords' | 'listChangedKeys'>) => void;
   /** Lets tests pause or crash the node at failpoints, which are named points of a flush. Undefined outside tests. */
-  readonly failpoint?: ReachFailpoint | undefined;
+  readonly reachFailpoint?: FailpointHook | undefined;
 }
 
 /** The Merkle root of a state, and the number of keys that have a value in that state. */
@@ -136,7 +136,7 @@ interface FlushTimer {
 
 /** Batches the writes and changes of one core, and writes them to the store. */
 export class GroupCommit {
-  readonly #dependencies: GroupCommitModules;
+  readonly #dependencies: GroupCommitDependencies;
   readonly #options: GroupCommitOptions;
   readonly #stallWatchdog: Watchdog;
   readonly #metadataLog: MetadataLog;
@@ -144,8 +144,8 @@ export class GroupCommit {
   #queuedWrites: WriteRequest[] = [];
   #queuedEntryCount = 0;
   /** The group that collects new changes and is flushed next, or null if there are no new changes. */
-  #openGroup: Group | null = null;
-  #flushingGroup: Group | null = null;
+  #openGroup: FlushGroup | null = null;
+  #flushingGroup: FlushGroup | null = null;
   /** Whether a flush is under way, or begins at the end of this turn of the event loop. */
   #isFlushActive = false;
   /** The monotonic time at which the last flush began. */
@@ -163,12 +163,12 @@ export class GroupCommit {
   #failure: Error | null = null;
   #durableState: RootAndSize;
 
-  constructor(dependencies: GroupCommitModules, options: GroupCommitOptions) {
+  constructor(dependencies: GroupCommitDependencies, options: GroupCommitOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
-    this.#metadataLog = new MetadataLog(options.wholeBytesMax);
-    this.#stallWatchdog = new Watchdog(dependencies.clock, options.stallMs, () => {
-      const detail = `a write to the disk has not finished within ${options.stallMs} ms`;
+    this.#metadataLog = new MetadataLog(options.maxFullMetadataBytes);
+    this.#stallWatchdog = new Watchdog(dependencies.clock, options.stallTimeoutMs, () => {
+      const detail = `a write to the disk has not finished within ${options.stallTimeoutMs} ms`;
       this.#handleFailure(new StorageFailedError({ code: 'STALLED', detail }));
     });
     this.#durableState = this.#computeRootAndSize();
@@ -196,7 +196,7 @@ export class GroupCommit {
   write(request: WriteRequest): void {
     this.#queuedWrites.push(request);
     this.#queuedEntryCount += request.entries.length;
-    if (this.#queuedEntryCount >= this.#options.stepEntriesMax) this.#applyQueuedWrites();
+    if (this.#queuedEntryCount >= this.#options.maxQueuedEntries) this.#applyQueuedWrites();
     this.#scheduleFlush();
   }
 
@@ -206,13 +206,13 @@ export class GroupCommit {
    * @param canDeferFlush whether nobody waits for these changes
    */
   persist(effect: PersistEffect, canDeferFlush: boolean): void {
-    this.#openGroup ??= new Group();
+    this.#openGroup ??= new FlushGroup();
     const group = this.#openGroup;
     group.add(effect);
     this.#lastChangeNumber += 1;
     group.lastChangeNumber = this.#lastChangeNumber;
 
-    const isLarge = group.bytes >= this.#options.lazyBytesMax;
+    const isLarge = group.bytes >= this.#options.maxDeferredBytes;
     if (!canDeferFlush || this.#isStopping || isLarge) group.isUrgent = true;
     this.#scheduleFlush();
   }
@@ -223,7 +223,7 @@ export class GroupCommit {
   }
 
   /** Makes sure that the flush of the changes so far is not deferred, because somebody waits for them. */
-  hurry(): void {
+  expediteFlush(): void {
     if (this.#openGroup === null) return;
 
     this.#openGroup.isUrgent = true;
@@ -234,15 +234,15 @@ export class GroupCommit {
    * Performs an effect as soon as all changes before it are on disk. While the store refuses writes, a message to a
    * member does not wait, and is sent without the unflushed records.
    */
-  release(effect: HeldEffect): void {
-    this.hurry();
+  performWhenDurable(effect: HeldEffect): void {
+    this.expediteFlush();
     const newestGroup = this.#openGroup ?? this.#flushingGroup;
     if (newestGroup === null) {
       this.#dependencies.perform(effect);
       return;
     }
     if (this.#failure !== null && effect.type !== 'reply') {
-      this.#dependencies.performDurable(effect);
+      this.#dependencies.performWithoutUnflushedRecords(effect);
       return;
     }
 
@@ -257,7 +257,7 @@ export class GroupCommit {
    * Sends the reply to a write of an earlier step as soon as that write's own group is on disk. The reply does not wait
    * for later groups, whose flushes may stall or fail.
    */
-  releaseLate(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
+  replyToEarlierWrite(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
     const group = this.#listUnflushedGroups().find(({ writesAwaitingAcks }) =>
       writesAwaitingAcks.has(reply.request),
     );
@@ -270,13 +270,13 @@ export class GroupCommit {
    *
    * @returns false if the store refuses writes
    */
-  flushed(): boolean | Promise<boolean> {
-    this.hurry();
-    return this.eventuallyFlushed();
+  waitForFlush(): boolean | Promise<boolean> {
+    this.expediteFlush();
+    return this.waitForScheduledFlush();
   }
 
   /** Waits like `waitForFlush`, but does not expedite a deferred flush. */
-  eventuallyFlushed(): boolean | Promise<boolean> {
+  waitForScheduledFlush(): boolean | Promise<boolean> {
     if (this.#failure !== null) return false;
 
     const newestGroup = this.#openGroup ?? this.#flushingGroup;
@@ -290,12 +290,12 @@ export class GroupCommit {
    * Returns the live (not yet replaced) records of a key as they are on disk, with the winning record first. A large
    * record lacks its value if the running flush has just removed that value from the store.
    */
-  durable(key: string): readonly SignedRecord[] {
+  readDurableRecords(key: string): readonly SignedRecord[] {
     const previousRecords = this.#findRecordsBeforeUnflushedChanges(key);
-    if (previousRecords === undefined) return this.#dependencies.core.state.live(key);
+    if (previousRecords === undefined) return this.#dependencies.core.state.getLiveRecords(key);
 
     // Large values of replaced records are not kept in memory, so they are read back from the store.
-    return previousRecords.map(recalled);
+    return previousRecords.map(restoreRecordBody);
   }
 
   /** Returns whether the last change of this key is on disk. */
@@ -304,14 +304,14 @@ export class GroupCommit {
   }
 
   /** Lists the keys whose last change is not on disk yet. */
-  unflushedKeys(): readonly string[] {
-    const keys = this.#listUnflushedGroups().flatMap((group) => [...group.changedKeys()]);
+  listUnflushedKeys(): readonly string[] {
+    const keys = this.#listUnflushedGroups().flatMap((group) => [...group.listChangedKeys()]);
     return [...new Set(keys)];
   }
 
   /** Returns the ids of the records that are not on disk yet. */
-  undurable(): ReadonlySet<RecordId> {
-    const recordIds = this.#listUnflushedGroups().flatMap((group) => [...group.recordIds()]);
+  getUnflushedRecordIds(): ReadonlySet<RecordId> {
+    const recordIds = this.#listUnflushedGroups().flatMap((group) => [...group.listRecordIds()]);
     return new Set(recordIds);
   }
 
@@ -320,7 +320,7 @@ export class GroupCommit {
     this.#isStopping = true;
     this.#stallWatchdog.stop();
     this.#applyQueuedWrites();
-    this.hurry();
+    this.expediteFlush();
   }
 
   /** Schedules the next flush, according to the rules at the top of this file. */
@@ -335,7 +335,7 @@ export class GroupCommit {
 
     this.#flushTimer?.cancel();
     if (delayMs > 0) {
-      const cancel = this.#dependencies.clock.after(delayMs, () => this.#startFlush());
+      const cancel = this.#dependencies.clock.setTimer(delayMs, () => this.#startFlush());
       this.#flushTimer = { reason, cancel };
     } else {
       this.#startFlush();
@@ -344,17 +344,17 @@ export class GroupCommit {
 
   /** Returns the time until the next flush is due. A result of 0 or less means that the flush is due now. */
   #computeFlushDelayMs(): number {
-    const { lingerMs, lingerWritesMin, lingerWritesMax, lazyMs } = this.#options;
+    const { lingerMs, minWritesToLinger, maxWritesToAwait, deferredFlushIntervalMs } = this.#options;
     if (this.#queuedWrites.length > 0) {
-      const isLoadLight = this.#lastInFlightWriteCount < lingerWritesMin;
-      const expectedWriteCount = isLoadLight ? 1 : Math.min(this.#lastInFlightWriteCount, lingerWritesMax);
+      const isLoadLight = this.#lastInFlightWriteCount < minWritesToLinger;
+      const expectedWriteCount = isLoadLight ? 1 : Math.min(this.#lastInFlightWriteCount, maxWritesToAwait);
       const arrivedWriteCount = this.#appliedWriteCount + this.#queuedWrites.length;
       return arrivedWriteCount < expectedWriteCount ? lingerMs : 0;
     }
 
     if (this.#openGroup?.isUrgent === true) return 0;
-    const dueAtMs = this.#lastFlushStartMs + lazyMs;
-    return dueAtMs - this.#dependencies.clock.monotonicMs();
+    const dueAtMs = this.#lastFlushStartMs + deferredFlushIntervalMs;
+    return dueAtMs - this.#dependencies.clock.getMonotonicMs();
   }
 
   /** Starts the flush at the end of this turn of the event loop, so that the rest of the turn can join the group. */
@@ -379,16 +379,18 @@ export class GroupCommit {
     }
     this.#openGroup = null;
     this.#flushingGroup = group;
-    this.#lastFlushStartMs = this.#dependencies.clock.monotonicMs();
+    this.#lastFlushStartMs = this.#dependencies.clock.getMonotonicMs();
 
     // The metadata lists the records that the node has seen, so it must be read before the core's next step. A store
     // that claimed to have seen records that it lacks would refuse those records forever.
-    const { core, failpoint } = this.#dependencies;
-    const batch = group.batch(this.#metadataLog.next(core.metadata()));
+    const { core, reachFailpoint } = this.#dependencies;
+    const batch = group.toBatch(this.#metadataLog.createUpdate(core.getMetadata()));
     const hasWrites = group.hasClientWrites();
     // mutation point: store-group
     const storeResult =
-      failpoint === undefined ? this.#store(batch) : this.#storeWithFailpoints(failpoint, batch, hasWrites);
+      reachFailpoint === undefined
+        ? this.#store(batch)
+        : this.#storeWithFailpoints(reachFailpoint, batch, hasWrites);
 
     // Only the replies to writes need the Merkle root of exactly this group. In back-to-back flushes, such as during
     // the transfer of a snapshot, computing the root would take longer than storing the records.
@@ -435,12 +437,12 @@ export class GroupCommit {
     if (writes.length === 0) return;
 
     if (this.#failure !== null) {
-      for (const { request } of writes) this.#dependencies.refuse(request, this.#failure);
+      for (const { request } of writes) this.#dependencies.rejectWrite(request, this.#failure);
       return;
     }
 
     this.#appliedWriteCount += writes.length;
-    this.#dependencies.step(writes);
+    this.#dependencies.applyWrites(writes);
     for (const { request, acks } of writes) {
       if (acks !== null) this.#openGroup?.writesAwaitingAcks.add(request);
     }
@@ -452,7 +454,7 @@ export class GroupCommit {
    * and written newer values to another node, and the late write would override them.
    */
   #isPastDeadline({ deadlineMs }: WriteRequest): boolean {
-    return deadlineMs !== undefined && this.#dependencies.clock.wallMs() > deadlineMs;
+    return deadlineMs !== undefined && this.#dependencies.clock.getWallMs() > deadlineMs;
   }
 
   #replyWithTimeout({ request }: WriteRequest): void {
@@ -464,7 +466,7 @@ export class GroupCommit {
     const { perform } = this.#dependencies;
     const messagesToMembers = effects.filter(({ type }) => type !== 'reply');
     const hasReplies = messagesToMembers.length < effects.length;
-    const failpoint = hasReplies ? this.#dependencies.failpoint : undefined;
+    const failpoint = hasReplies ? this.#dependencies.reachFailpoint : undefined;
 
     if (failpoint !== undefined) await failpoint('before-acknowledgement');
     for (const effect of effects) {
@@ -481,7 +483,7 @@ export class GroupCommit {
 
   /** Calls `#store`, and passes the failpoints before and after it. */
   async #storeWithFailpoints(
-    failpoint: ReachFailpoint,
+    failpoint: FailpointHook,
     batch: RecordBatch,
     hasWrites: boolean,
   ): Promise<boolean> {
@@ -508,20 +510,20 @@ export class GroupCommit {
     for (;;) {
       const startedAtMs = performance.now();
       try {
-        this.#stallWatchdog.begin();
+        this.#stallWatchdog.beginTask();
         await batchWriter.writeRecords(batch);
-        this.#stallWatchdog.end();
+        this.#stallWatchdog.endTask();
         onFlushed?.((performance.now() - startedAtMs) / 1000);
 
         if (this.#failure !== null) logger.info('the store accepts writes again');
         this.#failure = null;
         return true;
       } catch (error) {
-        this.#stallWatchdog.end();
+        this.#stallWatchdog.endTask();
         this.#handleFailure(error instanceof Error ? error : new Error(String(error)));
         if (this.#isStopping) return false;
 
-        await new Promise<void>((resolve) => clock.after(this.#options.retryMs, resolve));
+        await new Promise<void>((resolve) => clock.setTimer(this.#options.retryDelayMs, resolve));
       }
     }
   }
@@ -544,16 +546,16 @@ export class GroupCommit {
     for (const group of this.#listUnflushedGroups()) this.#releaseGroupAfterFailure(group, failure);
   }
 
-  #releaseGroupAfterFailure(group: Group, failure: Error): void {
+  #releaseGroupAfterFailure(group: FlushGroup, failure: Error): void {
     const { heldEffects, flushWaiters } = group;
     // Only the gossip of new records stays in the group. It is sent when a retry has stored those records.
     group.heldEffects = heldEffects.filter(({ type }) => type === 'publish');
     group.flushWaiters = [];
 
-    for (const requestId of group.writesAwaitingAcks) this.#dependencies.refuse(requestId, failure);
+    for (const requestId of group.writesAwaitingAcks) this.#dependencies.rejectWrite(requestId, failure);
     for (const effect of heldEffects) {
-      if (effect.type === 'reply') this.#dependencies.refuse(effect.request, failure);
-      else if (effect.type !== 'publish') this.#dependencies.performDurable(effect);
+      if (effect.type === 'reply') this.#dependencies.rejectWrite(effect.request, failure);
+      else if (effect.type !== 'publish') this.#dependencies.performWithoutUnflushedRecords(effect);
     }
     for (const notifyWaiter of flushWaiters) notifyWaiter(false);
   }
@@ -572,17 +574,17 @@ export class GroupCommit {
   }
 
   /** Returns the records that a key had before its unflushed changes, or undefined if it has no such changes. */
-  #findRecordsBeforeUnflushedChanges(key: string): ReturnType<Group['before']> {
-    return this.#flushingGroup?.before(key) ?? this.#openGroup?.before(key);
+  #findRecordsBeforeUnflushedChanges(key: string): ReturnType<FlushGroup['findPreviousRecords']> {
+    return this.#flushingGroup?.findPreviousRecords(key) ?? this.#openGroup?.findPreviousRecords(key);
   }
 
-  #listUnflushedGroups(): readonly Group[] {
+  #listUnflushedGroups(): readonly FlushGroup[] {
     return [this.#flushingGroup, this.#openGroup].filter((group) => group !== null);
   }
 
   #computeRootAndSize(): RootAndSize {
     const { state } = this.#dependencies.core;
-    return { root: state.root(), size: state.size() };
+    return { root: state.getRoot(), size: state.countKeys() };
   }
 }
 
@@ -593,7 +595,7 @@ const RECORD_OVERHEAD_BYTES = 512;
  * The changes that one flush writes to disk, and everything that waits for that flush. Records are identified by their
  * serial number, which is their key in the store.
  */
-export class Group {
+export class FlushGroup {
   readonly #recordsToPut = new Map<number, SignedRecord>();
   readonly #serialsToRemove = new Set<number>();
   /** The serials in `#recordsToPut` that already exist in the store, with damaged bytes. */
@@ -664,7 +666,7 @@ export class Group {
     return this.writesAwaitingAcks.size > 0 || this.heldEffects.some(({ type }) => type === 'reply');
   }
 
-  batch(metadata: MetadataUpdate): RecordBatch {
+  toBatch(metadata: MetadataUpdate): RecordBatch {
     const meta = { ...this.#meta, ...metadata };
     return {
       put: this.#recordsToPut,
@@ -675,16 +677,16 @@ export class Group {
   }
 
   /** Returns the records that a key had before this group, or undefined if the group does not change the key. */
-  before(key: string): readonly FormerRecord[] | undefined {
+  findPreviousRecords(key: string): readonly FormerRecord[] | undefined {
     return this.#indexPreviousRecords().get(key);
   }
 
-  changedKeys(): Iterable<string> {
+  listChangedKeys(): Iterable<string> {
     return this.#indexPreviousRecords().keys();
   }
 
   /** Yields the ids of all records that were added to this group. */
-  *recordIds(): Generator<RecordId, void, undefined> {
+  *listRecordIds(): Generator<RecordId, void, undefined> {
     for (const { id } of this.#recordsToPut.values()) yield id;
     yield* this.#supersededRecordIds;
   }

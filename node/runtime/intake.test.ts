@@ -6,8 +6,8 @@ import { decodeRecord, type Dot, type SignedRecord, type VerifiedRecord } from '
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
-import { encodeReply, encodeRequest } from '../protocol/sync/codec.ts';
-import type { SyncReply, SyncRequest } from '../protocol/sync/messages.ts';
+import { encodeSyncResponse, encodeSyncRequest } from '../protocol/sync/codec.ts';
+import type { SyncResponse, SyncRequest } from '../protocol/sync/messages.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from './fair-scheduler.ts';
 import { Intake } from './intake.ts';
 
@@ -15,11 +15,11 @@ const author = testIdentity(1);
 const peer = testIdentity(2).id;
 const root = '0'.repeat(64) as SyncRequest['root'];
 const OPTIONS = {
-  batchSignatures: 4,
-  batchesAhead: 5,
-  partRecords: 8,
-  unaskedPartRecords: 12,
-  backlogBytesMax: 1_000,
+  maxSignaturesPerBatch: 4,
+  maxBatchesInFlight: 5,
+  requestedRecordsPerPart: 8,
+  unsolicitedRecordsPerPart: 12,
+  maxBacklogBytes: 1_000,
 };
 
 describe('the intake', () => {
@@ -81,8 +81,8 @@ describe('the intake', () => {
   it('takes a member’s next push while the last one waits for the disk', () => {
     const records = recordsOf(1);
     const made = make(records);
-    const bytes = encodeRequest({ type: 'transfer', root, want: [], records });
-    for (let n = 0; n < 3; n += 1) made.sink({ type: 'request-received', peer, bytes, answer: () => {} });
+    const bytes = encodeSyncRequest({ type: 'transfer', root, want: [], records });
+    for (let n = 0; n < 3; n += 1) made.sink({ type: 'request-received', peer, bytes, respond: () => {} });
     expect(made.inputs.map(({ type }) => type)).toEqual([
       'request-received',
       'request-received',
@@ -93,9 +93,9 @@ describe('the intake', () => {
   it('gives the verifier only some batches of a message at a time', async () => {
     const made = make();
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(100)) });
-    await made.verifier.asked(OPTIONS.batchesAhead);
+    await made.verifier.asked(OPTIONS.maxBatchesInFlight);
     await made.verifier.tell(0);
-    await made.verifier.asked(OPTIONS.batchesAhead + 1);
+    await made.verifier.asked(OPTIONS.maxBatchesInFlight + 1);
   });
 
   it('drops and reports each record whose signature is not its author’s, and accepts the others', async () => {
@@ -129,14 +129,14 @@ describe('the intake', () => {
 
   it('takes only the records that it asked for while its disk is behind', () => {
     const records = recordsOf(3);
-    const made = make(records, OPTIONS.backlogBytesMax + 1);
+    const made = make(records, OPTIONS.maxBacklogBytes + 1);
     const answers: unknown[] = [];
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
     made.sink({
       type: 'request-received',
       peer,
       bytes: question(records),
-      answer: (bytes) => answers.push(bytes),
+      respond: (bytes) => answers.push(bytes),
     });
     made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
     expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving', 'response-received']);
@@ -146,7 +146,7 @@ describe('the intake', () => {
 
   it('reports that a member is asking before its records are verified', async () => {
     const made = make();
-    made.sink({ type: 'request-received', peer, bytes: question(recordsOf(2)), answer: () => {} });
+    made.sink({ type: 'request-received', peer, bytes: question(recordsOf(2)), respond: () => {} });
     await made.verifier.asked(1);
     expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving']);
     await made.verifier.tell(0);
@@ -161,7 +161,7 @@ describe('the intake', () => {
       type: 'request-received',
       peer,
       bytes: question(records),
-      answer: (bytes) => {
+      respond: (bytes) => {
         answered = bytes;
       },
     });
@@ -179,7 +179,7 @@ describe('the intake', () => {
       type: 'request-received',
       peer,
       bytes: older,
-      answer: (bytes) => {
+      respond: (bytes) => {
         answered = bytes;
       },
     });
@@ -198,7 +198,7 @@ describe('the intake', () => {
       type: 'request-received',
       peer,
       bytes: Uint8Array.from(bytes),
-      answer: (one) => {
+      respond: (one) => {
         answered = one;
       },
     });
@@ -215,7 +215,7 @@ describe('the intake', () => {
         type: 'request-received',
         peer,
         bytes: question(recordsOf(1)),
-        answer: (bytes) => answers.push(bytes),
+        respond: (bytes) => answers.push(bytes),
       });
     made.sink({ ...gossip, peer: testIdentity(3).id });
     expect(answers).toEqual([null, null]);
@@ -273,22 +273,27 @@ function make(known: readonly SignedRecord[] = [], backlogBytes = 0) {
   const inputs: Input[] = [];
   const events: LatticeEvent[] = [];
   const clock = new HandClock();
-  const limits = { ...FAIR_SCHEDULER_DEFAULTS, inboxMessagesMax: 1 };
+  const limits = { ...FAIR_SCHEDULER_DEFAULTS, maxMessagesPerInbox: 1 };
   const verifier = new HeldVerifier();
   const intake = new Intake(
     {
-      driver: { failure: null, backlogBytes, expectAnswer: () => 1, dispatch: (input) => inputs.push(input) },
-      core: { state: { record: (id) => known.find((record) => record.id === id) ?? null } },
+      driver: {
+        failure: null,
+        backlogBytes,
+        registerIncomingRequest: () => 1,
+        dispatch: (input) => inputs.push(input),
+      },
+      core: { state: { findRecord: (id) => known.find((record) => record.id === id) ?? null } },
       verifier,
       emit: (event) => events.push(event),
-      met: () => {},
-      scheduler: new FairScheduler({ clock, cpuMs: () => 0 }, limits),
+      onLinkUp: () => {},
+      scheduler: new FairScheduler({ clock, readCpuMs: () => 0 }, limits),
       clock,
       logger: { error: () => {} },
     },
     OPTIONS,
   );
-  return { sink: intake.sinkOf('p2p'), overHttp: intake.sinkOf('http'), inputs, events, verifier };
+  return { sink: intake.createSink('p2p'), overHttp: intake.createSink('http'), inputs, events, verifier };
 }
 
 function recordsOf(count: number): readonly SignedRecord[] {
@@ -298,7 +303,7 @@ function recordsOf(count: number): readonly SignedRecord[] {
 }
 
 function reply(records: readonly SignedRecord[], after: Dot | null = null): Uint8Array {
-  const message: SyncReply = {
+  const message: SyncResponse = {
     type: 'missing',
     root,
     vector: new VersionVector(),
@@ -306,12 +311,12 @@ function reply(records: readonly SignedRecord[], after: Dot | null = null): Uint
     left: 0,
     records,
   };
-  return encodeReply(message);
+  return encodeSyncResponse(message);
 }
 
 function question(records: readonly SignedRecord[]): Uint8Array {
   const vector = new VersionVector();
-  return encodeRequest({ type: 'delta', root, vector, after: null, bytesMax: 1, records });
+  return encodeSyncRequest({ type: 'delta', root, vector, after: null, bytesMax: 1, records });
 }
 
 /** Of the records in each input that has some. */

@@ -11,47 +11,55 @@ import type { Input } from '../protocol/inputs-effects.ts';
 import { CodecError } from '../protocol/codec.ts';
 import type { LungName } from '../protocol/events.ts';
 import {
-  ACKNOWLEDGEMENT_BYTES_MAX,
+  MAX_ACKNOWLEDGEMENT_BYTES,
   decodeAcknowledgement,
   decodeRelayed,
-  decodingBatch,
+  decodeBatchCooperatively,
 } from '../protocol/gossip/batch.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { runToEnd, type CooperativeTask } from '../protocol/cooperative-task.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
-import { decodingReply, decodingRequest, versionRefusal } from '../protocol/sync/codec.ts';
-import { isPush, recordsOf } from '../protocol/sync/messages.ts';
-import { Answers, type AnswersModules } from './answers.ts';
+import {
+  decodeSyncResponseCooperatively,
+  decodeSyncRequestCooperatively,
+  encodeVersionRefusal,
+} from '../protocol/sync/codec.ts';
+import { isPush, getMessageRecords } from '../protocol/sync/messages.ts';
+import { ResponseSender, type ResponseSenderDependencies } from './response-sender.ts';
 import type { Driver } from './driver.ts';
-import type { Cost, FairScheduler, Task } from './fair-scheduler.ts';
-import { Verification, type VerificationModules, type VerificationOptions } from './verification.ts';
+import type { TaskCost, FairScheduler, Task } from './fair-scheduler.ts';
+import {
+  MessageVerifier,
+  type MessageVerifierDependencies,
+  type MessageVerifierOptions,
+} from './message-verifier.ts';
 
 /** An unsolicited message that has waited this long in an inbox is dropped, because its sender has given up by then. */
 const MAX_INBOX_WAIT_MS = 2_000;
 
-export interface IntakeModules extends VerificationModules, AnswersModules {
-  readonly driver: Pick<Driver, 'backlogBytes' | 'dispatch' | 'expectAnswer' | 'failure'>;
-  readonly scheduler: Pick<FairScheduler, 'submit' | 'tryNow'>;
+export interface IntakeDependencies extends MessageVerifierDependencies, ResponseSenderDependencies {
+  readonly driver: Pick<Driver, 'backlogBytes' | 'dispatch' | 'registerIncomingRequest' | 'failure'>;
+  readonly scheduler: Pick<FairScheduler, 'submit' | 'tryRunImmediately'>;
   /** Is called when a lung has established a link to a peer. */
-  readonly met: (peer: NodeId, lung: LungName) => void;
+  readonly onLinkUp: (peer: NodeId, lung: LungName) => void;
 }
 
 type LungEventByType<T extends LungEvent['type']> = Extract<LungEvent, { readonly type: T }>;
 
 /** The only path by which the lungs' events reach the core. */
 export class Intake {
-  readonly #dependencies: IntakeModules;
-  readonly #messageVerifier: Verification;
-  readonly #responseSender: Answers;
+  readonly #dependencies: IntakeDependencies;
+  readonly #messageVerifier: MessageVerifier;
+  readonly #responseSender: ResponseSender;
 
-  constructor(dependencies: IntakeModules, options: VerificationOptions) {
+  constructor(dependencies: IntakeDependencies, options: MessageVerifierOptions) {
     this.#dependencies = dependencies;
-    this.#messageVerifier = new Verification(dependencies, options);
-    this.#responseSender = new Answers(dependencies);
+    this.#messageVerifier = new MessageVerifier(dependencies, options);
+    this.#responseSender = new ResponseSender(dependencies);
   }
 
   /** Creates the callback to which a lung reports its events. */
-  sinkOf(lung: LungName): LungSink {
+  createSink(lung: LungName): LungSink {
     return (event) => this.#handleEvent(lung, event);
   }
 
@@ -80,8 +88,8 @@ export class Intake {
         this.#submitResponse(lung, event);
         return;
       case 'request-failed': {
-        const { peer, exchange, reason, doubt = null } = event;
-        driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt });
+        const { peer, exchange, reason, sizeFailure = null } = event;
+        driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt: sizeFailure });
         return;
       }
       case 'twin':
@@ -98,7 +106,7 @@ export class Intake {
 
   #handleLinkChange(lung: LungName, event: LungEventByType<'link'>): void {
     const reason = event.state === 'up' ? event.address : event.reason;
-    if (event.state === 'up') this.#dependencies.met(event.peer, lung);
+    if (event.state === 'up') this.#dependencies.onLinkUp(event.peer, lung);
     this.#dependencies.driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
   }
 
@@ -114,14 +122,14 @@ export class Intake {
 
     // Under load, the scheduler may drop the heartbeat. That is harmless, because the scheduler does so only if it has
     // just accepted another urgent message from the same peer.
-    scheduler.tryNow(event.peer, dispatchToCore);
+    scheduler.tryRunImmediately(event.peer, dispatchToCore);
   }
 
   #submitGossip(lung: LungName, event: LungEventByType<'gossip'>): void {
     this.#dependencies.scheduler.submit(event.peer, {
-      lane: 'gossip',
+      queue: 'gossip',
       bytes: event.bytes.length,
-      waitMsMax: MAX_INBOX_WAIT_MS,
+      maxWaitMs: MAX_INBOX_WAIT_MS,
       handle: () => this.#handleGossip(lung, event),
       // Anti-entropy, in which two nodes compare their states, fetches the records of dropped gossip later.
       drop: () => this.#reportRefusedMessage(lung, event.peer, 'too_much_gossip'),
@@ -131,13 +139,15 @@ export class Intake {
   #submitAcknowledgement(lung: LungName, event: LungEventByType<'acknowledged'>): void {
     const { scheduler } = this.#dependencies;
     // A client is waiting for the acknowledgement, so it bypasses the inbox if possible.
-    const wasHandled = scheduler.tryNow(event.peer, () => runToEnd(this.#handleAcknowledgement(lung, event)));
+    const wasHandled = scheduler.tryRunImmediately(event.peer, () =>
+      runToEnd(this.#handleAcknowledgement(lung, event)),
+    );
     if (wasHandled) return;
 
     scheduler.submit(event.peer, {
-      lane: 'gossip',
+      queue: 'gossip',
       bytes: event.bytes.length,
-      waitMsMax: MAX_INBOX_WAIT_MS,
+      maxWaitMs: MAX_INBOX_WAIT_MS,
       handle: () => this.#handleAcknowledgement(lung, event),
       // Nothing needs to be done, because the writing node requests a missing acknowledgement again.
       drop: () => undefined,
@@ -146,9 +156,9 @@ export class Intake {
 
   #submitRequest(lung: LungName, event: LungEventByType<'request-received'>): void {
     this.#dependencies.scheduler.submit(event.peer, {
-      lane: 'questions',
+      queue: 'questions',
       bytes: event.bytes.length,
-      waitMsMax: MAX_INBOX_WAIT_MS,
+      maxWaitMs: MAX_INBOX_WAIT_MS,
       handle: (cost) => this.#handleRequest(lung, event, cost),
       drop: () => this.#refuseExcessRequest(lung, event),
     });
@@ -156,9 +166,9 @@ export class Intake {
 
   #submitResponse(lung: LungName, event: LungEventByType<'response-received'>): void {
     this.#dependencies.scheduler.submit(event.peer, {
-      lane: 'replies',
+      queue: 'replies',
       bytes: event.bytes.length,
-      waitMsMax: Infinity,
+      maxWaitMs: Infinity,
       handle: () => this.#handleResponse(lung, event),
       drop: () => this.#reportFailedRequest(lung, event, 'too_many_records_waiting'),
     });
@@ -167,7 +177,7 @@ export class Intake {
   /** Handles a batch of new records. The core merges a long batch in parts while the rest is still being verified. */
   *#handleGossip(lung: LungName, { peer, bytes }: LungEventByType<'gossip'>): Task {
     const { driver } = this.#dependencies;
-    const batch = yield* this.#tryDecode(lung, peer, decodingBatch(bytes));
+    const batch = yield* this.#tryDecode(lung, peer, decodeBatchCooperatively(bytes));
     if (batch === null) return;
 
     const mergeWithoutAcknowledging = (records: readonly VerifiedRecord[]): void =>
@@ -202,24 +212,24 @@ export class Intake {
   }
 
   /** Handles a peer's anti-entropy request, which may also bring records for this node. */
-  *#handleRequest(lung: LungName, event: LungEventByType<'request-received'>, cost: Cost): Task {
+  *#handleRequest(lung: LungName, event: LungEventByType<'request-received'>, cost: TaskCost): Task {
     const { driver } = this.#dependencies;
-    const { peer, bytes, answer, isAwaited = () => true } = event;
-    if (this.#responseSender.isBehind(peer)) {
+    const { peer, bytes, respond, isRequesterWaiting = () => true } = event;
+    if (this.#responseSender.hasTooManyUnreadResponses(peer)) {
       this.#refuseExcessRequest(lung, event);
       return;
     }
 
-    const message = yield* this.#tryDecode(lung, peer, decodingRequest(bytes));
+    const message = yield* this.#tryDecode(lung, peer, decodeSyncRequestCooperatively(bytes));
     if (message === null) {
       // A peer with another protocol version gets a refusal that it can decode. Other malformed requests get null.
-      answer(versionRefusal(bytes));
+      respond(encodeVersionRefusal(bytes));
       return;
     }
 
     // Verification may take a while, so the core is notified in advance. A push only delivers new records outside of
     // any anti-entropy session, and needs no such notice.
-    const offeredRecords = recordsOf(message);
+    const offeredRecords = getMessageRecords(message);
     if (offeredRecords.length > 0 && !isPush(message))
       driver.dispatch({ type: 'request-arriving', peer, lung });
 
@@ -234,19 +244,22 @@ export class Intake {
     // otherwise claim that the node has accepted the invalid record.
     const validRecords = [...mergedRecords, ...(remainingRecords ?? [])];
     if (remainingRecords === null || validRecords.length < offeredRecords.length) {
-      answer(null);
+      respond(null);
       return;
     }
 
     const verifiedMessage = 'records' in message ? { ...message, records: validRecords } : message;
-    yield* this.#responseSender.answer({ peer, lung, message: verifiedMessage, isAwaited, answer }, cost);
+    yield* this.#responseSender.handleRequest(
+      { peer, lung, message: verifiedMessage, isRequesterWaiting, respond },
+      cost,
+    );
   }
 
   /** Handles a peer's response to an anti-entropy request of this node. */
   *#handleResponse(lung: LungName, event: LungEventByType<'response-received'>): Task {
     const { driver } = this.#dependencies;
     const { peer, exchange, bytes } = event;
-    const message = yield* this.#tryDecode(lung, peer, decodingReply(bytes));
+    const message = yield* this.#tryDecode(lung, peer, decodeSyncResponseCooperatively(bytes));
     if (message === null) {
       this.#reportFailedRequest(lung, event, 'broken_reply');
       return;
@@ -260,7 +273,7 @@ export class Intake {
     // An empty first part lets the core request the next page while this page is being verified.
     if (nextPageCursor !== null) mergePart([]);
 
-    const receivedRecords = { lung, peer, isRequested: true, records: recordsOf(message) };
+    const receivedRecords = { lung, peer, isRequested: true, records: getMessageRecords(message) };
     const onPartVerified = page === null ? undefined : mergePart;
     const remainingRecords = yield* this.#messageVerifier.verify(receivedRecords, onPartVerified);
     if (remainingRecords === null) {
@@ -281,9 +294,9 @@ export class Intake {
     this.#dependencies.driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason });
   }
 
-  #refuseExcessRequest(lung: LungName, { peer, answer }: LungEventByType<'request-received'>): void {
+  #refuseExcessRequest(lung: LungName, { peer, respond }: LungEventByType<'request-received'>): void {
     this.#reportRefusedMessage(lung, peer, 'too_many_questions');
-    answer(null);
+    respond(null);
   }
 
   #reportRefusedMessage(lung: LungName, peer: NodeId, reason: string): void {
@@ -309,7 +322,7 @@ export class Intake {
  * @throws CodecError if the message is malformed
  */
 function* decodeAcknowledgementInput(bytes: Uint8Array, peer: NodeId): CooperativeTask<Input> {
-  const isRelayed = bytes.length > ACKNOWLEDGEMENT_BYTES_MAX;
+  const isRelayed = bytes.length > MAX_ACKNOWLEDGEMENT_BYTES;
   const input: Input = isRelayed
     ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
     : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { ADDRESS_FORGET_MS } from '../ports.ts';
+import { ADDRESS_EXPIRY_MS } from '../ports.ts';
 import { KnownAddresses } from './known-addresses.ts';
 
 const MEMBER = testIdentity(1).id;
@@ -12,7 +12,7 @@ it('offers an address that the lung has forgotten, for as long as its member cou
   const { world, pass } = start({ current: [URL] });
   expect(await pass(5_000)).toEqual([]);
   world.current = [];
-  await pass(2 * ADDRESS_FORGET_MS);
+  await pass(2 * ADDRESS_EXPIRY_MS);
   expect(await pass(1_000)).toEqual([URL]);
   world.counting = [];
   expect([await pass(5_000), JSON.parse(world.text)]).toEqual([[], {}]);
@@ -47,8 +47,8 @@ function start(given: object) {
     world.text = text;
   };
   const lung = {
-    addressesOf: () => world.current,
-    isMissing: () => world.current.length === 0,
+    listAddresses: () => world.current,
+    isUnreachable: () => world.current.length === 0,
     addAddress: (address: string) => {
       offered.push(address);
     },
@@ -57,7 +57,7 @@ function start(given: object) {
     clock,
     file: { read: () => world.text, write },
     lungs: new Map([['http', lung]]),
-    counting: () => world.counting,
+    listQuorumMembers: () => world.counting,
   });
   addresses.start();
   /** @returns what was offered meanwhile */

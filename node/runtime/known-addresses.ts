@@ -13,31 +13,31 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { repeat } from '../system/timers.ts';
 
 /** The operations that this file needs from one lung. */
-export interface AddressedLung {
+export interface LungAddressSource {
   /**
    * Lists the addresses at which the member has responded, or which the member itself has announced, best first.
    * Addresses that other nodes have reported for the member are never included.
    */
-  readonly addressesOf: (member: NodeId) => readonly string[];
+  readonly listAddresses: (member: NodeId) => readonly string[];
   /** Returns whether this lung should reach the member, but does not. */
-  readonly isMissing: (member: NodeId) => boolean;
+  readonly isUnreachable: (member: NodeId) => boolean;
   readonly addAddress: (address: string) => void;
 }
 
-export interface KnownAddressesModules {
-  readonly clock: Pick<Clock, 'after'>;
+export interface KnownAddressesDependencies {
+  readonly clock: Pick<Clock, 'setTimer'>;
   /** The file in which the addresses are kept. `read` throws if the file does not exist. */
   readonly file: { read(): string; write(text: string): Promise<void> };
-  readonly lungs: ReadonlyMap<LungName, AddressedLung>;
+  readonly lungs: ReadonlyMap<LungName, LungAddressSource>;
   /** Lists the other members that count towards the quorum of a write. Only their addresses are remembered. */
-  readonly counting: () => readonly NodeId[];
+  readonly listQuorumMembers: () => readonly NodeId[];
 }
 
 /** If a node is killed within this time after it first reached a member, that member's addresses may not be stored. */
@@ -52,7 +52,7 @@ type AddressBook = z.infer<typeof AddressBookSchema>;
 
 /** Keeps the members' addresses in a file of the node's state directory, and offers them to the lungs. */
 export class KnownAddresses {
-  readonly #dependencies: KnownAddressesModules;
+  readonly #dependencies: KnownAddressesDependencies;
   #addressBook: AddressBook = {};
   /** The content that the file has now. */
   #savedAddressBook: AddressBook = {};
@@ -62,7 +62,7 @@ export class KnownAddresses {
   #failure: string | null = null;
   #cancelUpdates = (): void => undefined;
 
-  constructor(dependencies: KnownAddressesModules) {
+  constructor(dependencies: KnownAddressesDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -88,7 +88,7 @@ export class KnownAddresses {
   }
 
   #update(): void {
-    const currentMembers = this.#dependencies.counting();
+    const currentMembers = this.#dependencies.listQuorumMembers();
     if (currentMembers.length > 0) this.#hasKnownMembers = true;
 
     // A node that has lost its store knows no members yet. It needs the addresses to find them, so it keeps them all.
@@ -112,10 +112,10 @@ export class KnownAddresses {
   #exchangeAddressesWithLungs(member: NodeId): AddressBook[string] {
     const addressesByLung = { ...this.#addressBook[member] };
     for (const [lungName, lung] of this.#dependencies.lungs) {
-      const currentAddresses = lung.addressesOf(member);
+      const currentAddresses = lung.listAddresses(member);
       if (currentAddresses.length > 0) addressesByLung[lungName] = currentAddresses.slice(0, MAX_ADDRESSES);
 
-      if (lung.isMissing(member)) {
+      if (lung.isUnreachable(member)) {
         for (const address of addressesByLung[lungName] ?? []) lung.addAddress(address);
       }
     }
@@ -128,7 +128,7 @@ export class KnownAddresses {
       await this.#dependencies.file.write(`${JSON.stringify(addressBook, null, 2)}\n`);
       this.#savedAddressBook = addressBook;
     } catch (error) {
-      this.#failure = codeOf(error);
+      this.#failure = getErrorCode(error);
     }
     this.#isWriting = false;
   }

@@ -1,4 +1,4 @@
-import { Lifecycle, type LifecycleModules, type LifecycleOptions } from './lifecycle.ts';
+import { Lifecycle, type LifecycleDependencies, type LifecycleOptions } from './lifecycle.ts';
 
 it('keeps the driver and its heartbeats running until the clients have left', async () => {
   const done: string[] = [];
@@ -9,14 +9,14 @@ it('keeps the driver and its heartbeats running until the clients have left', as
   const lull = Promise.withResolvers<void>();
   const modules = {
     driver: { finishWrites: does('refuse writes'), stop: does('stop driver') },
-    server: { awaitDrained: () => lull.promise, close: does('close port') },
+    server: { waitUntilDrained: () => lull.promise, close: does('close port') },
     storage: { close: does('close store') },
     http: { stop: nothing },
     lookups: [],
-    watches: [],
+    monitors: [],
     logger: { info: nothing },
-    reachable: () => 1,
-  } as unknown as LifecycleModules;
+    countReachableMembers: () => 1,
+  } as unknown as LifecycleDependencies;
   const stopped = new Lifecycle(modules, { drainMs: 2_000 } as LifecycleOptions).stop();
   await new Promise(setImmediate);
   expect(done).toEqual(['refuse writes']);

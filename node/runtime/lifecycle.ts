@@ -1,5 +1,5 @@
 /**
- * Starts and stops the parts of a node in the right order. app/assemble.ts creates the parts.
+ * Starts and stops the parts of a node in the right order. app/node-assembly.ts creates the parts.
  *
  * At the start, the HTTP server serves clients first. Then the two lungs start, which are the transports to the other
  * cluster members: first HTTP, then P2P. The P2P lung has a limited time to start, and if it fails, the node runs
@@ -7,11 +7,11 @@
  *
  * A stop ends the writes first. Every write that the node has acknowledged is on disk when the stop completes.
  */
-import { messageOf } from '../errors.ts';
+import { getErrorMessage } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { StartConditions } from '../protocol/inputs-effects.ts';
-import type { Discovery } from './discovery.ts';
+import type { DnsDiscovery } from './dns-discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';
 
@@ -27,12 +27,12 @@ interface ListeningServer {
   /** Starts to route requests to this node, and returns the server's port. */
   serve(): number;
   /** Waits up to `timeoutMs` until clients have stopped sending writes. */
-  awaitDrained(timeoutMs: number): Promise<void>;
+  waitUntilDrained(timeoutMs: number): Promise<void>;
   close(): Promise<void>;
 }
 
 /** The parts that are started and stopped, and what the node found in its state directory (`StartConditions`). */
-export interface LifecycleModules extends StartConditions {
+export interface LifecycleDependencies extends StartConditions {
   readonly driver: Driver;
   readonly intake: Intake;
   readonly storage: Storage;
@@ -43,11 +43,11 @@ export interface LifecycleModules extends StartConditions {
   /** The lookups of members' addresses. They start by themselves when a link comes up, and only need to be stopped. */
   readonly lookups: readonly { readonly stop: () => void }[];
   /** Returns the number of members that would respond now, including this node. */
-  readonly reachable: () => number;
+  readonly countReachableMembers: () => number;
   /** The periodic checks of the state directory, the secret files, the members' addresses and the node's health. */
-  readonly watches: readonly { start(): void; stop(): void }[];
+  readonly monitors: readonly { start(): void; stop(): void }[];
   /** The discovery of members by DNS, or null if no DNS name is configured. */
-  readonly discovery: Discovery | null;
+  readonly discovery: DnsDiscovery | null;
   readonly logger: Logger;
 }
 
@@ -55,7 +55,7 @@ export interface LifecycleModules extends StartConditions {
 export interface LifecycleOptions {
   readonly peerId: string;
   /** The number of HTTP peers in the configuration. */
-  readonly httpPeers: number;
+  readonly httpPeerCount: number;
   /** The DNS name by which members are discovered, or null if there is none. */
   readonly discoveryName: string | null;
   /**
@@ -67,13 +67,13 @@ export interface LifecycleOptions {
 
 /** Starts and stops the parts of a node in order. */
 export class Lifecycle {
-  readonly #dependencies: LifecycleModules;
+  readonly #dependencies: LifecycleDependencies;
   readonly #options: LifecycleOptions;
   #p2pError: string | null = null;
   /** The promise of the stop, or null if no stop has begun. */
   #stopPromise: Promise<void> | null = null;
 
-  constructor(dependencies: LifecycleModules, options: LifecycleOptions) {
+  constructor(dependencies: LifecycleDependencies, options: LifecycleOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -85,20 +85,20 @@ export class Lifecycle {
 
   /** Starts the node. Resolves when the HTTP lung has started, and the P2P lung has started or failed. */
   async start(): Promise<void> {
-    const { intake, server, http, p2p, discovery, watches } = this.#dependencies;
-    const { peerId, httpPeers, discoveryName } = this.#options;
+    const { intake, server, http, p2p, discovery, monitors } = this.#dependencies;
+    const { peerId, httpPeerCount, discoveryName } = this.#options;
 
     this.#startCore();
-    for (const monitor of watches) monitor.start();
+    for (const monitor of monitors) monitor.start();
 
     const port = server.serve();
     this.#logInfo('STARTUP', `HTTP serving on port ${port}`);
     this.#logInfo('STARTUP', `peer_id: ${peerId}`);
 
-    await http.start(intake.sinkOf('http'));
+    await http.start(intake.createSink('http'));
     this.#reportLungState('http', 'up', 'started');
     this.#logInfo('HTTP_SYNC', 'Heartbeat activated (secondary lung)');
-    this.#logInfo('HTTP_SYNC', `Monitoring ${httpPeers} peer node(s)`);
+    this.#logInfo('HTTP_SYNC', `Monitoring ${httpPeerCount} peer node(s)`);
 
     discovery?.start();
     if (discoveryName !== null) this.#logInfo('STARTUP', `Discovering members by DNS name ${discoveryName}`);
@@ -112,7 +112,7 @@ export class Lifecycle {
   }
 
   /** Handles the result of a repeated attempt to start the P2P lung. `error` is null if the attempt succeeded. */
-  p2pRestarted(error: Error | null): void {
+  handleP2pRestart(error: Error | null): void {
     if (this.#stopPromise !== null) return;
 
     if (error === null) {
@@ -137,11 +137,11 @@ export class Lifecycle {
   }
 
   async #stopAllParts(): Promise<void> {
-    const { driver, server, http, p2p, lookups, discovery, storage, watches } = this.#dependencies;
+    const { driver, server, http, p2p, lookups, discovery, storage, monitors } = this.#dependencies;
     this.#logInfo('STARTUP', 'Stopping');
     discovery?.stop();
     for (const lookup of lookups) lookup.stop();
-    for (const monitor of watches) monitor.stop();
+    for (const monitor of monitors) monitor.stop();
 
     // The announcement is itself a write, so it must be submitted before `finishWrites` stops accepting writes.
     const deadlineMs = performance.now() + this.#options.drainMs;
@@ -149,7 +149,7 @@ export class Lifecycle {
 
     // The driver keeps sending heartbeats while the server drains. The members would otherwise conclude that the open
     // links are losing their packets.
-    await server.awaitDrained(deadlineMs - performance.now());
+    await server.waitUntilDrained(deadlineMs - performance.now());
     const finalFlushMs = Math.max(MIN_FINAL_FLUSH_MS, deadlineMs - performance.now());
     await driver.stop(finalFlushMs);
 
@@ -163,8 +163,8 @@ export class Lifecycle {
    * member may be stopping too.
    */
   async #announceStop(): Promise<void> {
-    const { driver, logger, reachable } = this.#dependencies;
-    const reachableCount = reachable();
+    const { driver, logger, countReachableMembers } = this.#dependencies;
+    const reachableCount = countReachableMembers();
     const reachesOtherMembers = reachableCount > 1;
     if (!reachesOtherMembers) return;
 
@@ -181,7 +181,7 @@ export class Lifecycle {
 
   async #startP2p(p2p: Lung): Promise<void> {
     try {
-      await p2p.start(this.#dependencies.intake.sinkOf('p2p'));
+      await p2p.start(this.#dependencies.intake.createSink('p2p'));
     } catch (error) {
       if (this.#stopPromise !== null) return;
 
@@ -189,7 +189,7 @@ export class Lifecycle {
       this.#p2pError = getP2pErrorCode(error);
       this.#dependencies.logger.warn(`P2P failed to start: ${this.#p2pError}`, {
         tag: 'STARTUP',
-        error: messageOf(error),
+        error: getErrorMessage(error),
       });
       this.#logInfo('STARTUP', 'the node replicates over HTTP instead, and retries P2P in the background');
       this.#reportLungState('p2p', 'down', this.#p2pError);

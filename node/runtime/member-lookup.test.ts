@@ -1,4 +1,4 @@
-import type { Clock, ToldMember } from '../ports.ts';
+import type { Clock, MemberAddresses } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { MemberLookup, MEMBER_LOOKUP_DEFAULTS } from './member-lookup.ts';
 
@@ -13,7 +13,7 @@ describe('member lookup', () => {
       { peer: B, addresses: ['/reached'] },
       { peer: C, addresses: ['/ip4/192.0.2.3/tcp/1', 'http://192.0.2.3:8000'] },
     ];
-    world.memberLookup.met(A);
+    world.memberLookup.handleLinkUp(A);
     await world.pass(3_000);
     expect(world.asked).toEqual([A]);
     expect(world.introduced).toEqual(['/ip4/192.0.2.3/tcp/1', 'http://192.0.2.3:8000']);
@@ -21,7 +21,7 @@ describe('member lookup', () => {
 
   it('send a question every five seconds while a member is new or missing, and one a minute otherwise', async () => {
     const world = new World([A]);
-    world.memberLookup.met(A);
+    world.memberLookup.handleLinkUp(A);
     await world.pass(HOUR_MS);
     expect(world.asked.length).toBeGreaterThan(45);
     expect(world.asked.length).toBeLessThan(90);
@@ -35,7 +35,7 @@ describe('member lookup', () => {
   it('ask one after the other when twenty members are met at once', async () => {
     const members = Array.from({ length: 20 }, (_, n) => `m${n}` as NodeId);
     const world = new World(members);
-    for (const member of members) world.memberLookup.met(member);
+    for (const member of members) world.memberLookup.handleLinkUp(member);
     await world.pass(10_000);
     expect(world.asked.length).toBeLessThanOrEqual(3);
     await world.pass(200_000);
@@ -49,16 +49,16 @@ describe('member lookup', () => {
       peer: `lie${n}` as NodeId,
       addresses: [`/ip4/198.51.100.1/tcp/${n + 1}`],
     }));
-    world.memberLookup.met(A);
+    world.memberLookup.handleLinkUp(A);
     await world.pass(3_000);
-    expect(world.introduced).toHaveLength(MEMBER_LOOKUP_DEFAULTS.addressesPerAnswerMax);
+    expect(world.introduced).toHaveLength(MEMBER_LOOKUP_DEFAULTS.maxAddressesPerResponse);
     await world.pass(59_000);
-    expect(world.introduced.length).toBeLessThanOrEqual(2 * MEMBER_LOOKUP_DEFAULTS.addressesPerMinuteMax);
+    expect(world.introduced.length).toBeLessThanOrEqual(2 * MEMBER_LOOKUP_DEFAULTS.maxAddressesPerMinute);
   });
 
   it('end when stopped, even while a question is under way', async () => {
     const world = new World([A]);
-    world.memberLookup.met(A);
+    world.memberLookup.handleLinkUp(A);
     await world.pass(2_600);
     world.memberLookup.stop();
     await world.pass(HOUR_MS);
@@ -70,7 +70,7 @@ describe('member lookup', () => {
 class World {
   readonly asked: NodeId[] = [];
   readonly introduced: string[] = [];
-  tells: readonly ToldMember[] = [];
+  tells: readonly MemberAddresses[] = [];
   isMissing = false;
   readonly memberLookup: MemberLookup;
   #now = 0;
@@ -78,9 +78,9 @@ class World {
 
   constructor(reached: readonly NodeId[]) {
     const clock: Clock = {
-      wallMs: () => this.#now,
-      monotonicMs: () => this.#now,
-      after: (ms, run) => {
+      getWallMs: () => this.#now,
+      getMonotonicMs: () => this.#now,
+      setTimer: (ms, run) => {
         const timer = { at: this.#now + ms, run };
         this.#timers.push(timer);
         return () => {
@@ -93,13 +93,13 @@ class World {
         clock,
         rng: () => 0.5,
         self: SELF,
-        reached: () => reached,
-        isMissing: () => this.isMissing,
-        ask: (peer) => {
+        listReachableMembers: () => reached,
+        isAnyMemberUnreachable: () => this.isMissing,
+        requestMembers: (peer) => {
           this.asked.push(peer);
           return Promise.resolve(this.tells);
         },
-        introduce: (address) => this.introduced.push(address),
+        addAddress: (address) => this.introduced.push(address),
       },
       MEMBER_LOOKUP_DEFAULTS,
     );

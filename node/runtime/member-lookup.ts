@@ -10,57 +10,57 @@
  *   address only a few times.
  * - Requests are sent every few seconds while a member is new or unreachable, and otherwise once a minute.
  */
-import type { Clock, ToldMember } from '../ports.ts';
+import type { Clock, MemberAddresses } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
 /** The functions that list the peers, send the requests and receive the addresses. */
-export interface MemberLookupModules {
+export interface MemberLookupDependencies {
   readonly clock: Clock;
   /** Returns a random number from 0 (inclusive) to 1 (exclusive). */
   readonly rng: () => number;
   readonly self: NodeId;
   /** Lists the members that this node reaches now over at least one transport. */
-  readonly reached: () => readonly NodeId[];
+  readonly listReachableMembers: () => readonly NodeId[];
   /**
    * Lists the members whose address is known, but with which this node deliberately keeps no link, as in a large
    * cluster. By default, there are none.
    */
-  readonly passive?: () => readonly NodeId[];
+  readonly listPassiveMembers?: () => readonly NodeId[];
   /** Returns whether any known member is unreachable. */
-  readonly isMissing: () => boolean;
+  readonly isAnyMemberUnreachable: () => boolean;
   /** Requests the members that a peer knows. Resolves with null if the peer did not respond. */
-  readonly ask: (peer: NodeId) => Promise<readonly ToldMember[] | null>;
+  readonly requestMembers: (peer: NodeId) => Promise<readonly MemberAddresses[] | null>;
   /** Passes an address to the matching transport. `source` is the member that reported the address. */
-  readonly introduce: (address: string, source: NodeId) => void;
+  readonly addAddress: (address: string, source: NodeId) => void;
 }
 
 /** How often requests are sent, and how much of a response is used. All delays vary randomly by ±25 %. */
 export interface MemberLookupOptions {
   /** The pause between two requests while a member is new or unreachable. Default 5000 ms. */
-  readonly askEveryMs: number;
+  readonly activeIntervalMs: number;
   /** The pause between two requests at all other times. Default 60000 ms. */
-  readonly idleEveryMs: number;
+  readonly idleIntervalMs: number;
   /** The delay between a new link and the next request, which lets discovery by DNS go first. Default 2000 ms. */
-  readonly firstMs: number;
+  readonly initialDelayMs: number;
   /** The maximum number of addresses that are accepted from one response. Default 16. */
-  readonly addressesPerAnswerMax: number;
+  readonly maxAddressesPerResponse: number;
   /** The maximum number of addresses that are accepted in a minute. Default 64. Each costs at most three dials. */
-  readonly addressesPerMinuteMax: number;
+  readonly maxAddressesPerMinute: number;
 }
 
 export const MEMBER_LOOKUP_DEFAULTS: MemberLookupOptions = {
-  askEveryMs: 5_000,
-  idleEveryMs: 60_000,
-  firstMs: 2_000,
-  addressesPerAnswerMax: 16,
-  addressesPerMinuteMax: 64,
+  activeIntervalMs: 5_000,
+  idleIntervalMs: 60_000,
+  initialDelayMs: 2_000,
+  maxAddressesPerResponse: 16,
+  maxAddressesPerMinute: 64,
 };
 
 const MINUTE_MS = 60_000;
 
 /** Periodically requests the addresses of other members from one peer. */
 export class MemberLookup {
-  readonly #dependencies: MemberLookupModules;
+  readonly #dependencies: MemberLookupDependencies;
   readonly #options: MemberLookupOptions;
   /** The peers that have received no request since their link came up, oldest first. */
   readonly #newPeers = new Set<NodeId>();
@@ -73,19 +73,19 @@ export class MemberLookup {
   /** The current one-minute window of the rate limit, and the number of addresses that were offered in it. */
   #rateWindow = { addressCount: 0, startMs: 0 };
 
-  constructor(dependencies: MemberLookupModules, options: MemberLookupOptions) {
+  constructor(dependencies: MemberLookupDependencies, options: MemberLookupOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
 
   /** Notes that a link to a peer has come up, and schedules a request soon. */
-  met(peer: NodeId): void {
+  handleLinkUp(peer: NodeId): void {
     this.#newPeers.add(peer);
 
-    const { askEveryMs, firstMs } = this.#options;
-    const sinceLastRequestMs = this.#dependencies.clock.monotonicMs() - this.#lastRequestAtMs;
-    const remainingIntervalMs = askEveryMs - sinceLastRequestMs;
-    this.#scheduleRequest(Math.max(firstMs, remainingIntervalMs));
+    const { activeIntervalMs, initialDelayMs } = this.#options;
+    const sinceLastRequestMs = this.#dependencies.clock.getMonotonicMs() - this.#lastRequestAtMs;
+    const remainingIntervalMs = activeIntervalMs - sinceLastRequestMs;
+    this.#scheduleRequest(Math.max(initialDelayMs, remainingIntervalMs));
   }
 
   stop(): void {
@@ -99,12 +99,12 @@ export class MemberLookup {
     // The factor lies between 0.75 and 1.25.
     const jitterFactor = 0.75 + rng() / 2;
     const delayMs = baseDelayMs * jitterFactor;
-    const dueAtMs = clock.monotonicMs() + delayMs;
+    const dueAtMs = clock.getMonotonicMs() + delayMs;
     if (this.#isStopped || this.#isRequestInFlight || dueAtMs >= this.#nextRequestAtMs) return;
 
     this.#cancelNextRequest?.();
     this.#nextRequestAtMs = dueAtMs;
-    this.#cancelNextRequest = clock.after(delayMs, () => {
+    this.#cancelNextRequest = clock.setTimer(delayMs, () => {
       void this.#sendRequest();
     });
   }
@@ -112,22 +112,22 @@ export class MemberLookup {
   async #sendRequest(): Promise<void> {
     this.#nextRequestAtMs = Infinity;
     this.#isRequestInFlight = true;
-    this.#lastRequestAtMs = this.#dependencies.clock.monotonicMs();
+    this.#lastRequestAtMs = this.#dependencies.clock.getMonotonicMs();
 
     const peer = this.#pickPeer();
-    const reportedMembers = peer === null ? null : await this.#dependencies.ask(peer);
+    const reportedMembers = peer === null ? null : await this.#dependencies.requestMembers(peer);
     this.#isRequestInFlight = false;
     if (this.#isStopped) return;
     if (peer !== null && reportedMembers !== null) this.#addAddressesOfUnknownMembers(reportedMembers, peer);
 
-    const { askEveryMs, idleEveryMs } = this.#options;
-    const isSearchUrgent = this.#newPeers.size > 0 || this.#dependencies.isMissing();
-    this.#scheduleRequest(isSearchUrgent ? askEveryMs : idleEveryMs);
+    const { activeIntervalMs, idleIntervalMs } = this.#options;
+    const isSearchUrgent = this.#newPeers.size > 0 || this.#dependencies.isAnyMemberUnreachable();
+    this.#scheduleRequest(isSearchUrgent ? activeIntervalMs : idleIntervalMs);
   }
 
   /** Picks the oldest new peer, or else a random peer. Returns null if no peer is reachable. */
   #pickPeer(): NodeId | null {
-    const reachablePeers = this.#dependencies.reached();
+    const reachablePeers = this.#dependencies.listReachableMembers();
     for (const peer of this.#newPeers) {
       if (!reachablePeers.includes(peer)) this.#newPeers.delete(peer);
     }
@@ -142,23 +142,23 @@ export class MemberLookup {
     return reachablePeers[randomIndex] ?? null;
   }
 
-  #addAddressesOfUnknownMembers(reportedMembers: readonly ToldMember[], source: NodeId): void {
-    const { self, reached, passive = () => [] } = this.#dependencies;
-    const knownMembers = new Set([self, ...reached(), ...passive()]);
+  #addAddressesOfUnknownMembers(reportedMembers: readonly MemberAddresses[], source: NodeId): void {
+    const { self, listReachableMembers, listPassiveMembers = () => [] } = this.#dependencies;
+    const knownMembers = new Set([self, ...listReachableMembers(), ...listPassiveMembers()]);
     const unknownMembers = reportedMembers.filter((member) => !knownMembers.has(member.peer));
     const addresses = unknownMembers.flatMap((member) => member.addresses);
 
-    for (const address of addresses.slice(0, this.#options.addressesPerAnswerMax)) {
-      if (this.#tryConsumeRateLimit()) this.#dependencies.introduce(address, source);
+    for (const address of addresses.slice(0, this.#options.maxAddressesPerResponse)) {
+      if (this.#tryConsumeRateLimit()) this.#dependencies.addAddress(address, source);
     }
   }
 
   /** Counts one address against the limit per minute, and returns whether the address may be used. */
   #tryConsumeRateLimit(): boolean {
-    const nowMs = this.#dependencies.clock.monotonicMs();
+    const nowMs = this.#dependencies.clock.getMonotonicMs();
     if (nowMs - this.#rateWindow.startMs >= MINUTE_MS) this.#rateWindow = { addressCount: 0, startMs: nowMs };
 
     this.#rateWindow.addressCount += 1;
-    return this.#rateWindow.addressCount <= this.#options.addressesPerMinuteMax;
+    return this.#rateWindow.addressCount <= this.#options.maxAddressesPerMinute;
   }
 }

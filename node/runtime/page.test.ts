@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { ReadEntry } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { compareBytes, mergedKeys, pageOf } from './page.ts';
+import { compareUtf8Bytes, mergeSortedKeys, collectEntryPage } from './page.ts';
 
 const key = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 4 });
 
@@ -9,7 +9,7 @@ describe('a page', () => {
   it('reads no value after the first one that does not fit', () => {
     const looked: string[] = [];
     const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`);
-    const page = pageOf(keys, { limit: 1000, bytesMax: 1_000_000 }, (one) => {
+    const page = collectEntryPage(keys, { limit: 1000, maxBytes: 1_000_000 }, (one) => {
       looked.push(one);
       return entry(one, 'x'.repeat(60_000));
     });
@@ -20,7 +20,7 @@ describe('a page', () => {
 
   it('counts siblings, and shows one entry however large it is', () => {
     const large = { ...entry('a', '1'), siblings: [sibling('x'.repeat(500)), sibling(null)] };
-    const page = pageOf(['a', 'b'], { limit: 10, bytesMax: 100 }, (one) =>
+    const page = collectEntryPage(['a', 'b'], { limit: 10, maxBytes: 100 }, (one) =>
       one === 'a' ? large : entry(one, '1'),
     );
     expect([page.entries, page.next]).toEqual([[large], 'a']);
@@ -33,14 +33,14 @@ describe('a page', () => {
         some,
         fc.integer({ min: 1, max: 5 }),
         fc.integer({ min: 1, max: 120 }),
-        (all, limit, bytesMax) => {
+        (all, limit, maxBytes) => {
           const values = new Map(all);
-          const keys = [...values.keys()].toSorted(compareBytes);
+          const keys = [...values.keys()].toSorted(compareUtf8Bytes);
           const seen: string[] = [];
           let after: string | null = null;
           do {
-            const left = keys.filter((one) => after === null || compareBytes(one, after) > 0);
-            const page = pageOf(left, { limit, bytesMax }, (one) => {
+            const left = keys.filter((one) => after === null || compareUtf8Bytes(one, after) > 0);
+            const page = collectEntryPage(left, { limit, maxBytes }, (one) => {
               const length = values.get(one) ?? null;
               return length === null ? null : entry(one, 'x'.repeat(length));
             });
@@ -55,11 +55,11 @@ describe('a page', () => {
 });
 
 it('merges two sorted sequences', () => {
-  const keys = fc.uniqueArray(key).map((some) => some.toSorted(compareBytes));
+  const keys = fc.uniqueArray(key).map((some) => some.toSorted(compareUtf8Bytes));
   fc.assert(
     fc.property(keys, keys, (some, others) => {
-      const wanted = [...new Set([...some, ...others])].toSorted(compareBytes);
-      expect([...mergedKeys(some, others)]).toEqual(wanted);
+      const wanted = [...new Set([...some, ...others])].toSorted(compareUtf8Bytes);
+      expect([...mergeSortedKeys(some, others)]).toEqual(wanted);
     }),
   );
 });
@@ -79,7 +79,7 @@ it('orders keys by their UTF-8 bytes', () => {
     fc.property(
       text,
       text,
-      (a, b) => Math.sign(compareBytes(a, b)) === Buffer.from(a).compare(Buffer.from(b)),
+      (a, b) => Math.sign(compareUtf8Bytes(a, b)) === Buffer.from(a).compare(Buffer.from(b)),
     ),
     { numRuns: 1_000 },
   );

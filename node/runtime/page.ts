@@ -6,7 +6,7 @@ import { NodeHealingError } from '../errors.ts';
 import type { KeyPage, ReadEntry } from '../ports.ts';
 
 /** One page of entries. */
-export interface Page {
+export interface EntryPage {
   readonly entries: readonly ReadEntry[];
   /** The keys of this page whose values the store cannot read. Present only if there are any, and with `isLenient`. */
   readonly unreadable?: readonly string[];
@@ -18,7 +18,7 @@ export interface PageLimits {
   /** The maximum number of keys on the page. */
   readonly limit: number;
   /** The maximum total size of the page's entries (see `computeEntryBytes`). The first entry may exceed it. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
   /** If true, the key of a damaged value is listed in `unreadable`. If false, a damaged value fails the whole page. */
   readonly isLenient?: boolean;
 }
@@ -29,14 +29,14 @@ export interface PageLimits {
  * @param readEntry returns the entry of a key, or null if the key has no value. It throws a `NodeHealingError` if the
  *   value is damaged.
  */
-export function pageOf(
+export function collectEntryPage(
   keys: Iterable<string>,
-  { limit, bytesMax, isLenient = false }: PageLimits,
+  { limit, maxBytes, isLenient = false }: PageLimits,
   readEntry: (key: string) => ReadEntry | null,
-): Page {
+): EntryPage {
   const entries: ReadEntry[] = [];
   const unreadableKeys: string[] = [];
-  const finishPage = (next: string | null): Page =>
+  const finishPage = (next: string | null): EntryPage =>
     unreadableKeys.length > 0 ? { entries, next, unreadable: unreadableKeys } : { entries, next };
 
   let totalBytes = 0;
@@ -53,8 +53,8 @@ export function pageOf(
       if (!isToleratedDamage) throw error;
     }
 
-    totalBytes += entry === null ? Buffer.byteLength(key) : bytesOf(entry);
-    const exceedsLimits = entries.length + unreadableKeys.length >= limit || totalBytes > bytesMax;
+    totalBytes += entry === null ? Buffer.byteLength(key) : computeEntryBytes(entry);
+    const exceedsLimits = entries.length + unreadableKeys.length >= limit || totalBytes > maxBytes;
     const isFirstKey = lastKey === null;
     if (exceedsLimits && !isFirstKey) return finishPage(lastKey);
 
@@ -66,7 +66,7 @@ export function pageOf(
 }
 
 /** Collects the first `limit` keys that have a value. */
-export function keyPageOf(
+export function collectKeyPage(
   keys: Iterable<string>,
   limit: number,
   hasValue: (key: string) => boolean,
@@ -81,17 +81,17 @@ export function keyPageOf(
 }
 
 /** Returns the size of an entry's key and values, including the siblings (the values of conflicting writes). */
-export function bytesOf({ key, value, siblings }: ReadEntry): number {
+export function computeEntryBytes({ key, value, siblings }: ReadEntry): number {
   let bytes = Buffer.byteLength(key) + Buffer.byteLength(value ?? '');
   for (const sibling of siblings) bytes += Buffer.byteLength(sibling.value ?? '');
   return bytes;
 }
 
 /** Merges two sequences of keys that are both sorted by `compare`. A key that is in both is yielded once. */
-export function* mergedKeys(
+export function* mergeSortedKeys(
   mainKeys: Iterable<string>,
   extraKeys: readonly string[],
-  compare: (a: string, b: string) => number = compareBytes,
+  compare: (a: string, b: string) => number = compareUtf8Bytes,
 ): Generator<string, void, undefined> {
   let extraIndex = 0;
   for (const mainKey of mainKeys) {
@@ -114,7 +114,7 @@ export function* mergedKeys(
  * Compares two strings by their UTF-8 bytes. For well-formed strings, this is the order of their code points. It
  * differs from JavaScript's default order, which compares UTF-16 code units.
  */
-export function compareBytes(a: string, b: string): number {
+export function compareUtf8Bytes(a: string, b: string): number {
   const sharedLength = Math.min(a.length, b.length);
   let index = 0;
   while (index < sharedLength && a.charCodeAt(index) === b.charCodeAt(index)) index += 1;

@@ -1,4 +1,4 @@
-import { replicaNumber } from './replica-number.ts';
+import { findReplicaNumber } from './replica-number.ts';
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   '172.18.0.4': ['aethel-node-3.aethel_lattice'],
@@ -15,15 +15,15 @@ it.each([
   [['10.0.0.1'], null],
   [[], null],
 ])('of %j is %j', async (addresses, number) => {
-  const namesOf = async (address: string): Promise<readonly string[]> => {
+  const lookUpHostNames = async (address: string): Promise<readonly string[]> => {
     const names = NAMES[address];
     if (names === undefined) throw new Error(`ENOTFOUND ${address}`);
     return names;
   };
-  expect(await replicaNumber({ namesOf, addresses }, 'node')).toBe(number);
+  expect(await findReplicaNumber({ lookUpHostNames, addresses }, 'node')).toBe(number);
 });
 
 it('is unknown when the resolver hangs', async () => {
-  const namesOf = (): Promise<readonly string[]> => new Promise(() => undefined);
-  expect(await replicaNumber({ namesOf, addresses: ['172.18.0.4'] }, 'node')).toBeNull();
+  const lookUpHostNames = (): Promise<readonly string[]> => new Promise(() => undefined);
+  expect(await findReplicaNumber({ lookUpHostNames, addresses: ['172.18.0.4'] }, 'node')).toBeNull();
 });

@@ -1,5 +1,5 @@
 /**
- * Finds the number of this container among the replicas of its Docker Compose service. app/open-state.ts uses the
+ * Finds the number of this container among the replicas of its Docker Compose service. app/node-state.ts uses the
  * number to choose the replica's state directory on a shared volume.
  *
  * Compose gives containers names such as `<project>-<service>-3`, and removes the highest numbers when it scales down.
@@ -8,9 +8,9 @@
  */
 import { isIPv4 } from 'node:net';
 
-export interface ReplicaNumberModules {
+export interface ReplicaNumberDependencies {
   /** Looks up the names of an IPv4 address by reverse DNS. The lookup may hang or fail. */
-  readonly namesOf: (address: string) => Promise<readonly string[]>;
+  readonly lookUpHostNames: (address: string) => Promise<readonly string[]>;
   /** The IP addresses of this machine. */
   readonly addresses: readonly string[];
 }
@@ -22,8 +22,8 @@ const LOOKUP_TIMEOUT_MS = 300;
 const CONTAINER_NAME_PATTERN = /^(.*)[-_]([1-9]\d{0,3})$/;
 
 /** Resolves with this container's replica number, which starts at 1, or with null if the number cannot be found. */
-export async function replicaNumber(
-  { namesOf, addresses }: ReplicaNumberModules,
+export async function findReplicaNumber(
+  { lookUpHostNames, addresses }: ReplicaNumberDependencies,
   service: string,
 ): Promise<number | null> {
   let timer: NodeJS.Timeout | undefined;
@@ -33,7 +33,7 @@ export async function replicaNumber(
 
   const nonLoopbackAddresses = addresses.filter((address) => isIPv4(address) && !address.startsWith('127.'));
   const lookups = nonLoopbackAddresses.map(async (address) => {
-    const hostNames = await namesOf(address).catch(() => []);
+    const hostNames = await lookUpHostNames(address).catch(() => []);
     return findFirstNumber(hostNames.map((hostName) => parseReplicaNumber(hostName, service)));
   });
   const lookupResult = Promise.all(lookups).then(findFirstNumber);

@@ -37,8 +37,12 @@ describe('a restarting lung', () => {
     const tries: (Error | null)[] = [];
     let made = 0;
     const restarting = new RestartingLung(
-      { make: () => lungs[made++] ?? new FailingLung(null), clock, restarted: (error) => tries.push(error) },
-      { name: 'p2p', retryMs: 5_000 },
+      {
+        createLung: () => lungs[made++] ?? new FailingLung(null),
+        clock,
+        onRetryFinished: (error) => tries.push(error),
+      },
+      { name: 'p2p', retryDelayMs: 5_000 },
     );
     restarting.addAddress('/ip4/127.0.0.1/tcp/1');
     await expect(restarting.start(() => {})).rejects.toBe(taken);
@@ -60,11 +64,14 @@ describe('a restarting lung', () => {
   it('ends its attempts when it is stopped', async () => {
     const { clock, fire } = manualClock();
     let made = 0;
-    const make = (): Lung => {
+    const createLung = (): Lung => {
       made += 1;
       return new FailingLung(new Error('no'));
     };
-    const restarting = new RestartingLung({ make, clock, restarted: () => {} }, { name: 'p2p', retryMs: 10 });
+    const restarting = new RestartingLung(
+      { createLung, clock, onRetryFinished: () => {} },
+      { name: 'p2p', retryDelayMs: 10 },
+    );
     await expect(restarting.start(() => {})).rejects.toThrow('no');
     await restarting.stop();
     expect(await fire()).toEqual([]);
@@ -76,9 +83,9 @@ describe('a restarting lung', () => {
 function manualClock(): { readonly clock: Clock; readonly fire: () => Promise<readonly number[]> } {
   let pending: { ms: number; run: () => void }[] = [];
   const clock: Clock = {
-    wallMs: () => 0,
-    monotonicMs: () => 0,
-    after: (ms, run) => {
+    getWallMs: () => 0,
+    getMonotonicMs: () => 0,
+    setTimer: (ms, run) => {
       const timer = { ms, run };
       pending.push(timer);
       return () => {

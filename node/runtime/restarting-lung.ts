@@ -7,15 +7,15 @@ import type { Clock, Lung, LungEffect, LungSink } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LungName } from '../protocol/events.ts';
 
-export interface RestartingLungModules<L extends Lung> {
+export interface RestartingLungDependencies<L extends Lung> {
   /** Creates a new lung for each attempt. */
-  readonly make: () => L;
+  readonly createLung: () => L;
   readonly clock: Clock;
   /**
    * Is called after each retry with the retry's error, or with null on success. The outcome of the first attempt is
    * reported by `start` instead.
    */
-  readonly restarted: (error: Error | null) => void;
+  readonly onRetryFinished: (error: Error | null) => void;
 }
 
 export interface RestartingLungOptions {
@@ -24,7 +24,7 @@ export interface RestartingLungOptions {
    * The pause between two attempts. Default 5000 ms. An attempt is cheap: it tries to listen on a port, and the lung's
    * libraries are imported only once.
    */
-  readonly retryMs: number;
+  readonly retryDelayMs: number;
 }
 
 const MAX_REMEMBERED_ADDRESSES = 1_024;
@@ -32,7 +32,7 @@ const MAX_REMEMBERED_ADDRESSES = 1_024;
 /** A lung that is created and started again until a start succeeds. */
 export class RestartingLung<L extends Lung> implements Lung {
   readonly name: LungName;
-  readonly #dependencies: RestartingLungModules<L>;
+  readonly #dependencies: RestartingLungDependencies<L>;
   readonly #options: RestartingLungOptions;
   /** The addresses to pass to each new lung. The value is the member that reported the address, if any. */
   readonly #sourceByAddress = new Map<string, NodeId | undefined>();
@@ -48,11 +48,11 @@ export class RestartingLung<L extends Lung> implements Lung {
   #isStopped = false;
   #cancelRetry: (() => void) | null = null;
 
-  constructor(dependencies: RestartingLungModules<L>, options: RestartingLungOptions) {
+  constructor(dependencies: RestartingLungDependencies<L>, options: RestartingLungOptions) {
     this.name = options.name;
     this.#dependencies = dependencies;
     this.#options = options;
-    this.#lung = dependencies.make();
+    this.#lung = dependencies.createLung();
   }
 
   /** The lung of the current attempt. */
@@ -102,25 +102,25 @@ export class RestartingLung<L extends Lung> implements Lung {
   #scheduleRetry(): void {
     if (this.#isStopped) return;
 
-    this.#cancelRetry = this.#dependencies.clock.after(this.#options.retryMs, () => {
+    this.#cancelRetry = this.#dependencies.clock.setTimer(this.#options.retryDelayMs, () => {
       void this.#retry();
     });
   }
 
   async #retry(): Promise<void> {
-    const { make, restarted } = this.#dependencies;
+    const { createLung, onRetryFinished } = this.#dependencies;
     await this.#lung.stop();
     if (this.#isStopped || this.#sink === null) return;
 
-    this.#lung = make();
+    this.#lung = createLung();
     this.#replayViewAndAddresses();
 
     try {
       await this.#lung.start(this.#sink);
       this.#isStarted = true;
-      restarted(null);
+      onRetryFinished(null);
     } catch (error) {
-      restarted(error instanceof Error ? error : new Error(String(error)));
+      onRetryFinished(error instanceof Error ? error : new Error(String(error)));
       this.#scheduleRetry();
     }
   }

@@ -2,7 +2,7 @@ import { Watchdog } from './watchdog.ts';
 
 it('reports a task once, and not before its limit', () => {
   const { watchdog, pass, reports } = make();
-  watchdog.begin();
+  watchdog.beginTask();
   pass(3);
   expect(reports()).toBe(0);
   pass(1);
@@ -14,10 +14,10 @@ it('reports a task once, and not before its limit', () => {
 it('does not add up the times of tasks that follow each other', () => {
   const { watchdog, pass, reports, timers } = make();
   for (let task = 0; task < 10; task += 1) {
-    watchdog.begin();
+    watchdog.beginTask();
     expect(timers.size).toBe(1);
     pass(2);
-    watchdog.end();
+    watchdog.endTask();
   }
   pass(1);
   expect([reports(), timers.size]).toEqual([0, 0]);
@@ -25,15 +25,15 @@ it('does not add up the times of tasks that follow each other', () => {
 
 it('leaves no timer after a stop', () => {
   const { watchdog, timers } = make();
-  watchdog.begin();
+  watchdog.beginTask();
   watchdog.stop();
-  watchdog.begin();
+  watchdog.beginTask();
   expect(timers.size).toBe(0);
 });
 
 function make() {
   const timers = new Set<() => void>();
-  const after = (_ms: number, run: () => void) => {
+  const setTimer = (_ms: number, run: () => void) => {
     timers.add(run);
     return () => timers.delete(run);
   };
@@ -45,7 +45,7 @@ function make() {
     }
   };
   let reports = 0;
-  const watchdog = new Watchdog({ after }, 3_000, () => {
+  const watchdog = new Watchdog({ setTimer }, 3_000, () => {
     reports += 1;
   });
   return { watchdog, pass, timers, reports: () => reports };

@@ -10,7 +10,7 @@ const CHECK_INTERVAL_MS = 1_000;
 
 /** Watches one task at a time, and calls a callback if the task takes too long. */
 export class Watchdog {
-  readonly #clock: Pick<Clock, 'after'>;
+  readonly #clock: Pick<Clock, 'setTimer'>;
   readonly #timeoutMs: number;
   readonly #onTimeout: () => void;
   /** The time that the current task has left, or null if no task is running. */
@@ -20,20 +20,20 @@ export class Watchdog {
   #isStopped = false;
 
   /** @param onTimeout is called once for a task that exceeds `timeoutMs`, up to a second late */
-  constructor(clock: Pick<Clock, 'after'>, timeoutMs: number, onTimeout: () => void) {
+  constructor(clock: Pick<Clock, 'setTimer'>, timeoutMs: number, onTimeout: () => void) {
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
     this.#onTimeout = onTimeout;
   }
 
   /** Starts to watch a task. The previous task must have ended. */
-  begin(): void {
+  beginTask(): void {
     this.#remainingMs = this.#timeoutMs;
     this.#scheduleCheck();
   }
 
   /** Notes that the current task has ended. The timer keeps running, so that the next task can reuse it. */
-  end(): void {
+  endTask(): void {
     this.#remainingMs = null;
   }
 
@@ -47,7 +47,7 @@ export class Watchdog {
     const isAlreadyScheduled = this.#cancelCheck !== null;
     if (this.#isStopped || isAlreadyScheduled) return;
 
-    this.#cancelCheck = this.#clock.after(CHECK_INTERVAL_MS, () => this.#check());
+    this.#cancelCheck = this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#check());
   }
 
   #check(): void {

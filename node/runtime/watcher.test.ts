@@ -2,14 +2,14 @@
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
-import type { Clock, BatchWriter, Watched } from '../ports.ts';
+import type { Clock, BatchWriter, KeyWatchEvent } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
-import { keptForm } from '../protocol/state/kept-record.ts';
-import { partOf } from '../protocol/state/reserved.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
+import { getReservedPrefix } from '../protocol/state/reserved.ts';
 import { ChangeLog, type ChangeLogOptions } from './change-log.ts';
 import { Driver, DRIVER_DEFAULTS } from './driver.ts';
-import { Listing } from './listing.ts';
+import { RangeReader } from './range-reader.ts';
 import { Watcher } from './watcher.ts';
 
 const KEYS = ['a', 'a/1', 'a/2', 'a/é', 'a/𝒳', 'b', 'b/1', 'z'];
@@ -47,7 +47,7 @@ describe('a watcher', () => {
         bytesMax,
         prefix,
         async (steps, logBytes, under) => {
-          const world = new World({ bytesMax: logBytes, lingerMs: 1_000 });
+          const world = new World({ maxBytes: logBytes, retentionMs: 1_000 });
           const reader = new Reader(world, under);
           for (const one of steps) {
             if (one.type === 'write') world.write(one.key, one.isDelete);
@@ -71,7 +71,7 @@ describe('a watcher', () => {
     const world = new World();
     const watcher = world.watch('', 'now');
     for (let n = 0; n < 20; n += 1) await world.driver.write([{ key: 'k', value: String(n) }], null);
-    const values = watcher.next(PIECE).map((one) => (one.type === 'put' ? one.entry.value : one.type));
+    const values = watcher.takeEvents(PIECE).map((one) => (one.type === 'put' ? one.entry.value : one.type));
     expect(values).toEqual(Array.from({ length: 20 }, (_, n) => String(n)));
     watcher.close();
   });
@@ -83,15 +83,15 @@ describe('a watcher', () => {
     world.refusals = 1;
     const refused = world.driver.write([{ key: 'k', value: '2' }], null).catch(() => 'refused');
     expect(await refused).toBe('refused');
-    expect(watcher.next(PIECE)).toMatchObject([
+    expect(watcher.takeEvents(PIECE)).toMatchObject([
       { type: 'snapshot' },
       { type: 'put', entry: { value: '1' } },
       { type: 'live' },
     ]);
-    expect(watcher.next(PIECE)).toEqual([]);
+    expect(watcher.takeEvents(PIECE)).toEqual([]);
     // The flush is tried again.
     await world.settle();
-    expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { value: '2' } }]);
+    expect(watcher.takeEvents(PIECE)).toMatchObject([{ type: 'put', entry: { value: '2' } }]);
     watcher.close();
   });
 
@@ -105,9 +105,9 @@ describe('a watcher', () => {
     world.refusals = 1;
     await expect(world.driver.write([{ key: 'é', value: null }], null)).rejects.toThrow('full');
     const watcher = world.watch('é', null);
-    expect(watcher.next(PIECE)[1]).toMatchObject({ type: 'put', entry: { value: LARGE } });
+    expect(watcher.takeEvents(PIECE)[1]).toMatchObject({ type: 'put', entry: { value: LARGE } });
     await world.settle();
-    expect(watcher.next(PIECE)).toMatchObject([{ type: 'delete', key: 'é' }]);
+    expect(watcher.takeEvents(PIECE)).toMatchObject([{ type: 'delete', key: 'é' }]);
   });
 
   it('waits for the end of a flush that has already removed a large value of its snapshot', async () => {
@@ -118,24 +118,27 @@ describe('a watcher', () => {
       wakes += 1;
       return wakes;
     });
-    let during: readonly Watched[] = [];
+    let during: readonly KeyWatchEvent[] = [];
     world.stored = () => {
-      during = watcher.next(PIECE);
+      during = watcher.takeEvents(PIECE);
       return during;
     };
     await world.driver.write([{ key: 'k', value: '1' }], null);
     expect(during).toMatchObject([{ type: 'snapshot' }]);
     expect(wakes).toBeGreaterThan(0);
-    expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { value: '1' } }, { type: 'live' }]);
+    expect(watcher.takeEvents(PIECE)).toMatchObject([
+      { type: 'put', entry: { value: '1' } },
+      { type: 'live' },
+    ]);
   });
 
   it('gets a snapshot when its cursor is too old, of another node, of another prefix, or too late', async () => {
-    const world = new World({ bytesMax: 2_000, lingerMs: 1_000 });
+    const world = new World({ maxBytes: 2_000, retentionMs: 1_000 });
     const first = world.watch('a', 'now');
     const { cursor } = first;
     const startsWith = (prefix: string, from: string): string | undefined => {
       const watcher = world.watch(prefix, from);
-      const [told] = watcher.next(PIECE);
+      const [told] = watcher.takeEvents(PIECE);
       watcher.close();
       return told?.type;
     };
@@ -145,7 +148,7 @@ describe('a watcher', () => {
     expect(startsWith('a', 'w1.nonsense')).toBe('snapshot');
     for (let n = 0; n < 20; n += 1) await world.driver.write([{ key: 'b', value: String(n) }], null);
     expect(startsWith('a', cursor)).toBe('snapshot');
-    first.next(PIECE);
+    first.takeEvents(PIECE);
     first.close();
     await world.driver.write([{ key: 'b', value: '"soon"' }], null);
     expect(startsWith('a', first.cursor)).toBeUndefined();
@@ -159,13 +162,13 @@ describe('a watcher', () => {
     const watcher = world.watch('', null);
     const author = testIdentity(2);
     const stamp = { wallMs: NOW, counter: 0 };
-    const record = testRecord({ author, key: `${partOf(author.id)}fact`, stamp });
-    expect(watcher.next(PIECE)).toHaveLength(2);
+    const record = testRecord({ author, key: `${getReservedPrefix(author.id)}fact`, stamp });
+    expect(watcher.takeEvents(PIECE)).toHaveLength(2);
     world.driver.dispatch({ type: 'gossip', peer: author.id, records: [record] });
     await world.driver.write([{ key: 'k', value: '1' }], null);
-    expect(world.core.state.record(record.id)).not.toBeNull();
-    expect(watcher.next(PIECE)).toMatchObject([{ type: 'put', entry: { key: 'k' } }]);
-    expect(world.watch('', null).next(PIECE)).toMatchObject([
+    expect(world.core.state.findRecord(record.id)).not.toBeNull();
+    expect(watcher.takeEvents(PIECE)).toMatchObject([{ type: 'put', entry: { key: 'k' } }]);
+    expect(world.watch('', null).takeEvents(PIECE)).toMatchObject([
       { type: 'snapshot' },
       { type: 'put', entry: { key: 'k' } },
       { type: 'live' },
@@ -192,7 +195,7 @@ class Reader {
   /** Reads a piece; if `lost`, the connection breaks, and so many of its last events do not arrive. */
   read(bytes: number, lost: number): void {
     this.watcher ??= this.#world.watch(this.#prefix, this.#cursor);
-    const told = this.watcher.next(bytes);
+    const told = this.watcher.takeEvents(bytes);
     for (const one of told.slice(0, told.length - lost)) this.#take(one);
     if (lost === 0) return;
     this.watcher.close();
@@ -202,13 +205,13 @@ class Reader {
   readAll(): void {
     for (;;) {
       this.watcher ??= this.#world.watch(this.#prefix, this.#cursor);
-      const told = this.watcher.next(50);
+      const told = this.watcher.takeEvents(50);
       if (told.length === 0) return;
       for (const one of told) this.#take(one);
     }
   }
 
-  #take(one: Watched): void {
+  #take(one: KeyWatchEvent): void {
     this.#cursor = one.cursor;
     if (one.type === 'snapshot') this.values.clear();
     else if (one.type === 'delete') this.#set(one.key, null);
@@ -229,7 +232,7 @@ class World {
   readonly core: Core;
   readonly driver: Driver;
   readonly changes: ChangeLog;
-  readonly #listing: Listing;
+  readonly #listing: RangeReader;
   clockMs = 0;
   isOver = false;
   /** so many of the next flushes fail */
@@ -257,11 +260,11 @@ class World {
     );
     this.core.load(null, [], 0);
     const clock: Clock = {
-      wallMs: () => NOW,
-      monotonicMs: () => this.clockMs,
+      getWallMs: () => NOW,
+      getMonotonicMs: () => this.clockMs,
       // Short waits of the group commit; what the core sets is never due.
-      after: (ms, run) => {
-        if (ms > DRIVER_DEFAULTS.groupCommit.retryMs || this.isOver) return () => undefined;
+      setTimer: (ms, run) => {
+        if (ms > DRIVER_DEFAULTS.groupCommit.retryDelayMs || this.isOver) return () => undefined;
         const soon = setImmediate(run);
         return () => clearImmediate(soon);
       },
@@ -273,7 +276,7 @@ class World {
           this.refusals -= 1;
           throw new Error('full');
         }
-        if (this.isStoring) for (const [serial, record] of put) disk.set(serial, keptForm(record));
+        if (this.isStoring) for (const [serial, record] of put) disk.set(serial, toStoredForm(record));
         for (const serial of remove) disk.delete(serial);
         this.stored();
       },
@@ -288,19 +291,21 @@ class World {
         emit: () => undefined,
         lungs: {},
         onDurable: (group) => {
-          for (const key of group.changedKeys()) this.history(key).push(this.driver.durable(key).version);
+          for (const key of group.listChangedKeys())
+            this.history(key).push(this.driver.readDurableKey(key).version);
           this.changes.onDurable(group);
         },
       },
       DRIVER_DEFAULTS,
     );
-    const durable = (key: string): ReturnType<Driver['durable']> => this.driver.durable(key);
-    this.changes = new ChangeLog({ clock, durable }, options);
-    this.#listing = new Listing(this);
+    const readDurableKey = (key: string): ReturnType<Driver['readDurableKey']> =>
+      this.driver.readDurableKey(key);
+    this.changes = new ChangeLog({ clock, readDurableKey }, options);
+    this.#listing = new RangeReader(this);
   }
 
   watch(prefix: string, cursor: string | null, wake = (): unknown => undefined): Watcher {
-    return new Watcher({ changes: this.changes, listing: this.#listing }, prefix, cursor, wake);
+    return new Watcher({ changeLog: this.changes, rangeReader: this.#listing }, prefix, cursor, wake);
   }
 
   /** Writes a large value, and then enough others to push it out of memory if the store can return it. */
@@ -336,13 +341,13 @@ class World {
 
   values(prefix: string): ReadonlyMap<string, string> {
     const keys = KEYS.filter((key) => key.startsWith(prefix) && this.core.state.hasValue(key));
-    return new Map(keys.map((key) => [key, this.core.state.versionOf(key) ?? '']));
+    return new Map(keys.map((key) => [key, this.core.state.getKeyVersion(key) ?? '']));
   }
 
   async settle(): Promise<void> {
     for (;;) {
       await turn();
-      if ((await this.driver.flushed()) && this.driver.unflushedKeys().length === 0) return;
+      if ((await this.driver.waitForFlush()) && this.driver.listUnflushedKeys().length === 0) return;
     }
   }
 }

@@ -13,15 +13,15 @@
  * resume from any cursor.
  */
 import { hash } from 'node:crypto';
-import type { Watch, Watched } from '../ports.ts';
-import { inBoth, keysBehind, keysWithPrefix } from '../protocol/state/key-range.ts';
+import type { KeyWatch, KeyWatchEvent } from '../ports.ts';
+import { intersectKeyRanges, createRangeAfterKey, createPrefixRange } from '../protocol/state/key-range.ts';
 import type { ChangeLog } from './change-log.ts';
-import type { Listing } from './listing.ts';
-import { bytesOf, compareBytes } from './page.ts';
+import type { RangeReader } from './range-reader.ts';
+import { computeEntryBytes, compareUtf8Bytes } from './page.ts';
 
-export interface WatcherModules {
-  readonly changes: ChangeLog;
-  readonly listing: Pick<Listing, 'durableEntriesOrLater'>;
+export interface WatcherDependencies {
+  readonly changeLog: ChangeLog;
+  readonly rangeReader: Pick<RangeReader, 'tryListDurableEntries'>;
   /** If true, the snapshot reports the key of a damaged value as `unreadable`. If false, a damaged value fails it. */
   readonly isLenient?: boolean;
 }
@@ -39,9 +39,9 @@ interface ParsedCursor {
   readonly lastSnapshotKey: string | null;
 }
 
-/** The `Watch` of one client, which yields a snapshot if one is needed, and then the changes from the log. */
-export class Watcher implements Watch {
-  readonly #dependencies: WatcherModules;
+/** The `KeyWatch` of one client, which yields a snapshot if one is needed, and then the changes from the log. */
+export class Watcher implements KeyWatch {
+  readonly #dependencies: WatcherDependencies;
   readonly #prefix: string;
   readonly #onEventsAvailable: () => void;
   readonly #unsubscribe: () => void;
@@ -63,22 +63,22 @@ export class Watcher implements Watch {
    * @param onEventsAvailable is called when there may be more events
    */
   constructor(
-    dependencies: WatcherModules,
+    dependencies: WatcherDependencies,
     prefix: string,
     cursor: string | null,
     onEventsAvailable: () => void,
   ) {
-    const { changes } = dependencies;
+    const { changeLog } = dependencies;
     this.#dependencies = dependencies;
     this.#prefix = prefix;
     this.#onEventsAvailable = onEventsAvailable;
-    this.#unsubscribe = changes.join(onEventsAvailable);
+    this.#unsubscribe = changeLog.subscribe(onEventsAvailable);
 
-    const endOfLog = changes.end;
+    const endOfLog = changeLog.endPosition;
     const resumePoint = cursor === null ? null : parseCursor(cursor);
     if (cursor === 'now') {
       this.#moveTo(endOfLog, null);
-    } else if (resumePoint !== null && resumePoint.scopeHash === computeScopeHash(changes.life, prefix)) {
+    } else if (resumePoint !== null && resumePoint.scopeHash === computeScopeHash(changeLog.id, prefix)) {
       // mutation point: resume-watch
       this.#moveTo(resumePoint.position, resumePoint.lastSnapshotKey);
     }
@@ -93,13 +93,13 @@ export class Watcher implements Watch {
     return `${logCursor}.${encodedKey}`;
   }
 
-  next(maxBytes: number): readonly Watched[] {
-    const { changes } = this.#dependencies;
-    const events: Watched[] = [];
+  takeEvents(maxBytes: number): readonly KeyWatchEvent[] {
+    const { changeLog } = this.#dependencies;
+    const events: KeyWatchEvent[] = [];
 
-    const needsSnapshot = !changes.has(this.#logId, this.#position);
+    const needsSnapshot = !changeLog.hasPosition(this.#logId, this.#position);
     if (needsSnapshot) {
-      this.#moveTo(changes.end, '');
+      this.#moveTo(changeLog.endPosition, '');
       events.push({ type: 'snapshot', cursor: this.cursor });
     }
 
@@ -116,7 +116,7 @@ export class Watcher implements Watch {
 
   /** Sets the cursor to a position in the current change log. */
   #moveTo(position: number, lastSnapshotKey: string | null): void {
-    this.#logId = this.#dependencies.changes.life;
+    this.#logId = this.#dependencies.changeLog.id;
     this.#scopeHash = computeScopeHash(this.#logId, this.#prefix);
     this.#position = position;
     this.#lastSnapshotKey = lastSnapshotKey;
@@ -127,23 +127,23 @@ export class Watcher implements Watch {
    *
    * @returns the unused part of `maxBytes`. If the result is 0, the log may have more changes.
    */
-  #appendChanges(events: Watched[], maxBytes: number): number {
-    const { changes } = this.#dependencies;
+  #appendChanges(events: KeyWatchEvent[], maxBytes: number): number {
+    const { changeLog } = this.#dependencies;
     let remainingBytes = maxBytes;
 
-    while (this.#position < changes.end) {
+    while (this.#position < changeLog.endPosition) {
       if (remainingBytes <= 0) return 0;
 
-      const change = changes.at(this.#position);
+      const change = changeLog.findChange(this.#position);
       this.#position += 1;
       if (change === null || !change.key.startsWith(this.#prefix)) continue;
 
       const { key, entry, isExpired } = change;
       const isInLaterSnapshotPage =
-        this.#lastSnapshotKey !== null && compareBytes(key, this.#lastSnapshotKey) > 0;
+        this.#lastSnapshotKey !== null && compareUtf8Bytes(key, this.#lastSnapshotKey) > 0;
       if (isInLaterSnapshotPage) continue;
 
-      remainingBytes -= entry === null ? key.length : bytesOf(entry);
+      remainingBytes -= entry === null ? key.length : computeEntryBytes(entry);
       const { cursor } = this;
       if (entry !== null) events.push({ type: 'put', entry, cursor });
       else if (isExpired) events.push({ type: 'delete', key, cursor, isExpired });
@@ -156,11 +156,11 @@ export class Watcher implements Watch {
    * Appends the next page of the snapshot to `events`, and a `live` event after the last page. The caller must have
    * appended all changes from the log first, because the page shows the state after those changes.
    */
-  #appendSnapshotPage(events: Watched[], lastKey: string, maxBytes: number): void {
-    const { listing, isLenient = false } = this.#dependencies;
-    const remainingRange = inBoth(keysWithPrefix(this.#prefix), keysBehind(lastKey));
-    const limits = { limit: MAX_ENTRIES_PER_SNAPSHOT_PAGE, bytesMax: maxBytes, isLenient };
-    const page = listing.durableEntriesOrLater(remainingRange, limits, this.#onEventsAvailable);
+  #appendSnapshotPage(events: KeyWatchEvent[], lastKey: string, maxBytes: number): void {
+    const { rangeReader, isLenient = false } = this.#dependencies;
+    const remainingRange = intersectKeyRanges(createPrefixRange(this.#prefix), createRangeAfterKey(lastKey));
+    const limits = { limit: MAX_ENTRIES_PER_SNAPSHOT_PAGE, maxBytes, isLenient };
+    const page = rangeReader.tryListDurableEntries(remainingRange, limits, this.#onEventsAvailable);
     // The page cannot be read until the running flush has ended. `#onEventsAvailable` is called then.
     if (page === null) return;
 

@@ -16,7 +16,7 @@ const POOLED_BUFFER_BYTES = 65_536;
 const MAX_POOLED_BUFFERS = 8;
 const THREAD_DIED_MESSAGE = 'a verifier thread died; other threads verify its records';
 
-export interface BatchThreadModules {
+export interface BatchThreadDependencies {
   readonly logger: Logger;
   /** The script that the worker runs. */
   readonly program: URL;
@@ -27,7 +27,7 @@ type BatchCallback = (buffer: ArrayBuffer | null) => void;
 
 /** One worker thread of the verifier. The thread never keeps the process alive. */
 export class BatchThread {
-  readonly #dependencies: BatchThreadModules;
+  readonly #dependencies: BatchThreadDependencies;
   #worker: Worker | null = null;
   /** The state is `asleep` until `start` is called, and `up` once the worker can take batches. */
   #state: 'asleep' | 'starting' | 'up' | 'dead' = 'asleep';
@@ -36,12 +36,12 @@ export class BatchThread {
   #pendingCallbacks: BatchCallback[] = [];
   readonly #bufferPool: ArrayBuffer[] = [];
 
-  constructor(dependencies: BatchThreadModules) {
+  constructor(dependencies: BatchThreadDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** Whether the worker can take batches. */
-  get isUp(): boolean {
+  get isReady(): boolean {
     return this.#state === 'up';
   }
 
@@ -51,12 +51,12 @@ export class BatchThread {
   }
 
   /** The number of batches that the worker has not returned yet. */
-  get away(): number {
+  get pendingBatchCount(): number {
     return this.#pendingCallbacks.length;
   }
 
   /** Starts the worker. Later calls do nothing. */
-  wake(): void {
+  start(): void {
     if (this.#state !== 'asleep') return;
 
     this.#state = 'starting';
@@ -84,7 +84,7 @@ export class BatchThread {
   }
 
   /** Returns a buffer of at least `minBytes` for the next batch. The buffer may contain data from an earlier batch. */
-  memoryOf(minBytes: number): ArrayBuffer {
+  acquireBuffer(minBytes: number): ArrayBuffer {
     if (minBytes > POOLED_BUFFER_BYTES) return new ArrayBuffer(minBytes);
     return this.#bufferPool.pop() ?? new ArrayBuffer(POOLED_BUFFER_BYTES);
   }
@@ -97,7 +97,7 @@ export class BatchThread {
    *   buffer at once, because the buffer is reused afterwards.
    */
   send(buffer: ArrayBuffer, onReturned: BatchCallback): void {
-    assert(this.#worker !== null && this.isUp, 'batches are sent to a thread that is up');
+    assert(this.#worker !== null && this.isReady, 'batches are sent to a thread that is up');
     this.#pendingCallbacks.push(onReturned);
     this.#worker.postMessage(buffer, [buffer]);
   }

@@ -8,7 +8,7 @@
  * The worker returns the same buffer. It overwrites the first byte of each signature with the result, which is 1 if the
  * signature is valid and 0 if it is not.
  */
-import { verifySigned, type Signed } from '../protocol/state/record.ts';
+import { verifySignedStatement, type SignedStatement } from '../protocol/state/record.ts';
 import { SIGNATURE_BYTES } from '../protocol/state/signature.ts';
 
 const ENTRY_COUNT_BYTES = 4;
@@ -19,14 +19,14 @@ const RESULT_VALID = 1;
 const RESULT_INVALID = 0;
 
 /** Returns the size of the buffer that `writeBatch` needs for these messages. */
-export function batchBytes(signedMessages: readonly Signed[]): number {
+export function computeBatchBytes(signedMessages: readonly SignedStatement[]): number {
   let bytes = ENTRY_COUNT_BYTES;
   for (const { message } of signedMessages) bytes += ENTRY_HEADER_BYTES + message.length;
   return bytes;
 }
 
 /** Encodes the messages and their signatures into the buffer, which must have at least `computeBatchBytes` bytes. */
-export function writeBatch(buffer: ArrayBuffer, signedMessages: readonly Signed[]): void {
+export function writeBatch(buffer: ArrayBuffer, signedMessages: readonly SignedStatement[]): void {
   const batch = Buffer.from(buffer);
   batch.writeUInt32LE(signedMessages.length, 0);
 
@@ -51,7 +51,7 @@ export function verifyBatch(buffer: ArrayBuffer): void {
     const messageStart = offset + ENTRY_HEADER_BYTES;
     const message = batch.subarray(messageStart, messageStart + messageLength);
 
-    signature[0] = verifySigned({ signature, message }) ? RESULT_VALID : RESULT_INVALID;
+    signature[0] = verifySignedStatement({ signature, message }) ? RESULT_VALID : RESULT_INVALID;
     offset = messageStart + messageLength;
   }
 }
@@ -62,7 +62,10 @@ export function verifyBatch(buffer: ArrayBuffer): void {
  * @param signedMessages the messages that were written into the buffer
  * @returns for each message, whether its signature is valid
  */
-export function readVerdicts(buffer: ArrayBuffer, signedMessages: readonly Signed[]): readonly boolean[] {
+export function readBatchResults(
+  buffer: ArrayBuffer,
+  signedMessages: readonly SignedStatement[],
+): readonly boolean[] {
   const batch = new Uint8Array(buffer);
   const results: boolean[] = [];
 

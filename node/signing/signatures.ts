@@ -3,8 +3,8 @@
  * commit, so all records of a commit share one signature. This file finds the distinct signatures in a list of records.
  * It also caches recently verified signatures, because the records of a commit may arrive in several messages.
  */
-import { bufferOf } from '../protocol/state/kept-record.ts';
-import { signedOf, type Signed, type SignedRecord } from '../protocol/state/record.ts';
+import { viewAsBuffer } from '../protocol/state/stored-form.ts';
+import { getSignedStatement, type SignedStatement, type SignedRecord } from '../protocol/state/record.ts';
 
 /**
  * The maximum number of cached commits, which take half a MiB. The value is a guess, and covers what a busy cluster
@@ -13,19 +13,19 @@ import { signedOf, type Signed, type SignedRecord } from '../protocol/state/reco
 const MAX_CACHED_COMMITS = 1_024;
 
 /** The distinct signatures of a list of records. */
-export interface Signatures {
+export interface DistinctSignatures {
   /** The signatures, each with the message that it signs, without duplicates. */
-  readonly signed: readonly Signed[];
+  readonly signedMessages: readonly SignedStatement[];
   /** For each record, the index of its signature in `signedMessages`. */
-  readonly of: readonly number[];
+  readonly signatureIndexByRecord: readonly number[];
 }
 
 /** Finds the distinct signatures of the records, so that each signature needs to be verified only once. */
-export function signaturesOf(records: readonly SignedRecord[]): Signatures {
-  const distinctMessages: Signed[] = [];
+export function findDistinctSignatures(records: readonly SignedRecord[]): DistinctSignatures {
+  const distinctMessages: SignedStatement[] = [];
   const indexBySignature = new Map<string, number>();
 
-  const findOrAddIndex = (signedMessage: Signed): number => {
+  const findOrAddIndex = (signedMessage: SignedStatement): number => {
     const signatureKey = toBinaryString(signedMessage.signature);
     const existingIndex = indexBySignature.get(signatureKey);
     // An attacker could copy a signature onto another message, so the messages are compared too.
@@ -40,16 +40,16 @@ export function signaturesOf(records: readonly SignedRecord[]): Signatures {
   };
 
   const indexes: number[] = [];
-  let previousMessage: Signed | null = null;
+  let previousMessage: SignedStatement | null = null;
   let currentIndex = -1;
   for (const record of records) {
-    const signedMessage = signedOf(record);
+    const signedMessage = getSignedStatement(record);
     // Records of one commit that arrived together share the same object, which saves the lookup.
     if (signedMessage !== previousMessage) currentIndex = findOrAddIndex(signedMessage);
     previousMessage = signedMessage;
     indexes.push(currentIndex);
   }
-  return { signed: distinctMessages, of: indexes };
+  return { signedMessages: distinctMessages, signatureIndexByRecord: indexes };
 }
 
 /** Remembers the commits whose signatures were most recently found valid. When full, it evicts the oldest commit. */
@@ -60,12 +60,12 @@ export class VerifiedCommitCache {
    */
   readonly #messageBySignature = new Map<string, string>();
 
-  has({ signature, message }: Signed): boolean {
+  has({ signature, message }: SignedStatement): boolean {
     const cachedMessage = this.#messageBySignature.get(toBinaryString(signature));
     return cachedMessage !== undefined && cachedMessage === toBinaryString(message);
   }
 
-  add({ signature, message }: Signed): void {
+  add({ signature, message }: SignedStatement): void {
     if (this.#messageBySignature.size >= MAX_CACHED_COMMITS) {
       const [oldestSignature] = this.#messageBySignature.keys();
       if (oldestSignature !== undefined) this.#messageBySignature.delete(oldestSignature);
@@ -76,10 +76,10 @@ export class VerifiedCommitCache {
 
 /** Converts bytes to a string with one character for each byte. */
 function toBinaryString(bytes: Uint8Array): string {
-  return bufferOf(bytes).toString('latin1');
+  return viewAsBuffer(bytes).toString('latin1');
 }
 
-function hasSameMessage(existing: Signed | undefined, candidate: Signed): boolean {
+function hasSameMessage(existing: SignedStatement | undefined, candidate: SignedStatement): boolean {
   if (existing === undefined) return false;
   return existing === candidate || Buffer.compare(existing.message, candidate.message) === 0;
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import {
-  bodyBytesOf,
+  computeBodyLength,
   decodeRecord,
   signRecord,
   verifyRecord,
@@ -9,7 +9,11 @@ import {
 } from '../protocol/state/record.ts';
 import { CodecError } from '../protocol/codec.ts';
 import { testCommits, testIdentity } from '../../test/support/records.ts';
-import { VERIFYING_DEFAULTS, VerifyingThreads, type VerifyingThreadsOptions } from './verifying-threads.ts';
+import {
+  VERIFYING_THREADS_DEFAULTS,
+  VerifyingThreads,
+  type VerifyingThreadsOptions,
+} from './verifying-threads.ts';
 
 const authors = [1, 2, 3].map(testIdentity);
 const stamp = { wallMs: 1_767_225_600_000, counter: 0 };
@@ -54,9 +58,9 @@ function make(options: Partial<VerifyingThreadsOptions> = {}, program?: URL) {
   const warnings: string[] = [];
   const logger = { error() {}, warn: (text: string) => warnings.push(text), info() {}, debug() {} };
   const verifier = new VerifyingThreads(program === undefined ? { logger } : { logger, program }, {
-    ...VERIFYING_DEFAULTS,
-    threads: 1,
-    wakePerSecond: 0,
+    ...VERIFYING_THREADS_DEFAULTS,
+    threadCount: 1,
+    signaturesPerSecondToStart: 0,
     ...options,
   });
   const verify = (records: readonly SignedRecord[]): Promise<Verdicts> =>
@@ -66,7 +70,7 @@ function make(options: Partial<VerifyingThreadsOptions> = {}, program?: URL) {
 
 /** Asks until a call is not answered at once: then a thread has its records. */
 async function untilAway({ verify }: ReturnType<typeof make>): Promise<void> {
-  const records = recordsOf(2 * VERIFYING_DEFAULTS.awayMin);
+  const records = recordsOf(2 * VERIFYING_THREADS_DEFAULTS.minSignaturesForWorker);
   for (const until = performance.now() + 20_000; performance.now() < until;) {
     let isTold = false;
     const telling = verify(records).then(() => {
@@ -89,7 +93,7 @@ it('returns the verdicts in order, before and after the thread is up', async () 
 });
 
 it('returns the verdicts of verifyRecord, whichever bits are flipped', async () => {
-  const made = make({ awayMin: 1 });
+  const made = make({ minSignaturesForWorker: 1 });
   await untilAway(made);
   const [record] = recordsOf(1);
   if (record === undefined) throw new Error('no record');
@@ -104,7 +108,7 @@ it('returns the verdicts of verifyRecord, whichever bits are flipped', async () 
 });
 
 it('refuses another author’s signature', async () => {
-  const made = make({ awayMin: 1 });
+  const made = make({ minSignaturesForWorker: 1 });
   await untilAway(made);
   const [one, other] = authors;
   if (one === undefined || other === undefined) throw new Error('no authors');
@@ -118,7 +122,7 @@ it('does not take the signature of a genuine commit for that of another one', as
   const [commit = []] = testCommits(testIdentity(1), [4]);
   const lies = commit.map(({ bytes }) => {
     const forgery = bytes.slice();
-    const at = bodyBytesOf(bytes) - 1;
+    const at = computeBodyLength(bytes) - 1;
     // the value is a digit
     forgery[at] = (forgery[at] ?? 0) + 1;
     return decodeRecord(forgery);
@@ -131,7 +135,7 @@ it('does not take the signature of a genuine commit for that of another one', as
 it('verifies a few records in place', () => {
   const { verifier } = make();
   let told: Verdicts = [];
-  const records = recordsOf(VERIFYING_DEFAULTS.awayMin - 1);
+  const records = recordsOf(VERIFYING_THREADS_DEFAULTS.minSignaturesForWorker - 1);
   verifier.verify(records, (verdicts) => {
     told = verdicts;
   });
@@ -139,7 +143,7 @@ it('verifies a few records in place', () => {
 });
 
 it('answers every batch once with its own verdicts, with several threads', async () => {
-  const made = make({ threads: 2 });
+  const made = make({ threadCount: 2 });
   await untilAway(made);
   const records = recordsOf(60);
   const batches = Array.from({ length: 30 }, (_, n) =>
@@ -163,17 +167,17 @@ it('verifies in place what a dying thread had, warns once, and continues', async
 });
 
 it('starts no thread for the few hundred signatures of a short cut, but for a long page', async () => {
-  const { wakePerSecond } = VERIFYING_DEFAULTS;
-  const { verifier, verify } = make({ wakePerSecond });
-  const records = recordsOf(wakePerSecond);
+  const { signaturesPerSecondToStart } = VERIFYING_THREADS_DEFAULTS;
+  const { verifier, verify } = make({ signaturesPerSecondToStart });
+  const records = recordsOf(signaturesPerSecondToStart);
   await verify(records.slice(0, 300));
-  expect(verifier.hasWoken).toBe(false);
+  expect(verifier.hasStartedThreads).toBe(false);
   await verify(records);
-  expect(verifier.hasWoken).toBe(true);
+  expect(verifier.hasStartedThreads).toBe(true);
 });
 
 it('verifies in place when no thread can start', async () => {
-  const made = make({ threads: 2 }, CANNOT_START);
+  const made = make({ threadCount: 2 }, CANNOT_START);
   const records = recordsOf(50);
   for (const until = performance.now() + 20_000; made.warnings.length < 2 && performance.now() < until;) {
     expect(await made.verify(records)).toEqual(records);

@@ -14,37 +14,37 @@
  * - signature-batch.ts defines the messages between the threads.
  */
 import type { Logger, Verifier } from '../ports.ts';
-import { sharedBy } from '../protocol/state/log/commit.ts';
+import { getCommitRecordCount } from '../protocol/state/log/commit.ts';
 import {
-  verifySigned,
-  type Signed,
+  verifySignedStatement,
+  type SignedStatement,
   type SignedRecord,
   type VerifiedRecord,
 } from '../protocol/state/record.ts';
 import { BatchThread } from './batch-thread.ts';
-import { batchBytes, readVerdicts, writeBatch } from './signature-batch.ts';
-import { VerifiedCommitCache, signaturesOf } from './signatures.ts';
+import { computeBatchBytes, readBatchResults, writeBatch } from './signature-batch.ts';
+import { VerifiedCommitCache, findDistinctSignatures } from './signatures.ts';
 
 /** The number of worker threads, and when they are used. */
 export interface VerifyingThreadsOptions {
   /** The number of workers, at least 1. More workers help only if processors are idle. */
-  readonly threads: number;
+  readonly threadCount: number;
   /**
    * A batch with fewer signatures is verified in the main thread. Default 16, which takes a millisecond, as does the
    * round trip to a worker on a busy machine.
    */
-  readonly awayMin: number;
+  readonly minSignaturesForWorker: number;
   /**
    * The workers start when large batches have brought this many signatures within one second. Default 1024, which is 60
    * ms of work and less than the start of a worker costs. Catching up after a short network partition brings only a few
    * hundred signatures.
    */
-  readonly wakePerSecond: number;
+  readonly signaturesPerSecondToStart: number;
 }
 
-export const VERIFYING_DEFAULTS: Omit<VerifyingThreadsOptions, 'threads'> = {
-  awayMin: 16,
-  wakePerSecond: 1_024,
+export const VERIFYING_THREADS_DEFAULTS: Omit<VerifyingThreadsOptions, 'threadCount'> = {
+  minSignaturesForWorker: 16,
+  signaturesPerSecondToStart: 1_024,
 };
 
 const LOAD_WINDOW_MS = 1_000;
@@ -55,7 +55,7 @@ const WORKER_SCRIPT_URL = new URL(
   import.meta.url,
 );
 
-export interface VerifyingThreadsModules {
+export interface VerifyingThreadsDependencies {
   readonly logger: Logger;
   /** The script that the workers run. The default is verifying-worker.ts. */
   readonly program?: URL;
@@ -73,10 +73,10 @@ export class VerifyingThreads implements Verifier {
   #loadWindow = { startMs: -Infinity, signatureCount: 0 };
   #hasStartedThreads = false;
 
-  constructor(dependencies: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
+  constructor(dependencies: VerifyingThreadsDependencies, options: VerifyingThreadsOptions) {
     const { logger, program = WORKER_SCRIPT_URL } = dependencies;
     this.#options = options;
-    this.#threads = Array.from({ length: options.threads }, () => new BatchThread({ logger, program }));
+    this.#threads = Array.from({ length: options.threadCount }, () => new BatchThread({ logger, program }));
   }
 
   /** The reason why a worker died, or null if no worker has died. */
@@ -86,7 +86,7 @@ export class VerifyingThreads implements Verifier {
   }
 
   /** Whether the start of the workers has been triggered. They may not be ready yet. */
-  get hasWoken(): boolean {
+  get hasStartedThreads(): boolean {
     return this.#hasStartedThreads;
   }
 
@@ -94,25 +94,27 @@ export class VerifyingThreads implements Verifier {
     records: readonly SignedRecord[],
     onResults: (results: readonly VerificationResult[]) => void,
   ): void {
-    const { signed, of } = signaturesOf(records);
+    const { signedMessages, signatureIndexByRecord } = findDistinctSignatures(records);
     // Cached signatures are valid. The other elements of this array are filled in after the verification.
-    const isSignatureValid = signed.map((signedMessage) => this.#verifiedCommits.has(signedMessage));
-    const uncachedMessages = signed.filter((_signedMessage, index) => isSignatureValid[index] === false);
+    const isSignatureValid = signedMessages.map((signedMessage) => this.#verifiedCommits.has(signedMessage));
+    const uncachedMessages = signedMessages.filter(
+      (_signedMessage, index) => isSignatureValid[index] === false,
+    );
 
     this.#verifySignatures(uncachedMessages, (uncachedResults) => {
       const resultIterator = uncachedResults.values();
-      for (const [index, signedMessage] of signed.entries()) {
+      for (const [index, signedMessage] of signedMessages.entries()) {
         const wasCached = isSignatureValid[index] === true;
         if (wasCached) continue;
 
         const isValid = resultIterator.next().value === true;
         isSignatureValid[index] = isValid;
         // Only a signature that covers several records can come again with other records.
-        if (isValid && sharedBy(signedMessage) > 1) this.#verifiedCommits.add(signedMessage);
+        if (isValid && getCommitRecordCount(signedMessage) > 1) this.#verifiedCommits.add(signedMessage);
       }
 
       const results = records.map((record, recordIndex) => {
-        const signatureIndex = of[recordIndex];
+        const signatureIndex = signatureIndexByRecord[recordIndex];
         const isValid = signatureIndex !== undefined && isSignatureValid[signatureIndex] === true;
         return isValid ? markAsVerified(record) : null;
       });
@@ -122,10 +124,10 @@ export class VerifyingThreads implements Verifier {
 
   /** Verifies the signatures in a worker or in the main thread. `onResults` receives whether each one is valid. */
   #verifySignatures(
-    signedMessages: readonly Signed[],
+    signedMessages: readonly SignedStatement[],
     onResults: (results: readonly boolean[]) => void,
   ): void {
-    if (signedMessages.length < this.#options.awayMin) {
+    if (signedMessages.length < this.#options.minSignaturesForWorker) {
       onResults(verifyInMainThread(signedMessages));
       return;
     }
@@ -137,12 +139,12 @@ export class VerifyingThreads implements Verifier {
       return;
     }
 
-    const buffer = thread.memoryOf(batchBytes(signedMessages));
+    const buffer = thread.acquireBuffer(computeBatchBytes(signedMessages));
     writeBatch(buffer, signedMessages);
     thread.send(buffer, (returnedBuffer) => {
       const hasWorkerDied = returnedBuffer === null;
       if (hasWorkerDied) onResults(verifyInMainThread(signedMessages));
-      else onResults(readVerdicts(returnedBuffer, signedMessages));
+      else onResults(readBatchResults(returnedBuffer, signedMessages));
     });
   }
 
@@ -154,25 +156,25 @@ export class VerifyingThreads implements Verifier {
     if (nowMs - this.#loadWindow.startMs > LOAD_WINDOW_MS)
       this.#loadWindow = { startMs: nowMs, signatureCount: 0 };
     this.#loadWindow.signatureCount += signatureCount;
-    if (this.#loadWindow.signatureCount < this.#options.wakePerSecond) return;
+    if (this.#loadWindow.signatureCount < this.#options.signaturesPerSecondToStart) return;
 
     this.#hasStartedThreads = true;
-    for (const thread of this.#threads) thread.wake();
+    for (const thread of this.#threads) thread.start();
   }
 
   /** Returns the ready worker with the fewest pending batches, or null if no worker is ready. */
   #findLeastBusyThread(): BatchThread | null {
     let leastBusyThread: BatchThread | null = null;
     for (const thread of this.#threads) {
-      const fewestBatches: number = leastBusyThread?.away ?? Infinity;
-      if (thread.isUp && thread.away < fewestBatches) leastBusyThread = thread;
+      const fewestBatches: number = leastBusyThread?.pendingBatchCount ?? Infinity;
+      if (thread.isReady && thread.pendingBatchCount < fewestBatches) leastBusyThread = thread;
     }
     return leastBusyThread;
   }
 }
 
-function verifyInMainThread(signedMessages: readonly Signed[]): readonly boolean[] {
-  return signedMessages.map(verifySigned);
+function verifyInMainThread(signedMessages: readonly SignedStatement[]): readonly boolean[] {
+  return signedMessages.map(verifySignedStatement);
 }
 
 /** Gives a record the type `VerifiedRecord`. Call this function only after the record's signature was found valid. */

@@ -27,7 +27,7 @@ const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => computeCrcTableE
 const serialBuffer = Buffer.alloc(Float64Array.BYTES_PER_ELEMENT);
 
 /** Returns a new buffer with the checksum and the content, ready to be stored under this serial. */
-export function withChecksum(serial: number, content: Uint8Array): Buffer {
+export function prependChecksum(serial: number, content: Uint8Array): Buffer {
   const storedValue = Buffer.allocUnsafe(CHECKSUM_BYTES + content.length);
   storedValue.writeUInt32BE(computeChecksum(serial, content));
   storedValue.set(content, CHECKSUM_BYTES);
@@ -35,16 +35,16 @@ export function withChecksum(serial: number, content: Uint8Array): Buffer {
 }
 
 /** Returns the content of a stored value, or null if the value is damaged or belongs to another serial. */
-export function checkedContent(serial: number, storedValue: Uint8Array): Uint8Array | null {
+export function getVerifiedContent(serial: number, storedValue: Uint8Array): Uint8Array | null {
   if (storedValue.length < CHECKSUM_BYTES) return null;
 
-  const content = contentOf(storedValue);
-  const isIntact = storedChecksumOf(storedValue) === computeChecksum(serial, content);
+  const content = getUnverifiedContent(storedValue);
+  const isIntact = getStoredChecksum(storedValue) === computeChecksum(serial, content);
   return isIntact ? content : null;
 }
 
 /** Returns the checksum at the start of a stored value without verifying it, or 0 if the value is too short. */
-export function storedChecksumOf(storedValue: Uint8Array): number {
+export function getStoredChecksum(storedValue: Uint8Array): number {
   if (storedValue.length < CHECKSUM_BYTES) return 0;
 
   let checksum = 0;
@@ -57,15 +57,15 @@ export function storedChecksumOf(storedValue: Uint8Array): number {
  * checksum and the content's checksum differ in only a few bits, those bits of the stored checksum have flipped. If
  * they differ in many bits, the content is damaged and the stored checksum is right.
  */
-export function originalChecksumOf(serial: number, storedValue: Uint8Array): number {
-  const storedChecksum = storedChecksumOf(storedValue);
-  const contentChecksum = computeChecksum(serial, contentOf(storedValue));
+export function recoverOriginalChecksum(serial: number, storedValue: Uint8Array): number {
+  const storedChecksum = getStoredChecksum(storedValue);
+  const contentChecksum = computeChecksum(serial, getUnverifiedContent(storedValue));
   const differingBitCount = countSetBits(storedChecksum ^ contentChecksum);
   return differingBitCount <= MAX_FLIPPED_BITS ? contentChecksum : storedChecksum;
 }
 
 /** Returns the content of a stored value without verifying its checksum. */
-export function contentOf(storedValue: Uint8Array): Uint8Array {
+export function getUnverifiedContent(storedValue: Uint8Array): Uint8Array {
   return storedValue.subarray(CHECKSUM_BYTES);
 }
 

@@ -14,21 +14,21 @@ export interface ControlTotal {
 
 const SUM_MODULUS = 2 ** 48;
 
-export const TOTAL_ZERO: ControlTotal = { records: 0, sum: 0 };
+export const EMPTY_CONTROL_TOTAL: ControlTotal = { records: 0, sum: 0 };
 
 /**
  * Marks a store whose control total is itself lost. The record count is so far below zero that it never matches the
  * records that are found, however many records are written later.
  */
-export const TOTAL_LOST: ControlTotal = { records: -(2 ** 40), sum: 0 };
+export const LOST_CONTROL_TOTAL: ControlTotal = { records: -(2 ** 40), sum: 0 };
 
 /** Returns the total after a record with this checksum is added. */
-export function withRecord({ records, sum }: ControlTotal, checksum: number): ControlTotal {
+export function addToTotal({ records, sum }: ControlTotal, checksum: number): ControlTotal {
   return { records: records + 1, sum: (sum + checksum) % SUM_MODULUS };
 }
 
 /** Returns the total after a record with this checksum is removed. */
-export function withoutRecord({ records, sum }: ControlTotal, checksum: number): ControlTotal {
+export function subtractFromTotal({ records, sum }: ControlTotal, checksum: number): ControlTotal {
   return { records: records - 1, sum: (sum - checksum + SUM_MODULUS) % SUM_MODULUS };
 }
 
@@ -54,7 +54,7 @@ export class RunningTotal implements ControlTotal {
  *   because the checksums of those records are unreliable.
  * @returns a description of the mismatch, or null if there is none
  */
-export function faultOfTotal(
+export function findTotalMismatch(
   expectedTotal: ControlTotal,
   intactTotal: ControlTotal,
   damagedCount: number,

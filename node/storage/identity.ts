@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { link, mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ACCEPT_LOSS_FILE, type Identity } from '../ports.ts';
-import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
+import { createIdentityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { IdentityError, StorageFailedError, StorageLockedError } from '../errors.ts';
 import { lockDirectory } from './directory-lock.ts';
 
@@ -52,7 +52,7 @@ export async function loadOrCreateIdentity(
         LOST_KEY_ADVICE;
       throw new IdentityError({ code: 'SIZE', file, detail });
     }
-    return identityFromSeed(seed);
+    return createIdentityFromSeed(seed);
   } catch (error) {
     if (error instanceof IdentityError || isLockError(error)) throw error;
 

@@ -10,26 +10,26 @@ import { dirname } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
 import { StorageCorruptError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
-import { failureOfSync } from './lmdb-failure.ts';
-import { withChecksum, checkedContent } from './checksum.ts';
+import { toStorageFailure } from './lmdb-failure.ts';
+import { prependChecksum, getVerifiedContent } from './checksum.ts';
 import { decodeHeader, encodeHeader, type StoreHeader } from './store-meta.ts';
 
 /** The name that LMDB gives to the data file in a store's directory. */
-export const FILE_NAME = 'data.mdb';
+export const DATA_FILE_NAME = 'data.mdb';
 
 /** An open LMDB database, which maps numbers to values that begin with a checksum. */
 export type Database = RootDatabase<Buffer, number>;
 
 /** The key of the store's header (see store-meta.ts). */
-export const META_KEY = -1;
+export const HEADER_KEY = -1;
 /** The key of the text that identifies the version of the store's format. */
 export const FORMAT_KEY = -2;
 /** Older versions kept a journal beside LMDB. This key exists if such a version ended with writes in its journal. */
 export const JOURNAL_KEY = -4;
 /** The key of the newest page in the log of the commits that this node has signed (see stored-log.ts). */
-export const LOG_KEY = -5;
+export const NEWEST_LOG_PAGE_KEY = -5;
 /** The first key of the ring buffer that holds the older pages of that log. */
-export const LOG_RING_KEY = -(2 ** 30);
+export const LOG_RING_START_KEY = -(2 ** 30);
 
 /**
  * Makes the lmdb package return values without copying them. A value is then valid only until the next read. By
@@ -66,7 +66,7 @@ export function openDatabase(dir: string): Database {
     flushDirectory(dirname(dir));
     return db;
   } catch (error) {
-    throw failureOfSync(error);
+    throw toStorageFailure(error);
   }
 }
 
@@ -76,21 +76,21 @@ export function openDatabase(dir: string): Database {
  * @throws StorageCorruptError if the header's checksum is wrong
  */
 export function readHeader(db: Database): StoreHeader | null {
-  const storedValue = db.get(META_KEY);
+  const storedValue = db.get(HEADER_KEY);
   if (storedValue === undefined) return null;
 
-  const content = checkedContent(META_KEY, storedValue);
+  const content = getVerifiedContent(HEADER_KEY, storedValue);
   if (content === null) throw new StorageCorruptError({ serial: null, detail: 'checksum mismatch' });
   return decodeHeader(content);
 }
 
 /** Encodes the header with its checksum, ready to be stored under `HEADER_KEY`. */
-export function storedHeader(header: StoreHeader): Buffer {
-  return withChecksum(META_KEY, encodeHeader(header));
+export function encodeStoredHeader(header: StoreHeader): Buffer {
+  return prependChecksum(HEADER_KEY, encodeHeader(header));
 }
 
 /** Returns the greatest serial number in use, or a negative number if the store has no records. */
-export function serialMaxOf(db: Database): number {
+export function readMaxSerial(db: Database): number {
   const keysFromEnd = [...db.getKeys({ reverse: true, limit: 1 })];
   return keysFromEnd[0] ?? -1;
 }
@@ -105,6 +105,6 @@ interface DatabaseStats {
   readonly overflowPages: number;
 }
 
-export function statsOf(db: Database): DatabaseStats {
+export function readDatabaseStats(db: Database): DatabaseStats {
   return db.getStats() as DatabaseStats;
 }

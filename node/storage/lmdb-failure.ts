@@ -24,8 +24,8 @@ const LMDB_ERROR_NAMES: Readonly<Record<number, string>> = {
 };
 
 /** Converts the error of a failed transaction in the store at `dir`, and finds out its real cause. */
-export async function failureOf(error: unknown, dir: string): Promise<StorageFailedError> {
-  let failure = failureOfSync(error);
+export async function diagnoseTransactionError(error: unknown, dir: string): Promise<StorageFailedError> {
+  let failure = toStorageFailure(error);
 
   // The lmdb package reports the cause through a rejected promise, `commitError`. That promise must be awaited, because
   // an unhandled rejection would end the process.
@@ -33,7 +33,7 @@ export async function failureOf(error: unknown, dir: string): Promise<StorageFai
     try {
       await error.commitError;
     } catch (cause) {
-      failure = failureOfSync(cause);
+      failure = toStorageFailure(cause);
     }
   }
   if (failure.code !== 'EIO') return failure;
@@ -46,7 +46,7 @@ export async function failureOf(error: unknown, dir: string): Promise<StorageFai
 }
 
 /** Converts an error without looking for a hidden cause. A failed assertion is a bug, and is thrown again. */
-export function failureOfSync(error: unknown): StorageFailedError {
+export function toStorageFailure(error: unknown): StorageFailedError {
   if (error instanceof StorageFailedError) return error;
   if (error instanceof assert.AssertionError) throw error;
 

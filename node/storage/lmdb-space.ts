@@ -4,18 +4,18 @@
  */
 import { statfsSync, statSync } from 'node:fs';
 import type { DiskSpace } from '../ports.ts';
-import { statsOf, type Database } from './lmdb-environment.ts';
+import { readDatabaseStats, type Database } from './lmdb-environment.ts';
 
 /**
  * Measures the database, whose data file is `file`. Returns null if the file system reports no size or cannot be
  * queried.
  */
-export function spaceOf(db: Database, file: string): DiskSpace | null {
+export function measureDiskSpace(db: Database, file: string): DiskSpace | null {
   try {
     const { blocks: totalBlocks, bavail: availableBlocks, bsize: blockBytes } = statfsSync(file);
     if (totalBlocks === 0) return null;
 
-    const stats = statsOf(db);
+    const stats = readDatabaseStats(db);
     const usedBytes = (stats.lastPageNumber + 1) * stats.pageSize;
     const livePageCount = stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
     // The file is extended in advance, so the part after its last page is available too.

@@ -115,7 +115,7 @@ describe('LmdbStorage', () => {
 
   it('reports a loss if it crashed while it created the replacement of a lost file', async () => {
     await open({ path: dir, noSubdir: false }).close();
-    const storage = await LmdbStorage.open(dir, { isExpected: true });
+    const storage = await LmdbStorage.open(dir, { isStoreExpected: true });
     expect(() => [...storage.load().records]).toThrow('the expected number of records is lost');
     await storage.close();
   });

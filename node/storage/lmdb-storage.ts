@@ -32,27 +32,27 @@ import type {
   StoreMeta,
 } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
-import { keptForm } from '../protocol/state/kept-record.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
 import { StorageCorruptError, StorageFailedError, StorageFormatError } from '../errors.ts';
 import type { Unlock } from '../system/file-lock.ts';
 import { lockDirectory } from './directory-lock.ts';
 import {
-  FILE_NAME,
+  DATA_FILE_NAME,
   FORMAT_KEY,
   JOURNAL_KEY,
-  META_KEY,
+  HEADER_KEY,
   openDatabase,
   readHeader,
-  storedHeader,
+  encodeStoredHeader,
   type Database,
 } from './lmdb-environment.ts';
-import { failureOf } from './lmdb-failure.ts';
-import { spaceOf } from './lmdb-space.ts';
-import { LmdbWriter, type Survey } from './lmdb-writer.ts';
-import { contentOf, storedChecksumOf, checkedContent } from './checksum.ts';
-import { checkStore, setAsideIn } from './store-check.ts';
-import { StoredLog } from './stored-log.ts';
-import { faultOfTotal, RunningTotal, TOTAL_LOST, TOTAL_ZERO } from './control-total.ts';
+import { diagnoseTransactionError } from './lmdb-failure.ts';
+import { measureDiskSpace } from './lmdb-space.ts';
+import { LmdbWriter, type LoadSummary } from './lmdb-writer.ts';
+import { getUnverifiedContent, getStoredChecksum, getVerifiedContent } from './checksum.ts';
+import { checkStore, listSetAsideFiles } from './store-check.ts';
+import { StoredCommitLog } from './stored-log.ts';
+import { findTotalMismatch, RunningTotal, LOST_CONTROL_TOTAL, EMPTY_CONTROL_TOTAL } from './control-total.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /** The version of the store's format. A store with any other format is refused. */
@@ -64,9 +64,9 @@ const MAX_FORMAT_CHARS_IN_ERROR = 80;
  * The header of a new store that replaces a lost store. Its control total makes every load report the loss. The node
  * must not rely on the sequence number and the clock in this header.
  */
-const HEADER_AFTER_LOSS = storedHeader({
+const HEADER_AFTER_LOSS = encodeStoredHeader({
   meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null },
-  total: TOTAL_LOST,
+  total: LOST_CONTROL_TOTAL,
 });
 
 export interface LmdbStorageOptions {
@@ -76,7 +76,7 @@ export interface LmdbStorageOptions {
    */
   readonly maySetAside?: boolean;
   /** Whether the directory is known to have had a store, so that a missing store means lost data. Default false. */
-  readonly isExpected?: boolean;
+  readonly isStoreExpected?: boolean;
   /** Receives reports of damage to the commit log (see stored-log.ts). By default, nothing is logged. */
   readonly logger?: Logger;
 }
@@ -86,7 +86,7 @@ interface StoreResources {
   readonly dir: string;
   readonly db: Database;
   readonly writer: LmdbWriter;
-  readonly commitLog: StoredLog;
+  readonly commitLog: StoredCommitLog;
   readonly unlock: Unlock;
 }
 
@@ -99,14 +99,14 @@ export class LmdbStorage implements Storage, BatchWriter {
   readonly #dir: string;
   readonly #unlock: Unlock;
   readonly #writer: LmdbWriter;
-  readonly #commitLog: StoredLog;
+  readonly #commitLog: StoredCommitLog;
   /** Resolves when the last queued batch has been written or has failed. */
   #writeQueueTail: Promise<unknown> = Promise.resolve();
   #lastFailure: StorageFailedError | null = null;
   /** Whether a load has found records that differ from those written last. The commit log may then have gaps too. */
   #mayLackCommits = false;
   /** The result of the last complete load, or undefined if there has been none. */
-  #lastLoadSummary: Survey | undefined;
+  #lastLoadSummary: LoadSummary | undefined;
   /** The promise of `close`, or null while the store is open. */
   #closePromise: Promise<void> | null = null;
   /** Messages that describe any damage that was found in the data file before it was opened, and what was done. */
@@ -131,21 +131,22 @@ export class LmdbStorage implements Storage, BatchWriter {
    */
   static async open(dir: string, options: LmdbStorageOptions = {}): Promise<LmdbStorage> {
     const absoluteDir = resolvePath(dir);
-    const { maySetAside = false, isExpected = false, logger = null } = options;
+    const { maySetAside = false, isStoreExpected = false, logger = null } = options;
 
     // Locking creates the directory. A missing directory is therefore checked first, so that a refused start does not
     // leave a new directory in place of the lost one.
-    if (!maySetAside && !existsSync(absoluteDir)) await checkStore(absoluteDir, { maySetAside, isExpected });
+    if (!maySetAside && !existsSync(absoluteDir))
+      await checkStore(absoluteDir, { maySetAside, isStoreExpected });
 
     const unlock = lockDirectory(absoluteDir);
     let db: Database | undefined;
     try {
-      const repairs = await checkStore(absoluteDir, { maySetAside, isExpected });
+      const repairs = await checkStore(absoluteDir, { maySetAside, isStoreExpected });
       db = openDatabase(absoluteDir);
-      const hadStoreBefore = isExpected || setAsideIn(absoluteDir).length > 0;
+      const hadStoreBefore = isStoreExpected || listSetAsideFiles(absoluteDir).length > 0;
       checkOrInitializeFormat(db, absoluteDir, hadStoreBefore);
 
-      const commitLog = new StoredLog(db, logger);
+      const commitLog = new StoredCommitLog(db, logger);
       const writer = new LmdbWriter(db, absoluteDir);
       return new LmdbStorage({ dir: absoluteDir, db, writer, commitLog, unlock }, repairs);
     } catch (error) {
@@ -157,7 +158,7 @@ export class LmdbStorage implements Storage, BatchWriter {
 
   /** The path of the data file that holds the records. */
   get file(): string {
-    return join(this.#dir, FILE_NAME);
+    return join(this.#dir, DATA_FILE_NAME);
   }
 
   load(onDamage: (fault: StoreFault) => void = throwCorruptError): ReturnType<Storage['load']> {
@@ -171,7 +172,7 @@ export class LmdbStorage implements Storage, BatchWriter {
 
     try {
       const storedValue = this.#db.get(serial);
-      return storedValue === undefined ? null : checkedContent(serial, storedValue);
+      return storedValue === undefined ? null : getVerifiedContent(serial, storedValue);
     } catch (error) {
       // After LMDB has hit a damaged page, it refuses every further read in the same transaction.
       this.#db.resetReadTxn();
@@ -183,14 +184,14 @@ export class LmdbStorage implements Storage, BatchWriter {
    * Returns the log of the commits that this node has signed, or null if it has none. The result is valid only in this
    * turn of the event loop.
    */
-  commitLog(): CommitLog | null {
+  readCommitLog(): CommitLog | null {
     this.#assertOpen();
     return this.#commitLog.read();
   }
 
   /** Measures the store and the free space on its disk. Returns null if that fails or the store is closed. */
-  space(): DiskSpace | null {
-    return this.#closePromise === null ? spaceOf(this.#db, this.file) : null;
+  measureSpace(): DiskSpace | null {
+    return this.#closePromise === null ? measureDiskSpace(this.#db, this.file) : null;
   }
 
   write(batch: StoreBatch): Promise<void> {
@@ -198,7 +199,7 @@ export class LmdbStorage implements Storage, BatchWriter {
   }
 
   writeRecords(batch: RecordBatch): Promise<void> {
-    const put = Array.from(batch.put, ([serial, record]) => ({ serial, bytes: keptForm(record) }));
+    const put = Array.from(batch.put, ([serial, record]) => ({ serial, bytes: toStoredForm(record) }));
     // mutation point: keep-batch
     return this.#enqueue({ ...batch, put });
   }
@@ -206,7 +207,7 @@ export class LmdbStorage implements Storage, BatchWriter {
   dropDamaged(meta: StoreMeta): Promise<void> {
     // If a log with missing commits were continued, the node could sign two different Merkle roots for the same log
     // length. The node starts a new log instead.
-    if (this.#mayLackCommits) this.#commitLog.end();
+    if (this.#mayLackCommits) this.#commitLog.endLog();
     return this.#enqueue({ put: [], remove: [], meta }, this.#lastLoadSummary);
   }
 
@@ -221,35 +222,37 @@ export class LmdbStorage implements Storage, BatchWriter {
   ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
     // The control total and the records come from the same snapshot of the database, because the range below starts in
     // the same turn of the event loop and keeps its snapshot to the end.
-    const expectedTotal = readHeader(this.#db)?.total ?? TOTAL_ZERO;
+    const expectedTotal = readHeader(this.#db)?.total ?? EMPTY_CONTROL_TOTAL;
     const intactTotal = new RunningTotal();
     const damagedSerials: number[] = [];
 
     // mutation point: read-records
     for (const { key: serial, value } of this.#db.getRange({ start: 0 })) {
-      const bytes = checkedContent(serial, value);
+      const bytes = getVerifiedContent(serial, value);
       if (bytes === null) {
         damagedSerials.push(serial);
-        const firstBytes = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
-        onDamage({ serial, isTotal: false, detail: 'checksum mismatch', bytes: firstBytes });
+        const firstBytes = Buffer.from(
+          getUnverifiedContent(value).subarray(0, STORAGE_OPTIONS.maxDamagedRecordBytes),
+        );
+        onDamage({ serial, isWholeStoreLost: false, detail: 'checksum mismatch', bytes: firstBytes });
       } else {
-        intactTotal.add(storedChecksumOf(value));
+        intactTotal.add(getStoredChecksum(value));
         yield { serial, bytes };
       }
     }
     this.#lastLoadSummary = {
-      damaged: damagedSerials,
-      total: { records: intactTotal.records, sum: intactTotal.sum },
+      damagedSerials,
+      intactTotal: { records: intactTotal.records, sum: intactTotal.sum },
     };
 
-    const mismatch = faultOfTotal(expectedTotal, intactTotal, damagedSerials.length);
+    const mismatch = findTotalMismatch(expectedTotal, intactTotal, damagedSerials.length);
     if (mismatch === null) return;
 
     this.#mayLackCommits = true;
     // Only `HEADER_AFTER_LOSS` gives a store a negative record count.
     const isWholeStoreLost = expectedTotal.records < 0;
     const detail = [mismatch, ...this.repairs].join('; ');
-    onDamage({ serial: null, isTotal: isWholeStoreLost, detail, bytes: null });
+    onDamage({ serial: null, isWholeStoreLost, detail, bytes: null });
   }
 
   /**
@@ -261,7 +264,7 @@ export class LmdbStorage implements Storage, BatchWriter {
    *
    * @param loadSummary if given, the batch also removes the damaged records that this load has found
    */
-  #enqueue(batch: StoreBatch, loadSummary?: Survey): Promise<void> {
+  #enqueue(batch: StoreBatch, loadSummary?: LoadSummary): Promise<void> {
     if (this.#closePromise !== null) return Promise.reject(createClosedError());
 
     const failureWhenQueued = this.#lastFailure;
@@ -272,10 +275,10 @@ export class LmdbStorage implements Storage, BatchWriter {
       try {
         await this.#writer.write(batch, loadSummary);
       } catch (error) {
-        this.#lastFailure = await failureOf(error, this.#dir);
+        this.#lastFailure = await diagnoseTransactionError(error, this.#dir);
         throw this.#lastFailure;
       }
-      this.#commitLog.add(batch.commits ?? []);
+      this.#commitLog.handleAppendedEntries(batch.commits ?? []);
     });
 
     this.#writeQueueTail = writePromise.catch(() => undefined);
@@ -318,12 +321,12 @@ function checkOrInitializeFormat(db: Database, dir: string, hadStoreBefore: bool
 
   db.transactionSync(() => {
     db.putSync(FORMAT_KEY, Buffer.from(STORE_FORMAT));
-    if (hadStoreBefore) db.putSync(META_KEY, HEADER_AFTER_LOSS);
+    if (hadStoreBefore) db.putSync(HEADER_KEY, HEADER_AFTER_LOSS);
   });
 }
 
 function hasHeaderOrRecords(db: Database): boolean {
-  return db.get(META_KEY) !== undefined || db.getKeysCount({ start: 0, limit: 1 }) !== 0;
+  return db.get(HEADER_KEY) !== undefined || db.getKeysCount({ start: 0, limit: 1 }) !== 0;
 }
 
 function throwCorruptError({ serial, detail }: StoreFault): never {

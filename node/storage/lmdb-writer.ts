@@ -10,32 +10,32 @@ import { join } from 'node:path';
 import type { StoreBatch } from '../ports.ts';
 import { StorageFailedError } from '../errors.ts';
 import {
-  FILE_NAME,
-  META_KEY,
+  DATA_FILE_NAME,
+  HEADER_KEY,
   readHeader,
-  storedHeader,
-  serialMaxOf,
-  statsOf,
+  encodeStoredHeader,
+  readMaxSerial,
+  readDatabaseStats,
   type Database,
 } from './lmdb-environment.ts';
 import { OpenFile } from './open-file.ts';
 import {
-  Preallocation,
-  transactionBytesMax,
+  FilePreallocator,
+  estimateMaxTransactionBytes,
   type TransactionSize,
-  type SpaceNeeded,
+  type RequiredSpace,
 } from './preallocation.ts';
-import { withChecksum, storedChecksumOf, originalChecksumOf } from './checksum.ts';
-import { metaAfter, type StoreHeader } from './store-meta.ts';
-import { logChanges } from './stored-log.ts';
-import { TOTAL_ZERO, withoutRecord, withRecord, type ControlTotal } from './control-total.ts';
+import { prependChecksum, getStoredChecksum, recoverOriginalChecksum } from './checksum.ts';
+import { applyBatchMeta, type StoreHeader } from './store-meta.ts';
+import { computeLogUpdates } from './stored-log.ts';
+import { EMPTY_CONTROL_TOTAL, subtractFromTotal, addToTotal, type ControlTotal } from './control-total.ts';
 
 /** The result of loading all records of a store. */
-export interface Survey {
+export interface LoadSummary {
   /** The serials whose values are damaged. */
-  readonly damaged: readonly number[];
+  readonly damagedSerials: readonly number[];
   /** The control total of all intact records. */
-  readonly total: ControlTotal;
+  readonly intactTotal: ControlTotal;
 }
 
 /** The new value for each key that a transaction changes. Null removes the key. */
@@ -50,7 +50,7 @@ interface WritePlan {
 /** Turns batches into durable LMDB transactions. */
 export class LmdbWriter {
   readonly #db: Database;
-  readonly #preallocation: Preallocation;
+  readonly #preallocation: FilePreallocator;
   readonly #dataFile: OpenFile;
   #hasLastWriteFailed = false;
   /** The store's header. It is null if the store is new, and undefined if it must be read from the database. */
@@ -66,8 +66,8 @@ export class LmdbWriter {
 
   constructor(db: Database, dir: string) {
     this.#db = db;
-    this.#dataFile = new OpenFile(join(dir, FILE_NAME));
-    this.#preallocation = new Preallocation(this.#dataFile.path);
+    this.#dataFile = new OpenFile(join(dir, DATA_FILE_NAME));
+    this.#preallocation = new FilePreallocator(this.#dataFile.path);
   }
 
   /**
@@ -76,29 +76,29 @@ export class LmdbWriter {
    * @param loadSummary if given, the transaction also removes the damaged records that this load has found
    * @throws errors of LMDB and of the operating system, which `diagnoseTransactionError` can convert
    */
-  async write(batch: StoreBatch, loadSummary?: Survey): Promise<void> {
+  async write(batch: StoreBatch, loadSummary?: LoadSummary): Promise<void> {
     const previousHeader = this.#prepareForWrite();
     const previousMaxSerial = this.#maxSerial;
     const plan = this.#planWrite(batch, previousHeader, loadSummary);
 
-    const encodedHeader = storedHeader(plan.header);
+    const encodedHeader = encodeStoredHeader(plan.header);
     const commits = batch.commits ?? [];
-    const logAndHeaderUpdates = new Map<number, Buffer | null>(logChanges(this.#db, commits));
-    logAndHeaderUpdates.set(META_KEY, encodedHeader);
+    const logAndHeaderUpdates = new Map<number, Buffer | null>(computeLogUpdates(this.#db, commits));
+    logAndHeaderUpdates.set(HEADER_KEY, encodedHeader);
 
     const transactionSize = {
       ...listValueSizes(plan.recordUpdates, previousMaxSerial),
-      metaBytes: encodedHeader.length,
-      logEntries: commits.length,
+      headerBytes: encodedHeader.length,
+      logEntryCount: commits.length,
     };
     try {
       const requiredSpace = this.#computeRequiredSpace(transactionSize);
       this.#usedBytesUpperBound += requiredSpace.needBytes;
-      await this.#preallocation.extend(requiredSpace);
+      await this.#preallocation.extendIfNeeded(requiredSpace);
       await this.#runTransaction(plan.recordUpdates, logAndHeaderUpdates);
 
       // A write to a deleted file succeeds, but is not durable.
-      this.#dataFile.assertLinked();
+      this.#dataFile.assertNotDeleted();
     } catch (error) {
       this.#hasLastWriteFailed = true;
       throw error;
@@ -113,7 +113,7 @@ export class LmdbWriter {
 
   /** Checks that the database can be written, refreshes the cached values if necessary, and returns the header. */
   #prepareForWrite(): StoreHeader | null {
-    this.#dataFile.assertLinked();
+    this.#dataFile.assertNotDeleted();
 
     if (this.#hasLastWriteFailed) {
       assertDatabaseIsUsable(this.#db);
@@ -124,7 +124,7 @@ export class LmdbWriter {
 
     if (this.#cachedHeader === undefined) {
       this.#cachedHeader = readHeader(this.#db);
-      this.#maxSerial = serialMaxOf(this.#db);
+      this.#maxSerial = readMaxSerial(this.#db);
       this.#usedBytesUpperBound = Infinity;
     }
     return this.#cachedHeader;
@@ -134,19 +134,19 @@ export class LmdbWriter {
    * Returns the space that the transaction needs in the data file. LMDB is queried for its exact size only if the file
    * is too short for the estimate.
    */
-  #computeRequiredSpace(transactionSize: TransactionSize): SpaceNeeded {
+  #computeRequiredSpace(transactionSize: TransactionSize): RequiredSpace {
     const estimate = this.#estimateRequiredSpace(transactionSize);
-    if (this.#preallocation.has(estimate)) return estimate;
+    if (this.#preallocation.hasSpace(estimate)) return estimate;
 
-    const { lastPageNumber, pageSize } = statsOf(this.#db);
+    const { lastPageNumber, pageSize } = readDatabaseStats(this.#db);
     this.#pageBytes = pageSize;
     this.#usedBytesUpperBound = (lastPageNumber + 1) * pageSize;
     return this.#estimateRequiredSpace(transactionSize);
   }
 
-  #estimateRequiredSpace(transactionSize: TransactionSize): SpaceNeeded {
+  #estimateRequiredSpace(transactionSize: TransactionSize): RequiredSpace {
     const usedBytes = this.#usedBytesUpperBound;
-    const needBytes = transactionBytesMax(transactionSize, { usedBytes, pageBytes: this.#pageBytes });
+    const needBytes = estimateMaxTransactionBytes(transactionSize, { usedBytes, pageBytes: this.#pageBytes });
     return { usedBytes, needBytes };
   }
 
@@ -166,25 +166,25 @@ export class LmdbWriter {
   }
 
   /** Computes the final value of each serial that the batch changes, and the new header. Also updates `#maxSerial`. */
-  #planWrite(batch: StoreBatch, previousHeader: StoreHeader | null, loadSummary?: Survey): WritePlan {
+  #planWrite(batch: StoreBatch, previousHeader: StoreHeader | null, loadSummary?: LoadSummary): WritePlan {
     const recordUpdates = new Map<number, Buffer | null>();
-    for (const serial of loadSummary?.damaged ?? []) recordUpdates.set(serial, null);
+    for (const serial of loadSummary?.damagedSerials ?? []) recordUpdates.set(serial, null);
     // The total of a load already excludes the damaged records.
-    let total = loadSummary?.total ?? previousHeader?.total ?? TOTAL_ZERO;
+    let total = loadSummary?.intactTotal ?? previousHeader?.total ?? EMPTY_CONTROL_TOTAL;
 
     const planUpdate = (serial: number, newValue: Buffer | null): void => {
       assertValidSerial(serial);
       const oldValue = this.#findCurrentValue(serial, recordUpdates);
-      if (oldValue !== null) total = withoutRecord(total, originalChecksumOf(serial, oldValue));
-      if (newValue !== null) total = withRecord(total, storedChecksumOf(newValue));
+      if (oldValue !== null) total = subtractFromTotal(total, recoverOriginalChecksum(serial, oldValue));
+      if (newValue !== null) total = addToTotal(total, getStoredChecksum(newValue));
 
       recordUpdates.set(serial, newValue);
       this.#maxSerial = Math.max(this.#maxSerial, serial);
     };
-    for (const { serial, bytes } of batch.put) planUpdate(serial, withChecksum(serial, bytes));
+    for (const { serial, bytes } of batch.put) planUpdate(serial, prependChecksum(serial, bytes));
     for (const serial of batch.remove) planUpdate(serial, null);
 
-    const meta = metaAfter(previousHeader?.meta ?? null, batch.meta);
+    const meta = applyBatchMeta(previousHeader?.meta ?? null, batch.meta);
     return { recordUpdates, header: { meta, total } };
   }
 
@@ -203,15 +203,15 @@ export class LmdbWriter {
 function listValueSizes(
   recordUpdates: KeyUpdates,
   previousMaxSerial: number,
-): Pick<TransactionSize, 'appended' | 'scattered'> {
-  const appended: number[] = [];
-  const scattered: number[] = [];
+): Pick<TransactionSize, 'appendedValueSizes' | 'updatedValueSizes'> {
+  const appendedValueSizes: number[] = [];
+  const updatedValueSizes: number[] = [];
   for (const [serial, value] of recordUpdates) {
     const valueBytes = value?.length ?? 0;
-    if (serial > previousMaxSerial) appended.push(valueBytes);
-    else scattered.push(valueBytes);
+    if (serial > previousMaxSerial) appendedValueSizes.push(valueBytes);
+    else updatedValueSizes.push(valueBytes);
   }
-  return { appended, scattered };
+  return { appendedValueSizes, updatedValueSizes };
 }
 
 /**

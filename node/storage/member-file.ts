@@ -1,8 +1,8 @@
 /**
  * Keeps a copy of the cluster's member list outside the store, so that the node still knows which members were revoked
  * if the store is lost (see ADR 90). The file `members.json` in the state directory holds the signed certificates that
- * admit and revoke members, and the ids of the members that this node knew. app/open-state.ts reads the file at the
- * start, and app/assemble.ts saves it together with each flush of the store.
+ * admit and revoke members, and the ids of the members that this node knew. app/node-state.ts reads the file at the
+ * start, and app/node-assembly.ts saves it together with each flush of the store.
  *
  * The file also records when the node's key file, `identity.key`, was created on this disk. If that time has changed,
  * the directory was restored from a copy, and both the store and this file may be out of date.
@@ -11,7 +11,7 @@ import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import type { MemberSnapshot, ReadView } from '../protocol/read-view.ts';
 import { IDENTITY_FILE } from './identity.ts';
@@ -27,15 +27,15 @@ export interface SavedMembers extends Omit<MemberSnapshot, 'certificates'> {
 }
 
 /** The schema of a list of node ids in a file of the state directory. */
-export const NodeIdList = z.array(z.custom<NodeId>((id) => typeof id === 'string' && isNodeId(id)));
+export const NodeIdListSchema = z.array(z.custom<NodeId>((id) => typeof id === 'string' && isNodeId(id)));
 
 const MemberFileSchema = z.object({
   /** The creation time of `identity.key`, or null if the file system keeps no creation times. */
   identityCreatedNs: z.string().nullable(),
   /** The other members that count towards the quorum of a write. */
-  counting: NodeIdList,
+  counting: NodeIdListSchema,
   /** The members from which this node has ever received a message. */
-  heard: NodeIdList,
+  heard: NodeIdListSchema,
   certificates: z.array(z.base64()),
 });
 
@@ -111,7 +111,7 @@ export class MemberFile {
       await syncDirectory(this.#stateDir);
       this.#failure = null;
     } catch (error) {
-      this.#failure = codeOf(error);
+      this.#failure = getErrorCode(error);
       this.#savedVersion = null;
 
       // After a loss of the store, the node would trust the outdated file. Without the file, it fetches the list from

@@ -9,7 +9,7 @@ import { closeSync, fstatSync, openSync } from 'node:fs';
 import { StorageFailedError } from '../errors.ts';
 
 /** Creates the error for a file of the state directory that was deleted, moved or replaced. */
-export function goneError(detail: string, options?: ErrorOptions): StorageFailedError {
+export function createFileGoneError(detail: string, options?: ErrorOptions): StorageFailedError {
   return new StorageFailedError({ code: 'GONE', detail }, options);
 }
 
@@ -26,15 +26,15 @@ export class OpenFile {
   }
 
   /** Throws a `StorageFailedError` if the file has been deleted. */
-  assertLinked(): void {
+  assertNotDeleted(): void {
     if (this.#descriptor === null) return;
 
     const linkCount = fstatSync(this.#descriptor).nlink;
-    if (linkCount === 0) throw goneError(`${this.path} was removed while the node was running`);
+    if (linkCount === 0) throw createFileGoneError(`${this.path} was removed while the node was running`);
   }
 
   /** Returns whether the result of a `stat` call has the same device and inode as the open file. */
-  is(otherStats: { readonly dev: number; readonly ino: number }): boolean {
+  isSameFile(otherStats: { readonly dev: number; readonly ino: number }): boolean {
     if (this.#descriptor === null) return true;
 
     const stats = fstatSync(this.#descriptor);

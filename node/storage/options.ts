@@ -9,41 +9,41 @@ export const STORAGE_OPTIONS = {
    * page holds 64 commits in 4 KiB, so the default of 4096 keeps 262,144 commits in 16 MiB. Changing the value makes
    * all log pages of existing stores unreadable, except the newest page.
    */
-  logPages: 4_096,
+  maxLogPages: 4_096,
   /** After this many commits, the node reads the newest log page, in order to report damage to the log. Default 256. */
-  logCheckEntries: 256,
+  commitsPerLogCheck: 256,
 
   /**
    * The amount by which the database file is extended at once (preallocation.ts). Default 1 MiB, which is enough for
    * about 90 transactions of 32 records and wastes little space in a small store.
    */
-  preallocatedBytes: 1_048_576,
+  preallocationStepBytes: 1_048_576,
   /**
    * The database file is extended when it has less unused space than this. Default 256 KiB. The value must be less than
    * `preallocationStepBytes`.
    */
-  preallocatedBytesMin: 262_144,
+  minPreallocatedBytes: 262_144,
 
   /**
    * The number of bytes that are kept from the start of each damaged record, for the report. Default 640, which is
    * enough for the record's author, its sequence number and the longest key.
    */
-  faultBytesMax: 640,
+  maxDamagedRecordBytes: 640,
 
   /** The pause between two checks that the state directory still exists (state-watch.ts). Default 500 ms. */
-  watchMs: 500,
+  stateCheckIntervalMs: 500,
 
   /**
    * Replicas that share a volume each take one slot (a state directory) of it, see slots.ts. This is how long a
    * starting replica waits before it takes a free slot with another replica's state, in case that replica is starting
    * too. Default 3 s, because replicas that start together take their slots within a second or two of each other.
    */
-  slotPatienceMs: 3_000,
+  slotGracePeriodMs: 3_000,
   /** The pause between two checks of the slots while a replica waits. Default 50 ms. */
-  slotLookMs: 50,
+  slotPollIntervalMs: 50,
   /**
    * Starting replicas choose their slots one at a time, under a lock. This is the longest wait for that lock, so that a
    * frozen replica cannot block the others. Default 2 s. Choosing a slot takes 1–2 ms.
    */
-  slotTurnMsMax: 2_000,
+  slotSelectionLockTimeoutMs: 2_000,
 } as const;

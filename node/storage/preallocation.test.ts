@@ -2,8 +2,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { open, type RootDatabase } from 'lmdb';
-import { Preallocation, transactionBytesMax } from './preallocation.ts';
-import { logChanges } from './stored-log.ts';
+import { FilePreallocator, estimateMaxTransactionBytes } from './preallocation.ts';
+import { computeLogUpdates } from './stored-log.ts';
 import { testEntries } from '../../test/support/commit-log.ts';
 import { useDirectory } from '../../chaos/test/support/directory.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
@@ -24,8 +24,8 @@ describe('preallocated space', () => {
         async (uses, length) => {
           const content = Buffer.alloc(length, 7);
           await writeFile(file, content);
-          const space = new Preallocation(file);
-          for (const used of uses) await space.extend({ usedBytes: used, needBytes: 0 });
+          const space = new FilePreallocator(file);
+          for (const used of uses) await space.extendIfNeeded({ usedBytes: used, needBytes: 0 });
           await space.close();
           const after = await readFile(file);
           expect(after.subarray(0, length).equals(content)).toBe(true);
@@ -38,28 +38,28 @@ describe('preallocated space', () => {
 
   it('extends the file only when too little is left', async () => {
     await writeFile(file, Buffer.alloc(8_192, 7));
-    const space = new Preallocation(file);
-    await space.extend({ usedBytes: 8_192, needBytes: 0 });
+    const space = new FilePreallocator(file);
+    await space.extendIfNeeded({ usedBytes: 8_192, needBytes: 0 });
     const { length } = await readFile(file);
     expect(length).toBeGreaterThan(8_192);
-    await space.extend({ usedBytes: 100_000, needBytes: 0 });
+    await space.extendIfNeeded({ usedBytes: 100_000, needBytes: 0 });
     expect((await readFile(file)).length).toBe(length);
-    await space.extend({ usedBytes: length, needBytes: 0 });
+    await space.extendIfNeeded({ usedBytes: length, needBytes: 0 });
     expect((await readFile(file)).length).toBeGreaterThan(length);
     await space.close();
   });
 
   it('extends the file for a transaction larger than the usual reserve', async () => {
     await writeFile(file, Buffer.alloc(8_192, 7));
-    const space = new Preallocation(file);
-    await space.extend({ usedBytes: 8_192, needBytes: 5_000_000 });
+    const space = new FilePreallocator(file);
+    await space.extendIfNeeded({ usedBytes: 8_192, needBytes: 5_000_000 });
     expect((await readFile(file)).length).toBeGreaterThanOrEqual(5_008_192);
     await space.close();
   });
 
   it('fails when the file does not exist', async () => {
-    const space = new Preallocation(join(dir, 'missing', 'data.mdb'));
-    await expect(space.extend({ usedBytes: 0, needBytes: 4_096 })).rejects.toMatchObject({
+    const space = new FilePreallocator(join(dir, 'missing', 'data.mdb'));
+    await expect(space.extendIfNeeded({ usedBytes: 0, needBytes: 4_096 })).rejects.toMatchObject({
       code: 'ENOENT',
     });
     await space.close();
@@ -90,7 +90,13 @@ describe('preallocated space', () => {
         });
         let serials = 0;
         let logged = 0;
-        for (const { appended, replaced, removed, metaBytes, logEntries } of steps) {
+        for (const {
+          appended: appendedValueSizes,
+          replaced,
+          removed,
+          metaBytes: headerBytes,
+          logEntries: logEntryCount,
+        } of steps) {
           const puts = new Map<number, number>();
           const gone = new Set<number>();
           if (serials > 0) {
@@ -98,20 +104,26 @@ describe('preallocated space', () => {
             for (const at of removed) if (!puts.has(at % serials)) gone.add(at % serials);
           }
           const before = statsOf(store);
-          const room = transactionBytesMax(
-            { appended, scattered: [...puts.values(), ...[...gone].map(() => 0)], metaBytes, logEntries },
+          const room = estimateMaxTransactionBytes(
+            {
+              appendedValueSizes,
+              updatedValueSizes: [...puts.values(), ...[...gone].map(() => 0)],
+              headerBytes,
+              logEntryCount,
+            },
             { usedBytes: (before.lastPageNumber + 1) * before.pageSize, pageBytes: before.pageSize },
           );
           const first = serials;
-          serials += appended.length;
-          const log = logChanges(store, testEntries(logEntries, logged));
-          logged += logEntries;
+          serials += appendedValueSizes.length;
+          const log = computeLogUpdates(store, testEntries(logEntryCount, logged));
+          logged += logEntryCount;
           await store.batch(() => {
             for (const [key, page] of log) void store.put(key, page);
-            for (const [i, bytes] of appended.entries()) void store.put(first + i, Buffer.alloc(bytes, i));
+            for (const [i, bytes] of appendedValueSizes.entries())
+              void store.put(first + i, Buffer.alloc(bytes, i));
             for (const [serial, bytes] of puts) void store.put(serial, Buffer.alloc(bytes, serial));
             for (const serial of gone) void store.remove(serial);
-            void store.put(-1, Buffer.alloc(metaBytes));
+            void store.put(-1, Buffer.alloc(headerBytes));
           });
           const grown = (statsOf(store).lastPageNumber - before.lastPageNumber) * before.pageSize;
           expect(grown).toBeLessThanOrEqual(room);

@@ -14,14 +14,14 @@
  * disk can still fill up during a transaction.
  */
 import { open, type FileHandle } from 'node:fs/promises';
-import { PAGE_ENTRIES } from '../protocol/state/log/log-page.ts';
+import { ENTRIES_PER_LOG_PAGE } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /**
  * The zeros for one step of growth. The buffer is never modified, so it takes no physical memory. Allocating a new
  * buffer for each use would trigger full garbage collections.
  */
-const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocatedBytes);
+const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocationStepBytes);
 
 /**
  * The space that an entry takes besides its value, rounded up. It covers the entry's header, key and offset, and the
@@ -41,7 +41,7 @@ const MIN_LEAVES_PER_BRANCH = 16;
 const FREE_LIST_ENTRY_BYTES = 8;
 
 /** The space that a transaction needs in the file. */
-export interface SpaceNeeded {
+export interface RequiredSpace {
   /** The offset at which the pages in use end. */
   readonly usedBytes: number;
   /** The number of bytes that the transaction may write after that offset. */
@@ -49,7 +49,7 @@ export interface SpaceNeeded {
 }
 
 /** Keeps LMDB's file long enough for the next transaction. */
-export class Preallocation {
+export class FilePreallocator {
   readonly #file: string;
   #handle: FileHandle | null = null;
   /** The length of the file when it was last measured or extended. */
@@ -60,7 +60,7 @@ export class Preallocation {
   }
 
   /** Returns whether the file is already long enough, so that `extendIfNeeded` would do nothing. */
-  has(requiredSpace: SpaceNeeded): boolean {
+  hasSpace(requiredSpace: RequiredSpace): boolean {
     return this.#fileBytes >= computeTargetFileBytes(requiredSpace);
   }
 
@@ -69,8 +69,8 @@ export class Preallocation {
    *
    * @throws the operating system's error, such as ENOSPC or EIO, if the transaction does not fit
    */
-  async extend(requiredSpace: SpaceNeeded): Promise<void> {
-    if (this.has(requiredSpace)) return;
+  async extendIfNeeded(requiredSpace: RequiredSpace): Promise<void> {
+    if (this.hasSpace(requiredSpace)) return;
 
     const targetFileBytes = computeTargetFileBytes(requiredSpace);
     this.#handle ??= await open(this.#file, 'r+');
@@ -94,20 +94,20 @@ export class Preallocation {
   }
 }
 
-function computeTargetFileBytes({ usedBytes, needBytes }: SpaceNeeded): number {
-  return usedBytes + Math.max(needBytes, STORAGE_OPTIONS.preallocatedBytesMin);
+function computeTargetFileBytes({ usedBytes, needBytes }: RequiredSpace): number {
+  return usedBytes + Math.max(needBytes, STORAGE_OPTIONS.minPreallocatedBytes);
 }
 
 /** The sizes of the changes in a transaction. */
 export interface TransactionSize {
   /** The size of each value whose key is greater than all existing keys. */
-  readonly appended: readonly number[];
+  readonly appendedValueSizes: readonly number[];
   /** The size of each value whose key lies among the existing keys. A removed key has the size 0. */
-  readonly scattered: readonly number[];
+  readonly updatedValueSizes: readonly number[];
   /** The size of the store's header. */
-  readonly metaBytes: number;
+  readonly headerBytes: number;
   /** The number of entries that are appended to the commit log (see stored-log.ts). */
-  readonly logEntries: number;
+  readonly logEntryCount: number;
 }
 
 /**
@@ -117,29 +117,30 @@ export interface TransactionSize {
  * @see `mdb_page_touch`, `mdb_page_split`, `mdb_rebalance` and `mdb_freelist_save` in the lmdb package's file
  *   dependencies/lmdb/libraries/liblmdb/mdb.c
  */
-export function transactionBytesMax(
-  { appended, scattered, metaBytes, logEntries }: TransactionSize,
+export function estimateMaxTransactionBytes(
+  { appendedValueSizes, updatedValueSizes, headerBytes, logEntryCount }: TransactionSize,
   { usedBytes, pageBytes }: { readonly usedBytes: number; readonly pageBytes: number },
 ): number {
   const usedPages = Math.ceil(usedBytes / pageBytes);
 
   // Besides the pages for the new values, each existing key may copy its leaf page and a neighbouring leaf page.
-  const valuePages = countPagesForValues(appended, pageBytes) + countPagesForValues(scattered, pageBytes);
-  const copiedLeafPages = Math.min(2 * scattered.length, usedPages);
+  const valuePages =
+    countPagesForValues(appendedValueSizes, pageBytes) + countPagesForValues(updatedValueSizes, pageBytes);
+  const copiedLeafPages = Math.min(2 * updatedValueSizes.length, usedPages);
   const leafPages = valuePages + copiedLeafPages;
 
   // The leaf pages need branch pages above them. Each existing key may copy three branch pages, and the path from the
   // root is always copied.
   const newBranchPages = Math.ceil(leafPages / MIN_LEAVES_PER_BRANCH);
   const maxExistingBranchPages = Math.ceil(usedPages / MIN_LEAVES_PER_BRANCH);
-  const copiedBranchPages = Math.min(3 * scattered.length, maxExistingBranchPages);
+  const copiedBranchPages = Math.min(3 * updatedValueSizes.length, maxExistingBranchPages);
   const branchPages = newBranchPages + copiedBranchPages + MAX_TREE_DEPTH;
 
   // The header needs pages for its bytes, and may copy a leaf page and its neighbour.
-  const headerPages = Math.ceil((metaBytes + ENTRY_OVERHEAD_BYTES) / pageBytes) + 2;
+  const headerPages = Math.ceil((headerBytes + ENTRY_OVERHEAD_BYTES) / pageBytes) + 2;
 
   // New log entries also change the log page that is partly filled already.
-  const changedLogPages = logEntries === 0 ? 0 : Math.ceil(logEntries / PAGE_ENTRIES) + 1;
+  const changedLogPages = logEntryCount === 0 ? 0 : Math.ceil(logEntryCount / ENTRIES_PER_LOG_PAGE) + 1;
   const pagesForLog = changedLogPages * DATABASE_PAGES_PER_LOG_PAGE;
 
   // The lists of free pages may be rewritten completely. They are kept in a B-tree of their own.

@@ -1,6 +1,6 @@
 /**
  * Logs which slot a starting replica has taken, and warns if the slot is unexpectedly empty. A slot is one replica's
- * state directory on a volume that all replicas share (see slots.ts). app/open-state.ts is the caller.
+ * state directory on a volume that all replicas share (see slots.ts). app/node-state.ts is the caller.
  *
  * An unexpectedly empty slot means lost data, because the wrong volume is mounted or the slot was deleted. Without the
  * warning, the node would look healthy.
@@ -30,7 +30,7 @@ interface LogLine {
  */
 export function logSlot(
   logger: Logger,
-  slot: Pick<Slot, 'number' | 'dir' | 'isNew' | 'others'>,
+  slot: Pick<Slot, 'number' | 'dir' | 'isNew' | 'otherSlots'>,
   keyCreatedAtMs: number | null,
   nowMs: number,
 ): void {
@@ -39,10 +39,10 @@ export function logSlot(
     slot: slot.number,
     dir: slot.dir,
     new: slot.isNew,
-    other_slots_with_state: slot.others.length,
+    other_slots_with_state: slot.otherSlots.length,
   });
 
-  const line = reportOf(slot, keyCreatedAtMs, nowMs);
+  const line = describeNewSlot(slot, keyCreatedAtMs, nowMs);
   if (line !== null) logger[line.level](line.message, { tag: 'STARTUP', slot: slot.number });
 }
 
@@ -50,13 +50,13 @@ export function logSlot(
  * Returns the line to log about a new slot. Returns null if the slot is not new, or if this looks like the first start
  * of the cluster. The parameters are those of `logSlot`.
  */
-export function reportOf(
-  slot: Pick<Slot, 'number' | 'isNew' | 'others'>,
+export function describeNewSlot(
+  slot: Pick<Slot, 'number' | 'isNew' | 'otherSlots'>,
   keyCreatedAtMs: number | null,
   nowMs: number,
 ): LogLine | null {
   if (!slot.isNew) return null;
-  if (slot.others.length > 0) return describeNewSlotAmongOthers(slot, nowMs);
+  if (slot.otherSlots.length > 0) return describeNewSlotAmongOthers(slot, nowMs);
   if (keyCreatedAtMs === null) return null;
 
   // No slot holds state. That is suspicious if the cluster's key comes from an earlier start.
@@ -70,13 +70,14 @@ export function reportOf(
   };
 }
 
-function describeNewSlotAmongOthers(slot: Pick<Slot, 'number' | 'others'>, nowMs: number): LogLine {
-  const { others } = slot;
-  const otherSlotsText = others.length === 1 ? '1 other slot holds' : `${others.length} other slots hold`;
+function describeNewSlotAmongOthers(slot: Pick<Slot, 'number' | 'otherSlots'>, nowMs: number): LogLine {
+  const { otherSlots } = slot;
+  const otherSlotsText =
+    otherSlots.length === 1 ? '1 other slot holds' : `${otherSlots.length} other slots hold`;
   const message = `slot ${slot.number} is new; ${otherSlotsText} state`;
 
   // Low slots are taken first. If a higher slot comes from an earlier start, this slot must have had state too.
-  const oldSlots = others.filter((otherSlot) => nowMs - otherSlot.since > FIRST_START_DURATION_MS);
+  const oldSlots = otherSlots.filter((otherSlot) => nowMs - otherSlot.createdAtMs > FIRST_START_DURATION_MS);
   const hasOldHigherSlot = oldSlots.some((oldSlot) => oldSlot.number > slot.number);
   if (hasOldHigherSlot)
     return {

@@ -29,8 +29,8 @@ describe('slots', () => {
     await Promise.all(children.map((child) => end(child, 'SIGKILL')));
   });
 
-  const take = async (place: number | null = null, patienceMs = 50): Promise<Slot> => {
-    const slot = await acquireSlot({ dir, place, patienceMs });
+  const take = async (preferredSlot: number | null = null, gracePeriodMs = 50): Promise<Slot> => {
+    const slot = await acquireSlot({ dir, preferredSlot, gracePeriodMs });
     held.push(slot);
     return slot;
   };
@@ -66,9 +66,9 @@ describe('slots', () => {
 
   needs(BYTE_RANGE_LOCKS).it('say whether they hold state, and which others do', async () => {
     leave(0, 2);
-    expect(await take(0)).toMatchObject({ number: 0, isNew: false, others: [other(2)] });
-    expect(await take()).toMatchObject({ number: 2, isNew: false, others: [other(0)] });
-    expect(await take()).toMatchObject({ number: 1, isNew: true, others: [other(0), other(2)] });
+    expect(await take(0)).toMatchObject({ number: 0, isNew: false, otherSlots: [other(2)] });
+    expect(await take()).toMatchObject({ number: 2, isNew: false, otherSlots: [other(0)] });
+    expect(await take()).toMatchObject({ number: 1, isNew: true, otherSlots: [other(0), other(2)] });
   });
 
   needs(BYTE_RANGE_LOCKS).it('go to the replica of their number', async () => {
@@ -102,7 +102,7 @@ describe('slots', () => {
     'with state are left to their previous owners by a replica that starts earlier',
     async () => {
       leave(0, 1);
-      const newcomer = acquireSlot({ dir, place: 2, patienceMs: 20_000 });
+      const newcomer = acquireSlot({ dir, preferredSlot: 2, gracePeriodMs: 20_000 });
       expect((await take(1)).number).toBe(1);
       expect((await take(0)).number).toBe(0);
       held.push(await newcomer);
@@ -112,7 +112,7 @@ describe('slots', () => {
 
   it('need a directory that can be created', async () => {
     writeFileSync(join(parent, 'file'), '');
-    const taken = acquireSlot({ dir: join(parent, 'file'), place: null });
+    const taken = acquireSlot({ dir: join(parent, 'file'), preferredSlot: null });
     await expect(taken).rejects.toMatchObject({ constructor: StorageFailedError });
   });
 

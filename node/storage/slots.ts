@@ -1,6 +1,6 @@
 /**
  * Assigns a state directory to each replica of a service whose replicas share one volume. The volume holds the
- * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot (see app/open-state.ts). A
+ * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot (see app/node-state.ts). A
  * node's identity and data thus outlive its container, because the next replica finds them in the slot.
  *
  * A replica takes the first of these slots that applies:
@@ -31,7 +31,7 @@ export interface Slot {
   /** Whether the slot held no state before. */
   readonly isNew: boolean;
   /** The other slots that hold state, in ascending order. */
-  readonly others: readonly OtherSlot[];
+  readonly otherSlots: readonly OtherSlot[];
   /** Releases the slot. The kernel also releases it when the process ends. */
   release(): void;
 }
@@ -40,7 +40,7 @@ export interface Slot {
 interface OtherSlot {
   readonly number: number;
   /** The time at which the slot's identity was created, in ms since the epoch. */
-  readonly since: number;
+  readonly createdAtMs: number;
 }
 
 /** Where the slots are, and which slot this replica prefers. */
@@ -48,12 +48,12 @@ export interface SlotOptions {
   /** The directory that contains the slots. It is created if necessary. */
   readonly dir: string;
   /** The replica's number, counted from 0, or null if the replica has no number or does not know it. */
-  readonly place: number | null;
+  readonly preferredSlot: number | null;
   /**
    * How long a replica whose own slot is empty waits before it takes a free slot with state, in case that slot's
    * previous owner is starting too. The default is `STORAGE_OPTIONS.slotGracePeriodMs`.
    */
-  readonly patienceMs?: number;
+  readonly gracePeriodMs?: number;
 }
 
 const MAX_SLOTS = 4096;
@@ -72,21 +72,21 @@ const SELECTION_LOCK = 1 << 20;
  */
 export async function acquireSlot({
   dir,
-  place,
-  patienceMs = STORAGE_OPTIONS.slotPatienceMs,
+  preferredSlot,
+  gracePeriodMs = STORAGE_OPTIONS.slotGracePeriodMs,
 }: SlotOptions): Promise<Slot> {
   createPrivateDirectory(dir);
   const locks = new SlotLocks(dir);
   try {
-    const gracePeriodEndMs = performance.now() + patienceMs;
+    const gracePeriodEndMs = performance.now() + gracePeriodMs;
     for (;;) {
       const choice = await runWithSelectionLock(locks, () => {
         const isInGracePeriod = performance.now() < gracePeriodEndMs;
-        return chooseAndLockSlot(locks, dir, place, isInGracePeriod);
+        return chooseAndLockSlot(locks, dir, preferredSlot, isInGracePeriod);
       });
       if (choice !== 'wait') return openSlot(locks, dir, choice);
 
-      await sleep(STORAGE_OPTIONS.slotLookMs);
+      await sleep(STORAGE_OPTIONS.slotPollIntervalMs);
     }
   } catch (error) {
     locks.unlockAll();
@@ -192,7 +192,7 @@ function lockLowestFreeSlot(locks: SlotLocks, slotsDir: string): number {
  * probably frozen, and `action` runs without the lock.
  */
 async function runWithSelectionLock<T>(locks: SlotLocks, action: () => T): Promise<T> {
-  const deadlineMs = performance.now() + STORAGE_OPTIONS.slotTurnMsMax;
+  const deadlineMs = performance.now() + STORAGE_OPTIONS.slotSelectionLockTimeoutMs;
   let hasLock = locks.tryLock(SELECTION_LOCK);
   while (!hasLock && performance.now() < deadlineMs) {
     // The random delay keeps waiting replicas from retrying at the same moment.
@@ -216,12 +216,15 @@ function openSlot(locks: SlotLocks, slotsDir: string, slotNumber: number): Slot 
   const slotsWithState = listSlotsWithState(slotsDir);
   const otherSlots: OtherSlot[] = slotsWithState
     .filter((slot) => slot !== slotNumber)
-    .map((slot) => ({ number: slot, since: readStateCreationTimeMs(getSlotDirectory(slotsDir, slot)) }));
+    .map((slot) => ({
+      number: slot,
+      createdAtMs: readStateCreationTimeMs(getSlotDirectory(slotsDir, slot)),
+    }));
   return {
     number: slotNumber,
     dir,
     isNew: !slotsWithState.includes(slotNumber),
-    others: otherSlots,
+    otherSlots,
     release: () => locks.unlockAll(),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Reads and writes the marker files by which a node's state directory remembers what happened in earlier runs. With
- * these files, app/open-state.ts can distinguish a first start from a start after data was lost.
+ * these files, app/node-state.ts can distinguish a first start from a start after data was lost.
  *
  * - `store.made` is written when the store is created, before its first record. From then on, a missing key file or a
  *   missing or empty store means lost data.
@@ -32,10 +32,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
-import type { Loss, RecoveryPlan } from '../protocol/inputs-effects.ts';
+import type { RecordLoss, RecoveryPlan } from '../protocol/inputs-effects.ts';
 import { flushDirectory } from '../system/files.ts';
-import { FILE_NAME } from './lmdb-environment.ts';
-import { NodeIdList, type SavedMembers } from './member-file.ts';
+import { DATA_FILE_NAME } from './lmdb-environment.ts';
+import { NodeIdListSchema, type SavedMembers } from './member-file.ts';
 
 /** The subdirectory of the state directory that holds the database. */
 export const STORE_DIR = 'store';
@@ -43,7 +43,7 @@ export const STORE_DIR = 'store';
  * The directory in which the restore of a backup builds its store. A later restore ignores all names that begin with
  * this text.
  */
-export const RESTORE_DRAFT = 'restoring';
+export const RESTORE_DRAFT_DIR = 'restoring';
 /** If several replicas share a volume, a backup is restored into this slot (a replica's state directory). */
 export const RESTORED_SLOT = 'slot-0';
 export const INCARNATION_FILE = 'store.incarnation';
@@ -61,7 +61,7 @@ const INCARNATION_BYTES = 16;
 const INCARNATION_PATTERN = /^[0-9a-f]{32}$/;
 
 /** What the files of a state directory reveal about earlier runs. */
-export interface StateDirectory {
+export interface StateDirectoryStatus {
   /** Whether a store was ever created in this directory. */
   readonly hadStore: boolean;
   /** Whether the directory must have had a key file. Any trace of a store proves that, because the key comes first. */
@@ -69,25 +69,25 @@ export interface StateDirectory {
   /** Whether the node has never finished fetching the other members' records. */
   readonly isJoining: boolean;
   /** Whether the operator has created the file `accept-loss`. */
-  readonly acceptsLoss: boolean;
+  readonly isLossAccepted: boolean;
 }
 
 /** Checks which marker files exist, without changing anything. A missing directory counts as empty. */
-export function inspectStateDirectory(stateDir: string): StateDirectory {
+export function inspectStateDirectory(stateDir: string): StateDirectoryStatus {
   const hasFile = (...pathSegments: readonly string[]): boolean =>
     existsSync(join(stateDir, ...pathSegments));
   const hadStore = hasFile(STORE_MARKER_FILE);
-  const hadIdentity = hadStore || hasFile(STORE_DIR, FILE_NAME);
+  const hadIdentity = hadStore || hasFile(STORE_DIR, DATA_FILE_NAME);
   const isJoining = !hadIdentity || hasFile(JOINING_FILE);
-  return { hadStore, hadIdentity, isJoining, acceptsLoss: hasFile(ACCEPT_LOSS_FILE) };
+  return { hadStore, hadIdentity, isJoining, isLossAccepted: hasFile(ACCEPT_LOSS_FILE) };
 }
 
 /**
  * Throws a `BackupError` if the restore of a backup into this directory has begun and has not finished. The node would
  * otherwise start without any data.
  */
-export function assertNoRestore(stateDir: string): void {
-  const draftDir = join(stateDir, RESTORE_DRAFT);
+export function assertNoUnfinishedRestore(stateDir: string): void {
+  const draftDir = join(stateDir, RESTORE_DRAFT_DIR);
   const isRestoreUnfinished = existsSync(draftDir) && !inspectStateDirectory(stateDir).hadIdentity;
   if (!isRestoreUnfinished) return;
 
@@ -102,7 +102,7 @@ export function assertNoRestore(stateDir: string): void {
  *
  * @throws the operating system's error if a file cannot be written
  */
-export function markStore(stateDir: string, isFirstStart = false): void {
+export function writeStoreMarker(stateDir: string, isFirstStart = false): void {
   if (isFirstStart) writeFileAtomically(stateDir, JOINING_FILE, '');
 
   const hasMarker = existsSync(join(stateDir, STORE_MARKER_FILE));
@@ -115,7 +115,7 @@ export async function markJoined(stateDir: string): Promise<void> {
 }
 
 /** The content of `store.lost`. */
-export interface StoredLoss extends Loss {
+export interface StoredLoss extends RecordLoss {
   /** A description of each piece of damage that was found. */
   readonly lost: readonly string[];
 }
@@ -186,7 +186,7 @@ export function loadIncarnation(stateDir: string): string | null {
   return INCARNATION_PATTERN.test(incarnation) ? incarnation : renewIncarnation(stateDir);
 }
 
-const RecoveryFileSchema = z.object({ formerMembers: NodeIdList, isMemberListCurrent: z.boolean() });
+const RecoveryFileSchema = z.object({ formerMembers: NodeIdListSchema, isMemberListCurrent: z.boolean() });
 
 /** Returns whether a recovery has begun and has not ended. */
 export function isRecovering(stateDir: string): boolean {
@@ -249,7 +249,10 @@ function parseRecoveryFile(stateDir: string): RecoveryPlan | null {
  * Returns the functions that read and write the file with the members' addresses, for runtime/known-addresses.ts. A
  * write replaces the file atomically. It is asynchronous, so that a slow disk does not block the node.
  */
-export function addressFileIn(stateDir: string): { read(): string; write(text: string): Promise<void> } {
+export function createAddressFileAccessor(stateDir: string): {
+  read(): string;
+  write(text: string): Promise<void>;
+} {
   const file = join(stateDir, 'addresses.json');
   return {
     read: () => readFileSync(file, 'utf8'),

@@ -4,13 +4,14 @@
  *
  * In that case, the data is still in memory and in the open files, and perhaps nowhere else. The node therefore does
  * not exit. It keeps serving reads and other cluster members, refuses writes, and reports why it is not ready. When the
- * directory is back, the node accepts writes again. app/assemble.ts implements this by reading `StateWatch.failure`.
+ * directory is back, the node accepts writes again. app/node-assembly.ts implements this by reading
+ * `StateWatch.failure`.
  */
 import { statSync } from 'node:fs';
 import { repeat } from '../system/timers.ts';
 import type { Clock, Logger } from '../ports.ts';
 import type { StorageFailedError } from '../errors.ts';
-import { goneError, OpenFile } from './open-file.ts';
+import { createFileGoneError, OpenFile } from './open-file.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /** Detects that files of the state directory were deleted, moved or replaced. */
@@ -40,7 +41,7 @@ export class StateWatch {
   }
 
   start(): void {
-    this.#cancelChecks = repeat(this.#clock, STORAGE_OPTIONS.watchMs, () => this.#checkFiles());
+    this.#cancelChecks = repeat(this.#clock, STORAGE_OPTIONS.stateCheckIntervalMs, () => this.#checkFiles());
   }
 
   stop(): void {
@@ -71,10 +72,10 @@ export class StateWatch {
 function checkFile(file: OpenFile): StorageFailedError | null {
   try {
     const statsAtPath = statSync(file.path);
-    if (file.is(statsAtPath)) return null;
-    return goneError(`${file.path} was replaced while the node was running`);
+    if (file.isSameFile(statsAtPath)) return null;
+    return createFileGoneError(`${file.path} was replaced while the node was running`);
   } catch (error) {
     const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
-    return goneError(`${file.path} is gone (${code})`, { cause: error });
+    return createFileGoneError(`${file.path} is gone (${code})`, { cause: error });
   }
 }

@@ -11,7 +11,7 @@ jest.unstable_mockModule('node:child_process', () => ({
   execFile: (_program: string, _args: unknown, _options: unknown, done: (...result: unknown[]) => void) =>
     done({ code: childExitCode, signal: null }, 'opened', ''),
 }));
-const { checkStore, setAsideIn } = await import('./store-check.ts');
+const { checkStore, listSetAsideFiles } = await import('./store-check.ts');
 
 const simulatePlatform = useSimulatedPlatform();
 let directory: string;
@@ -30,9 +30,9 @@ it.each([
   ['abort', 3],
 ])('sets a store aside that ends LMDB with %s (%d)', async (crash, exitCode) => {
   childExitCode = exitCode;
-  const [fault] = await checkStore(directory, { maySetAside: true, isExpected: true });
+  const [fault] = await checkStore(directory, { maySetAside: true, isStoreExpected: true });
   expect(fault).toBe(`LMDB cannot read the file (${crash})`);
-  expect(setAsideIn(directory)).toHaveLength(1);
+  expect(listSetAsideFiles(directory)).toHaveLength(1);
 });
 
 it.each([
@@ -41,8 +41,8 @@ it.each([
   ['a lack of memory', 0xc000_0017],
 ])('leaves the store alone if %s ends the check', async (_cause, exitCode) => {
   childExitCode = exitCode;
-  await expect(checkStore(directory, { maySetAside: true, isExpected: true })).rejects.toThrow(
+  await expect(checkStore(directory, { maySetAside: true, isStoreExpected: true })).rejects.toThrow(
     StorageFailedError,
   );
-  expect(setAsideIn(directory)).toEqual([]);
+  expect(listSetAsideFiles(directory)).toEqual([]);
 });

@@ -11,9 +11,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { StorageCorruptError, StorageFailedError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
-import { FILE_NAME, META_KEY } from './lmdb-environment.ts';
+import { DATA_FILE_NAME, HEADER_KEY } from './lmdb-environment.ts';
 
-const DAMAGED_FILE_PREFIX = `${FILE_NAME}.damaged-`;
+const DAMAGED_FILE_PREFIX = `${DATA_FILE_NAME}.damaged-`;
 
 /** The exit code with which the child process reports damage. */
 const DAMAGE_EXIT_CODE = 65;
@@ -57,8 +57,8 @@ const CHECK_SCRIPT = `
     if (entries !== db.getStats().entryCount) process.exit(${DAMAGE_EXIT_CODE});
     // Without the header, nobody can tell which records are missing. See checksum.ts.
     const { crc32 } = require('node:zlib');
-    const [header, key] = [db.getBinary(${META_KEY}), Buffer.alloc(8)];
-    key.writeDoubleBE(${META_KEY});
+    const [header, key] = [db.getBinary(${HEADER_KEY}), Buffer.alloc(8)];
+    key.writeDoubleBE(${HEADER_KEY});
     if (header && header.readUInt32BE(0) !== crc32(header.subarray(4), crc32(key))) throw new Error('bad header');
     require('node:fs').writeSync(1, ' whole');
     process.exit(0);
@@ -73,12 +73,12 @@ const CHECK_SCRIPT = `
  *
  * @see the struct `MDB_meta` in LMDB's mdb.c
  */
-export const META = {
-  magicAt: 24,
-  pageBytesAt: 48,
-  entriesAt: 128,
-  rootAt: 136,
-  transactionAt: 152,
+export const META_PAGE_LAYOUT = {
+  magicOffset: 24,
+  pageSizeOffset: 48,
+  entryCountOffset: 128,
+  rootPageOffset: 136,
+  transactionIdOffset: 152,
   /** The number of bytes at the start of the page that contain all of these fields. */
   bytes: 160,
   /** The value that a valid meta page has at `magicOffset`. */
@@ -91,11 +91,11 @@ interface MetaPage {
   readonly transactionId: number;
 }
 
-export interface CheckOptions {
+export interface StoreCheckOptions {
   /** Whether a damaged file may be set aside, so that the node can start with an empty store. */
   readonly maySetAside: boolean;
   /** Whether the directory is known to have had a store, so that a missing or empty file counts as damage. */
-  readonly isExpected: boolean;
+  readonly isStoreExpected: boolean;
 }
 
 /**
@@ -107,10 +107,10 @@ export interface CheckOptions {
  * @throws StorageCorruptError if the store is damaged and may not be set aside
  * @throws StorageFailedError if the check itself fails
  */
-export async function checkStore(dir: string, options: CheckOptions): Promise<readonly string[]> {
-  const file = join(dir, FILE_NAME);
+export async function checkStore(dir: string, options: StoreCheckOptions): Promise<readonly string[]> {
+  const file = join(dir, DATA_FILE_NAME);
   const hasContent = existsSync(file) && statSync(file).size > 0;
-  const hadStoreBefore = options.isExpected || setAsideIn(dir).length > 0;
+  const hadStoreBefore = options.isStoreExpected || listSetAsideFiles(dir).length > 0;
 
   let damage: string | null = null;
   if (hasContent) {
@@ -134,7 +134,7 @@ export async function checkStore(dir: string, options: CheckOptions): Promise<re
  * Lists the paths of the damaged files that were set aside in `dir`. Such a file proves that the directory had a store,
  * even if the node crashed after setting the file aside and before recording the loss.
  */
-export function setAsideIn(dir: string): readonly string[] {
+export function listSetAsideFiles(dir: string): readonly string[] {
   const fileNames = existsSync(dir) ? readdirSync(dir) : [];
   return fileNames.filter((name) => name.startsWith(DAMAGED_FILE_PREFIX)).map((name) => join(dir, name));
 }
@@ -163,19 +163,19 @@ function checkMetaPages(file: string): string | null {
 
 /** Reads the meta page at the offset, or returns null if the file has no valid meta page there. */
 function readMetaPage(file: string, offset: number): MetaPage | null {
-  const page = Buffer.alloc(META.bytes);
+  const page = Buffer.alloc(META_PAGE_LAYOUT.bytes);
   const descriptor = openSync(file, 'r');
   try {
-    const bytesRead = readSync(descriptor, page, 0, META.bytes, offset);
-    if (bytesRead < META.bytes) return null;
+    const bytesRead = readSync(descriptor, page, 0, META_PAGE_LAYOUT.bytes, offset);
+    if (bytesRead < META_PAGE_LAYOUT.bytes) return null;
   } finally {
     closeSync(descriptor);
   }
 
-  const pageBytes = page.readUInt32LE(META.pageBytesAt);
-  const hasMagicNumber = page.readUInt32LE(META.magicAt) === META.magic;
+  const pageBytes = page.readUInt32LE(META_PAGE_LAYOUT.pageSizeOffset);
+  const hasMagicNumber = page.readUInt32LE(META_PAGE_LAYOUT.magicOffset) === META_PAGE_LAYOUT.magic;
   if (!hasMagicNumber || pageBytes === 0) return null;
-  return { pageBytes, transactionId: Number(page.readBigUInt64LE(META.transactionAt)) };
+  return { pageBytes, transactionId: Number(page.readBigUInt64LE(META_PAGE_LAYOUT.transactionIdOffset)) };
 }
 
 /**
@@ -200,7 +200,7 @@ function checkEntriesInChildProcess(dir: string): Promise<string | null> {
         return;
       }
 
-      const detail = `${join(dir, FILE_NAME)} cannot be checked: ${reason}`;
+      const detail = `${join(dir, DATA_FILE_NAME)} cannot be checked: ${reason}`;
       reject(new StorageFailedError({ code: 'UNKNOWN', detail }));
     });
   });

@@ -31,11 +31,11 @@ interface HeaderJson {
 
 /**
  * Returns the `StoreMeta` that a store has after a batch. The batch's metadata replaces the stored metadata, unless
- * `batchMeta.follows` is set. The batch's metadata is then an addendum, which is appended to the stored metadata.
+ * `batchMeta.appendOffset` is set. The batch's metadata is then an addendum, which is appended to the stored metadata.
  */
-export function metaAfter(previousMeta: StoreMeta | null, batchMeta: BatchMeta): StoreMeta {
-  const { follows, ...meta } = batchMeta;
-  const isAddendum = follows !== undefined;
+export function applyBatchMeta(previousMeta: StoreMeta | null, batchMeta: BatchMeta): StoreMeta {
+  const { appendOffset, ...meta } = batchMeta;
+  const isAddendum = appendOffset !== undefined;
   if (!isAddendum) return meta;
 
   // An addendum cannot be decoded without the metadata that it extends, so it is dropped if there is none.

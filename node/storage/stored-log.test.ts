@@ -7,8 +7,8 @@ import { itInFull } from '../../chaos/test/support/volume.ts';
 import type { LogFields, StoreBatch } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import type { LogEntry } from '../protocol/state/log/log-page.ts';
-import { base64 } from '../protocol/state/proof/strict-json.ts';
-import { LOG_KEY, openDatabase } from './lmdb-environment.ts';
+import { toBase64 } from '../protocol/state/proof/strict-json.ts';
+import { NEWEST_LOG_PAGE_KEY, openDatabase } from './lmdb-environment.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 
 const PAGE = 4_096;
@@ -18,7 +18,7 @@ const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
 const batch = (commits: readonly LogEntry[]): StoreBatch => ({ put: [], remove: [], meta, commits });
 const proofIn = (log: CommitLog | null, from: number) => [
   log?.size,
-  log?.consistency(from, log.size)?.map(base64),
+  log?.createConsistencyProof(from, log.size)?.map(toBase64),
 ];
 
 describe('the stored log of commits', () => {
@@ -29,15 +29,15 @@ describe('the stored log of commits', () => {
 
   it('has each durable commit once', async () => {
     const storage = await LmdbStorage.open(dir);
-    expect(storage.commitLog()).toBeNull();
+    expect(storage.readCommitLog()).toBeNull();
     for (let size = 50; size <= 600; size += 50) {
       await storage.write(batch(testEntries(50, size - 50)));
       if (size === 200) await storage.write(batch(testEntries(50, size - 50)));
-      expect(proofIn(storage.commitLog(), 3)).toEqual(proofIn(logOf(testEntries(size)), 3));
+      expect(proofIn(storage.readCommitLog(), 3)).toEqual(proofIn(logOf(testEntries(size)), 3));
     }
     await storage.close();
     const again = await LmdbStorage.open(dir);
-    expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(testEntries(600)), 3));
+    expect(proofIn(again.readCommitLog(), 3)).toEqual(proofIn(logOf(testEntries(600)), 3));
     await again.close();
   });
 
@@ -49,9 +49,9 @@ describe('the stored log of commits', () => {
       for (let from = 0; from < entries.length; from += 20_000)
         await storage.write(batch(entries.slice(from, from + 20_000)));
       const from = entries.length - 262_144;
-      expect(proofIn(storage.commitLog(), from)).toEqual(proofIn(logOf(entries), from));
-      expect(storage.commitLog()?.consistency(from - 64, entries.length)).toBeNull();
-      expect(storage.space()?.liveBytes).toBeLessThan(18 * 2 ** 20);
+      expect(proofIn(storage.readCommitLog(), from)).toEqual(proofIn(logOf(entries), from));
+      expect(storage.readCommitLog()?.createConsistencyProof(from - 64, entries.length)).toBeNull();
+      expect(storage.measureSpace()?.liveBytes).toBeLessThan(18 * 2 ** 20);
       await storage.close();
     },
     120_000,
@@ -62,13 +62,13 @@ describe('the stored log of commits', () => {
     await storage.write(batch(testEntries(200)));
     await storage.close();
     const db = openDatabase(dir);
-    await db.put(LOG_KEY, Buffer.alloc(100, 1));
+    await db.put(NEWEST_LOG_PAGE_KEY, Buffer.alloc(100, 1));
     await db.close();
     const again = await LmdbStorage.open(dir);
     const later = testEntries(100, 200);
     await again.write(batch(later));
-    expect(again.commitLog()?.name).toBe(later[0]?.first);
-    expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
+    expect(again.readCommitLog()?.name).toBe(later[0]?.firstSequence);
+    expect(proofIn(again.readCommitLog(), 3)).toEqual(proofIn(logOf(later), 3));
     await again.close();
   });
 
@@ -79,7 +79,7 @@ describe('the stored log of commits', () => {
     });
     await (await LmdbStorage.open(dir, { maySetAside: true })).close();
     const again = await LmdbStorage.open(dir);
-    expect(again.commitLog()).toBeNull();
+    expect(again.readCommitLog()).toBeNull();
     await again.close();
   });
 
@@ -91,17 +91,17 @@ describe('the stored log of commits', () => {
     const again = await LmdbStorage.open(dir);
     expect([...again.load(() => undefined).records]).toHaveLength(99);
     await again.dropDamaged(batch([]).meta);
-    expect(again.commitLog()).toBeNull();
+    expect(again.readCommitLog()).toBeNull();
     const later = testEntries(100, 250);
     await again.write(batch(later));
-    expect(proofIn(again.commitLog(), 3)).toEqual(proofIn(logOf(later), 3));
+    expect(proofIn(again.readCommitLog(), 3)).toEqual(proofIn(logOf(later), 3));
     await again.close();
   });
 
   it('reports an older page with a wrong checksum once', async () => {
     damageLogPage((await withRecords()).file, { name: 10, number: 1 });
     const { storage, lines } = await watched();
-    for (const size of [70, 71, 3]) storage.commitLog()?.root(size);
+    for (const size of [70, 71, 3]) storage.readCommitLog()?.computeRoot(size);
     expect(lines).toEqual([{ message: DAMAGED, log: 10, page: 1 }]);
     await storage.close();
   });
@@ -110,9 +110,9 @@ describe('the stored log of commits', () => {
     damageLogPage((await withRecords()).file, { name: 10, number: 3 });
     const { storage, lines } = await watched();
     expect(lines).toMatchObject([{ message: ENDED }]);
-    expect(storage.commitLog()).toBeNull();
+    expect(storage.readCommitLog()).toBeNull();
     await storage.write(batch(testEntries(300, 250)));
-    expect([storage.commitLog()?.size, lines.length]).toEqual([300, 1]);
+    expect([storage.readCommitLog()?.size, lines.length]).toEqual([300, 1]);
     await storage.close();
   });
 
@@ -120,10 +120,10 @@ describe('the stored log of commits', () => {
     await withRecords();
     const { storage, lines } = await watched();
     const db = openDatabase(dir);
-    await db.put(LOG_KEY, Buffer.alloc(100, 1));
+    await db.put(NEWEST_LOG_PAGE_KEY, Buffer.alloc(100, 1));
     await db.close();
     await storage.write(batch(testEntries(1, 250)));
-    expect([storage.commitLog()?.size, storage.commitLog()?.size]).toEqual([1, 1]);
+    expect([storage.readCommitLog()?.size, storage.readCommitLog()?.size]).toEqual([1, 1]);
     expect(lines).toMatchObject([{ message: ENDED }]);
     await storage.close();
   });

@@ -12,32 +12,32 @@
 import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/log/commit-log.ts';
 import {
-  appended,
+  appendLogEntries,
   decodePage,
   encodePage,
   type LogEntry,
   type LogPage,
 } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
-import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
-import { withChecksum, checkedContent } from './checksum.ts';
+import { NEWEST_LOG_PAGE_KEY, LOG_RING_START_KEY, type Database } from './lmdb-environment.ts';
+import { prependChecksum, getVerifiedContent } from './checksum.ts';
 
 /** Returns the values, by database key, that a transaction must write in order to append the entries to the log. */
-export function logChanges(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
+export function computeLogUpdates(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
   const valuesByKey = new Map<number, Buffer>();
   if (entries.length === 0) return valuesByKey;
 
-  const changedPages = appended(readPage(db, LOG_KEY), entries);
+  const changedPages = appendLogEntries(readPage(db, NEWEST_LOG_PAGE_KEY), entries);
   for (const [index, page] of changedPages.entries()) {
     const isNewestPage = index === changedPages.length - 1;
-    const key = isNewestPage ? LOG_KEY : getRingKey(page.number);
-    valuesByKey.set(key, withChecksum(key, encodePage(page)));
+    const key = isNewestPage ? NEWEST_LOG_PAGE_KEY : getRingKey(page.number);
+    valuesByKey.set(key, prependChecksum(key, encodePage(page)));
   }
   return valuesByKey;
 }
 
 /** Reads the commit log, and reports each damaged page once. */
-export class StoredLog {
+export class StoredCommitLog {
   readonly #db: Database;
   readonly #logger: Logger | null;
   /** The number of entries that were appended since the last periodic check of the newest page. */
@@ -60,16 +60,16 @@ export class StoredLog {
    * Ends the log durably, so that the next commit begins a log with a new name. Call this method only before the first
    * commit after the store was opened.
    */
-  end(): void {
-    this.#db.transactionSync(() => this.#db.removeSync(LOG_KEY));
+  endLog(): void {
+    this.#db.transactionSync(() => this.#db.removeSync(NEWEST_LOG_PAGE_KEY));
     this.#lastLogName = null;
     this.#reportEndOfLog('the store may have lost commits');
   }
 
   /** Counts entries that have become durable, and checks the newest page for damage at regular intervals. */
-  add(entries: readonly LogEntry[]): void {
+  handleAppendedEntries(entries: readonly LogEntry[]): void {
     this.#entriesSinceCheck += entries.length;
-    if (this.#entriesSinceCheck < STORAGE_OPTIONS.logCheckEntries) return;
+    if (this.#entriesSinceCheck < STORAGE_OPTIONS.commitsPerLogCheck) return;
 
     this.#entriesSinceCheck = 0;
     try {
@@ -89,14 +89,15 @@ export class StoredLog {
 
     const readOlderPage = (pageNumber: number): LogPage | null => {
       const page = readPage(this.#db, getRingKey(pageNumber));
-      const isExpectedPage = page !== null && page.name === newestPage.name && page.number === pageNumber;
+      const isExpectedPage =
+        page !== null && page.logName === newestPage.logName && page.number === pageNumber;
       if (isExpectedPage) return page;
 
-      this.#reportDamagedPage(newestPage.name, pageNumber);
+      this.#reportDamagedPage(newestPage.logName, pageNumber);
       return null;
     };
-    const oldestPageNumber = Math.max(0, newestPage.number - STORAGE_OPTIONS.logPages);
-    return new CommitLog({ newest: newestPage, oldest: oldestPageNumber, at: readOlderPage });
+    const oldestPageNumber = Math.max(0, newestPage.number - STORAGE_OPTIONS.maxLogPages);
+    return new CommitLog({ newestPage, oldestPageNumber, readOlderPage });
   }
 
   /**
@@ -106,9 +107,9 @@ export class StoredLog {
    * @returns null if the page is missing or damaged
    */
   #readAndCheckNewestPage(): LogPage | null {
-    const page = readPage(this.#db, LOG_KEY);
-    const isDamaged = page === null && this.#db.doesExist(LOG_KEY);
-    const logName = isDamaged ? 'damaged' : (page?.name ?? null);
+    const page = readPage(this.#db, NEWEST_LOG_PAGE_KEY);
+    const isDamaged = page === null && this.#db.doesExist(NEWEST_LOG_PAGE_KEY);
+    const logName = isDamaged ? 'damaged' : (page?.logName ?? null);
 
     const hasNameChanged = logName !== this.#lastLogName;
     const hadIntactLog = typeof this.#lastLogName === 'number';
@@ -138,10 +139,10 @@ function readPage(db: Database, key: number): LogPage | null {
   const storedValue = db.get(key);
   if (storedValue === undefined) return null;
 
-  const content = checkedContent(key, storedValue);
+  const content = getVerifiedContent(key, storedValue);
   return content === null ? null : decodePage(Buffer.from(content));
 }
 
 function getRingKey(pageNumber: number): number {
-  return LOG_RING_KEY + (pageNumber % STORAGE_OPTIONS.logPages);
+  return LOG_RING_START_KEY + (pageNumber % STORAGE_OPTIONS.maxLogPages);
 }

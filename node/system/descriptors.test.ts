@@ -1,9 +1,11 @@
-import { connectionsFor, shortOfDescriptors } from './descriptors.ts';
+import { computeMaxClientConnections, findDescriptorShortage } from './descriptors.ts';
 
 it('says what is short, in one line', () => {
-  expect(shortOfDescriptors(24)).toMatch(/^file descriptors: 24 allowed, about 64 needed .*ulimit -n.*$/);
-  expect(shortOfDescriptors(64)).toBeNull();
-  expect(shortOfDescriptors(Number.POSITIVE_INFINITY)).toBeNull();
+  expect(findDescriptorShortage(24)).toMatch(
+    /^the limit on open file descriptors is 24, but a node needs about 64, .*ulimit -n.*$/,
+  );
+  expect(findDescriptorShortage(64)).toBeNull();
+  expect(findDescriptorShortage(Number.POSITIVE_INFINITY)).toBeNull();
 });
 
 it.each([
@@ -12,5 +14,5 @@ it.each([
   [1024, 480],
   [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY],
 ])('of %d descriptors leaves clients %d', (limit, connections) => {
-  expect(connectionsFor(limit)).toBe(connections);
+  expect(computeMaxClientConnections(limit)).toBe(connections);
 });

@@ -18,19 +18,22 @@ const MIN_CLIENT_CONNECTIONS = 16;
  *
  * @returns a one-line message for the operator if the limit is too low, or null if the limit is sufficient
  */
-export function shortOfDescriptors(limit = readDescriptorLimit()): string | null {
+export function findDescriptorShortage(limit = readDescriptorLimit()): string | null {
   if (limit >= MIN_DESCRIPTORS) return null;
 
   const remedy =
     'Raise the limit with ulimit -n, with LimitNOFILE= in systemd, or with ulimits.nofile in Docker Compose';
-  return `the limit on open file descriptors is ${limit}, but a node needs about ${MIN_DESCRIPTORS}, plus 3 for each other cluster member. ${remedy}`;
+  return (
+    `the limit on open file descriptors is ${limit}, but a node needs about ${MIN_DESCRIPTORS}, plus 3 for each ` +
+    `other cluster member. ${remedy}`
+  );
 }
 
 /**
  * Returns how many client connections the node may keep open. Clients get half of the descriptors that the node does
  * not need for itself. The other half is left for the database and for connections to other members of the cluster.
  */
-export function connectionsFor(limit = readDescriptorLimit()): number {
+export function computeMaxClientConnections(limit = readDescriptorLimit()): number {
   const spareDescriptors = limit - MIN_DESCRIPTORS;
   return Math.max(MIN_CLIENT_CONNECTIONS, Math.floor(spareDescriptors / 2));
 }

@@ -4,7 +4,7 @@ import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { lockFile, tryLock } from './file-lock.ts';
-import { runToken } from '../cli/token-command.ts';
+import { runTokenCommand } from '../cli/token-command.ts';
 import { needs, OPEN_FILE_REMOVAL, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 
 let directory: string;
@@ -50,20 +50,20 @@ it('is free when its holder was killed', async () => {
 
 it('lets token commands run at once without losing a change', async () => {
   const numbers = Array.from({ length: 15 }, (_, n) => n);
-  for (const n of numbers) runToken(['add', `old${n}`, 'read'], file);
+  for (const n of numbers) runTokenCommand(['add', `old${n}`, 'read'], file);
   const both = await Promise.all(
     ["['revoke', 'old' + n]", "['add', 'new' + n, 'read']"].map(async (words) =>
       ready(
         '../cli/token-command.ts',
-        'runToken',
+        'runTokenCommand',
         '',
-        `for (const n of [${numbers.join()}]) runToken(${words}, file);`,
+        `for (const n of [${numbers.join()}]) runTokenCommand(${words}, file);`,
       ),
     ),
   );
   for (const child of both) child.stdin?.end();
   expect(await Promise.all(both.map(async (child) => (await once(child, 'exit'))[0]))).toEqual([0, 0]);
-  expect(runToken(['list'], file).match(/^\w+/gm)).toEqual(numbers.map((n) => `new${n}`));
+  expect(runTokenCommand(['list'], file).match(/^\w+/gm)).toEqual(numbers.map((n) => `new${n}`));
 }, 30_000);
 
 /** Starts a process that has run `first`, and runs `later` when its input ends. */

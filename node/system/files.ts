@@ -16,7 +16,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { codeOf } from '../errors.ts';
+import { getErrorCode } from '../errors.ts';
 
 /** The error codes with which file systems report that they do not support hard links. */
 const LINKS_UNSUPPORTED_CODES = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EINVAL']);
@@ -77,8 +77,8 @@ export function createFile(file: string, text: string): boolean {
     writeAndFlush(temporaryFile, text);
     linkSync(temporaryFile, file);
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false;
-    if (!LINKS_UNSUPPORTED_CODES.has(codeOf(error))) throw error;
+    if (getErrorCode(error) === 'EEXIST') return false;
+    if (!LINKS_UNSUPPORTED_CODES.has(getErrorCode(error))) throw error;
 
     const isCreated = createInPlace(file, text);
     if (!isCreated) return false;
@@ -120,7 +120,7 @@ function createInPlace(file: string, text: string): boolean {
     writeAndFlush(file, text);
     return true;
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false;
+    if (getErrorCode(error) === 'EEXIST') return false;
     rmSync(file, { force: true });
     throw error;
   }

@@ -9,10 +9,10 @@ import type { Clock } from '../ports.ts';
  *
  * @returns a function that stops the calls
  */
-export function repeat(clock: Pick<Clock, 'after'>, intervalMs: number, task: () => void): () => void {
+export function repeat(clock: Pick<Clock, 'setTimer'>, intervalMs: number, task: () => void): () => void {
   let cancelNextCall: () => void;
   const scheduleNextCall = (): void => {
-    cancelNextCall = clock.after(intervalMs, () => {
+    cancelNextCall = clock.setTimer(intervalMs, () => {
       task();
       scheduleNextCall();
     });
@@ -31,7 +31,7 @@ const MAX_COUNTED_GAP_MS = 100;
  * Calls `onTimeout` after `timeoutMs`, counting only the time in which this process could run. The countdown pauses
  * while the process is frozen or gets no CPU time. The timer does not keep the process alive.
  */
-export function afterAwakeMs(timeoutMs: number, onTimeout: () => void): void {
+export function setRunningTimeTimeout(timeoutMs: number, onTimeout: () => void): void {
   let remainingMs = timeoutMs;
   let lastCheckedAt = performance.now();
 

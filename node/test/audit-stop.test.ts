@@ -42,7 +42,7 @@ it(
     const [response] = (await once(asked, 'response')) as [IncomingMessage];
 
     expect([response.resume().statusCode, await node.ended(BUDGET_MS)]).toEqual([200, 0]);
-    expect(checkAuditLog(join(stateDir, 'audit.jsonl'))).toMatchObject({ lines: 1, problems: [] });
+    expect(checkAuditLog(join(stateDir, 'audit.jsonl'))).toMatchObject({ lineCount: 1, problems: [] });
   },
   3 * BUDGET_MS,
 );
@@ -53,17 +53,17 @@ it(
     const { node, url, stateDir } = await slowNode();
     const act = () => talk(`${url}/api/lattice/audit/gaps`, 'POST', GAP).catch(() => null);
     await act();
-    let lines = 1;
+    let lineCount = 1;
 
     node.kill('SIGTERM');
     await until(async () => {
-      const isWritingLast = node.output.split(OPENING).length > lines;
-      if (isWritingLast && (await act())?.status === 200) lines += 1;
+      const isWritingLast = node.output.split(OPENING).length > lineCount;
+      if (isWritingLast && (await act())?.status === 200) lineCount += 1;
       return /Stopped|taking too long/.exec(node.output);
     }, nodes);
 
     expect(await node.ended(BUDGET_MS)).toBe(0);
-    expect(checkAuditLog(join(stateDir, 'audit.jsonl'))).toMatchObject({ lines, problems: [] });
+    expect(checkAuditLog(join(stateDir, 'audit.jsonl'))).toMatchObject({ lineCount, problems: [] });
   },
   3 * BUDGET_MS,
 );

@@ -5,7 +5,7 @@ import { checkAuditLog } from '../observe/audit-check.ts';
 import { AuditLog } from '../observe/audit-log.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { runToken } from '../cli/token-command.ts';
+import { runTokenCommand } from '../cli/token-command.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
 import { talk } from '../../test/support/talk.ts';
@@ -18,7 +18,7 @@ it(
   async () => {
     const tokens = join(newDirectory(), 'api.tokens');
     const state = newDirectory();
-    const token = runToken(['add', 'anna', 'operate', 'read'], tokens);
+    const token = runTokenCommand(['add', 'anna', 'operate', 'read'], tokens);
     const env = { AETHEL_API_TOKENS_FILE: tokens, AETHEL_STATE_DIR: state, AETHEL_API_READS: 'open' };
     const first = await startedNode(nodes, env);
     let { url } = first;
@@ -61,8 +61,8 @@ it(
     const forger = new AuditLog(file, {
       identity: testIdentity(1),
       logger: console,
-      published: null,
-      ends: () => undefined,
+      publishedHash: null,
+      publishLastHash: () => undefined,
     });
     forger.append({ action: 'switch', by: 'anna', from: null, detail: { mode: 'p2p' } });
     await forger.close();
@@ -75,14 +75,14 @@ it(
     await first.node.close();
     ({ url } = await startedNode(nodes, env));
     await talk(`${url}/api/lattice/sync/switch?mode=auto`, 'POST', undefined, headers);
-    await until(async () => (checkAuditLog(file).lines === 2 ? true : null), nodes, BUDGET_MS);
+    await until(async () => (checkAuditLog(file).lineCount === 2 ? true : null), nodes, BUDGET_MS);
     const [failed, complaint] = await audit();
     expect([failed, complaint]).toEqual([7, expect.stringContaining('lines are missing before line 2')]);
 
     const acknowledge = async (report: string, lines: number): Promise<void> => {
       const [, gap = 'none'] = /\(gap ([0-9a-f]{32})\)/.exec(report) ?? [];
       expect(await audit('--acknowledge', gap, '--reason', 'new disk')).toEqual([0, expect.any(String)]);
-      await until(async () => (checkAuditLog(file).lines === lines ? true : null), nodes, BUDGET_MS);
+      await until(async () => (checkAuditLog(file).lineCount === lines ? true : null), nodes, BUDGET_MS);
     };
     await acknowledge(complaint, 3);
     const acknowledged = /lines are missing before line 2 .*acknowledged by "anna" .*"new disk"/;

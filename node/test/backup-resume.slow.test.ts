@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { verifyBackup } from '../backup/file.ts';
+import { verifyBackup } from '../backup/backup-file.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, until, type NodeProcess, type StartedNode } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -79,7 +79,11 @@ needs(OPENSSL, SIGNALS).describe('a reload', () => {
       const one = await started();
       one.replace('API_TOKEN', (good) => good.slice(0, 40));
       await one.expectRefusal('API_TOKEN');
-      await expectDegraded({ ...one, env: {} }, 'reload', /old settings stay: AETHEL_API_TOKEN_FILE/);
+      await expectDegraded(
+        { ...one, env: {} },
+        'reload',
+        /old settings remain in effect: AETHEL_API_TOKEN_FILE/,
+      );
       one.replace('API_TOKEN', (good) => good);
       await untilMended(one, 'reload');
     },

@@ -9,7 +9,7 @@ it.each(['p2p', 'http'])(
   'a member that lost its whole store heals over %s',
   (lung) => {
     const world = distantWorld(1, 60);
-    world.rule = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
+    world.decideDelivery = (_from, _to, used) => (used === 'p2p' && lung === 'http' ? 'drop' : 'pass');
     const [a, b, c] = startHosts(world, 1, 3);
     if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
     const write = (n: number): void => {
@@ -17,18 +17,18 @@ it.each(['p2p', 'http'])(
       world.runTo(world.now + WRITE_EVERY_MS);
     };
     world.runTo(10_000);
-    const empty = c.backup();
+    const empty = c.createBackup();
     // Simulated members sign no admissions, so this is the only trace of c.
     c.write([{ key: 'old', value: '1' }], () => {});
     for (let n = 0; n < 100; n += 1) write(n);
     c.kill();
     c.restore(empty);
 
-    c.start({ atMs: c.wallMs(), members: null });
+    c.start({ atMs: c.getWallClockMs(), members: null });
     expect(c.core.isHealing).toBe(true);
     for (let n = 0; n < 60_000 / WRITE_EVERY_MS && c.core.isHealing; n += 1) write(n);
 
-    expect([c.core.isHealing, c.core.state.size()]).toEqual([false, KEYS + 1]);
+    expect([c.core.isHealing, c.core.state.countKeys()]).toEqual([false, KEYS + 1]);
   },
   120_000,
 );

@@ -1,5 +1,5 @@
 /** A simulated member leaves while the others never pause their writes, so that no roots are equal. */
-import { Leaving } from '../runtime/leaving.ts';
+import { ClusterDeparture } from '../runtime/cluster-departure.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import { distantWorld } from '../../test/support/distant-world.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
@@ -24,7 +24,7 @@ itInFull.each([
     lengthenVectors(world, hosts[2], hosts.slice(long, long + 1));
     const overwrite = (n: number): void => {
       others[n % 2]?.write([{ key: `hot/${n % 2}`, value: '1' }], () => {});
-      world.after(WRITE_EVERY_MS, () => overwrite(n + 1));
+      world.scheduleAfter(WRITE_EVERY_MS, () => overwrite(n + 1));
     };
     overwrite(0);
     world.runTo(world.now + LOAD_MS);
@@ -32,11 +32,13 @@ itInFull.each([
     const clock = new HandClock();
     const signatures = others.map(({ id }) => ({ member: id, signature: new Uint8Array() }));
     const acknowledgements = [{ records: [], signatures }];
-    const told = { ok: true, written: [], acks: 3, acknowledgements, root: core.state.root() } as const;
-    const driver = { flushed: () => true, announceShutdown: async () => told };
+    const told = { ok: true, written: [], acks: 3, acknowledgements, root: core.state.getRoot() } as const;
+    const driver = { waitForFlush: () => true, announceShutdown: async () => told };
     const outcomes: (string | null)[] = [];
 
-    void new Leaving({ driver, core, clock, end() {} }).leave().then((reason) => outcomes.push(reason));
+    void new ClusterDeparture({ driver, core, clock, endProcess() {} })
+      .leave()
+      .then((reason) => outcomes.push(reason));
     while (outcomes.length === 0) {
       world.runTo(world.now + WRITE_EVERY_MS);
       clock.pass(WRITE_EVERY_MS);

@@ -10,7 +10,7 @@ import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 
-const HINT = 'has another cluster key, topic or cluster name';
+const HINT = 'has a different cluster key, topic or cluster name';
 const BUDGET_MS = 60_000;
 
 interface Place {
@@ -79,7 +79,7 @@ it('changes its key in three steps, node by node, and all stay connected by both
   }
   for (const place of places)
     for (const key of written) expect((await talk(keyUrl(urlOf(place), key))).status).toBe(200);
-  expect(nodes.map(({ output }) => output).join('\n')).not.toMatch(/refused a peer|another cluster key/);
+  expect(nodes.map(({ output }) => output).join('\n')).not.toMatch(/refused a peer|different cluster key/);
 }, 300_000);
 
 it('changes its key by three commands while all nodes run, and no write fails', async () => {

@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import { testBackup } from './support/backup.ts';
 import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
@@ -17,9 +17,9 @@ import { needs, POSIX_SHELL, SIGNALS } from '../../chaos/test/support/requiremen
 const MORE_THAN_A_PIPE_HOLDS = ' '.repeat(1_000_000);
 
 needs(SIGNALS).it.each([
-  ['backup file', 'SIGINT', EXIT.interrupted],
-  ['put k v', 'SIGTERM', EXIT.interrupted],
-  ['watch', 'SIGINT', EXIT.ok],
+  ['backup file', 'SIGINT', EXIT_CODE.interrupted],
+  ['put k v', 'SIGTERM', EXIT_CODE.interrupted],
+  ['watch', 'SIGINT', EXIT_CODE.ok],
 ] as const)('`%s` ends on %s with %i', async (line, signal, code) => {
   const silent = createServer((socket) => socket.resume().on('error', () => undefined));
   await once(silent.listen(0, '127.0.0.1'), 'listening');
@@ -31,10 +31,10 @@ needs(SIGNALS).it.each([
 });
 
 it.each([
-  ['verify junk', EXIT.no],
-  ['audit junk', EXIT.no],
-  ['config check', EXIT.config],
-  ['token add lost read --file tokens', EXIT.store],
+  ['verify junk', EXIT_CODE.negativeResult],
+  ['audit junk', EXIT_CODE.negativeResult],
+  ['config check', EXIT_CODE.config],
+  ['token add lost read --file tokens', EXIT_CODE.store],
 ])('`%s` exits with %i if nobody reads its output', async (line, code) => {
   const directory = newDirectory();
   writeFileSync(join(directory, 'junk'), 'junk\n');
@@ -48,7 +48,7 @@ needs(POSIX_SHELL).it('restores from a named pipe', async () => {
   execFileSync('mkfifo', [join(directory, 'pipe')]);
   const { ended } = aethel('restore pipe', {}, directory);
   await writeFile(join(directory, 'pipe'), testBackup());
-  expect(await ended).toEqual({ code: EXIT.ok, stderr: '' });
+  expect(await ended).toEqual({ code: EXIT_CODE.ok, stderr: '' });
 });
 
 it('leaves no copy of standard input when a restore is killed', async () => {
@@ -69,16 +69,16 @@ needs(BYTE_RANGE_LOCKS).it.each([
   const env = environment(await freePort(), { [name]: directory });
   const node = aethel('start', env);
   expect(await text(node.child.stdout)).toContain('a restore has not finished');
-  expect(await node.ended).toMatchObject({ code: EXIT.store });
+  expect(await node.ended).toMatchObject({ code: EXIT_CODE.store });
   const again = aethel('restore -', env);
   again.child.stdin.end(testBackup());
-  expect(await again.ended).toEqual({ code: EXIT.ok, stderr: '' });
+  expect(await again.ended).toEqual({ code: EXIT_CODE.ok, stderr: '' });
 });
 
 it('verifies standard input without a place for a copy', async () => {
   const { child, ended } = aethel('verify -', { TMPDIR: '/dev/null' });
   child.stdin.end(testBackup());
-  expect(await ended).toEqual({ code: EXIT.ok, stderr: '' });
+  expect(await ended).toEqual({ code: EXIT_CODE.ok, stderr: '' });
 });
 
 it('waits for a value that comes slowly on standard input', async () => {
@@ -96,7 +96,7 @@ it.each(['--at http://127.0.0.1:1', '--token-file token'])(
     const { child, ended } = aethel(`restore - ${option}`);
     child.stdin.end(testBackup());
     expect(await ended).toEqual({
-      code: EXIT.config,
+      code: EXIT_CODE.config,
       stderr: expect.stringContaining('only with --cluster'),
     });
   },
@@ -111,7 +111,7 @@ it.each([
 ])('`%s` does not fall back to a default with %s=%s', async (line, name, value) => {
   const { child, ended } = aethel(line, { [name]: value });
   child.stdin.end(testBackup());
-  expect(await ended).toEqual({ code: EXIT.config, stderr: expect.stringContaining(name) });
+  expect(await ended).toEqual({ code: EXIT_CODE.config, stderr: expect.stringContaining(name) });
 });
 
 /** Starts a command in a directory of its own. */

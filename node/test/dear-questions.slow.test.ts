@@ -5,10 +5,10 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { memberKeyOf } from '../lungs/http/member.ts';
+import { deriveMemberKey } from '../lungs/http/member-protocol.ts';
 import type { Digest } from '../protocol/ids.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
-import { encodeRequest } from '../protocol/sync/codec.ts';
+import { encodeSyncRequest } from '../protocol/sync/codec.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../../test/support/node-process.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { HttpMember } from '../../test/support/http-member.ts';
@@ -23,7 +23,7 @@ const ATTACK_MS = volume(4_000, 15_000);
 /** Processor time. It is 61 ms on a quiet machine and was 202; on a busy one caches are cold. */
 const STALL_MS_MAX = 150;
 
-const QUESTION = encodeRequest({
+const QUESTION = encodeSyncRequest({
   type: 'delta',
   root: 'f'.repeat(64) as Digest,
   vector: new VersionVector(),
@@ -77,7 +77,7 @@ describe('a member that asks for everything without end', () => {
     // The attack must be the only disturbance, so no node may still be linking or catching up.
     await areSettled(RECORDS);
     const key = Buffer.from(CLUSTER_KEY, 'hex');
-    const liar = await HttpMember.meet(url, memberKeyOf(key).psk, testIdentity(99));
+    const liar = await HttpMember.meet(url, deriveMemberKey(key).psk, testIdentity(99));
     const calm = victim.output.length;
 
     const endAt = Date.now() + ATTACK_MS;

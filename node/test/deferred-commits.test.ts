@@ -7,7 +7,7 @@ import { bytesOf, keyUrl, metricOf, talk } from '../../test/support/talk.ts';
 
 const BUDGET_MS = 30_000;
 const WRITING_MS = 1_500;
-/** More than this many of the test's records fit into `lazyBytesMax`. */
+/** More than this many of the test's records fit into `maxDeferredBytes`. */
 const GROUP_RECORDS = 250;
 /** One at each end of the stream, and two for the members' own records. */
 const FURTHER_COMMITS_MAX = 4;
@@ -29,7 +29,10 @@ it(
 
     const { commits, writes, ms } = await until(() => stream(author.url, receiver.url), nodes, BUDGET_MS);
 
-    const due = ms / GROUP_COMMIT_DEFAULTS.lazyMs + ms / CONTACT_DEFAULTS.beatMs + writes / GROUP_RECORDS;
+    const due =
+      ms / GROUP_COMMIT_DEFAULTS.deferredFlushIntervalMs +
+      ms / CONTACT_DEFAULTS.beatMs +
+      writes / GROUP_RECORDS;
     expect(commits).toBeGreaterThan(0);
     expect(commits).toBeLessThanOrEqual(due + FURTHER_COMMITS_MAX);
   },

@@ -103,8 +103,8 @@ describe('a node that was told one address only', () => {
       start(newB, { ...address(httpA, p2pA), ...listen(p2pNewB), ...stateOf(b) });
       const moved = start(newC, { ...all, ...listen(p2pNewC), ...stateOf(c) });
       for (const port of [newB, newC, httpA]) await reaches(port, 2);
-      await moved.says('no answer from a configured address', 40_000);
-      const told = moved.output.match(/no answer from a configured address +address=\S+/g) ?? [];
+      await moved.says('no response from a configured peer address', 40_000);
+      const told = moved.output.match(/no response from a configured peer address;.*? +address=\S+/g) ?? [];
       expect(told).not.toEqual([]);
       expect(new Set(told).size).toBe(told.length);
     },

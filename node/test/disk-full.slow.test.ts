@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';
 import { MOUNTS, needs } from '../../chaos/test/support/requirements.ts';
@@ -149,11 +149,11 @@ describe('a node whose disk is full', () => {
       )
         last += 1;
 
-      expect(await leave()).toBe(EXIT.refused);
+      expect(await leave()).toBe(EXIT_CODE.refused);
       expect(await put('stays')).toBe(201);
 
       rmSync(join(disk, 'ballast'));
-      expect(await leave()).toBe(EXIT.ok);
+      expect(await leave()).toBe(EXIT_CODE.ok);
       full.node.kill('SIGKILL');
       await full.node.ended(BUDGET_MS);
       full.node.start(full.env);

@@ -1,6 +1,6 @@
 /** P1: an acknowledged write survives SIGKILL at any instant. Longer: `ROUNDS=200 SEED=7 npm test -- durability`. */
 import { dirname } from 'node:path';
-import { canonicalOf, keptForm, KeptRecord } from '../protocol/state/kept-record.ts';
+import { getCanonicalBytes, toStoredForm, StoredFormReader } from '../protocol/state/stored-form.ts';
 import { decodeRecord, signRecord } from '../protocol/state/record.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
@@ -32,7 +32,7 @@ describe('a node that is killed', () => {
       const storage = await LmdbStorage.open(storeDir);
       const { meta, records } = storage.load();
       const serials = new Map(
-        Array.from(records, ({ serial, bytes }) => [new KeptRecord(bytes).key, serial]),
+        Array.from(records, ({ serial, bytes }) => [new StoredFormReader(bytes).key, serial]),
       );
       const lost = serials.get(certain[0] ?? '');
       if (meta === null || lost === undefined) throw new Error('no acknowledged write after a round');
@@ -52,10 +52,10 @@ describe('a node that is killed', () => {
         const { meta, records } = storage.load();
         const [first] = records;
         if (meta === null || first === undefined) throw new Error('an empty store after a round');
-        const twin = signRecord({ ...decodeRecord(canonicalOf(first.bytes)), value: '-1' }, (bytes) =>
+        const twin = signRecord({ ...decodeRecord(getCanonicalBytes(first.bytes)), value: '-1' }, (bytes) =>
           identity.sign(bytes),
         );
-        await storage.write({ put: [{ serial: first.serial, bytes: keptForm(twin) }], remove: [], meta });
+        await storage.write({ put: [{ serial: first.serial, bytes: toStoredForm(twin) }], remove: [], meta });
         await storage.close();
       };
       const report = await killRounds({ ...ONE_FULL_ROUND, whileDead: useTwice });

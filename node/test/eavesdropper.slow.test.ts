@@ -2,7 +2,7 @@
  * Somebody who sees every byte between three nodes under load finds no key, value, name or root in them, neither with
  * both lungs nor with HTTP alone (P10).
  */
-import { readableIn } from '../../gate/lungs/capture.ts';
+import { findReadableSecrets } from '../../gate/lungs/capture-analysis.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
@@ -64,7 +64,7 @@ needs(LOOPBACK_RANGE).it.each([
     expect(p2p.length).toBeGreaterThan(isP2p === 'true' ? 20_000 : -1);
     const heard = Buffer.concat([http, p2p, dump?.recording.bytes ?? Buffer.alloc(0)]);
     expect(secrets.size).toBeGreaterThan(WRITES);
-    expect(readableIn(heard, ['secret-key', 'secret-value', 'secret-name', ...secrets])).toEqual([]);
+    expect(findReadableSecrets(heard, ['secret-key', 'secret-value', 'secret-name', ...secrets])).toEqual([]);
 
     // He does see what a client asks in the open.
     const [tapped] = members;

@@ -7,7 +7,7 @@ import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 
 const BUDGET_MS = 60_000;
 const nodes = useClosables<NodeProcess>();
@@ -17,8 +17,8 @@ it(
   async () => {
     const { url } = await startedNode(nodes, {});
     await talk(keyUrl(url, 'k'), 'PUT', { value: 1 });
-    expect(await exitCodeOf('backup', '-', '--at', url)).toBe(EXIT.store);
-    expect(await exitCodeOf('list', '--at', url)).toBe(EXIT.ok);
+    expect(await exitCodeOf('backup', '-', '--at', url)).toBe(EXIT_CODE.store);
+    expect(await exitCodeOf('list', '--at', url)).toBe(EXIT_CODE.ok);
   },
   BUDGET_MS,
 );
@@ -28,8 +28,8 @@ it(
   async () => {
     const { url } = await startedNode(nodes, {});
     for (const verb of ['get', 'del']) {
-      expect(await exitCodeOf(verb, 'k', '--at', `${url}/api`)).toBe(EXIT.refused);
-      expect(await exitCodeOf(verb, 'k', '--at', url)).toBe(EXIT.no);
+      expect(await exitCodeOf(verb, 'k', '--at', `${url}/api`)).toBe(EXIT_CODE.refused);
+      expect(await exitCodeOf(verb, 'k', '--at', url)).toBe(EXIT_CODE.negativeResult);
     }
   },
   BUDGET_MS,

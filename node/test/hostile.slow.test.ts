@@ -4,11 +4,11 @@
  * refused is counted, memory stays flat, and writers are served all the while.
  */
 import { randomBytes } from 'node:crypto';
-import { memberKeyOf } from '../lungs/http/member.ts';
+import { deriveMemberKey } from '../lungs/http/member-protocol.ts';
 import type { Digest } from '../protocol/ids.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
-import { encodeRequest } from '../protocol/sync/codec.ts';
+import { encodeSyncRequest } from '../protocol/sync/codec.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { HttpMember } from '../../test/support/http-member.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';
@@ -18,7 +18,7 @@ const QUESTIONS = volume(2_000, 10_000);
 const CONNECTIONS = 32;
 const RECORDS = 200;
 const MEMORY_GROWTH_MAX = 150 * 1_048_576;
-const KEY = memberKeyOf(Buffer.from(CLUSTER_KEY, 'hex'));
+const KEY = deriveMemberKey(Buffer.from(CLUSTER_KEY, 'hex'));
 const MEMBER = testIdentity(99);
 
 describe('a hostile member', () => {
@@ -87,7 +87,7 @@ describe('a hostile member', () => {
 /** Lies about its root, and has seen nothing: everything is to be sent. */
 function question(): Uint8Array {
   const root = 'f'.repeat(64) as Digest;
-  return encodeRequest({
+  return encodeSyncRequest({
     type: 'delta',
     root,
     vector: new VersionVector(),

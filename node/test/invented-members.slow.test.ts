@@ -5,9 +5,9 @@
 import { createHash } from 'node:crypto';
 import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { StatusResponse } from '../http/schemas.ts';
-import { memberKeyOf } from '../lungs/http/member.ts';
+import { deriveMemberKey } from '../lungs/http/member-protocol.ts';
 import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
-import { nodeIdOf, type NodeId } from '../protocol/ids.ts';
+import { toNodeId, type NodeId } from '../protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, silentLogger } from './contract/lung-kit.ts';
 import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { testIdentity } from '../../test/support/records.ts';
@@ -72,7 +72,7 @@ describe('a holder of the cluster key', () => {
         identity: identityFrom(200 + i),
         logger: silentLogger,
         clock: realClock,
-        rng: Math.random,
+        random: Math.random,
       };
       const bootstrap = p2pPorts.map((port) => `/ip4/127.0.0.1/tcp/${port}`);
       const listen = ['/ip4/127.0.0.1/tcp/0'];
@@ -134,11 +134,11 @@ async function statusOf(url: string): Promise<StatusResponse> {
 
 /** Nobody has its key. */
 function inventedId(n: number): NodeId {
-  return nodeIdOf(createHash('sha256').update(String(n)).digest());
+  return toNodeId(createHash('sha256').update(String(n)).digest());
 }
 
 /** Asks with the cluster's key, and without the key of this identity. @returns the status */
 async function askAs(id: NodeId, url: string): Promise<number> {
-  const member = await HttpMember.meet(url, memberKeyOf(KEY).psk, { ...testIdentity(9), id });
+  const member = await HttpMember.meet(url, deriveMemberKey(KEY).psk, { ...testIdentity(9), id });
   return member.send(member.exchange(new Uint8Array()));
 }

@@ -16,7 +16,7 @@ it.each([
     const directory = mkdtempSync(join(tmpdir(), 'aethel-joining-'));
     const env = environment(await freePort(), { AETHEL_STATE_DIR: directory, AETHEL_LOG_LEVEL: 'error' });
     const isJoining = (): boolean => existsSync(join(directory, 'joining'));
-    import.meta.jest.spyOn(Driver.prototype, 'flushed').mockReturnValueOnce(flushed);
+    import.meta.jest.spyOn(Driver.prototype, 'waitForFlush').mockReturnValueOnce(flushed);
     let node = await createNode(env);
     try {
       expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 })).status).toBe(201);

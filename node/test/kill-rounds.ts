@@ -7,9 +7,9 @@
  * content, or that of the one request which was not answered. Keys of a batch hold both or neither.
  */
 import { join } from 'node:path';
-import { KeptRecord } from '../protocol/state/kept-record.ts';
+import { StoredFormReader } from '../protocol/state/stored-form.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { rngOf } from '../../sim/rng.ts';
+import { createSeededRng } from '../../sim/rng.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 
@@ -92,7 +92,7 @@ class Run {
 
   constructor(options: KillOptions) {
     this.#options = options;
-    this.#random = rngOf(options.seed);
+    this.#random = createSeededRng(options.seed);
   }
 
   get #storeDir(): string {
@@ -179,7 +179,7 @@ class Run {
     try {
       const { meta, records } = storage.load();
       for (const { bytes } of records) {
-        const { dot, id, key } = new KeptRecord(bytes);
+        const { dot, id, key } = new StoredFormReader(bytes);
         const before = this.#sequences.get(dot.sequence);
         if (before !== undefined && before !== id)
           this.#violate(round, `sequence ${dot.sequence} is used twice, now for ${key}`);

@@ -1,9 +1,9 @@
 /** Bounded views on real processes: twelve nodes that are told to leave the full mesh above nine (ADR 67). */
 import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';
 import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { ofMembers } from '../cli/doctor.ts';
+import { checkMembers } from '../cli/doctor.ts';
 import { StatusResponse } from '../http/schemas.ts';
-import { NEIGHBOURS_MAX } from '../protocol/contact/neighbours.ts';
+import { MAX_RING_NEIGHBOURS } from '../protocol/contact/neighbours.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';
 import { bytesOf, keyUrl, talk } from '../../test/support/talk.ts';
 
@@ -40,7 +40,10 @@ describe('twelve nodes with bounded views, of which each knows the address of th
           AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${ports[NODES + n]}`,
         }),
       );
-    await untilAll(urls, (status) => hasAllP2pLinks(status, NODES) && status.peer_count <= NEIGHBOURS_MAX);
+    await untilAll(
+      urls,
+      (status) => hasAllP2pLinks(status, NODES) && status.peer_count <= MAX_RING_NEIGHBOURS,
+    );
   }, LIMIT_MS + 10_000);
 
   afterAll(() => Promise.all(nodes.map((node) => node.close())));
@@ -76,7 +79,7 @@ describe('twelve nodes with bounded views, of which each knows the address of th
       const statuses = await untilAll(living, (status) => hasAllP2pLinks(status, NODES - 1));
       expect(statuses.map(({ members }) => members?.counted)).toEqual(living.map(() => NODES));
       for (const status of statuses)
-        expect(ofMembers(status).map(({ text }) => text)).toContainEqual(
+        expect(checkMembers(status).map(({ text }) => text)).toContainEqual(
           expect.stringContaining('is unreachable'),
         );
       for (const url of living) expect((await put(url, 'refused', 'all')).status).toBe(503);

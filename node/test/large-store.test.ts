@@ -1,7 +1,7 @@
 /** No start and no restore holds all values of a store in memory, whatever state the store is in. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { keptForm } from '../protocol/state/kept-record.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { useClosables } from '../../test/support/closables.ts';
@@ -76,7 +76,7 @@ async function stored(authors: number) {
       value,
       stamp,
     });
-    return { serial: n + 1, bytes: keptForm(record) };
+    return { serial: n + 1, bytes: toStoredForm(record) };
   };
   const meta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
   for (let from = 0; from < RECORDS; from += BATCH)

@@ -2,8 +2,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LogResponse } from '../http/schemas.ts';
-import { readCheckpoint } from '../protocol/state/log/checkpoint.ts';
-import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
+import { verifyCheckpoint } from '../protocol/state/log/checkpoint.ts';
+import { verifyCheckpoints } from '../../scripts/checkpoints.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { damageLogPage } from './support/damage-log.ts';
 import { damageValue } from './support/damage-value.ts';
@@ -28,7 +28,7 @@ describe('the log of commits of a lone node', () => {
     // The audit of the accepted loss adds a second commit, which may follow the write.
     await until(async () => ((await log()).size === 2 ? true : null), nodes, BUDGET_MS);
     const next = await log();
-    expect(judgeCheckpoints([old, next], [], null)).toEqual({
+    expect(verifyCheckpoints([old, next], [], null)).toEqual({
       ok: false,
       reason: expect.stringContaining('different logs'),
     });
@@ -44,7 +44,7 @@ describe('the log of commits of a lone node', () => {
     await restart('SIGKILL');
     for (const key of ['d', 'e', 'f']) await write(key);
     const next = await log(`?from=${old.size}`);
-    expect(judgeCheckpoints([old, next], [], null)).toMatchObject({ ok: true, hasContradiction: false });
+    expect(verifyCheckpoints([old, next], [], null)).toMatchObject({ ok: true, hasContradiction: false });
     expect(next.size).toBe(old.size + 3);
     expect(node.output).not.toMatch(ENDED);
   }, 120_000);
@@ -60,7 +60,7 @@ describe('the log of commits of a lone node', () => {
       writeFileSync(join(stateDir, 'accept-loss'), '');
     });
     await write('b');
-    const verdict = judgeCheckpoints([old, await log(`?from=${old.size}`)], [], null);
+    const verdict = verifyCheckpoints([old, await log(`?from=${old.size}`)], [], null);
     expect(verdict).toMatchObject({ ok: true, hasContradiction: false });
     expect(node.output).toContain('the operator accepted the loss');
     expect(node.output).not.toMatch(ENDED);
@@ -70,7 +70,7 @@ describe('the log of commits of a lone node', () => {
     const { node, url, file, write, log, restart } = await loneNode(nodes);
     for (let n = 0; n < 70; n += 1) await write(`key-${n}`);
     const old = await log();
-    const { name } = readCheckpoint(old.checkpoint);
+    const { name } = verifyCheckpoint(old.checkpoint);
     await restart('SIGTERM', () => damageLogPage(file, { name, number: 0 }));
     expect(await log()).toEqual(old);
     expect((await talk(`${url}/api/lattice/log?from=3`)).status).toBe(404);

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Arena, HONEST } from '../../gate/test/adversaries/arena.ts';
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import { memberKeyOf } from '../lungs/http/member.ts';
+import { deriveMemberKey } from '../lungs/http/member-protocol.ts';
 import type { Digest } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
-import { encodeRequest } from '../protocol/sync/codec.ts';
+import { encodeSyncRequest } from '../protocol/sync/codec.ts';
 import { testCommits, testIdentity, testRecord } from '../../test/support/records.ts';
 import { HttpMember } from '../../test/support/http-member.ts';
 
@@ -52,10 +52,10 @@ async function withLiar(
     const arena = new Arena(cluster, null);
     await arena.fill();
     const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
-    const liar = await HttpMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);
+    const liar = await HttpMember.meet(arena.honest[0].url, deriveMemberKey(key).psk, author);
     await attack(arena, async (records) => {
       const root = 'f'.repeat(64) as Digest;
-      const message = encodeRequest({ type: 'transfer', root, want: [], records });
+      const message = encodeSyncRequest({ type: 'transfer', root, want: [], records });
       expect(await liar.send(liar.exchange(message))).toBe(200);
     });
     await arena.demandUnharmed();

@@ -3,7 +3,7 @@ import { EntriesResponse } from '../http/schemas.ts';
 import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RecordId } from '../protocol/ids.ts';
-import { pathOf } from '../protocol/state/merkle.ts';
+import { computeKeyPath } from '../protocol/state/merkle.ts';
 import { MerkleTrie } from '../protocol/state/memory/merkle-trie.ts';
 import { OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { CLUSTER_KEY, freePort, NodeProcess } from '../../test/support/node-process.ts';
@@ -105,7 +105,7 @@ async function rootOfAll(client: HttpNodeClient): Promise<string> {
       path: `/api/lattice/state?entries=1&limit=1000&reserved=${reserved}`,
     });
     for (const { key, version } of EntriesResponse.parse(data).entries)
-      trie.set(pathOf(key), [version as RecordId]);
+      trie.set(computeKeyPath(key), [version as RecordId]);
   }
-  return trie.root();
+  return trie.getRoot();
 }

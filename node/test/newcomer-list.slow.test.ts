@@ -40,7 +40,7 @@ it('takes its own admission for no member list, and counts as joined only once i
   expect(await writeToAll()).toMatchObject({ status: 503 });
   await waitFor(async () => {
     const { body } = await talk(`${newcomer.url}/ready`);
-    return JSON.stringify(body).includes('until it has the member list');
+    return JSON.stringify(body).includes('until it has received the cluster’s member list');
   });
   expect(isJoining()).toBe(true);
 

@@ -3,9 +3,9 @@ import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { LogResponse, StateResponse } from '../http/schemas.ts';
-import { doContradict, claimOfNote } from '../protocol/state/log/contradiction.ts';
+import { areContradictory, extractClaimFromNote } from '../protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../protocol/state/proof/state-note.ts';
-import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
+import { verifyCheckpoints } from '../../scripts/checkpoints.ts';
 
 let cluster: ProcessCluster;
 
@@ -36,8 +36,8 @@ it('a node signs its root and the end of its log, over a restart too', async () 
   const sequences = notes.map(({ log }) => log?.sequence ?? 0);
   expect(sequences).toEqual(sequences.toSorted((a, b) => a - b));
   expect(new Set(sequences).size).toBe(3);
-  const stories = notes.flatMap((note) => claimOfNote(note) ?? []);
-  expect(stories.some((one) => stories.some((other) => doContradict(one, other)))).toBe(false);
+  const stories = notes.flatMap((note) => extractClaimFromNote(note) ?? []);
+  expect(stories.some((one) => stories.some((other) => areContradictory(one, other)))).toBe(false);
 }, 120_000);
 
 it('a node proves after a kill that its log goes on, and has a write', async () => {
@@ -56,8 +56,8 @@ it('a node proves after a kill that its log goes on, and has a write', async () 
   const { proof } = (await get('state/logged?proof=1')) as { proof: unknown };
   const now = await get(`log?from=${old.size}&sequence=${sequence}`);
   expect(now).toMatchObject({ size: old.size + 1, inclusion: { index: old.size } });
-  expect(judgeCheckpoints([old, now], [proof], null)).toMatchObject({ ok: true, hasContradiction: false });
-  expect(judgeCheckpoints([old], [proof], null).ok).toBe(false);
+  expect(verifyCheckpoints([old, now], [proof], null)).toMatchObject({ ok: true, hasContradiction: false });
+  expect(verifyCheckpoints([old], [proof], null).ok).toBe(false);
   expect(await get(`log?size=${old.size}`)).toEqual(old);
   for (const query of [`size=${old.size + 2}`, `from=${old.size + 2}`, 'sequence=1'])
     expect(await get(`log?${query}`)).toMatchObject({ status: 404, size: old.size + 1, size_min: 1 });

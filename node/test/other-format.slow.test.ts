@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXIT } from '../errors.ts';
+import { EXIT_CODE } from '../errors.ts';
 import { FORMAT_KEY, openDatabase } from '../storage/lmdb-environment.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
@@ -33,7 +33,7 @@ needs(BYTE_RANGE_LOCKS).it.each([
     const node = new NodeProcess();
     nodes.push(node);
     node.start(environment(await freePort(), { [setting]: volume }));
-    expect(await node.ended(BUDGET_MS / 3)).toBe(EXIT.store);
+    expect(await node.ended(BUDGET_MS / 3)).toBe(EXIT_CODE.store);
     expect(filesIn(volume)).toEqual(before);
     expect(node.output).toMatch(/aethel-store\/9.*aethel-store\/10/);
     expect(node.output).toMatch(WAY);
@@ -42,8 +42,8 @@ needs(BYTE_RANGE_LOCKS).it.each([
 );
 
 it.each([
-  ['verify', EXIT.no],
-  ['restore', EXIT.store],
+  ['verify', EXIT_CODE.negativeResult],
+  ['restore', EXIT_CODE.store],
 ])(
   '%s names the format of an old backup, and does not call it damaged',
   (command, code) => {
@@ -94,12 +94,12 @@ it(
     const good = Array.from({ length: 600 }, (_, n) => `{"key":"k${n}","value":1}\n`).join('');
     for (const bad of ['{"key":"cut","val', '{"key":"alone"}', '{"key":"\xff","value":1}'])
       expect(aethel(['import', '-', '--at', url], Buffer.from(good + bad, 'latin1'))).toEqual({
-        status: EXIT.store,
+        status: EXIT_CODE.store,
         text: expect.stringContaining('line 601'),
       });
     expect(aethel(['list', '--at', url]).text).toBe('');
     expect(aethel(['import', '-', '--at', url], '{"key":"..","value":1}')).toEqual({
-      status: EXIT.refused,
+      status: EXIT_CODE.refused,
       text: expect.stringContaining('for example ..'),
     });
   },

@@ -10,7 +10,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { rngOf } from '../../sim/rng.ts';
+import { createSeededRng } from '../../sim/rng.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { needs, STRACE } from '../../chaos/test/support/requirements.ts';
@@ -151,7 +151,7 @@ function bytesOf(hex: string): Buffer {
 /** Lets the power go at many instants. @returns what was wrong, and when; some of it is enough */
 async function faultsAfter(steps: readonly Step[], directory: string): Promise<readonly string[]> {
   const faults: string[] = [];
-  const random = rngOf(1);
+  const random = createSeededRng(1);
   const disk = new Disk();
   let promised = 0;
   let losses = 0;

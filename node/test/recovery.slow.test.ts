@@ -83,13 +83,17 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
     expect(await createOnly(a, 'paid-17?w=majority')).toMatchObject(RECOVERING);
     expect((await put(a, 'plain')).status).toBe(201);
     expect((await put(c, 'from-c?w=majority&timeout_ms=300')).status).toBe(504);
-    expect(JSON.stringify((await talk(`${a.url}/ready`)).body)).toContain('counts for no quorum');
+    expect(JSON.stringify((await talk(`${a.url}/ready`)).body)).toContain(
+      'does not count towards write quorums',
+    );
     await until(
       async () => (await metricOf(a.url, 'aethel_degraded{condition="recovering"}')) || null,
       nodes,
     );
     await expect(runCommand(a, 'doctor')).rejects.toMatchObject({
-      stdout: expect.stringMatching(/member forget ID.*accept-loss.*In both cases, confirmed writes/),
+      stdout: expect.stringMatching(
+        /member forget ID.*accept-loss.*If you remove a member or stop waiting, confirmed writes/,
+      ),
     });
     expect((await runCommand(a, 'backup', 'during.aethel')).stderr).toContain('may lack acknowledged writes');
 

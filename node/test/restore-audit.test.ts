@@ -1,7 +1,7 @@
 /** Every kind of restore leaves a signed line in the audit log of a real node. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { hashOf } from '../observe/audit-log.ts';
+import { hashAuditLine } from '../observe/audit-log.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
@@ -30,7 +30,7 @@ it('records a restore into an empty directory, over a store, and into a cluster'
   // The node publishes the line, so that its removal is noticed.
   const reserved = `${url}/api/lattice/state?entries=1&reserved=1`;
   const lines = readFileSync(log, 'utf8').trimEnd().split('\n');
-  const lastHash = hashOf(lines.at(-1));
+  const lastHash = hashAuditLine(lines.at(-1));
   await until(
     async () => JSON.stringify((await talk(reserved)).body).includes(lastHash) || null,
     nodes,

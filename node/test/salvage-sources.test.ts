@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { Salvage } from '../backup/salvage.ts';
 import { StoreFile } from '../backup/store-file.ts';
 import { signCertificate } from '../protocol/members/certificate.ts';
-import { keptForm } from '../protocol/state/kept-record.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { fixture } from '../../test/formats/fixtures.ts';
@@ -172,7 +172,7 @@ function createWrite(key: string, value: string, sequence: number, replaced?: Si
 
 async function createStore(records: readonly SignedRecord[]): Promise<string> {
   const storage = await LmdbStorage.open(newDirectory());
-  const put = records.map((record, index) => ({ serial: index + 1, bytes: keptForm(record) }));
+  const put = records.map((record, index) => ({ serial: index + 1, bytes: toStoredForm(record) }));
   const wallMs = Math.max(...records.map(({ stamp }) => stamp.wallMs));
   await storage.write({ put, remove: [], meta: { sequence: 1, wallMs, counter: 0, metadata: null } });
   await storage.close();
@@ -187,7 +187,7 @@ async function createBackup(records: readonly SignedRecord[]): Promise<string> {
   const newestMs = Math.max(...records.map(({ stamp }) => stamp.wallMs));
   Date.now = () => newestMs;
   try {
-    return save(await buffer(state.backup()));
+    return save(await buffer(state.createBackup()));
   } finally {
     Date.now = now;
   }

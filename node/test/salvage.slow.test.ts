@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { TOTAL_LOST } from '../storage/control-total.ts';
-import { META_KEY, openDatabase, readHeader, storedHeader } from '../storage/lmdb-environment.ts';
+import { LOST_CONTROL_TOTAL } from '../storage/control-total.ts';
+import { HEADER_KEY, openDatabase, readHeader, encodeStoredHeader } from '../storage/lmdb-environment.ts';
 import { readLoss } from '../storage/state-directory.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
@@ -62,7 +62,7 @@ it('three members with three different bad pages get back all values, and no del
   await stop(...all);
   for (const [i, member] of all.entries()) zeroPageOf(member, 2_250 + 3_000 * i);
   for (const { node, env } of all) node.start(env);
-  await until(async () => /every member that it reaches has lost/.exec(await readiness(a)), nodes, BUDGET_MS);
+  await until(async () => /every reachable member has lost/.exec(await readiness(a)), nodes, BUDGET_MS);
   expect(await aethel(a, 'doctor')).toMatchObject({
     code: 7,
     stdout: expect.stringContaining('aethel salvage'),
@@ -147,7 +147,7 @@ it('a directory that 1.0 left while it healed is still healing, and does not tru
   // 1.0 has no file `store.lost`. It leaves a control total that never fits.
   const db = openDatabase(join(a.stateDir, 'store'));
   const { meta } = readHeader(db) ?? {};
-  if (meta !== undefined) await db.put(META_KEY, storedHeader({ meta, total: TOTAL_LOST }));
+  if (meta !== undefined) await db.put(HEADER_KEY, encodeStoredHeader({ meta, total: LOST_CONTROL_TOTAL }));
   await db.close();
   rmSync(join(a.stateDir, 'members.json'));
   await b?.node.halt();

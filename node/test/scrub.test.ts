@@ -1,8 +1,8 @@
 /** The scrub over a real store with real damage. The test moves the clock. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { keptForm } from '../protocol/state/kept-record.ts';
-import { Bodies } from '../protocol/state/memory/bodies.ts';
+import { toStoredForm } from '../protocol/state/stored-form.ts';
+import { RecordBodies } from '../protocol/state/memory/record-bodies.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import { Step } from '../protocol/step.ts';
 import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
@@ -13,7 +13,7 @@ import { testIdentity, testRecord } from '../../test/support/records.ts';
 
 const NOW = 1_767_225_600_000;
 const TICK_MS = 500;
-const { scrubBytesPerSecond, scrubTickBytesMax, scrubPauseMs } = UPKEEP_DEFAULTS;
+const { scrubBytesPerSecond, maxScrubBytesPerTick, scrubPauseMs } = UPKEEP_DEFAULTS;
 
 describe('the scrub', () => {
   let storage: LmdbStorage;
@@ -30,7 +30,7 @@ describe('the scrub', () => {
     expect(run(20_000)).toEqual([]);
     overwrite('value 7 ', (at) => [at, Buffer.from('w')]);
     expect(run(3 * scrubPauseMs)).toEqual([{ type: 'damaged', values: 1, unrepaired: 1 }]);
-    expect(bodies.lost()).toEqual([records[7]?.id]);
+    expect(bodies.listLostIds()).toEqual([records[7]?.id]);
     for (const record of records) replica.merge(record, NOW);
     await commit();
     expect([run(3 * scrubPauseMs), bodies.lostCount]).toEqual([[], 0]);
@@ -86,7 +86,7 @@ describe('the scrub', () => {
     expect(work.reads * 20_000).toBeLessThan(10 * scrubBytesPerSecond);
     work.reads = 0;
     run(3_600_000, 3_600_000);
-    expect(work.reads).toBeLessThanOrEqual(Math.ceil(scrubTickBytesMax / 20_000));
+    expect(work.reads).toBeLessThanOrEqual(Math.ceil(maxScrubBytesPerTick / 20_000));
   });
 
   it('looks at no key without large values, and at few in a tick with one', async () => {
@@ -116,26 +116,26 @@ describe('the scrub', () => {
     expect(bodies.lostCount).toBe(40);
   });
 
-  async function make(youngBytesMax = 0) {
+  async function make(maxCachedBytes = 0) {
     storage = await LmdbStorage.open(dir);
     const work = { reads: 0, keys: 0 };
     const read = (serial: number): Uint8Array | null => {
       work.reads += 1;
       return storage.read(serial);
     };
-    const bodies = new Bodies({ read }, { packedBytesMax: 1_024, youngBytesMax });
+    const bodies = new RecordBodies({ read }, { largeRecordThresholdBytes: 1_024, maxCachedBytes });
     const self = testIdentity(1);
     const author = testIdentity(2);
     const replica = new Replica(
       { self: self.id, sign: (bytes) => self.sign(bytes), bodies },
       REPLICA_DEFAULTS,
     );
-    const records: Replica['large'] = {
-      get hasLarge() {
-        return replica.large.hasLarge;
+    const records: Replica['largeRecords'] = {
+      get hasLargeRecords() {
+        return replica.largeRecords.hasLargeRecords;
       },
-      largeFrom: (from) => {
-        const key = replica.large.largeFrom(from);
+      scanLargeRecords: (from) => {
+        const key = replica.largeRecords.scanLargeRecords(from);
         if (key !== null) work.keys += 1;
         return key;
       },
@@ -155,7 +155,7 @@ describe('the scrub', () => {
       const { put = [], remove = [] } = replica.drainChanges() ?? {};
       const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
       await storage.write({
-        put: put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) })),
+        put: put.map(({ serial, record }) => ({ serial, bytes: toStoredForm(record) })),
         remove,
         meta,
       });

@@ -97,7 +97,7 @@ describe('signals of a node', () => {
       await node.says('LATTICE READY', BUDGET_MS);
       writeFileSync(settings, `AETHEL_API_TOKEN=${NEW_TOKEN}\nAETHEL_LOG_LEVEL=loud\n`);
       node.kill('SIGHUP');
-      await node.says('Reload failed, the old settings stay', BUDGET_MS);
+      await node.says('Reload failed, so the old settings remain in effect', BUDGET_MS);
       expect(node.output).toContain('AETHEL_LOG_LEVEL');
       const put = (token: string): ReturnType<typeof talk> =>
         talk(keyUrl(url, 'key'), 'PUT', { value: 1 }, { authorization: `Bearer ${token}` });

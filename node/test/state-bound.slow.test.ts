@@ -84,7 +84,7 @@ it('a member with less room stops taking, says so, and takes the rest once there
     const answer = await talk(`${small.url}/ready`);
     return answer.status === 200 && /missing here/.test(String(answer.body['warnings'])) ? answer : null;
   }, nodes);
-  expect(String(ready.body['warnings'])).toMatch(/records take \d+ % of AETHEL_STATE_BYTES_MAX/);
+  expect(String(ready.body['warnings'])).toMatch(/records use \d+ % of the limit AETHEL_STATE_BYTES_MAX/);
   const { body } = await talk(`${small.url}/api/lattice/p2p/status`);
   expect(body['state_bytes']).toBeLessThanOrEqual(BOUND);
   const command = new NodeProcess();

@@ -10,7 +10,7 @@ import { keyUrl, talk } from '../../test/support/talk.ts';
 it('a stopping node is not ready as soon as it refuses writes', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'aethel-stopping-'));
   const drained = Promise.withResolvers<void>();
-  import.meta.jest.spyOn(HttpServer.prototype, 'awaitDrained').mockReturnValueOnce(drained.promise);
+  import.meta.jest.spyOn(HttpServer.prototype, 'waitUntilDrained').mockReturnValueOnce(drained.promise);
   const node = await createNode(
     environment(await freePort(), { AETHEL_STATE_DIR: directory, AETHEL_LOG_LEVEL: 'error' }),
   );

@@ -137,7 +137,9 @@ describe('a node', () => {
   needs(LINUX).it('says in one line that it has too few file descriptors, and exits 2', async () => {
     node.start(env, [], ['sh', '-c', 'ulimit -n 24; exec "$@"', 'sh']);
     expect(await node.ended(BUDGET_MS)).toBe(2);
-    expect(node.output).toMatch(/^aethel: file descriptors: 24 allowed, about \d+ needed.*\n$/);
+    expect(node.output).toMatch(
+      /^aethel: the limit on open file descriptors is 24, but a node needs about \d+,.*\n$/,
+    );
   });
 
   needs(LINUX).it('outlives clients that take every file descriptor', async () => {

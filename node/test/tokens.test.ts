@@ -1,6 +1,6 @@
 /** Tokens with rights of their own, made and revoked while a node runs. */
 import { join } from 'node:path';
-import { runToken } from '../cli/token-command.ts';
+import { runTokenCommand } from '../cli/token-command.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
@@ -13,7 +13,7 @@ it(
   'a running node takes a new token, and refuses a revoked one',
   async () => {
     const file = join(newDirectory(), 'api.tokens');
-    const first = runToken(['add', 'first', 'read', 'write:a/'], file);
+    const first = runTokenCommand(['add', 'first', 'read', 'write:a/'], file);
     const { url } = await startedNode(nodes, { AETHEL_API_TOKENS_FILE: file, AETHEL_API_READS: 'open' });
     const put = async (token: string, key: string): Promise<number> =>
       (await talk(keyUrl(url, key), 'PUT', { value: 1 }, { Authorization: `Bearer ${token}` })).status;
@@ -21,8 +21,8 @@ it(
     expect(await put(first, 'b/1')).toBe(403);
     expect((await talk(keyUrl(url, 'a/1'), 'PUT', { value: 1 })).status).toBe(401);
 
-    const second = runToken(['add', 'second', 'write'], file);
-    runToken(['revoke', 'first'], file);
+    const second = runTokenCommand(['add', 'second', 'write'], file);
+    runTokenCommand(['revoke', 'first'], file);
     await until(async () => ((await put(second, 'b/1')) < 300 ? true : null), nodes, BUDGET_MS);
     // The node may have read the file between the two commands.
     await until(async () => ((await put(first, 'a/1')) === 401 ? true : null), nodes, BUDGET_MS);
@@ -34,7 +34,7 @@ it(
   'a node refuses a token that was revoked while it started',
   async () => {
     const file = join(newDirectory(), 'api.tokens');
-    const headers = { Authorization: `Bearer ${runToken(['add', 'leaked', 'write'], file)}` };
+    const headers = { Authorization: `Bearer ${runTokenCommand(['add', 'leaked', 'write'], file)}` };
     const node = new NodeProcess();
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
@@ -42,7 +42,7 @@ it(
     node.start(environment(port, { AETHEL_API_TOKENS_FILE: file }));
     // The node listens after it has read its settings, and before it loads its state.
     await until(() => talk(`${url}/health`), nodes, BUDGET_MS);
-    runToken(['revoke', 'leaked'], file);
+    runTokenCommand(['revoke', 'leaked'], file);
     const put = async (): Promise<number> =>
       (await talk(keyUrl(url, 'a'), 'PUT', { value: 1 }, headers)).status;
     await until(async () => ((await put()) === 401 ? true : null), nodes, BUDGET_MS);
@@ -55,7 +55,7 @@ it(
   async () => {
     const file = join(newDirectory(), 'api.tokens');
     const bearer = (name: string, role: string) => ({
-      Authorization: `Bearer ${runToken(['add', name, role], file)}`,
+      Authorization: `Bearer ${runTokenCommand(['add', name, role], file)}`,
     });
     const reader = bearer('reader', 'read');
     const writer = bearer('writer', 'write');
@@ -70,7 +70,7 @@ it(
     const ended = (async () => {
       for await (const chunk of watch.body ?? []) delivered += Buffer.from(chunk as Uint8Array).toString();
     })().catch(() => undefined);
-    runToken(['revoke', 'reader'], file);
+    runTokenCommand(['revoke', 'reader'], file);
     await until(
       async () => (await talk(keyUrl(url, 'k'), 'GET', undefined, reader)).status === 401 || null,
       nodes,

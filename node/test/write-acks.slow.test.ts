@@ -3,7 +3,7 @@ import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
+import { verifyAcknowledgements } from '../../scripts/acknowledgements.ts';
 import { needs, SIGNALS } from '../../chaos/test/support/requirements.ts';
 
 describe('a write that waits for members', () => {
@@ -37,7 +37,7 @@ describe('a write that waits for members', () => {
     const url = cluster.nodes[0]?.url ?? '';
     const keys = Array.from({ length: 20 }, (_, i) => `signed-${i}`);
     for (const { body } of await Promise.all(keys.map((key) => put(url, key, 'w=all&signatures=1')))) {
-      const verdict = judgeAcknowledgements(body, null);
+      const verdict = verifyAcknowledgements(body, null);
       expect(verdict.ok && verdict.holders).toHaveLength(3);
     }
     expect((await put(url, 'unsigned', 'w=all')).body).not.toHaveProperty('acknowledgements');

@@ -12,11 +12,11 @@ import { collectClaimSchemas } from '../../chaos/core/scenario/file.ts';
 import { collectVerbs } from '../../chaos/core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
 import { LATTICE_FAULTS } from '../../gate/faults/index.ts';
-import { code, page, table } from './markdown.ts';
-import { typeOf } from './schema-rows.ts';
-import type { Schema } from './schema-rows.ts';
+import { formatInlineCode, formatPage, formatTable } from './markdown.ts';
+import { describeSchemaType } from './schema-rows.ts';
+import type { JsonSchema } from './schema-rows.ts';
 
-const FAULT_TABLE_HEADER = ['fault', 'needs', 'what it does', 'proof that it took effect'];
+const FAULT_TABLE_HEADER = ['fault', 'needs', 'what it does', 'evidence that it took effect'];
 /**
  * The rows of the table that shows how each kind of cluster provides the capabilities that faults need. The columns are
  * the capability, any compose project, and the lattice in containers, as processes and in the simulator.
@@ -41,50 +41,50 @@ const CAPABILITY_ROWS = [
   ['`startCpuHogs`, `startElsewhere`', 'yes', 'yes', 'yes', 'no'],
 ];
 
-export function faultsPage(): string {
+export function formatFaultsPage(): string {
   const builtInNames = new Set(BUILT_IN_FAULTS.map(({ name }) => name));
   const latticeOnlyFaults = LATTICE_FAULTS.filter(({ name }) => !builtInNames.has(name));
 
-  return page('Faults, scenarios and checkers', [
+  return formatPage('Faults, scenarios and checkers', [
     '## Faults',
-    'A fault is unsupported on a cluster that lacks the capability that it needs. Every node takes signals.',
-    table(FAULT_TABLE_HEADER, BUILT_IN_FAULTS.map(createFaultRow)),
-    'The lattice adds these, on real nodes:',
-    table(FAULT_TABLE_HEADER, latticeOnlyFaults.map(createFaultRow)),
+    'A fault is unsupported on a cluster that lacks the capability that it needs. Signals work on every cluster.',
+    formatTable(FAULT_TABLE_HEADER, BUILT_IN_FAULTS.map(createFaultRow)),
+    'These additional faults are available for real nodes of the lattice:',
+    formatTable(FAULT_TABLE_HEADER, latticeOnlyFaults.map(createFaultRow)),
     '## Capabilities',
     '"Any project" is your own [target](targets.md). The other columns are the three backends of the lattice.',
-    table(['capability', 'any project', 'containers', 'processes', 'simulated'], CAPABILITY_ROWS),
+    formatTable(['capability', 'any project', 'containers', 'processes', 'simulated'], CAPABILITY_ROWS),
     '## Verbs',
     'A step of a [scenario file](scenarios.md) has one of these verbs.',
-    table(['verb', 'nodes', 'fields'], createVerbRows()),
+    formatTable(['verb', 'nodes', 'fields'], createVerbRows()),
     '## Scenarios',
-    '`npm run chaos -- run NAME` runs one of them on the lattice.',
-    table(['scenario', 'in the gate', 'what it does'], createScenarioRows()),
+    '`npm run chaos -- run NAME` runs one of these scenarios on the lattice.',
+    formatTable(['scenario', 'in the gate', 'what it does'], createScenarioRows()),
     '## Checkers',
-    'These judge the lattice. P1 to P10 are its [promises](../DESIGN.md).',
-    table(['checker', 'runs', 'promises', 'what must hold'], createCheckerRows()),
+    'These checkers evaluate runs on the lattice. P1 to P10 are its [promises](../DESIGN.md).',
+    formatTable(['checker', 'runs', 'promises', 'what must be true'], createCheckerRows()),
   ]);
 }
 
 function createFaultRow(fault: FaultKind): string[] {
-  const requiredCapability = fault.needs === undefined ? '' : code(fault.needs);
-  return [code(fault.name), requiredCapability, fault.docs?.does ?? '', fault.docs?.proof ?? ''];
+  const requiredCapability = fault.needs === undefined ? '' : formatInlineCode(fault.needs);
+  return [formatInlineCode(fault.name), requiredCapability, fault.docs?.does ?? '', fault.docs?.proof ?? ''];
 }
 
 function createVerbRows(): readonly string[][] {
   return Array.from(collectVerbs(LATTICE_SCHEMA), ([name, verb]) => {
     const allowedNodes = verb.isClusterWide === true ? 'only `all`' : 'any';
     const fields = Object.entries(verb.fields).map(([fieldName, schema]) => describeField(fieldName, schema));
-    return [code(name), allowedNodes, fields.join('; ')];
+    return [formatInlineCode(name), allowedNodes, fields.join('; ')];
   });
 }
 
 /** Describes a field of a step: its type, whether it is required or has a default, and its meaning. */
 function describeField(name: string, schema: z.core.$ZodType): string {
-  const jsonSchema = z.toJSONSchema(schema, { io: 'input' }) as Schema;
-  const facts = [typeOf(jsonSchema), describeRequirement(schema)];
+  const jsonSchema = z.toJSONSchema(schema, { io: 'input' }) as JsonSchema;
+  const facts = [describeSchemaType(jsonSchema), describeRequirement(schema)];
   if (jsonSchema.description !== undefined) facts.push(jsonSchema.description);
-  return `${code(name)} (${facts.join(', ')})`;
+  return `${formatInlineCode(name)} (${facts.join(', ')})`;
 }
 
 /** Finds out whether a field is required, is optional or has a default, by parsing a missing value. */
@@ -92,13 +92,13 @@ function describeRequirement(schema: z.core.$ZodType): string {
   const parsed = z.safeParse(schema, undefined);
   if (!parsed.success) return 'required';
   if (parsed.data === undefined) return 'optional';
-  return `default ${code(JSON.stringify(parsed.data))}`;
+  return `default ${formatInlineCode(JSON.stringify(parsed.data))}`;
 }
 
 function createScenarioRows(): readonly string[][] {
   const gateCellByScenario = new Map(GATE.map((entry) => [entry.scenario.name, describeGateEntry(entry)]));
   return Array.from(SCENARIOS, ([name, { says: description }]) => [
-    code(name),
+    formatInlineCode(name),
     gateCellByScenario.get(name) ?? 'no',
     description,
   ]);
@@ -106,7 +106,7 @@ function createScenarioRows(): readonly string[][] {
 
 /** Describes when a scenario runs as part of the gate, which is the set of scenarios that every change must pass. */
 function describeGateEntry({ isInQuickGate, backend }: (typeof GATE)[number]): string {
-  if (isInQuickGate) return 'yes, also the quick one';
+  if (isInQuickGate) return 'yes, also in the quick gate';
   if (backend) return `if ${backend}`;
   return 'yes';
 }
@@ -123,13 +123,13 @@ function createCheckerRows(): readonly string[][] {
   for (const claimName of [null, ...claimNames]) {
     const claims = claimName === null ? {} : { [claimName]: true as const };
     const checkers = listCheckers(LATTICE_SCHEMA, { claims, exceptions: {} });
-    const condition = claimName === null ? 'always' : `with the claim ${code(claimName)}`;
+    const condition = claimName === null ? 'always' : `with the claim ${formatInlineCode(claimName)}`;
 
     for (const { name, claim, promises = [], needsRealNodes } of checkers) {
       if (rowByChecker.has(name)) continue;
 
       const restriction = needsRealNodes === true ? ', on real nodes' : '';
-      rowByChecker.set(name, [code(name), condition + restriction, promises.join(', '), claim]);
+      rowByChecker.set(name, [formatInlineCode(name), condition + restriction, promises.join(', '), claim]);
     }
   }
   return [...rowByChecker.values()];

@@ -1,12 +1,12 @@
 /** Generates docs/reference/http.md, a readable version of the OpenAPI document that describes the node's HTTP API. */
-import { inlinedDocument } from '../../node/http/openapi/document.ts';
-import { anchorOf } from './links.ts';
-import { page, table } from './markdown.ts';
-import { describe, rowsOf, type Schema } from './schema-rows.ts';
+import { buildInlinedOpenApiDocument } from '../../node/http/openapi/document.ts';
+import { toHeadingAnchor } from './links.ts';
+import { formatPage, formatTable } from './markdown.ts';
+import { describeSchema, createFieldRows, type JsonSchema } from './schema-rows.ts';
 
 /** The body of a request or response in OpenAPI. `content` maps each media type to the body's schema. */
 interface Body {
-  readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;
+  readonly content?: Readonly<Record<string, { readonly schema: JsonSchema }>>;
 }
 
 /** The fields of an OpenAPI operation that the page shows. */
@@ -19,7 +19,7 @@ interface Operation {
     readonly name: string;
     readonly in: string;
     readonly description?: string;
-    readonly schema: Schema;
+    readonly schema: JsonSchema;
   }[];
   readonly requestBody?: Body;
   /** The possible responses, by HTTP status code. */
@@ -36,30 +36,32 @@ interface Endpoint {
 const INTRODUCTION = `This page shows the OpenAPI document, which every node serves at \`GET /openapi.json\`.
 For behaviour beyond single calls, see [Consistency and durability](../explanation/consistency.md).
 
-Answers are JSON. Success has \`"success": true\`. A failure is \`application/problem+json\` (RFC 9457) with
+Responses are JSON. A success has \`"success": true\`. A failure is \`application/problem+json\` (RFC 9457) with
 \`"success": false\`, \`type\`, \`title\`, \`status\`, \`detail\` and \`help\`.
 \`help\` is the path of a page that explains the type.`;
 
-export function httpPage(): string {
+export function formatHttpPage(): string {
   const endpoints = listEndpoints();
   const overviewRows = endpoints.map(({ name, operation }) => [
-    `[\`${name}\`](#${anchorOf(name)})`,
+    `[\`${name}\`](#${toHeadingAnchor(name)})`,
     operation.summary,
   ]);
   const commonResponseRows = listCommonResponses(endpoints);
   const commonStatuses = new Set(commonResponseRows.map(([status]) => status));
 
-  return page('HTTP API', [
+  return formatPage('HTTP API', [
     INTRODUCTION,
-    table(['call', ''], overviewRows),
-    'Any call may also be answered with:',
-    table(['status', ''], commonResponseRows),
+    formatTable(['call', ''], overviewRows),
+    'Any call may also return these responses:',
+    formatTable(['status', ''], commonResponseRows),
     ...endpoints.flatMap((endpoint) => formatEndpointSection(endpoint, commonStatuses)),
   ]);
 }
 
 function listEndpoints(): readonly Endpoint[] {
-  const { paths } = inlinedDocument() as { readonly paths: Record<string, Record<string, Operation>> };
+  const { paths } = buildInlinedOpenApiDocument() as {
+    readonly paths: Record<string, Record<string, Operation>>;
+  };
 
   const endpoints: Endpoint[] = [];
   for (const [path, operationsByMethod] of Object.entries(paths)) {
@@ -93,26 +95,26 @@ function formatEndpointSection(
   const parameterRows = operation.parameters.map((parameter) => [
     `\`${parameter.name}\``,
     parameter.in,
-    parameter.description ?? describe(parameter.schema),
+    parameter.description ?? describeSchema(parameter.schema),
   ]);
-  if (parameterRows.length > 0) blocks.push(table(['parameter', 'in', ''], parameterRows));
+  if (parameterRows.length > 0) blocks.push(formatTable(['parameter', 'in', ''], parameterRows));
   blocks.push(...formatBodyFields('Body', operation.requestBody));
 
   const responses = Object.entries(operation.responses);
   const responseRows = responses
     .filter(([status]) => !commonStatuses.has(status))
     .map(([status, response]) => [status, response.description]);
-  blocks.push(table(['status', ''], responseRows));
+  blocks.push(formatTable(['status', ''], responseRows));
 
   const successResponse = responses.find(([status]) => status.startsWith('2'))?.[1];
-  blocks.push(...formatBodyFields('Answer', successResponse));
+  blocks.push(...formatBodyFields('Response', successResponse));
   return blocks;
 }
 
 function describeTokenRequirement(endpointName: string): string {
   return endpointName.startsWith('GET ')
-    ? 'Needs an API token if reads are closed.'
-    : 'Needs an API token if there are any.';
+    ? 'Needs an API token if anonymous reads are not allowed.'
+    : 'Needs an API token if any tokens are configured.';
 }
 
 /** Returns a caption and a table of fields for each form that a JSON body can take. Other bodies yield no blocks. */
@@ -123,6 +125,6 @@ function formatBodyFields(title: string, body: Body | undefined): readonly strin
   const variants = schema.anyOf ?? [schema];
   return variants.flatMap((variant, index) => {
     const caption = variants.length === 1 ? `${title}:` : `${title}, form ${index + 1}:`;
-    return [caption, table(['field', 'type', ''], rowsOf(variant))];
+    return [caption, formatTable(['field', 'type', ''], createFieldRows(variant))];
   });
 }

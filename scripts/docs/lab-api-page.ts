@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { parseSync } from '@swc/core';
 import type { ClassDeclaration, ClassMember, Fn, ModuleItem, Span } from '@swc/core';
-import { page } from './markdown.ts';
+import { formatPage } from './markdown.ts';
 
 /** Maps the heading of each section to its source file, relative to chaos/. */
 const SECTIONS = {
@@ -22,8 +22,8 @@ const SECTIONS = {
 /** Matches the docstring at the very end of a text, or the empty string if the text does not end with a docstring. */
 const TRAILING_DOCSTRING_PATTERN = /(\/\*\*(?:(?!\*\/)[^])*\*\/\n *)?$/;
 
-export function labApiPage(): string {
-  return page("The lab's API", [
+export function formatLabApiPage(): string {
+  return formatPage("The lab's API", [
     'These are the declarations of the package [aethel-chaos](../../chaos/README.md), whose page has examples.',
     ...Object.entries(SECTIONS).flatMap(([heading, file]) => formatSection(heading, file)),
   ]);

@@ -5,20 +5,20 @@
 import { Help } from 'commander';
 import type { Command } from 'commander';
 import { EXIT_CODES_HELP, createLabProgram } from '../../chaos/cli/cli.ts';
-import { code, page, table } from './markdown.ts';
+import { formatInlineCode, formatPage, formatTable } from './markdown.ts';
 
-export function labCommandsPage(): string {
+export function formatLabCommandsPage(): string {
   const { commands } = createLabProgram();
   const overviewRows = commands.map((command) => {
-    const link = `[${code(command.name())}](#${command.name()})`;
+    const link = `[${formatInlineCode(command.name())}](#${command.name()})`;
     return [link, command.description()];
   });
 
-  return page("The lab's commands", [
+  return formatPage("The lab's commands", [
     'Type `npm run chaos --` in a checkout. The [package](../../chaos/README.md) runs as `npx aethel-chaos`,\n' +
-      'and always needs `--target`. Without it, a checkout tests the lattice.\n' +
+      'and always needs `--target`. Without `--target`, a checkout tests the lattice.\n' +
       'A `<run>` is a directory of results, or `latest`.',
-    table(['command', 'what it does'], overviewRows),
+    formatTable(['command', 'what it does'], overviewRows),
     `\`\`\`text${EXIT_CODES_HELP}\n\`\`\``,
     ...commands.flatMap(formatCommandSection),
   ]);
@@ -28,10 +28,13 @@ export function labCommandsPage(): string {
 function formatCommandSection(command: Command): readonly string[] {
   const help = new Help();
   const visibleOptions = command.options.filter((option) => !option.hidden);
-  const optionRows = visibleOptions.map((option) => [code(option.flags), help.optionDescription(option)]);
+  const optionRows = visibleOptions.map((option) => [
+    formatInlineCode(option.flags),
+    help.optionDescription(option),
+  ]);
   const usage = help.subcommandTerm(command);
 
-  const blocks = [`## ${command.name()}`, code(usage)];
-  if (optionRows.length > 0) blocks.push(table(['option', 'meaning'], optionRows));
+  const blocks = [`## ${command.name()}`, formatInlineCode(usage)];
+  if (optionRows.length > 0) blocks.push(formatTable(['option', 'meaning'], optionRows));
   return blocks;
 }

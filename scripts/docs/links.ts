@@ -23,8 +23,11 @@ const EXEMPT_TEST_FILE = 'scripts/docs/docs.test.ts';
  *
  * @param files the paths of all files of the project, relative to its root
  */
-export function deadLinks(files: readonly string[], readFile: (file: string) => string): readonly string[] {
-  const existingPaths = new Set(files.flatMap((file) => [file, ...foldersOf(file)]));
+export function listDeadLinks(
+  files: readonly string[],
+  readFile: (file: string) => string,
+): readonly string[] {
+  const existingPaths = new Set(files.flatMap((file) => [file, ...listParentFolders(file)]));
 
   const isDeadLink = (sourceFile: string, link: string): boolean => {
     const [target = '', anchor] = link.split('#');
@@ -52,7 +55,10 @@ export function deadLinks(files: readonly string[], readFile: (file: string) => 
  *
  * @param files the paths of all files of the project, relative to its root
  */
-export function goneFiles(files: readonly string[], readFile: (file: string) => string): readonly string[] {
+export function listStaleMentions(
+  files: readonly string[],
+  readFile: (file: string) => string,
+): readonly string[] {
   const hasFile = (name: string): boolean => files.some((file) => `/${file}`.endsWith(`/${name}`));
   const hasAdr = (adrNumber: string): boolean =>
     files.some((file) => file.startsWith(`docs/adr/${adrNumber.padStart(4, '0')}-`));
@@ -74,18 +80,18 @@ export function goneFiles(files: readonly string[], readFile: (file: string) => 
       .map((adrNumber) => `ADR ${adrNumber}`);
 
     const missingNames = new Set([...missingFiles, ...missingAdrs]);
-    return [...missingNames].map((name) => `${file}: ${name} is gone`);
+    return [...missingNames].map((name) => `${file}: mentions ${name}, which does not exist`);
   });
 }
 
 /** Lists the folders that contain a file. For `a/b/c.ts`, these are `a` and `a/b`. */
-export function foldersOf(file: string): readonly string[] {
+export function listParentFolders(file: string): readonly string[] {
   const folderNames = file.split('/').slice(0, -1);
   return folderNames.map((_, index) => folderNames.slice(0, index + 1).join('/'));
 }
 
 /** Converts a heading to its anchor as GitHub does: in lower case, without punctuation, and with dashes for spaces. */
-export function anchorOf(heading: string): string {
+export function toHeadingAnchor(heading: string): string {
   return heading
     .toLowerCase()
     .replaceAll(/[^\p{L}\p{N}_ -]/gu, '')
@@ -105,7 +111,7 @@ function resolveLinkTarget(sourceFile: string, target: string): string {
 function collectAnchors(markdown: string): ReadonlySet<string> {
   const prose = markdown.replaceAll(CODE_BLOCK_PATTERN, '');
   const headings = listCaptures(prose, /^#+ (.+)$/gm);
-  return new Set(headings.map(anchorOf));
+  return new Set(headings.map(toHeadingAnchor));
 }
 
 /** Returns the first capture group of every match. */

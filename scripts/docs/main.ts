@@ -15,11 +15,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { deadLinks, goneFiles } from './links.ts';
-import { mapProblems } from './map.ts';
-import { GENERATED_PAGES } from './pages.ts';
-import { unknownQuotes } from './quotes.ts';
-import { wideLines } from './widths.ts';
+import { listDeadLinks, listStaleMentions } from './links.ts';
+import { listMapProblems } from './source-tree-map.ts';
+import { GENERATED_FILES } from './pages.ts';
+import { listUnknownQuotes } from './log-quotes.ts';
+import { listWideLines } from './line-widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const ARCHITECTURE_PAGE = 'docs/explanation/architecture.md';
@@ -31,7 +31,7 @@ const PAGES_WITH_LOG_QUOTES = [
 const EXIT_FAILED = 1;
 
 const outdatedPageProblems: string[] = [];
-for (const [page, generate] of Object.entries(GENERATED_PAGES)) {
+for (const [page, generate] of Object.entries(GENERATED_FILES)) {
   const text = await generate();
   if (process.argv.includes('--write')) writeFileSync(path.join(ROOT, page), text);
   if (readProjectFile(page) !== text) outdatedPageProblems.push(`${page} is not current: run npm run docs`);
@@ -40,13 +40,13 @@ for (const [page, generate] of Object.entries(GENERATED_PAGES)) {
 const projectFiles = listProjectFiles();
 const problems = [
   ...outdatedPageProblems,
-  ...deadLinks(projectFiles, readProjectFile),
-  ...goneFiles(projectFiles, readProjectFile),
-  ...mapProblems(readProjectFile(ARCHITECTURE_PAGE), projectFiles).map(
+  ...listDeadLinks(projectFiles, readProjectFile),
+  ...listStaleMentions(projectFiles, readProjectFile),
+  ...listMapProblems(readProjectFile(ARCHITECTURE_PAGE), projectFiles).map(
     (problem) => `${ARCHITECTURE_PAGE}: ${problem}`,
   ),
   ...PAGES_WITH_LOG_QUOTES.flatMap(listQuoteProblems),
-  ...wideLines(projectFiles, readProjectFile),
+  ...listWideLines(projectFiles, readProjectFile),
 ];
 
 if (problems.length === 0) {
@@ -70,8 +70,8 @@ function listGitFiles(...options: readonly string[]): readonly string[] {
 }
 
 function listQuoteProblems(page: string): readonly string[] {
-  const quotes = unknownQuotes(readProjectFile(page), readNodeSource());
-  return quotes.map((quote) => `${page}: no log message says "${quote}"`);
+  const quotes = listUnknownQuotes(readProjectFile(page), readNodeSource());
+  return quotes.map((quote) => `${page}: no log message in node/ contains the quoted text "${quote}"`);
 }
 
 /** Returns all source code in node/, except tests, as one text. */

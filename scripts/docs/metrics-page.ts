@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { parse as parseYaml } from 'yaml';
 import { z } from 'zod';
 import { NodeMetrics } from '../../node/observe/metrics.ts';
-import { page, table } from './markdown.ts';
+import { formatPage, formatTable } from './markdown.ts';
 
 const ALERTS_FILE = new URL('../../compose/observability/alerts.yml', import.meta.url);
 
@@ -27,23 +27,23 @@ const AlertRule = z.object({
 const Rule = z.union([AlertRule, z.object({ record: z.string() })]);
 const RulesFile = z.object({ groups: z.array(z.object({ rules: z.array(Rule) })) });
 
-export function metricsPage(): string {
+export function formatMetricsPage(): string {
   const metricRows = createMetricRows();
   const alertRows = createAlertRows();
 
-  return page('Metrics and alerts', [
+  return formatPage('Metrics and alerts', [
     '`GET /metrics` serves these, and the usual `process_` and `nodejs_` metrics.',
-    table(['metric', 'type', 'labels', 'meaning'], metricRows),
+    formatTable(['metric', 'type', 'labels', 'meaning'], metricRows),
     '## Alerts',
     '[Monitor a cluster](../how-to/monitor.md#alerts) shows how to load these rules.',
-    table(['alert', 'severity', 'fires when', 'for', 'meaning'], alertRows),
+    formatTable(['alert', 'severity', 'fires when', 'for', 'meaning'], alertRows),
   ]);
 }
 
 function createMetricRows(): readonly string[][] {
   // Only the definitions are needed, so the registry gets no running node whose status it could report.
-  const nodeMetrics = new NodeMetrics({ status: () => null }, { withProcess: false });
-  const definitions = z.array(MetricDefinition).parse(nodeMetrics.definitions());
+  const nodeMetrics = new NodeMetrics({ getStatus: () => null }, { includeProcessMetrics: false });
+  const definitions = z.array(MetricDefinition).parse(nodeMetrics.listDefinitions());
 
   const sortedDefinitions = definitions.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return sortedDefinitions.map(({ name, type, labelNames, help }) => [

@@ -1,15 +1,15 @@
 /** Describes JSON Schemas as text and as table rows, for the generated reference pages of the HTTP API and faults. */
 
 /** The keywords of JSON Schema that the pages show. */
-export interface Schema {
+export interface JsonSchema {
   readonly type?: string | readonly string[];
   readonly description?: string;
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
-  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
-  readonly items?: Schema;
-  readonly anyOf?: readonly Schema[];
+  readonly items?: JsonSchema;
+  readonly anyOf?: readonly JsonSchema[];
 }
 
 /**
@@ -18,12 +18,12 @@ export interface Schema {
  *
  * @param prefix the path of the object itself, including the final dot
  */
-export function rowsOf(schema: Schema, prefix = ''): readonly (readonly string[])[] {
+export function createFieldRows(schema: JsonSchema, prefix = ''): readonly (readonly string[])[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
     const isOptional = schema.required?.includes(name) !== true;
     const row = [
       `\`${prefix}${name}\``,
-      `${typeOf(field)}${isOptional ? ', optional' : ''}`,
+      `${describeSchemaType(field)}${isOptional ? ', optional' : ''}`,
       field.description ?? '',
     ];
     return [row, ...createNestedFieldRows(field, `${prefix}${name}`)];
@@ -31,31 +31,31 @@ export function rowsOf(schema: Schema, prefix = ''): readonly (readonly string[]
 }
 
 /** Returns the rows of the fields inside a field, which may be an array, a union or an object. */
-function createNestedFieldRows(schema: Schema, fieldPath: string): readonly (readonly string[])[] {
+function createNestedFieldRows(schema: JsonSchema, fieldPath: string): readonly (readonly string[])[] {
   if (schema.items !== undefined) return createNestedFieldRows(schema.items, `${fieldPath}[]`);
   if (schema.anyOf !== undefined)
     return schema.anyOf.flatMap((variant) => createNestedFieldRows(variant, fieldPath));
-  return rowsOf(schema, `${fieldPath}.`);
+  return createFieldRows(schema, `${fieldPath}.`);
 }
 
 /** Describes the type of a schema in words, such as "array of string" or "number or null". */
-export function typeOf(schema: Schema): string {
+export function describeSchemaType(schema: JsonSchema): string {
   if (schema.const !== undefined) return `\`${JSON.stringify(schema.const)}\``;
   if (schema.enum !== undefined)
     return schema.enum.map((value) => `\`${JSON.stringify(value)}\``).join(' or ');
 
   if (schema.anyOf !== undefined) {
-    const distinctTypes = new Set(schema.anyOf.map(typeOf));
+    const distinctTypes = new Set(schema.anyOf.map(describeSchemaType));
     return [...distinctTypes].join(' or ');
   }
 
-  if (schema.items !== undefined) return `array of ${typeOf(schema.items)}`;
+  if (schema.items !== undefined) return `array of ${describeSchemaType(schema.items)}`;
 
   const type = schema.type ?? 'any JSON';
   return typeof type === 'string' ? type : type.join(' or ');
 }
 
 /** Returns the schema's own description, or a description of its type if it has none. */
-export function describe(schema: Schema): string {
-  return schema.description ?? typeOf(schema);
+export function describeSchema(schema: JsonSchema): string {
+  return schema.description ?? describeSchemaType(schema);
 }

@@ -3,25 +3,25 @@
  * from the schema that parses the settings.
  */
 import assert from 'node:assert/strict';
-import { isSecret, SECRET_BYTES_MAX, SECRET_BYTES_MIN } from '../../node/config/secrets.ts';
-import { OTHER_VARIABLES, Variables } from '../../node/config/variables.ts';
-import { page, table } from './markdown.ts';
+import { isSecret, MAX_SECRET_BYTES, MIN_SECRET_BYTES } from '../../node/config/secrets.ts';
+import { OTHER_VARIABLE_DESCRIPTIONS, VariablesSchema } from '../../node/config/variables.ts';
+import { formatPage, formatTable } from './markdown.ts';
 
-export function settingsPage(): string {
+export function formatSettingsPage(): string {
   const schemaRows = createSchemaRows();
-  const otherRows = Object.entries(OTHER_VARIABLES).map(([name, description]) =>
+  const otherRows = Object.entries(OTHER_VARIABLE_DESCRIPTIONS).map(([name, description]) =>
     createOtherRow(name, description),
   );
 
-  return page('Settings', [
-    '[Run a cluster](../how-to/run.md#change-settings) shows how to set them. Commas or blanks separate list items.',
-    table(['setting', 'default', 'values', 'meaning'], [...otherRows, ...schemaRows]),
+  return formatPage('Settings', [
+    '[Run a cluster](../how-to/run.md#change-settings) shows how to set them. Commas or spaces separate list items.',
+    formatTable(['setting', 'default', 'values', 'meaning'], [...otherRows, ...schemaRows]),
   ]);
 }
 
-/** Returns a row for each setting that the schema `Variables` parses. */
+/** Returns a row for each setting that the schema `VariablesSchema` parses. */
 function createSchemaRows(): readonly string[][] {
-  return Object.entries(Variables.shape).map(([name, schema]) => {
+  return Object.entries(VariablesSchema.shape).map(([name, schema]) => {
     // A setting's schema describes the setting's meaning. The schema inside it describes the allowed values.
     const meaning = schema.description;
     const allowedValues = schema.unwrap().description;
@@ -38,6 +38,6 @@ function createSchemaRows(): readonly string[][] {
 function createOtherRow(name: string, description: string): readonly string[] {
   if (!isSecret(name)) return [`\`${name}\``, '', '', description];
 
-  const allowedValues = `${SECRET_BYTES_MIN} to ${SECRET_BYTES_MAX} bytes`;
+  const allowedValues = `${MIN_SECRET_BYTES} to ${MAX_SECRET_BYTES} bytes`;
   return [`\`${name}\` or \`${name}_FILE\``, '', allowedValues, description];
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { bootstrapAddress, parseTwinArgs, readTwinSettings } from './settings.ts';
+import { chooseBootstrapAddress, parseTwinArgs, parseTwinSettings } from './settings.ts';
 
 const A = 'AETHEL_HTTP_PORT=8000\nAETHEL_P2P_LISTEN=/ip4/127.0.0.1/tcp/9000\nAETHEL_CLUSTER_KEY_FILE=key\n';
 const B = 'AETHEL_HTTP_PORT=8001\nAETHEL_P2P_LISTEN=/ip4/127.0.0.1/tcp/9001\nAETHEL_CLUSTER_KEY_FILE=key\n';
@@ -59,10 +59,10 @@ describe('the address that node B dials', () => {
     ],
     ['none where node A listens nowhere', [], null],
   ])('is %s', (_, addresses, expected) => {
-    expect(bootstrapAddress('A', addresses)).toBe(expected);
+    expect(chooseBootstrapAddress('A', addresses)).toBe(expected);
   });
 });
 
 function read(textA: string, textB: string) {
-  return readTwinSettings({ file: 'a', text: textA }, { file: 'b', text: textB });
+  return parseTwinSettings({ file: 'a', text: textA }, { file: 'b', text: textB });
 }

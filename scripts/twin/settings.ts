@@ -15,13 +15,13 @@ export type TwinArgs =
   | { readonly kind: 'mistake'; readonly message: string };
 
 export const TWIN_HELP = [
-  'Two nodes on this machine, the second bootstrapped with the peer id of the first.',
+  'Runs two nodes on this machine, and connects the second node to the first.',
   '',
-  '  npm run twin                 node A from .env.nodeA, node B from .env.nodeB, until Ctrl-C',
-  '  npm run twin -- --once       exits with 0 once both are P2P and have equal roots after a write, else with 1',
+  '  npm run twin                 runs node A from .env.nodeA and node B from .env.nodeB until Ctrl-C',
+  '  npm run twin -- --once       checks that the nodes connect over P2P and replicate a write, and then exits',
   '  npm run twin -- --env-a FILE --env-b FILE',
   '',
-  'Exit code: 0 success with --once, 1 a node ended or the two never met, 3 a node could not be started, 130 Ctrl-C.',
+  'Exit codes: 0 the check passed, 1 a node exited or the check failed, 3 a node could not be started, 130 Ctrl-C.',
 ].join('\n');
 
 export function parseTwinArgs(argv: readonly string[]): TwinArgs {
@@ -88,13 +88,13 @@ interface EnvFile {
  *
  * @throws SettingsError if the files conflict, or if a port is invalid
  */
-export function readTwinSettings(fileA: EnvFile, fileB: EnvFile): TwinSettings {
+export function parseTwinSettings(fileA: EnvFile, fileB: EnvFile): TwinSettings {
   const envA = dotenv.parse(fileA.text);
   const envB = dotenv.parse(fileB.text);
 
   if (envB['AETHEL_P2P_BOOTSTRAP'] !== undefined) {
     throw new SettingsError(
-      `${fileB.file} must not set AETHEL_P2P_BOOTSTRAP: node A's peer id is learned at the start`,
+      `${fileB.file} must not set AETHEL_P2P_BOOTSTRAP, because this script sets it to node A's address`,
     );
   }
 
@@ -140,7 +140,7 @@ function parseNodeSettings(file: string, defaultName: string, env: NodeJS.Dict<s
 function parsePort(file: string, variable: string, text: string): number {
   const port = Number(text);
   const isValid = /^[0-9]{1,5}$/.test(text) && port >= 1 && port <= 65_535;
-  if (!isValid) throw new SettingsError(`${file}: ${variable} must name a port, has "${text}"`);
+  if (!isValid) throw new SettingsError(`${file}: ${variable} must name a port from 1 to 65535, but has "${text}"`);
   return port;
 }
 
@@ -151,7 +151,7 @@ function parsePort(file: string, variable: string, text: string): number {
  * @param listenAddresses the addresses on which node A listens
  * @returns the address, or null if node A listens on no IPv4 address
  */
-export function bootstrapAddress(peerId: string, listenAddresses: readonly string[]): string | null {
+export function chooseBootstrapAddress(peerId: string, listenAddresses: readonly string[]): string | null {
   const addressesWithoutPeerId = listenAddresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
   const loopbackAddress = addressesWithoutPeerId.find((address) => address.startsWith('/ip4/127.'));
   const chosenAddress =
@@ -160,6 +160,6 @@ export function bootstrapAddress(peerId: string, listenAddresses: readonly strin
 }
 
 /** Returns the base URL of the node's HTTP API. */
-export function urlOf(node: NodeSettings): string {
+export function getNodeUrl(node: NodeSettings): string {
   return `http://127.0.0.1:${node.httpPort}`;
 }

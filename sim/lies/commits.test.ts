@@ -1,12 +1,12 @@
 import type { WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
-import { hashOfStatement } from '../../node/protocol/state/log/commit.ts';
-import { sealOf, signedOf, type SignedRecord } from '../../node/protocol/state/record.ts';
-import { haveEqualRoots, makeHosts } from '../cluster.ts';
+import { hashCommitStatement } from '../../node/protocol/state/log/commit.ts';
+import { readRecordSeal, getSignedStatement, type SignedRecord } from '../../node/protocol/state/record.ts';
+import { haveEqualRoots, createHosts } from '../cluster.ts';
 import type { Host } from '../host.ts';
-import { liarOn } from '../liars-trial.ts';
-import { rngOf } from '../rng.ts';
-import { topologyOf } from '../topology.ts';
+import { createHostFalsifier } from '../malicious-member-trial.ts';
+import { createSeededRng } from '../rng.ts';
+import { createTopology } from '../topology.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
 import type { LieName } from './table.ts';
 
@@ -37,21 +37,21 @@ it('reorders: honest members keep all commits of a backward, forked chain, and t
     const newest = hashOf(recordOf(host, 'liar/chain/2'));
     expect(previousOf(recordOf(host, 'liar/chain/1'))).toBe(newest);
     expect(previousOf(recordOf(host, 'liar/chain/0'))).toBe(newest);
-    expect(host.core.state.live('liar/chain').map(({ value }) => value)).toEqual(['2']);
+    expect(host.core.state.getLiveRecords('liar/chain').map(({ value }) => value)).toEqual(['2']);
   }
   expect(haveEqualRoots(honest)).toBe(true);
 });
 
 it('withholds: a commit that one member was shown reaches all, although the one before it never comes', () => {
   const { world, liar, honest, spread } = clusterWith('withholds');
-  world.rule = (from, to) => (from === liar.number || to === liar.number ? 'pass' : 'drop');
+  world.decideDelivery = (from, to) => (from === liar.number || to === liar.number ? 'pass' : 'drop');
   // Over P2P, the liar's lung would forward the gossip of the others.
-  for (const host of honest) host.force('HTTP');
+  for (const host of honest) host.forceMode('HTTP');
   world.runTo(world.now + SETTLE_MS);
   expect(holders(honest, 'liar/confided')).toBe(1);
 
-  world.rule = () => 'pass';
-  for (const host of honest) host.force(null);
+  world.decideDelivery = () => 'pass';
+  for (const host of honest) host.forceMode(null);
   spread();
 
   for (const host of honest) {
@@ -71,13 +71,13 @@ it('omits: a member gets the commits that the liar claimed and left out, once it
   const keysOn = (host: Host): readonly string[] => keys.filter((key) => holders([host], key) === 1);
   away.kill();
   for (const key of keys) written(world, author, key, 3);
-  world.rule = (from, to) => (from === liar.number || to === liar.number ? 'pass' : 'drop');
+  world.decideDelivery = (from, to) => (from === liar.number || to === liar.number ? 'pass' : 'drop');
   away.start();
   world.runTo(world.now + SETTLE_MS);
   expect(keysOn(liar)).toEqual(keys);
   expect(keysOn(away)).toHaveLength(2);
 
-  world.rule = () => 'pass';
+  world.decideDelivery = () => 'pass';
   world.runTo(world.now + SETTLE_MS);
 
   expect(keysOn(away)).toEqual(keys);
@@ -99,26 +99,26 @@ it('replays: an acknowledgement counts for the write that it was signed for, and
 /** Three honest members and one that has just begun to lie. All messages are encoded, and all records verified. */
 function clusterWith(lie: LieName) {
   const world = new World({ ...WORLD_DEFAULTS, seed: SEED });
-  const hosts = makeHosts(world, {
+  const hosts = createHosts(world, {
     seed: SEED,
     hosts: Array.from({ length: 4 }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-    topology: topologyOf(SEED, 4, null),
+    topology: createTopology(SEED, 4, null),
     wire: true,
     core: CORE_DEFAULTS,
-    sabotage: {},
-    watch: null,
+    plantedBugs: {},
+    observer: null,
     keepsEvents: true,
   });
   for (const host of hosts) host.start();
   world.runTo(3_000);
   const [liar, ...honest] = hosts as readonly [Host, Host, Host, Host];
-  const lies = liarOn(liar, hosts, lie, rngOf(SEED));
-  liar.liar = lies;
+  const lies = createHostFalsifier(liar, hosts, lie, createSeededRng(SEED));
+  liar.falsifier = lies;
   /** Gossips the liar's records, message by message. */
   const spread = (): readonly SignedRecord[] => {
     const sent: SignedRecord[] = [];
     world.runTo(world.now + SETTLE_MS);
-    for (let records = lies.records([]); records.length > 0; records = lies.records([])) {
+    for (let records = lies.forgeRecords([]); records.length > 0; records = lies.forgeRecords([])) {
       liar.p2p.publish(records, null);
       sent.push(...records);
       world.runTo(world.now + 100);
@@ -147,15 +147,15 @@ function holders(hosts: readonly Host[], key: string): number {
 }
 
 function recordOf({ core, number }: Host, key: string): SignedRecord {
-  const [record] = core.state.live(key);
+  const [record] = core.state.getLiveRecords(key);
   if (record === undefined) throw new RangeError(`host ${number} lacks ${key}`);
   return record;
 }
 
 function hashOf(record: SignedRecord): string {
-  return Buffer.from(hashOfStatement(signedOf(record).message)).toString('hex');
+  return Buffer.from(hashCommitStatement(getSignedStatement(record).message)).toString('hex');
 }
 
 function previousOf(record: SignedRecord): string {
-  return Buffer.from(sealOf(record).previous).toString('hex');
+  return Buffer.from(readRecordSeal(record).previousHash).toString('hex');
 }

@@ -9,17 +9,17 @@
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
 import {
-  draftRecord,
-  sealOf,
+  createDraftRecord,
+  readRecordSeal,
   type Dot,
   type DraftRecord,
   type SignedRecord,
 } from '../../node/protocol/state/record.ts';
 import type { VersionVector } from '../../node/protocol/state/version-vector.ts';
-import { forge } from '../forgery.ts';
-import type { LiarModules, Lies } from '../liar.ts';
-import { nextSequence } from './floods.ts';
-import { NO_ROOT } from './false-claims.ts';
+import { forgeRecord } from '../forgery.ts';
+import type { LieDependencies, Falsifications } from '../message-falsifier.ts';
+import { computeFirstSequence } from './floods.ts';
+import { NONEXISTENT_ROOT } from './false-claims.ts';
 
 /** Creates an unsigned record. `context` lists the writes that the record replaces. */
 type DraftFactory = (key: string, value?: number, context?: readonly Dot[]) => DraftRecord;
@@ -33,7 +33,7 @@ const FORGED_COMMIT_COUNT = 5;
  *
  * @param flaw With `path`, the seal has a wrong hash. With `count`, it claims that the commit has four records.
  */
-export function forgesSeal(flaw: 'path' | 'count', dependencies: LiarModules): Lies {
+export function forgeSeals(flaw: 'path' | 'count', dependencies: LieDependencies): Falsifications {
   const log = new AuthorLog(dependencies.self, dependencies.sign);
   const createDraft = createDraftFactory(dependencies);
 
@@ -44,10 +44,10 @@ export function forgesSeal(flaw: 'path' | 'count', dependencies: LiarModules): L
     const omittedRecord = createDraft(`${flaw}/unsent/${commitIndex}`);
     log.seal([genuineRecord, forgedRecord, omittedRecord]);
 
-    forge(flaw, forgedRecord);
+    forgeRecord(flaw, forgedRecord);
     unsentBatches.push([genuineRecord], [forgedRecord]);
   }
-  return { records: () => unsentBatches.shift() ?? [] };
+  return { forgeRecords: () => unsentBatches.shift() ?? [] };
 }
 
 /**
@@ -55,7 +55,7 @@ export function forgesSeal(flaw: 'path' | 'count', dependencies: LiarModules): L
  * predecessor, so the chain of commits runs backwards and forks. Commit n writes the key `chain/n`, and overwrites the
  * key `chain` with n.
  */
-export function reordersChain(dependencies: LiarModules): Lies {
+export function reorderCommitChain(dependencies: LieDependencies): Falsifications {
   const log = new AuthorLog(dependencies.self, dependencies.sign);
   const createDraft = createDraftFactory(dependencies);
 
@@ -74,12 +74,12 @@ export function reordersChain(dependencies: LiarModules): Lies {
   // A log refuses to sign lower sequence numbers than it has signed before, so each older commit needs a new log.
   for (const olderCommit of [middleCommit, oldestCommit]) {
     const forkedLog = new AuthorLog(dependencies.self, dependencies.sign);
-    forkedLog.load(log.head);
+    forkedLog.load(log.lastCommitHash);
     forkedLog.seal(olderCommit);
   }
 
   const unsentBatches = [newestCommit, middleCommit, oldestCommit];
-  return { records: () => unsentBatches.shift() ?? [] };
+  return { forgeRecords: () => unsentBatches.shift() ?? [] };
 }
 
 /**
@@ -87,7 +87,7 @@ export function reordersChain(dependencies: LiarModules): Lies {
  * of writes that it claims to have. It sends the first record to no member, the second record only to the first member
  * that requests missing records, and the third record to all members.
  */
-export function withholdsCommits(dependencies: LiarModules): Lies {
+export function withholdOwnCommits(dependencies: LieDependencies): Falsifications {
   const log = new AuthorLog(dependencies.self, dependencies.sign);
   const createDraft = createDraftFactory(dependencies);
   const withheldRecord = createDraft('withheld');
@@ -105,19 +105,19 @@ export function withholdsCommits(dependencies: LiarModules): Lies {
   const unsentBatches = [[publicRecord]];
   let privateRecordReceiver: NodeId | null = null;
   // No other member has the withheld record, so the reported Merkle root must differ from all of theirs.
-  const root = NO_ROOT;
+  const root = NONEXISTENT_ROOT;
   return {
-    records: () => unsentBatches.shift() ?? [],
-    hides: (record) => record.id === privateRecord.id,
-    beacon: (realBeacon) => {
+    forgeRecords: () => unsentBatches.shift() ?? [],
+    shouldHide: (record) => record.id === privateRecord.id,
+    falsifyBeacon: (realBeacon) => {
       const vector = realBeacon.vector === null ? null : addChainToVector(realBeacon.vector);
       return { ...realBeacon, root, vector };
     },
-    question: (realRequest) => {
+    falsifyRequest: (realRequest) => {
       if (realRequest.type !== 'delta') return { ...realRequest, root };
       return { ...realRequest, root, vector: addChainToVector(realRequest.vector) };
     },
-    answer: (realResponse, _request, requester) => {
+    falsifyResponse: (realResponse, _request, requester) => {
       if (realResponse.type !== 'missing') return { ...realResponse, root };
 
       privateRecordReceiver ??= requester;
@@ -132,28 +132,28 @@ export function withholdsCommits(dependencies: LiarModules): Lies {
  * Never passes on a commit of another author if the commit begins at an odd sequence number. The member's version
  * vector and Merkle root still include those commits.
  */
-export function omitsCommits({ self }: LiarModules): Lies {
+export function omitForeignCommits({ self }: LieDependencies): Falsifications {
   const isInOmittedCommit = (record: SignedRecord): boolean => {
     if (record.dot.author === self) return false;
 
-    const indexInCommit = sealOf(record).index;
+    const indexInCommit = readRecordSeal(record).index;
     const firstSequenceOfCommit = record.dot.sequence - indexInCommit;
     return firstSequenceOfCommit % 2 === 1;
   };
-  return { hides: isInOmittedCommit };
+  return { shouldHide: isInOmittedCommit };
 }
 
 /** Returns a function that creates the member's unsigned records, with consecutive sequence numbers and timestamps. */
-function createDraftFactory(dependencies: LiarModules): DraftFactory {
-  const { self, keys, wallMs } = dependencies;
-  const baseSequence = nextSequence(dependencies);
-  const startMs = wallMs();
+function createDraftFactory(dependencies: LieDependencies): DraftFactory {
+  const { self, keyPrefix, getWallMs } = dependencies;
+  const baseSequence = computeFirstSequence(dependencies);
+  const startMs = getWallMs();
   let draftCount = 0;
 
   return (key, value = 0, context = []) => {
     draftCount += 1;
-    return draftRecord({
-      key: `${keys}${key}`,
+    return createDraftRecord({
+      key: `${keyPrefix}${key}`,
       value: `${value}`,
       dot: { author: self, sequence: baseSequence + draftCount },
       context,

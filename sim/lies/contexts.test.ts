@@ -1,14 +1,14 @@
 /** A liar signs records with contexts that no honest author writes. The others must agree, and keep their writes. */
 import { hash } from 'node:crypto';
-import { nodeIdOf } from '../../node/protocol/ids.ts';
-import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
-import { ANYBODY } from '../../node/protocol/state/context.ts';
+import { toNodeId } from '../../node/protocol/ids.ts';
+import { computeExpiryTimestamp } from '../../node/protocol/state/expiry.ts';
+import { ALL_AUTHORS } from '../../node/protocol/state/context.ts';
 import type { Dot, VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { haveEqualRoots, startHosts } from '../cluster.ts';
 import type { Host } from '../host.ts';
-import { liarOn } from '../liars-trial.ts';
-import { rngOf } from '../rng.ts';
+import { createHostFalsifier } from '../malicious-member-trial.ts';
+import { createSeededRng } from '../rng.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
 
 const eve = testIdentity(91);
@@ -34,7 +34,7 @@ it.each([[[eve, mallory]], [[eve, mallory, oscar, trudy]]])(
 );
 
 it('members agree although a record beyond the limit of its dot replaces those within it', () => {
-  const context = [{ author: ANYBODY, sequence: 1_000 }];
+  const context = [{ author: ALL_AUTHORS, sequence: 1_000 }];
   const replacing = testRecord({ author: eve, context, stamp: at(2_000) });
   const twins = Array.from({ length: 200 }, (_, n) => testRecord({ author: eve, value: `${n}` }));
   const lesser = twins.filter(({ id }) => id < replacing.id).slice(0, 8);
@@ -66,7 +66,7 @@ it('the roots come to rest although the tombstone of an expiry names a newer val
   const world = new World({ ...WORLD_DEFAULTS, seed: 405 });
   const hosts = startHosts(world, 405, 3);
   const value = testRecord({ author: eve, stamp: at(5_000) });
-  const stamp = expiryStampAfter(at(1_000));
+  const stamp = computeExpiryTimestamp(at(1_000));
   const expiry = testRecord({ author: mallory, value: null, context: [value.dot], stamp });
   world.runTo(3_000);
   hosts[1]?.step({ type: 'gossip', peer: eve.id, records: [value, expiry] });
@@ -75,7 +75,7 @@ it('the roots come to rest although the tombstone of an expiry names a newer val
   const roots = new Set<string>();
   while (world.now < 120_000) {
     world.runTo(world.now + 50);
-    for (const { core } of hosts) roots.add(core.state.root());
+    for (const { core } of hosts) roots.add(core.state.getRoot());
   }
 
   expect(roots.size).toBe(1);
@@ -88,17 +88,17 @@ it('no member drops a write on a liar’s word, although the write’s context i
   const [liar, writer, other] = hosts as readonly [Host, Host, Host];
   world.runTo(3_000);
   // A full context makes the next write replace by time. A stamp that is ahead gives that write the same time.
-  const context = Array.from({ length: 256 }, (_, n) => nodeIdOf(hash('sha256', `${n}`, 'buffer')))
+  const context = Array.from({ length: 256 }, (_, n) => toNodeId(hash('sha256', `${n}`, 'buffer')))
     .toSorted()
     .map((author) => ({ author, sequence: 1 }));
-  const bait = testRecord({ author: eve, context, stamp: at(writer.wallMs() + 10_000) });
+  const bait = testRecord({ author: eve, context, stamp: at(writer.getWallClockMs() + 10_000) });
   writer.step({ type: 'gossip', peer: liar.id, records: [bait] });
   writer.write([{ key: bait.key, value: '"honest"' }], () => undefined);
   world.runTo(5_000);
   const values = () => [writer, other].map(({ core }) => core.state.get(bait.key)?.winner.value);
   expect(values()).toEqual(['"honest"', '"honest"']);
 
-  liar.liar = liarOn(liar, hosts, 'covers', rngOf(42));
+  liar.falsifier = createHostFalsifier(liar, hosts, 'covers', createSeededRng(42));
 
   while (world.now < 60_000) {
     world.runTo(world.now + 50);
@@ -115,10 +115,10 @@ function agreeAfter(sides: readonly (readonly VerifiedRecord[])[], collected?: V
   const honest = startHosts(world, 42, 2);
   const [first, second] = honest as readonly [Host, Host];
   world.runTo(3_000);
-  const backup = second.backup();
+  const backup = second.createBackup();
   if (collected !== undefined) first.step({ type: 'gossip', peer: eve.id, records: [collected] });
   world.runTo(120_000);
-  expect(first.core.state.live('key')).toEqual([]);
+  expect(first.core.state.getLiveRecords('key')).toEqual([]);
   second.kill();
   second.restore(backup);
   second.start();

@@ -7,17 +7,17 @@
  * node/protocol/sync/messages.ts.
  */
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';
-import { publicKeyOf, type Digest, type NodeId } from '../../node/protocol/ids.ts';
-import { acknowledgerOf } from '../../node/protocol/state/acknowledgement.ts';
+import { toPublicKey, type Digest, type NodeId } from '../../node/protocol/ids.ts';
+import { createAcknowledgementSigner } from '../../node/protocol/state/acknowledgement.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
-import { recordsOf, type SyncRequest } from '../../node/protocol/sync/messages.ts';
-import type { Answer, LiarModules, Lies } from '../liar.ts';
-import { below } from '../rng.ts';
+import { getMessageRecords, type SyncRequest } from '../../node/protocol/sync/messages.ts';
+import type { FalsifiableResponse, LieDependencies, Falsifications } from '../message-falsifier.ts';
+import { pickIntegerBelow } from '../rng.ts';
 
-type DifferencesResponse = Answer & { type: 'differences' };
+type DifferencesResponse = FalsifiableResponse & { type: 'differences' };
 
 /** A root that no honest node has, so every node that sees it concludes that the two states differ. */
-export const NO_ROOT = 'f'.repeat(64) as Digest;
+export const NONEXISTENT_ROOT = 'f'.repeat(64) as Digest;
 
 const CLOCK_LEAD_MS = 600_000;
 /** Upper bounds on the encoded size of a version vector's header, and of one author with one range. */
@@ -25,20 +25,20 @@ const MAX_VECTOR_HEADER_BYTES = 2;
 const MAX_VECTOR_ENTRY_BYTES = 50;
 
 /** Claims to have no records to send, and to have already replaced every record that other members send. */
-export function coversAll(): Lies {
-  const root = NO_ROOT;
+export function claimAllRecordsReplaced(): Falsifications {
+  const root = NONEXISTENT_ROOT;
   return {
-    beacon: (realBeacon) => ({ ...realBeacon, root, isHealing: false }),
-    question: (realRequest) => ({ ...realRequest, root }),
-    answer: (realResponse, request) => {
+    falsifyBeacon: (realBeacon) => ({ ...realBeacon, root, isHealing: false }),
+    falsifyRequest: (realRequest) => ({ ...realRequest, root }),
+    falsifyResponse: (realResponse, request) => {
       switch (realResponse.type) {
         case 'missing':
           // This is an empty last page of records.
           return { ...realResponse, root, vector: new VersionVector(), after: null, left: 0, records: [] };
         case 'differences':
-          return { ...realResponse, root, ...nothingBelow(request) };
+          return { ...realResponse, root, ...claimEmptySubtrees(request) };
         case 'transferred': {
-          const replacedPositions = recordsOf(request).map((_, position) => position);
+          const replacedPositions = getMessageRecords(request).map((_, position) => position);
           return { ...realResponse, root, refused: 0, covered: replacedPositions, records: [] };
         }
       }
@@ -47,33 +47,33 @@ export function coversAll(): Lies {
 }
 
 /** Claims to have the receiver's root and to have seen every write. Its requests and responses contain no records. */
-export function echoes({ rng, members, wallMs }: LiarModules): Lies {
+export function echoReceiverState({ rng, listMembers, getWallMs }: LieDependencies): Falsifications {
   // If the receiver is unknown, the root of a random member is used.
   const chooseReceiverRoot = (receiver: NodeId | null, fallbackRoot: Digest): Digest => {
-    const allMembers = members();
+    const allMembers = listMembers();
     const knownReceiver = allMembers.find(({ id }) => id === receiver);
-    const assumedReceiver = knownReceiver ?? allMembers[below(rng, allMembers.length)];
+    const assumedReceiver = knownReceiver ?? allMembers[pickIntegerBelow(rng, allMembers.length)];
     return assumedReceiver?.root ?? fallbackRoot;
   };
 
   // Sequence numbers start at their author's clock in microseconds, so this vector includes all writes so far.
   const createVectorOfAllWrites = (): VersionVector => {
-    const memberIds = members().map(({ id }) => id);
-    return vectorUpTo(memberIds, Math.floor(wallMs() * 1_000));
+    const memberIds = listMembers().map(({ id }) => id);
+    return createVectorUpTo(memberIds, Math.floor(getWallMs() * 1_000));
   };
 
   return {
-    beacon: (realBeacon, receiver) => ({
+    falsifyBeacon: (realBeacon, receiver) => ({
       ...realBeacon,
       root: chooseReceiverRoot(receiver, realBeacon.root),
       isHealing: false,
       vector: createVectorOfAllWrites(),
     }),
-    question: (realRequest) => {
+    falsifyRequest: (realRequest) => {
       const canCarryRecords = realRequest.type === 'delta' || realRequest.type === 'transfer';
       return canCarryRecords ? { ...realRequest, records: [] } : realRequest;
     },
-    answer: (realResponse, request) => {
+    falsifyResponse: (realResponse, request) => {
       const { root } = request;
       switch (realResponse.type) {
         case 'missing':
@@ -96,33 +96,33 @@ export function echoes({ rng, members, wallMs }: LiarModules): Lies {
 }
 
 /** Acknowledges each push of records in the name of a random member, but signs with its own key. */
-export function acknowledgesForAll({ rng, members, sign }: LiarModules): Lies {
+export function acknowledgeForOtherMembers({ rng, listMembers, sign }: LieDependencies): Falsifications {
   return {
     // Gossip is acknowledged with an invalid signature. That makes the writer push the records directly instead.
-    acknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
-    answer: (realResponse, request) => {
+    falsifyAcknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
+    falsifyResponse: (realResponse, request) => {
       if (realResponse.type !== 'transferred') return realResponse;
 
-      const allMembers = members();
-      const claimedSigner = allMembers[below(rng, allMembers.length)];
+      const allMembers = listMembers();
+      const claimedSigner = allMembers[pickIntegerBelow(rng, allMembers.length)];
       if (claimedSigner === undefined) return realResponse;
 
-      const acknowledge = acknowledgerOf(claimedSigner.id, sign);
-      const acknowledgement = acknowledge(recordsOf(request), 0);
+      const acknowledge = createAcknowledgementSigner(claimedSigner.id, sign);
+      const acknowledgement = acknowledge(getMessageRecords(request), 0);
       return { ...realResponse, refused: 0, covered: [], acknowledgement };
     },
   };
 }
 
 /** Signs one acknowledgement, and sends the same signature again for all later records. */
-export function replaysAcknowledgement(): Lies {
+export function replayFirstAcknowledgement(): Falsifications {
   let firstSignature: Uint8Array | null = null;
   return {
-    acknowledgement: ({ number, signature }) => {
+    falsifyAcknowledgement: ({ number, signature }) => {
       firstSignature ??= signature;
       return { number, signature: firstSignature };
     },
-    answer: (realResponse) => {
+    falsifyResponse: (realResponse) => {
       const hasAcknowledgement =
         realResponse.type === 'transferred' && realResponse.acknowledgement.length > 0;
       if (!hasAcknowledgement) return realResponse;
@@ -134,12 +134,14 @@ export function replaysAcknowledgement(): Lies {
 }
 
 /** Reports a time that is ten minutes ahead of its clock. */
-export function tellsWrongTime({ wallMs }: LiarModules): Lies {
-  return { beacon: (realBeacon) => ({ ...realBeacon, wallMs: wallMs() + CLOCK_LEAD_MS }) };
+export function reportWrongTime({ getWallMs }: LieDependencies): Falsifications {
+  return { falsifyBeacon: (realBeacon) => ({ ...realBeacon, wallMs: getWallMs() + CLOCK_LEAD_MS }) };
 }
 
 /** Returns the fields of a response which claims that every requested subtree of the Merkle trie is empty. */
-export function nothingBelow(request: SyncRequest): Pick<DifferencesResponse, 'answered' | 'differences'> {
+export function claimEmptySubtrees(
+  request: SyncRequest,
+): Pick<DifferencesResponse, 'answered' | 'differences'> {
   const subtrees = request.type === 'compare' ? request.subtrees : [];
   const differences = subtrees.map(({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const);
   return { answered: subtrees.length, differences };
@@ -149,17 +151,17 @@ export function nothingBelow(request: SyncRequest): Pick<DifferencesResponse, 'a
  * Creates a version vector with the sequence numbers 1 to `lastSequence` for each of the authors. Adding that many
  * numbers one by one would be too slow, so the function writes the vector's encoding and decodes it.
  */
-export function vectorUpTo(authors: readonly NodeId[], lastSequence: number): VersionVector {
+export function createVectorUpTo(authors: readonly NodeId[], lastSequence: number): VersionVector {
   const rangesPerAuthor = 1;
   const firstSequence = 1;
 
   const writer = new ByteWriter(MAX_VECTOR_HEADER_BYTES + authors.length * MAX_VECTOR_ENTRY_BYTES);
-  writer.varint(authors.length);
+  writer.writeVarint(authors.length);
   for (const author of authors.toSorted()) {
-    writer.bytes(publicKeyOf(author));
-    writer.varint(rangesPerAuthor);
-    writer.varint(firstSequence);
-    writer.varint(lastSequence - firstSequence);
+    writer.writeBytes(toPublicKey(author));
+    writer.writeVarint(rangesPerAuthor);
+    writer.writeVarint(firstSequence);
+    writer.writeVarint(lastSequence - firstSequence);
   }
   return VersionVector.read(new ByteReader(writer.finish()));
 }

@@ -3,10 +3,10 @@
  * no honest node would write them. They aim to fill the memory and the disks of other members, or to block a key.
  */
 import { hash } from 'node:crypto';
-import { CERTIFICATE, certificateKey } from '../../node/protocol/members/certificate.ts';
+import { ADMISSION_VALUE, toCertificateKey } from '../../node/protocol/members/certificate.ts';
 import { signRecord, type Dot, type VerifiedRecord } from '../../node/protocol/state/record.ts';
-import { identityFromSeed, type Signer } from '../../node/protocol/state/signature.ts';
-import type { LiarModules, Lies } from '../liar.ts';
+import { createIdentityFromSeed, type Signer } from '../../node/protocol/state/signature.ts';
+import type { LieDependencies, Falsifications } from '../message-falsifier.ts';
 
 /** This many records fit into one gossip message. */
 const RECORDS_PER_BATCH = 250;
@@ -29,35 +29,35 @@ interface FloodRecordFields {
 }
 
 /** Signs many different records with the same sequence number. */
-export function equivocates(dependencies: LiarModules): Lies {
-  const sequence = nextSequence(dependencies);
+export function reuseSequenceNumber(dependencies: LieDependencies): Falsifications {
+  const sequence = computeFirstSequence(dependencies);
   return createFlood(EQUIVOCATING_RECORD_COUNT, (index) =>
     signFloodRecord(dependencies, { key: `twice/${index}`, value: `${index}`, sequence }),
   );
 }
 
 /** Writes one key many times. No write replaces another, so all of them conflict. */
-export function crowdsKey(dependencies: LiarModules): Lies {
-  const firstSequence = nextSequence(dependencies);
+export function floodKeyWithConflicts(dependencies: LieDependencies): Falsifications {
+  const firstSequence = computeFirstSequence(dependencies);
   return createFlood(CONFLICTING_WRITE_COUNT, (index) =>
     signFloodRecord(dependencies, { key: 'crowded', value: `${index}`, sequence: firstSequence + index }),
   );
 }
 
 /** Writes one record whose context, the list of writes that it replaces, is filled with authors that do not exist. */
-export function fillsContext(dependencies: LiarModules): Lies {
+export function fillRecordContext(dependencies: LieDependencies): Falsifications {
   const context = Array.from({ length: CONTEXT_AUTHOR_COUNT }, (_, index) => ({
     author: createInventedIdentity(index).id,
     sequence: 1,
   }));
-  const sequence = nextSequence(dependencies);
+  const sequence = computeFirstSequence(dependencies);
   return createFlood(1, () =>
     signFloodRecord(dependencies, { key: 'locked', value: '0', sequence, context }),
   );
 }
 
 /** Spreads the writes of thousands of authors that do not exist. */
-export function inventsAuthors(dependencies: LiarModules): Lies {
+export function inventAuthors(dependencies: LieDependencies): Falsifications {
   return createFlood(INVENTED_AUTHOR_COUNT, (index) => {
     const author = createInventedIdentity(index);
     return signFloodRecord(dependencies, {
@@ -70,25 +70,25 @@ export function inventsAuthors(dependencies: LiarModules): Lies {
 }
 
 /** Signs membership certificates for nodes that do not exist. */
-export function inventsMembers(dependencies: LiarModules): Lies {
-  const firstSequence = nextSequence(dependencies);
+export function inventMembers(dependencies: LieDependencies): Falsifications {
+  const firstSequence = computeFirstSequence(dependencies);
   // A certificate is recognised by its key, so that key must not get the malicious member's prefix.
-  const dependenciesWithoutPrefix: LiarModules = { ...dependencies, keys: '' };
+  const dependenciesWithoutPrefix: LieDependencies = { ...dependencies, keyPrefix: '' };
 
   return createFlood(INVENTED_MEMBER_COUNT, (index) => {
-    const key = certificateKey(dependencies.self, createInventedIdentity(index).id);
+    const key = toCertificateKey(dependencies.self, createInventedIdentity(index).id);
     const sequence = firstSequence + index;
-    return signFloodRecord(dependenciesWithoutPrefix, { key, value: CERTIFICATE, sequence });
+    return signFloodRecord(dependenciesWithoutPrefix, { key, value: ADMISSION_VALUE, sequence });
   });
 }
 
 /** Returns the member's clock in microseconds, which is also where an honest node starts its sequence numbers. */
-export function nextSequence({ wallMs }: LiarModules): number {
-  return Math.floor(wallMs() * 1_000);
+export function computeFirstSequence({ getWallMs }: LieDependencies): number {
+  return Math.floor(getWallMs() * 1_000);
 }
 
 /** Creates a lie that spreads `recordCount` records, one batch at a time. */
-function createFlood(recordCount: number, createRecord: (index: number) => VerifiedRecord): Lies {
+function createFlood(recordCount: number, createRecord: (index: number) => VerifiedRecord): Falsifications {
   let sentCount = 0;
   const createNextBatch = (): readonly VerifiedRecord[] => {
     const firstIndex = sentCount;
@@ -96,22 +96,22 @@ function createFlood(recordCount: number, createRecord: (index: number) => Verif
     sentCount += batchSize;
     return Array.from({ length: batchSize }, (_, offset) => createRecord(firstIndex + offset));
   };
-  return { records: createNextBatch };
+  return { forgeRecords: createNextBatch };
 }
 
-function signFloodRecord(dependencies: LiarModules, fields: FloodRecordFields): VerifiedRecord {
-  const { self, sign, wallMs, keys } = dependencies;
+function signFloodRecord(dependencies: LieDependencies, fields: FloodRecordFields): VerifiedRecord {
+  const { self, sign, getWallMs, keyPrefix } = dependencies;
   const author = fields.author ?? { id: self, sign };
   const context = fields.context ?? [];
 
   return signRecord(
     {
-      key: `${keys}${fields.key}`,
+      key: `${keyPrefix}${fields.key}`,
       value: fields.value,
       dot: { author: author.id, sequence: fields.sequence },
       // A valid record has its context sorted by author.
       context: context.toSorted((a, b) => (a.author < b.author ? -1 : 1)),
-      stamp: { wallMs: wallMs(), counter: 0 },
+      stamp: { wallMs: getWallMs(), counter: 0 },
     },
     (bytes) => author.sign(bytes),
   );
@@ -120,5 +120,5 @@ function signFloodRecord(dependencies: LiarModules, fields: FloodRecordFields): 
 /** Derives a key pair from the index. The same index always gives the same identity. */
 function createInventedIdentity(index: number): Signer {
   const seedHex = hash('sha256', `invented ${index}`, 'hex');
-  return identityFromSeed(Buffer.from(seedHex, 'hex'));
+  return createIdentityFromSeed(Buffer.from(seedHex, 'hex'));
 }

@@ -2,14 +2,14 @@
  * Liars send records of one key with random stamps and contexts, while members write, are cut off and are restored.
  * Afterwards the roots must come to rest, and an honest write must win everywhere.
  */
-import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
-import { ANYBODY } from '../../node/protocol/state/context.ts';
+import { computeExpiryTimestamp } from '../../node/protocol/state/expiry.ts';
+import { ALL_AUTHORS } from '../../node/protocol/state/context.ts';
 import type { VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { haveEqualRoots, startHosts } from '../cluster.ts';
 import type { Host } from '../host.ts';
-import { below, pick, rngOf, type Rng } from '../rng.ts';
+import { pickIntegerBelow, pick, createSeededRng, type Rng } from '../rng.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
 
 const KEY = 'key';
@@ -26,12 +26,12 @@ it('members come to rest, and the key stays writable', () => {
 }, 300_000);
 
 function isWithstood(seed: number): boolean {
-  const rng = rngOf(seed);
+  const rng = createSeededRng(seed);
   const world = new World({ ...WORLD_DEFAULTS, seed });
   const hosts = startHosts(world, seed, 3);
   world.runTo(3_000);
   disturb(world, hosts, rng);
-  world.rule = () => 'pass';
+  world.decideDelivery = () => 'pass';
   if (!comesToRest(world, hosts)) return false;
   const value = pick(rng, ['"last"', null]);
   pick(rng, hosts).write([{ key: KEY, value }], () => undefined);
@@ -42,8 +42,8 @@ function isWithstood(seed: number): boolean {
 }
 
 function disturb(world: World, hosts: readonly Host[], rng: Rng): void {
-  const members = hosts.map((host) => ({ host, backup: host.backup() }));
-  const records = Array.from({ length: 5 }, () => drawRecord(rng, pick(rng, hosts).wallMs()));
+  const members = hosts.map((host) => ({ host, backup: host.createBackup() }));
+  const records = Array.from({ length: 5 }, () => drawRecord(rng, pick(rng, hosts).getWallClockMs()));
   for (let step = 0; step < STEPS; step += 1) {
     const { host, backup } = pick(rng, members);
     const action = rng() < 0.75 ? 'lie' : pick(rng, ['write', 'cut', 'restore'] as const);
@@ -51,7 +51,7 @@ function disturb(world: World, hosts: readonly Host[], rng: Rng): void {
       host.step({ type: 'gossip', peer: pick(rng, LIARS).id, records: [pick(rng, records)] });
     else if (action === 'write') host.write([{ key: KEY, value: pick(rng, ['0', null]) }], () => undefined);
     else if (action === 'cut')
-      world.rule = (from, to) => ([from, to].includes(host.number) ? 'drop' : 'pass');
+      world.decideDelivery = (from, to) => ([from, to].includes(host.number) ? 'drop' : 'pass');
     else {
       host.kill();
       host.restore(backup);
@@ -65,10 +65,10 @@ function disturb(world: World, hosts: readonly Host[], rng: Rng): void {
 function drawRecord(rng: Rng, nowMs: number): VerifiedRecord {
   const drawTime = (): number => nowMs + pick(rng, [-2_000, -1_000, 1_000, 20_000]);
   const author = pick(rng, LIARS);
-  const context = [ANYBODY, ...LIARS.map(({ id }) => id)]
-    .filter((id) => id !== author.id && below(rng, 3) === 0)
+  const context = [ALL_AUTHORS, ...LIARS.map(({ id }) => id)]
+    .filter((id) => id !== author.id && pickIntegerBelow(rng, 3) === 0)
     .toSorted()
-    .map((id) => ({ author: id, sequence: id === ANYBODY ? drawTime() : 1 }));
+    .map((id) => ({ author: id, sequence: id === ALL_AUTHORS ? drawTime() : 1 }));
   const kind = pick(rng, ['value', 'value', 'delete', 'expiry'] as const);
   const stamp = { wallMs: drawTime(), counter: 0 };
   return testRecord({
@@ -76,13 +76,13 @@ function drawRecord(rng: Rng, nowMs: number): VerifiedRecord {
     key: KEY,
     context,
     value: kind === 'value' ? '1' : null,
-    stamp: kind === 'expiry' ? expiryStampAfter(stamp) : stamp,
+    stamp: kind === 'expiry' ? computeExpiryTimestamp(stamp) : stamp,
   });
 }
 
 /** Whether all members keep one and the same root for `REST_MS`. */
 function comesToRest(world: World, hosts: readonly Host[]): boolean {
-  const rootNow = (): string | undefined => hosts[0]?.core.state.root();
+  const rootNow = (): string | undefined => hosts[0]?.core.state.getRoot();
   let rest = { root: rootNow(), since: world.now };
   for (const until = world.now + BUDGET_MS; world.now < until;) {
     world.runTo(world.now + 100);

@@ -18,13 +18,13 @@ export const dropsAcknowledged: SourceEdit = {
 
 export const saysP2pWhileUp: SourceEdit = {
   point: 'p2p-evidence',
-  code: () => "const p2pReached = this.reachability.mayUse('p2p') ? 1 : 0;",
+  code: () => "const p2pReachedCount = this.reachability.mayUse('p2p') ? 1 : 0;",
 };
 
 export const swallowsSiblings: SourceEdit = {
   point: 'remove-replaced',
   code: (it) =>
-    `${it} for (const gone of this.#store.beforeChange(record.key).slice(1)) this.#removeById(gone.id);`,
+    `${it} for (const gone of this.#store.getLiveRecordsOrStubs(record.key).slice(1)) this.#removeById(gone.id);`,
 };
 
 export const lastWriterWins: SourceEdit = {

@@ -4,8 +4,8 @@
  *
  *     node [--import ./sim/test/plant.ts] sim/test/hunt.ts <from> <seeds>
  */
-import { draw } from '../draw.ts';
-import { run } from '../run.ts';
+import { generateSchedule } from '../schedule-generator.ts';
+import { runSimulation } from '../run.ts';
 
 export interface Caught {
   readonly seed: number;
@@ -15,7 +15,7 @@ export interface Caught {
 
 function hunt(from: number, seeds: number): Caught | null {
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const [first] = run(draw(seed)).violations;
+    const [first] = runSimulation(generateSchedule(seed)).violations;
     if (first !== undefined) return { seed, promise: first.promise, text: first.text };
   }
   return null;

@@ -133,7 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
     point: 'p2p-evidence',
     code: () => `
       const open = [...this.#peers.listIds()].filter((id) => this.#peers.isUp(id, 'p2p'));
-      const p2pReached = open.length;`,
+      const p2pReachedCount = open.length;`,
     seedsMax: 15,
     broken: ['P3'],
   },

@@ -5,17 +5,17 @@
  * This file runs the commands and regenerates those lists, and transcripts.test.ts compares the result with the stored
  * file. README.md documents the commands, and descriptions.ts produces the wording of the output.
  */
-import type { AckDemand, WriteOutcome } from '../../node/protocol/inputs-effects.ts';
+import type { AckRequirement, WriteOutcome } from '../../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../../node/protocol/defaults.ts';
 import type { LungName } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
-import { haveEqualRoots, makeHosts } from '../cluster.ts';
+import { haveEqualRoots, createHosts } from '../cluster.ts';
 import type { DiskImage } from '../disk.ts';
-import { Faults } from '../faults.ts';
-import type { Host, HostWatch } from '../host.ts';
-import { topologyOf } from '../topology.ts';
+import { NetworkFaults } from '../network-faults.ts';
+import type { Host, HostObserver } from '../host.ts';
+import { createTopology } from '../topology.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
-import { count, describeEvent, describeInput, describeOutcome } from './describe.ts';
+import { formatCount, describeEvent, describeInput, describeOutcome } from './descriptions.ts';
 
 const SEED = 1;
 /** The line between the commands of a block and their output. */
@@ -32,7 +32,7 @@ const DURATION_PATTERN = /^(-?\d+)(ms|s|m|h)$/;
 const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
 /** Runs all commands of the transcript, and returns the transcript with the new output below each block. */
-export function play(transcript: string): string {
+export function runTranscript(transcript: string): string {
   const cluster = new TranscriptCluster();
   const blocks = transcript.trimEnd().split('\n\n');
   const updatedBlocks = blocks.map((block) => regenerateBlock(block, cluster));
@@ -53,7 +53,7 @@ function regenerateBlock(block: string, cluster: TranscriptCluster): string {
 class TranscriptCluster {
   readonly #world = new World({ ...WORLD_DEFAULTS, seed: SEED });
   #hosts: readonly Host[] = [];
-  #faults = new Faults(0);
+  #faults = new NetworkFaults(0);
   readonly #backups = new Map<Host, DiskImage>();
   /** For each active network cut, the function that ends the cut. */
   #pendingHeals: (() => void)[] = [];
@@ -113,13 +113,13 @@ class TranscriptCluster {
         break;
       case 'backup': {
         const host = getTargetHost();
-        this.#backups.set(host, host.backup());
+        this.#backups.set(host, host.createBackup());
         break;
       }
       case 'restore': {
         // Without an earlier backup, the host gets a copy of its current disk.
         const host = getTargetHost();
-        host.restore(this.#backups.get(host) ?? host.backup());
+        host.restore(this.#backups.get(host) ?? host.createBackup());
         break;
       }
       case 'lose':
@@ -133,7 +133,7 @@ class TranscriptCluster {
       case 'force': {
         // Any other argument, such as `auto`, lets the node select its transport again.
         const forcedMode = secondArg === 'P2P' || secondArg === 'HTTP' ? secondArg : null;
-        getTargetHost().force(forcedMode);
+        getTargetHost().forceMode(forcedMode);
         break;
       }
       case 'show':
@@ -152,16 +152,16 @@ class TranscriptCluster {
 
   /** Starts the nodes and lets them find each other. With the option `asleep`, the last node is not started. */
   #startNodes(nodeCount: number, options: readonly string[]): void {
-    this.#faults = new Faults(nodeCount);
-    this.#world.rule = this.#faults.rule;
-    this.#hosts = makeHosts(this.#world, {
+    this.#faults = new NetworkFaults(nodeCount);
+    this.#world.decideDelivery = this.#faults.decideDelivery;
+    this.#hosts = createHosts(this.#world, {
       seed: SEED,
       hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
-      topology: topologyOf(SEED, nodeCount, null),
+      topology: createTopology(SEED, nodeCount, null),
       wire: false,
       core: CORE_DEFAULTS,
-      sabotage: {},
-      watch: this.#createObserver(),
+      plantedBugs: {},
+      observer: this.#createObserver(),
       keepsEvents: false,
     });
 
@@ -174,7 +174,7 @@ class TranscriptCluster {
   }
 
   /** Creates the observer that adds the inputs and the events of all hosts to the output. */
-  #createObserver(): HostWatch {
+  #createObserver(): HostObserver {
     const getNodeName = (id: NodeId): string => {
       const hostNumber = this.#hosts.findIndex((host) => host.id === id);
       return NODE_NAMES.charAt(hostNumber);
@@ -184,14 +184,14 @@ class TranscriptCluster {
     // output can show the cause first.
     const bufferedEvents: (string | null)[] = [];
     return {
-      stepped: (host, input) => {
+      onStep: (host, input) => {
         this.#addOutputLine(host, describeInput(input, getNodeName));
         for (const description of bufferedEvents.splice(0)) this.#addOutputLine(host, description);
       },
-      emitted: (_host, event) => {
+      onEvent: (_host, event) => {
         bufferedEvents.push(describeEvent(event, getNodeName));
       },
-      durable: () => undefined,
+      onDurable: () => undefined,
     };
   }
 
@@ -237,7 +237,11 @@ class TranscriptCluster {
     for (const host of runningHosts) {
       const { state } = host.core;
       const valueTexts = keys.map((key) => `${key} = ${state.get(key)?.winner.value ?? 'nothing'}`);
-      const details = [host.core.mode().mode, count(state.recordCount(), 'record'), ...valueTexts];
+      const details = [
+        host.core.getModeReport().mode,
+        formatCount(state.countRecords(), 'record'),
+        ...valueTexts,
+      ];
       this.#outputLines.push(`${NODE_NAMES.charAt(host.number)}: ${details.join(', ')}`);
     }
   }
@@ -260,13 +264,13 @@ class TranscriptCluster {
 
 /** Removes the newest records from a stopped node's disk. Its metadata still claims that the node has seen them. */
 function dropNewestRecords(host: Host, recordCount: number): void {
-  const { records, meta } = host.backup();
+  const { records, meta } = host.createBackup();
   const remainingRecords = [...records].slice(0, -recordCount);
   host.restore({ records: new Map(remainingRecords), meta });
 }
 
 /** Parses `w=majority`, `w=all`, or `w=` followed by a number. Returns null if the argument is absent. */
-function parseAckOption(ackOption: string | undefined): AckDemand | null {
+function parseAckOption(ackOption: string | undefined): AckRequirement | null {
   if (ackOption === undefined) return null;
 
   const valueText = ackOption.slice('w='.length);

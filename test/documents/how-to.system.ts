@@ -11,7 +11,7 @@ import path from 'node:path';
 import type { SecureContextOptions } from 'node:tls';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeClient } from '../../node/cli/node-client.ts';
-import { statusOf } from '../../node/cli/node-commands.ts';
+import { fetchNodeStatus } from '../../node/cli/node-commands.ts';
 import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 import { newClone, ROOT } from '../support/new-machine.ts';
 import { Terminal } from '../support/terminal.ts';
@@ -112,12 +112,12 @@ async function expectCluster(terminal: Terminal, isSecured: boolean): Promise<vo
     const secure = (tls: SecureContextOptions) => new NodeClient(`https://${address}`, null, tls);
     const client = isSecured ? secure(tlsOf(`${cwd}/.aethel/admin.pem`)) : new NodeClient(plain.url, token);
     await eventually(async () => {
-      const { conditions = [], members } = await statusOf(client);
+      const { conditions = [], members } = await fetchNodeStatus(client);
       expect(conditions.filter(({ name }) => !PASSING.has(name))).toEqual([]);
       expect(members?.counted).toBe(REPLICAS);
-      expect((await client.ask('/api/lattice/state/hello')).text).toContain('"value":"world"');
+      expect((await client.request('/api/lattice/state/hello')).text).toContain('"value":"world"');
     });
-    const read = (from: NodeClient) => from.ask('/api/lattice/state/hello');
+    const read = (from: NodeClient) => from.request('/api/lattice/state/hello');
     await expect(read(plain)).rejects.toThrow(isSecured ? 'speaks TLS' : '(401)');
     if (!isSecured) continue;
     await expect(read(secure(tlsOf()))).rejects.toThrow('requires a client certificate');

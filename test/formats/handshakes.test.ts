@@ -10,11 +10,11 @@ import x25519 from 'noise-handshake/dh.js';
 import { decryptMessage, encryptMessage } from '../../node/lungs/http/noise/message.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/libp2p/stack.ts';
 import { HandshakeLimiter } from '../../node/lungs/p2p/links/handshake-limiter.ts';
-import { answerMtuProbes } from '../../node/lungs/p2p/links/mtu-probe.ts';
+import { serveMtuProbes } from '../../node/lungs/p2p/links/mtu-probe.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { decodeMembers } from '../../node/lungs/p2p/peers/peer-exchange.ts';
-import { request } from '../../node/lungs/p2p/streams/request-response.ts';
-import { decodeReply } from '../../node/protocol/sync/codec.ts';
+import { sendProtocolRequest } from '../../node/lungs/p2p/streams/request-response.ts';
+import { decodeSyncResponse } from '../../node/protocol/sync/codec.ts';
 import { identityFrom, realClock as clock } from '../../node/test/contract/lung-kit.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { stopAll } from '../support/p2p-stack.ts';
@@ -37,9 +37,14 @@ beforeAll(async () => {
 afterAll(() => Promise.all(nodes.map((node) => node.close())));
 
 it('serves a member of 1.0 over libp2p', async () => {
-  const handshakes = new HandshakeLimiter({ clock, atOnce: () => 16, turnMs: () => 500, silentMax: 16 });
+  const handshakeLimiter = new HandshakeLimiter({
+    clock,
+    getMaxConcurrency: () => 16,
+    getSlotTimeoutMs: () => 500,
+    maxSilentConnections: 16,
+  });
   const stack = await assembleStack(
-    { identity: identityFrom(3), clock, gater: {}, handshakes, onRefusedMessage: () => undefined },
+    { identity: identityFrom(3), clock, gater: {}, handshakeLimiter, onRefusedMessage: () => undefined },
     {
       ...P2P_DEFAULTS,
       listen: ['/ip4/127.0.0.1/tcp/0'],
@@ -48,22 +53,25 @@ it('serves a member of 1.0 over libp2p', async () => {
       bootstrap: [],
     },
   );
-  await answerMtuProbes(stack);
+  await serveMtuProbes(stack);
   await startStack(stack);
   const { gossip } = stack.services;
   gossip.subscribe(TOPIC);
   // The node may drop a member that sends no heartbeats, so each call dials again if it must.
   const dial = () => stack.dial(multiaddr(address));
   const ask = (id: string, body = NOTHING): Promise<Uint8Array> => {
-    const protocol = { id, requestBytesMax: body.length, responseBytesMax: 65_536 };
-    return until(async () => request(await dial(), protocol, body, AbortSignal.timeout(5_000)), nodes);
+    const protocol = { id, maxRequestBytes: body.length, maxResponseBytes: 65_536 };
+    return until(
+      async () => sendProtocolRequest(await dial(), protocol, body, AbortSignal.timeout(5_000)),
+      nodes,
+    );
   };
   try {
     expect(await until(dial, nodes)).toMatchObject({ encryption: '/noise', multiplexer: '/yamux/1.0.0' });
     expect(await ask('/aethel/passage/1.0.0', Buffer.alloc(10_240))).toHaveLength(10_240);
     expect(Buffer.from(await ask('/aethel/http/1.0.0')).readUInt16BE()).toBe(Number(new URL(url).port));
     expect(decodeMembers(await ask('/aethel/members/1.0.0'))).toBeInstanceOf(Array);
-    expect(decodeReply(await ask('/aethel/sync/2.0.0', wire('compare'))).type).toBe('differences');
+    expect(decodeSyncResponse(await ask('/aethel/sync/2.0.0', wire('compare'))).type).toBe('differences');
     for (const id of ['/aethel/beat/3.1.0', '/aethel/acks/1.0.0'])
       await until(async () => (await dial()).newStream(id), nodes);
     // Members must agree on these options of gossipsub. The first is a private field.
@@ -79,7 +87,7 @@ it('serves a member of 1.0 over HTTP', async () => {
   const ask = await openSession();
   const json = async (target: string) => JSON.parse(Buffer.from((await ask('GET', target)).body).toString());
 
-  expect(decodeReply((await ask('POST', '/api/lattice/sync', {}, wire('compare'))).body).type).toBe(
+  expect(decodeSyncResponse((await ask('POST', '/api/lattice/sync', {}, wire('compare'))).body).type).toBe(
     'differences',
   );
   expect((await json('/api/lattice/p2p/identity')).listen_addrs).toEqual([expect.stringContaining(address)]);

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
-import { readOwnScenario } from '../../gate/scenarios/index.ts';
+import { readUserScenario } from '../../gate/scenarios/index.ts';
 import type { RunPlan } from '../../chaos/core/run/results.ts';
 import { readRunPlan } from '../../chaos/core/run/run-directory.ts';
 import { createComposeTargetSchema } from '../../chaos/compose/schema.ts';
@@ -17,7 +17,7 @@ import { fixture, frozen } from './fixtures.ts';
 const OPTIONS = { seed: 7, rounds: 1, durationMs: null, findUnsupportedReason: () => null };
 
 it('makes the schedule of 2.0 from a scenario with every verb', () => {
-  const scenario = readOwnScenario(fixture('scenario.yml', '2.0'));
+  const scenario = readUserScenario(fixture('scenario.yml', '2.0'));
   const schedule = scenario.createSchedule({ ...OPTIONS, layout: LATTICE_SCHEMA.createLayout(5) });
   const order = frozen<RunPlan>('schedule.json', '2.0');
   expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });

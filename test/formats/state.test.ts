@@ -6,8 +6,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { extract } from 'tar';
-import { verifyBackup } from '../../node/backup/file.ts';
-import { restoreInto } from '../../node/backup/into-directory.ts';
+import { verifyBackup } from '../../node/backup/backup-file.ts';
+import { restoreDirectory } from '../../node/backup/directory-restore.ts';
 import { AUDIT_FILE } from '../../node/observe/audit-log.ts';
 import { checkAuditLog } from '../../node/observe/audit-check.ts';
 import { BackupReader, BackupWriter } from '../../node/protocol/backup/format.ts';
@@ -48,7 +48,7 @@ describe('the state directory of 1.0', () => {
 
   it('has a valid audit log', () => {
     const report = checkAuditLog(join(stateDirectory(), AUDIT_FILE));
-    expect(report).toMatchObject({ lines: 1, problems: [], signers: [ada.id] });
+    expect(report).toMatchObject({ lineCount: 1, problems: [], signers: [ada.id] });
   });
 
   it('has no damaged record, and keeps its members and version vector', async () => {
@@ -58,7 +58,7 @@ describe('the state directory of 1.0', () => {
       expect([...records]).toHaveLength(32);
       const { members, vector } = decodeMetadata(meta?.metadata ?? new Uint8Array());
       expect(members.map(({ id }) => id)).toEqual([bob.id]);
-      expect(vector.authors()).toEqual([bob.id, ada.id]);
+      expect(vector.listAuthors()).toEqual([bob.id, ada.id]);
     } finally {
       await storage.close();
     }
@@ -71,7 +71,7 @@ describe('the backup of 1.0', () => {
   it('verifies, and restores to its root and values', async () => {
     expect((await verifyBackup(file)).note).toMatchObject({ root: STATE.backupRoot, peerId: ada.id });
     const directory = newDirectory();
-    await restoreInto(directory, file);
+    await restoreDirectory(directory, file);
     await expectState(await serve(directory), STATE.backupRoot);
   });
 
@@ -80,8 +80,8 @@ describe('the backup of 1.0', () => {
     const writer = new BackupWriter();
     const parts = [writer.begin()];
     for (const part of new BackupReader().push(bytes)) {
-      if (part.type === 'anew') parts.push(writer.anew(part.paths));
-      if (part.type === 'records') parts.push(writer.records(part.records));
+      if (part.type === 'anew') parts.push(writer.encodeSupersededKeys(part.paths));
+      if (part.type === 'records') parts.push(writer.encodeRecords(part.records));
       if (part.type === 'end') parts.push(writer.end(part.text));
     }
     expect(hex(Buffer.concat(parts))).toBe(hex(bytes));

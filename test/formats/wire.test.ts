@@ -3,23 +3,23 @@
  * node/test/vectors fixes what is inside: records, commits, merges, roots and whole sessions.
  */
 import { hash } from 'node:crypto';
-import { scopedKeyOf } from '../../node/config/scope.ts';
-import { clusterKeyOf } from '../../node/config/secrets.ts';
-import { DuplicateIdDetector } from '../../node/lungs/http/duplicate-ids.ts';
-import { memberKeyOf, PORT_HEADER, suffixOf } from '../../node/lungs/http/member.ts';
+import { deriveScopedKey } from '../../node/config/scope.ts';
+import { deriveClusterKey } from '../../node/config/secrets.ts';
+import { DuplicateIdDetector } from '../../node/lungs/http/duplicate-id-detector.ts';
+import { deriveMemberKey, PORT_HEADER, formatStateFlags } from '../../node/lungs/http/member-protocol.ts';
 import { decryptMessage, encryptMessage } from '../../node/lungs/http/noise/message.ts';
 import { decodeMembers, encodeMembers } from '../../node/lungs/p2p/peers/peer-exchange.ts';
-import { networkKeyOf } from '../../node/lungs/p2p/private-network/keys.ts';
-import { FrameDecoder, frameOf } from '../../node/lungs/p2p/streams/framing.ts';
-import { decodeBeat, encodeBeat, type Beat } from '../../node/lungs/p2p/streams/heartbeats.ts';
-import { messageOf, withRecipients } from '../../node/lungs/p2p/streams/recipients.ts';
+import { deriveNetworkKey } from '../../node/lungs/p2p/private-network/keys.ts';
+import { FrameDecoder, encodeFrame } from '../../node/lungs/p2p/streams/framing.ts';
+import { decodeHeartbeat, encodeHeartbeat, type Heartbeat } from '../../node/lungs/p2p/streams/heartbeats.ts';
+import { extractGossipPayload, prependRecipients } from '../../node/lungs/p2p/streams/recipients.ts';
 import { BackupWriter } from '../../node/protocol/backup/format.ts';
 import * as gossip from '../../node/protocol/gossip/batch.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
-import { auditEndEntry } from '../../node/protocol/members/audit-end.ts';
-import { verdictEntry } from '../../node/protocol/members/certificate.ts';
-import { shutdownEntry } from '../../node/protocol/members/shutdown.ts';
-import { suspectsEntry } from '../../node/protocol/members/suspects.ts';
+import { createAuditEndEntry } from '../../node/protocol/members/audit-end.ts';
+import { createCertificateEntry } from '../../node/protocol/members/certificate.ts';
+import { createShutdownEntry } from '../../node/protocol/members/shutdown.ts';
+import { createSuspectsEntry } from '../../node/protocol/members/suspects.ts';
 import { Zones } from '../../node/protocol/members/zones.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import * as sync from '../../node/protocol/sync/codec.ts';
@@ -38,11 +38,11 @@ const records = [
   testRecord({ author: bob, sequence: 2, expiresAt: 2 ** 47 }),
 ];
 const ids = records.map(({ id }) => id);
-const vector = VersionVector.ofRange(ada.id, 1, 200);
+const vector = VersionVector.fromRange(ada.id, 1, 200);
 for (const dot of [after, { author: bob.id, sequence: 2 ** 50 }]) vector.add(dot);
 
 describe('anti-entropy', () => {
-  keeps(sync.encodeRequest, sync.decodeRequest, {
+  keeps(sync.encodeSyncRequest, sync.decodeSyncRequest, {
     delta: { type: 'delta', root, vector, after, bytesMax: 16_384, records },
     compare: { type: 'compare', root, subtrees: [{ prefix: '0f', digest: root }] },
     transfer: { type: 'transfer', root, want: ids, records },
@@ -53,7 +53,7 @@ describe('anti-entropy', () => {
     { kind: 'entries', prefix: 'a', ids },
   ] as const;
   const counts = { answered: 4, refused: 1, covered: [2, 7] };
-  keeps(sync.encodeReply, sync.decodeReply, {
+  keeps(sync.encodeSyncResponse, sync.decodeSyncResponse, {
     missing: { type: 'missing', root, vector, after: null, left: 9, records },
     differences: { type: 'differences', root, answered: 3, differences },
     transferred: { type: 'transferred', root, ...counts, acknowledgement: signature, records },
@@ -63,7 +63,7 @@ describe('anti-entropy', () => {
 
 describe('the P2P lung', () => {
   const awaited = { by: ada.id, number: 300 };
-  keeps((batch: gossip.Batch) => gossip.encodeBatch(batch.records, batch.awaited), gossip.decodeBatch, {
+  keeps((batch: gossip.GossipBatch) => gossip.encodeBatch(batch.records, batch.awaited), gossip.decodeBatch, {
     batch: { records, awaited: null },
     'awaited batch': { records, awaited },
   });
@@ -71,12 +71,14 @@ describe('the P2P lung', () => {
   keeps(gossip.encodeRelayed, gossip.decodeRelayed, {
     'relayed acks': { ...awaited, signatures: [{ member: bob.id, signature }] },
   });
-  keeps((bytes: Uint8Array) => withRecipients([ada.id, bob.id], bytes), messageOf, { recipients: body });
-  keeps(frameOf, (bytes) => new FrameDecoder(4).push(bytes)[0], { frame: body });
+  keeps((bytes: Uint8Array) => prependRecipients([ada.id, bob.id], bytes), extractGossipPayload, {
+    recipients: body,
+  });
+  keeps(encodeFrame, (bytes) => new FrameDecoder(4).push(bytes)[0], { frame: body });
   keeps(encodeMembers, decodeMembers, {
     members: [{ peer: bob.id, addresses: ['/ip4/192.0.2.1/tcp/9000', 'http://192.0.2.1:8000'] }],
   });
-  keeps(encodeBeat, decodeBeat, {
+  keeps(encodeHeartbeat, decodeHeartbeat, {
     'first beat': { ...beat({ wallMs: null }), echo: null },
     'watching beat': beat({ isWatching: true }),
     'resting beat': beat({ isResting: true }),
@@ -102,40 +104,44 @@ describe('the HTTP lung', () => {
   });
 
   it('writes the same headers', () => {
-    const clock = { monotonicMs: () => 0 };
-    const own = { self: ada.id, instance: 'a'.repeat(32), sinceMs: 1_000 };
+    const clock = { getMonotonicMs: () => 0 };
+    const own = { self: ada.id, instanceId: 'a'.repeat(32), startedAtMs: 1_000 };
     const detector = new DuplicateIdDetector({ ...own, clock, sign: (bytes) => ada.sign(bytes) });
-    detector.onHeaders(bob.id, `${'b'.repeat(32)} 2000`, `${'c'.repeat(32)} 3000`);
-    detector.onHeaders(bob.id, `${'d'.repeat(32)} 4000`, '');
-    expect(detector.headersFor(bob.id)).toEqual(frozen('headers.json'));
+    detector.handleHeaders(bob.id, `${'b'.repeat(32)} 2000`, `${'c'.repeat(32)} 3000`);
+    detector.handleHeaders(bob.id, `${'d'.repeat(32)} 4000`, '');
+    expect(detector.createHeaders(bob.id)).toEqual(frozen('headers.json'));
     const flags = { isHealing: true, isCatchingUp: true, isWaiting: true };
-    expect([PORT_HEADER, suffixOf(flags)]).toEqual(['aethel-port', ';healing;catching-up;waiting']);
+    expect([PORT_HEADER, formatStateFlags(flags)]).toEqual(['aethel-port', ';healing;catching-up;waiting']);
   });
 });
 
 it('derives the same keys', () => {
-  const key = clusterKeyOf({ bytes: Buffer.from(PASSPHRASE) });
+  const key = deriveClusterKey({ bytes: Buffer.from(PASSPHRASE) });
   expectWire('cluster key', key);
-  expectWire('cluster key', clusterKeyOf({ bytes: Buffer.from(hex(key)) }));
-  expectWire('cluster key', scopedKeyOf(key, { topic: 'aethel/lattice/v1', name: null }));
-  expectWire('key with a name', scopedKeyOf(key, { topic: 'aethel/lattice/v1', name: 'bank' }));
-  expectWire('key with a topic', scopedKeyOf(key, { topic: 'other', name: null }));
-  expectWire('network key', networkKeyOf(key));
-  expectWire('http key', memberKeyOf(key).psk);
+  expectWire('cluster key', deriveClusterKey({ bytes: Buffer.from(hex(key)) }));
+  expectWire('cluster key', deriveScopedKey(key, { topic: 'aethel/lattice/v1', name: null }));
+  expectWire('key with a name', deriveScopedKey(key, { topic: 'aethel/lattice/v1', name: 'bank' }));
+  expectWire('key with a topic', deriveScopedKey(key, { topic: 'other', name: null }));
+  expectWire('network key', deriveNetworkKey(key));
+  expectWire('http key', deriveMemberKey(key).psk);
 });
 
 it('writes the same reserved entries', () => {
   const entries = [
-    ...(['admit', 'revoke', 'forget'] as const).map((word) => verdictEntry(ada.id, bob.id, word)),
-    ...(['leaving', 'stopped', 'left'] as const).map((notice) => shutdownEntry(ada.id, notice)),
-    ...new Zones({ self: ada.id, replica: { live: () => [] }, changed: () => undefined }, 'lisbon').due,
-    suspectsEntry(ada.id, new Map([[bob.id, 7]])),
-    auditEndEntry(ada.id, root),
+    ...(['admit', 'revoke', 'forget'] as const).map((word) => createCertificateEntry(ada.id, bob.id, word)),
+    ...(['leaving', 'stopped', 'left'] as const).map((notice) => createShutdownEntry(ada.id, notice)),
+    ...new Zones(
+      { self: ada.id, replica: { getLiveRecords: () => [] }, onZoneChanged: () => undefined },
+      'lisbon',
+    ).pendingEntries,
+    createSuspectsEntry(ada.id, new Map([[bob.id, 7]])),
+    createAuditEndEntry(ada.id, root),
   ];
   expect(entries).toEqual(frozen('reserved.json'));
 });
 
-it('resumes a backup with the same part', () => expectWire('held', new BackupWriter().held(ids)));
+it('resumes a backup with the same part', () =>
+  expectWire('held', new BackupWriter().encodeReceivedIds(ids)));
 
 function keeps<T>(
   encode: (message: T) => Uint8Array,
@@ -163,7 +169,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]));
 }
 
-function beat(more: Partial<Beat['beacon']>, part: Beat['part'] = null): Beat {
+function beat(more: Partial<Heartbeat['beacon']>, part: Heartbeat['part'] = null): Heartbeat {
   const flags = { isWatching: false, isResting: false, isHealing: false };
   const beacon = { root, records: 42, wallMs: 1_800_000_000_000, ...flags, ...more };
   return { sequence: 7, sentMs: 1_234.5, echo: { sentMs: 99.25, holdMs: 3.5 }, beacon, part };

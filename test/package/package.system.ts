@@ -4,7 +4,7 @@ import path from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { getNodeImageName } from '../../gate/cluster/containers/image.ts';
 import { VERSION } from '../../node/version.ts';
-import { deadLinks } from '../../scripts/docs/links.ts';
+import { listDeadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';
 import { TOOLS } from '../kubernetes/tools.ts';
 import { docker, run } from '../../chaos/test/support/docker.ts';
@@ -90,7 +90,7 @@ describe('the release', () => {
     const manifest: unknown = JSON.parse(read(folder, 'package.json'));
     expect(manifest).toMatchObject({ version: VERSION, license: 'UNLICENSED', engines: { node } });
     expect(readdirSync(folder)).toContain('README.md');
-    expect(deadLinks(readdirSync(folder), (page) => read(folder, page))).toEqual([]);
+    expect(listDeadLinks(readdirSync(folder), (page) => read(folder, page))).toEqual([]);
   });
 
   it('has a node that keeps what a type-checked client writes', async () => {

@@ -11,7 +11,7 @@ const SET_UP_MS = 1_800_000;
 const WINDOWS_TESTS = [
   'chaos/compose/shell-command.test.ts',
   'gate/cluster/processes/platforms.test.ts',
-  'node/cli/key-change.test.ts',
+  'node/cli/key-rotation.test.ts',
   'node/cli/token-command.test.ts',
   'scripts/launch.test.ts',
 ];
@@ -25,7 +25,7 @@ needs(LINUX, X64, ROOT_USER, checkProgram('debootstrap')).describe('on Windows',
 
   it('the launcher starts two nodes that meet', async () => {
     const result = await windows.run('launch_lattice_v2.bat --once');
-    expect(result).toEqual({ exitCode: 0, output: expect.stringContaining('met: both P2P, equal roots') });
+    expect(result).toEqual({ exitCode: 0, output: expect.stringContaining('The check passed: both nodes use P2P, and have equal roots') });
   });
 
   it('jest finds the same tests as on Linux', async () => {

@@ -1,8 +1,8 @@
 /** The node's HTTP API on a free port of the loopback, without a node behind it. */
-import { createApp, type AppModules, type AppOptions } from '../../node/http/app.ts';
+import { createApp, type AppDependencies, type AppOptions } from '../../node/http/app.ts';
 import { HttpServer, type HttpServerOptions, type ServedApp } from '../../node/http/server/server.ts';
 
-type Modules = Pick<AppModules, 'api'> & Partial<AppModules>;
+type Modules = Pick<AppDependencies, 'api'> & Partial<AppDependencies>;
 export type ApiOptions = Partial<AppOptions & HttpServerOptions>;
 
 const ignore = (): void => undefined;
@@ -10,7 +10,7 @@ const ignore = (): void => undefined;
 /** A server with its app. It does not listen yet. By default there are no tokens, no metrics and no log. */
 export function apiServer(modules: Modules, options: ApiOptions = {}): HttpServer {
   const server = new HttpServer({ host: '127.0.0.1', port: 0, ...options });
-  server.serve(appFor(server, modules, options));
+  server.attachApp(appFor(server, modules, options));
   return server;
 }
 
@@ -18,7 +18,7 @@ export function apiServer(modules: Modules, options: ApiOptions = {}): HttpServe
 export function appFor({ admission }: HttpServer, modules: Modules, options: ApiOptions = {}): ServedApp {
   const logger = { error: ignore, warn: ignore, info: ignore, debug: ignore };
   return createApp(
-    { admission, logger, metricsText: async () => '', ...modules },
+    { admission, logger, renderMetrics: async () => '', ...modules },
     { apiToken: null, insecure: false, ...options },
   );
 }

@@ -1,28 +1,32 @@
 /** Logs of commits in memory, and RFC 6962 written down as the RFC has it, to compare them with. */
 import { createHash } from 'node:crypto';
 import { CommitLog } from '../../node/protocol/state/log/commit-log.ts';
-import { appended, type LogEntry, type LogPage } from '../../node/protocol/state/log/log-page.ts';
+import { appendLogEntries, type LogEntry, type LogPage } from '../../node/protocol/state/log/log-page.ts';
 
 /** Commits of three records each, with a gap of seven sequences after each. */
 export function testEntries(length: number, from = 0): readonly LogEntry[] {
   return Array.from({ length }, (_, i) => ({
-    first: 10 * (from + i + 1),
-    leaves: 3,
+    firstSequence: 10 * (from + i + 1),
+    recordCount: 3,
     hash: sha256(Buffer.from(`\0${from + i}`)),
   }));
 }
 
 /**
- * @param oldest earlier pages are dropped, and reading one throws
+ * @param oldestPageNumber earlier pages are dropped, and reading one throws
  * @param damaged the numbers of pages that cannot be read
  */
-export function logOf(entries: readonly LogEntry[], oldest = 0, damaged: readonly number[] = []): CommitLog {
-  const pages = appended(null, entries);
-  const at = (number: number): LogPage | null => {
-    if (number < oldest) throw new Error(`page ${number} was dropped`);
+export function logOf(
+  entries: readonly LogEntry[],
+  oldestPageNumber = 0,
+  damaged: readonly number[] = [],
+): CommitLog {
+  const pages = appendLogEntries(null, entries);
+  const readOlderPage = (number: number): LogPage | null => {
+    if (number < oldestPageNumber) throw new Error(`page ${number} was dropped`);
     return damaged.includes(number) ? null : (pages[number] ?? null);
   };
-  return new CommitLog({ newest: pages.at(-1) as LogPage, oldest, at });
+  return new CommitLog({ newestPage: pages.at(-1) as LogPage, oldestPageNumber, readOlderPage });
 }
 
 /** MTH of section 2.1. */

@@ -6,24 +6,24 @@ import { createHash } from 'node:crypto';
 import type {
   KeyPage,
   LatticeApi,
-  Listed,
+  ListingRange,
   NodeStatus,
   ProofDocument,
   ReadEntry,
-  Watch,
-  Watched,
-  WriteAnswer,
+  KeyWatch,
+  KeyWatchEvent,
+  WriteOutcomeWithRoot,
 } from '../../node/ports.ts';
 import type {
-  AckDemand,
+  AckRequirement,
   Precondition,
   RecordSummary,
   WriteEntry,
   WriteOutcome,
 } from '../../node/protocol/inputs-effects.ts';
-import type { DatedEvent, LatticeEvent } from '../../node/protocol/events.ts';
+import type { TimestampedEvent, LatticeEvent } from '../../node/protocol/events.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
-import { isWithin } from '../../node/protocol/state/key-range.ts';
+import { isKeyInRange } from '../../node/protocol/state/key-range.ts';
 import { logOf, testEntries } from './commit-log.ts';
 import { testIdentity } from './records.ts';
 
@@ -39,18 +39,18 @@ export class FakeLattice implements LatticeApi {
   /** the outcome of the next writes when set; nothing is written then */
   outcome: Extract<WriteOutcome, { ok: false }> | null = null;
   /** the acknowledgements that the writes so far asked for */
-  readonly demands: (AckDemand | null)[] = [];
+  readonly demands: (AckRequirement | null)[] = [];
   reasons: string[] = [];
   told: string[] = [];
   /** why it does not leave the cluster */
   stays: string | null = null;
   waiting = 0;
-  readonly watching: { prefix: string; cursor: string | null; tell: (watched: Watched) => void }[] = [];
+  readonly watching: { prefix: string; cursor: string | null; tell: (watched: KeyWatchEvent) => void }[] = [];
   #forced: 'P2P' | 'HTTP' | null = null;
   #sequence = 0;
   #eventId = 0;
   readonly #deleted = new Map<string, RecordSummary>();
-  readonly #listeners = new Set<(event: DatedEvent) => void>();
+  readonly #listeners = new Set<(event: TimestampedEvent) => void>();
   readonly #wakers = new Set<() => void>();
 
   clear(): void {
@@ -67,9 +67,9 @@ export class FakeLattice implements LatticeApi {
   async write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
-    acks: AckDemand | null,
+    acks: AckRequirement | null,
     deadlineMs = Infinity,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteOutcomeWithRoot> {
     this.demands.push(acks);
     if (this.failure !== null) throw this.failure;
     if (Date.now() > deadlineMs) return { ok: false, reason: 'late', root: this.root() };
@@ -103,8 +103,8 @@ export class FakeLattice implements LatticeApi {
     return this.values.get(key) ?? null;
   }
 
-  spansOf(): ReturnType<LatticeApi['spansOf']> {
-    return [{ author: PEER_ID, run: 1, from: this.#sequence, to: this.#sequence }];
+  computeSpans(): ReturnType<LatticeApi['computeSpans']> {
+    return [{ author: PEER_ID, runStart: 1, from: this.#sequence, to: this.#sequence }];
   }
 
   hasSpan({ to }: { readonly to: number }): boolean {
@@ -116,7 +116,7 @@ export class FakeLattice implements LatticeApi {
   }
 
   /** Has the shape of a proof, but proves nothing. */
-  async proof(key: string): Promise<ProofDocument> {
+  async createProof(key: string): Promise<ProofDocument> {
     this.#assertWhole();
     const ids = this.#versionOf(key) === null ? [] : [this.root()];
     return {
@@ -132,17 +132,17 @@ export class FakeLattice implements LatticeApi {
   }
 
   /** One commit for each write, whose hash says nothing about the write. */
-  commitLog(): ReturnType<LatticeApi['commitLog']> {
+  readCommitLog(): ReturnType<LatticeApi['readCommitLog']> {
     this.#assertWhole();
     return this.#sequence === 0 ? null : logOf(testEntries(this.#sequence));
   }
 
-  async state(): ReturnType<LatticeApi['state']> {
+  async readStateSummary(): ReturnType<LatticeApi['readStateSummary']> {
     this.#assertWhole();
     return { root: this.root(), size: this.values.size, log: null };
   }
 
-  async awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
+  async waitForChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
     if (this.root() !== root || signal.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, waitMs);
@@ -155,7 +155,11 @@ export class FakeLattice implements LatticeApi {
     this.#wakers.delete(resolve);
   }
 
-  async entries(listed: Listed, limit: number, bytesMax: number): ReturnType<LatticeApi['entries']> {
+  async listEntries(
+    listed: ListingRange,
+    limit: number,
+    bytesMax: number,
+  ): ReturnType<LatticeApi['listEntries']> {
     const all = this.#listed(listed);
     let bytes = 0;
     const entries = all.slice(0, limit).filter(({ value }, i) => {
@@ -165,31 +169,31 @@ export class FakeLattice implements LatticeApi {
     return { entries, next: all.length > entries.length ? (entries.at(-1)?.key ?? null) : null };
   }
 
-  async keys(listed: Listed, limit: number): Promise<KeyPage> {
+  async listKeys(listed: ListingRange, limit: number): Promise<KeyPage> {
     const all = this.#listed(listed).map(({ key }) => key);
     const keys = all.slice(0, limit);
     return { keys, next: all.length > keys.length ? (keys.at(-1) ?? null) : null };
   }
 
-  #listed(listed: Listed): readonly ReadEntry[] {
+  #listed(listed: ListingRange): readonly ReadEntry[] {
     const all = [...this.values.values()]
-      .filter(({ key, value }) => value !== null && isWithin(key, listed))
+      .filter(({ key, value }) => value !== null && isKeyInRange(key, listed))
       .sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
     return listed.isReverse === true ? all.toReversed() : all;
   }
 
   /** What the test tells its watchers; `watching` has how each of them began. */
-  watch(prefix: string, cursor: string | null, wake: () => void): Watch {
+  watch(prefix: string, cursor: string | null, wake: () => void): KeyWatch {
     this.#assertWhole();
-    const untold: Watched[] = [];
-    const tell = (watched: Watched): void => {
+    const untold: KeyWatchEvent[] = [];
+    const tell = (watched: KeyWatchEvent): void => {
       untold.push(watched);
       wake();
     };
     this.watching.push({ prefix, cursor, tell });
     return {
       cursor: 'w1.fake',
-      next: () => {
+      takeEvents: () => {
         this.#assertWhole();
         return untold.splice(0, 10);
       },
@@ -202,7 +206,7 @@ export class FakeLattice implements LatticeApi {
     };
   }
 
-  status(): NodeStatus {
+  getStatus(): NodeStatus {
     this.#assertWhole();
     return {
       name: 'fake',
@@ -226,14 +230,14 @@ export class FakeLattice implements LatticeApi {
       siblings: 0,
       tombstones: 0,
       size: this.values.size,
-      usage: { memory: { bytes: 0, bytesMax: Infinity }, store: { bytes: 0, bytesMax: Infinity } },
+      usage: { memory: { bytes: 0, maxBytes: Infinity }, store: { bytes: 0, maxBytes: Infinity } },
       peers: [
         {
           peerId: '12D3KooWOther' as NodeId,
           zone: null,
           url: 'http://127.0.0.1:8001',
-          p2p: { state: 'alive', lastHeardMs: 12, rttMs: 1.5 },
-          http: { state: 'unknown', lastHeardMs: null, rttMs: null },
+          p2p: { state: 'alive', timeSinceLastSeenMs: 12, rttMs: 1.5 },
+          http: { state: 'unknown', timeSinceLastSeenMs: null, rttMs: null },
           stableSerial: 0,
           root: null,
         },
@@ -243,47 +247,47 @@ export class FakeLattice implements LatticeApi {
         activeView: null,
         isMember: true,
         counted: 3,
-        counting: ['12D3KooWAway' as NodeId],
+        countedIds: ['12D3KooWAway' as NodeId],
         majority: 2,
         zones: [],
-        absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, heardAtMs: 1, countsUntilMs: 2 }],
+        absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, lastSeenAtMs: 1, countsUntilMs: 2 }],
       },
       localHealth: 1,
-      conditions: this.conditions(),
+      conditions: this.listConditions(),
     };
   }
 
-  force(mode: 'P2P' | 'HTTP' | null): void {
+  forceMode(mode: 'P2P' | 'HTTP' | null): void {
     this.#assertWhole();
     this.#forced = mode;
   }
 
-  async certify(): ReturnType<LatticeApi['certify']> {
+  async applyCertificates(): ReturnType<LatticeApi['applyCertificates']> {
     this.#assertWhole();
     return { ok: true };
   }
 
-  async judge(): ReturnType<LatticeApi['judge']> {
+  async applyMembershipDecision(): ReturnType<LatticeApi['applyMembershipDecision']> {
     this.#assertWhole();
     return { ok: true };
   }
 
-  async leave(): Promise<string | null> {
+  async leaveCluster(): Promise<string | null> {
     this.#assertWhole();
     return this.stays;
   }
 
-  async caughtUp(): Promise<void> {}
+  async waitUntilCaughtUp(): Promise<void> {}
 
   /** Not a real one. */
-  backup(): ReturnType<LatticeApi['backup']> {
+  streamBackup(): ReturnType<LatticeApi['streamBackup']> {
     this.#assertWhole();
     return (async function* () {
       yield Buffer.from('backup');
     })();
   }
 
-  conditions(): NodeStatus['conditions'] {
+  listConditions(): NodeStatus['conditions'] {
     this.#assertWhole();
     return [...this.reasons, ...this.told].map((text) => ({
       name: 'fake',
@@ -293,7 +297,7 @@ export class FakeLattice implements LatticeApi {
     }));
   }
 
-  subscribe(listener: (event: DatedEvent) => void): () => void {
+  subscribe(listener: (event: TimestampedEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }

@@ -5,15 +5,15 @@ export class HandClock implements Clock {
   #now = 0;
   #timers: { readonly at: number; readonly run: () => void }[] = [];
 
-  wallMs(): number {
+  getWallMs(): number {
     return this.#now;
   }
 
-  monotonicMs(): number {
+  getMonotonicMs(): number {
     return this.#now;
   }
 
-  after(ms: number, run: () => void): () => void {
+  setTimer(ms: number, run: () => void): () => void {
     const timer = { at: this.#now + ms, run };
     this.#timers.push(timer);
     return () => {

@@ -6,16 +6,16 @@ import { createServer, request as httpRequest, type IncomingHttpHeaders, type Se
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import express from 'express';
-import type { Clock, CountBytes, Logger, LungEvent } from '../../node/ports.ts';
+import type { Clock, TrafficCounter, Logger, LungEvent } from '../../node/ports.ts';
 import type { Digest, NodeId } from '../../node/protocol/ids.ts';
 import { HttpLung, type HttpLungOptions } from '../../node/lungs/http/http-lung.ts';
-import { memberKeyOf, type MemberKey, type MemberKeys } from '../../node/lungs/http/member.ts';
+import { deriveMemberKey, type MemberKey, type MemberKeys } from '../../node/lungs/http/member-protocol.ts';
 import type { SyncRouteOptions } from '../../node/lungs/http/options.ts';
-import { memberRoutes } from '../../node/lungs/http/server/member-routes.ts';
+import { createMemberRoutes } from '../../node/lungs/http/server/member-routes.ts';
 import { testIdentity } from './records.ts';
 
-export const CLUSTER_KEY = memberKeyOf(Buffer.from('the key of this cluster'));
-export const OTHER_KEY = memberKeyOf(Buffer.from('the key of another cluster'));
+export const CLUSTER_KEY = deriveMemberKey(Buffer.from('the key of this cluster'));
+export const OTHER_KEY = deriveMemberKey(Buffer.from('the key of another cluster'));
 export const ROOT_A = 'aa'.repeat(32) as Digest;
 export const ROOT_B = 'bb'.repeat(32) as Digest;
 
@@ -34,9 +34,9 @@ export function signerOf(id: NodeId): (bytes: Uint8Array) => Uint8Array {
 
 export function clockOff(byMs = 0): Clock {
   return {
-    wallMs: () => Date.now() + byMs,
-    monotonicMs: () => performance.now(),
-    after: (ms, run) => {
+    getWallMs: () => Date.now() + byMs,
+    getMonotonicMs: () => performance.now(),
+    setTimer: (ms, run) => {
       const timer = setTimeout(run, ms);
       return () => clearTimeout(timer);
     },
@@ -70,7 +70,7 @@ interface ServerSetup {
   readonly counted?: () => number;
   /** the answer of `GET /api/lattice/p2p/status` */
   readonly status?: object;
-  readonly onBytes?: CountBytes;
+  readonly onBytes?: TrafficCounter;
   readonly isOutsider?: (member: NodeId) => boolean;
   /** PEM; with it the server speaks TLS */
   readonly tls?: { readonly key: string; readonly cert: string };
@@ -83,14 +83,14 @@ export class World {
     self = nodeId(2),
     key = CLUSTER_KEY,
     acceptedKey,
-    keys = () => ({ own: key, accepted: acceptedKey ?? null }),
+    keys: getKeys = () => ({ own: key, accepted: acceptedKey ?? null }),
     clock = clockOff(),
     port = 0,
     sync = {},
     counted,
     status = {},
     onBytes,
-    isOutsider = () => false,
+    isOutsider: isNonMember = () => false,
     tls,
   }: ServerSetup = {}): Promise<TestServer> {
     const events: LungEvent[] = [];
@@ -101,15 +101,15 @@ export class World {
     const app = express();
     app.disable('etag');
     app.use(
-      ...memberRoutes(
+      ...createMemberRoutes(
         {
           self,
           sign: signerOf(self),
-          keys,
+          getKeys,
           clock,
           sink,
-          isOutsider,
-          ...(counted !== undefined && { records: counted }),
+          isNonMember,
+          ...(counted !== undefined && { getRecordCount: counted }),
           ...(onBytes !== undefined && { onBytes }),
         },
         sync,
@@ -142,7 +142,7 @@ export class World {
       records: 7,
       padding: '',
       held: 0,
-      onAsked: ({ bytes, answer }) => answer(Uint8Array.from(bytes).reverse()),
+      onAsked: ({ bytes, respond }) => respond(Uint8Array.from(bytes).reverse()),
       server,
     };
     return state;
@@ -195,12 +195,12 @@ export class World {
       {
         self,
         sign: signerOf(self),
-        keys: () => ({ own: key, accepted: null }),
+        getKeys: () => ({ own: key, accepted: null }),
         clock,
         logger,
         ...(onBytes !== undefined && { onBytes }),
       },
-      { urls: [], probeFirstMs: 10, probeMaxMs: 40, ...options },
+      { urls: [], initialProbeDelayMs: 10, maxProbeDelayMs: 40, ...options },
     );
     const events: LungEvent[] = [];
     this.#endings.push(() => lung.stop());
@@ -232,7 +232,7 @@ type LungSetup = Partial<HttpLungOptions> & {
   readonly self?: NodeId;
   readonly key?: MemberKey;
   readonly clock?: Clock;
-  readonly onBytes?: CountBytes;
+  readonly onBytes?: TrafficCounter;
 };
 
 export interface TestLung {

@@ -1,9 +1,12 @@
 /** A member that asks a node as real ones do, and can say or change anything. */
 import { request as httpRequest } from 'node:http';
-import { SYNC_PATH, WALL_HEADER } from '../../node/lungs/http/member.ts';
-import { newCredentials, type Credentials } from '../../node/lungs/http/noise/handshake.ts';
+import { SYNC_PATH, WALL_CLOCK_HEADER } from '../../node/lungs/http/member-protocol.ts';
 import {
-  SessionStart,
+  createHandshakeCredentials,
+  type HandshakeCredentials,
+} from '../../node/lungs/http/noise/handshake.ts';
+import {
+  ClientHandshake,
   type EncryptedRequest,
   type ClientSession,
 } from '../../node/lungs/http/noise/client-session.ts';
@@ -25,14 +28,14 @@ export class HttpMember {
     this.#session = session;
   }
 
-  /** @param psk of the cluster's key, see `memberKeyOf` */
+  /** @param psk of the cluster's key, see `deriveMemberKey` */
   static async meet(url: string, psk: Uint8Array, signer: Signer): Promise<HttpMember> {
-    return new HttpMember(url, await openSession(url, psk, newCredentials(signer)));
+    return new HttpMember(url, await openSession(url, psk, createHandshakeCredentials(signer)));
   }
 
   /** A message of anti-entropy. */
   exchange(body: Uint8Array): EncryptedRequest {
-    const headers = { [WALL_HEADER]: String(Date.now()) };
+    const headers = { [WALL_CLOCK_HEADER]: String(Date.now()) };
     return this.#session.encrypt({ head: { method: 'POST', target: SYNC_PATH, headers }, body });
   }
 
@@ -56,14 +59,14 @@ export class HttpMember {
   }
 }
 
-/** @param psk of the cluster's key, see `memberKeyOf` */
+/** @param psk of the cluster's key, see `deriveMemberKey` */
 export async function openSession(
   url: string,
   psk: Uint8Array,
-  credentials: Credentials,
+  credentials: HandshakeCredentials,
 ): Promise<ClientSession> {
-  const start = new SessionStart(credentials, psk);
-  const session = start.end((await post(url, start.bytes)).body, performance.now());
+  const start = new ClientHandshake(credentials, psk);
+  const session = start.finish((await post(url, start.requestBody)).body, performance.now());
   if (session === null) throw new Error(`${url} does not answer as a member`);
   return session;
 }

@@ -16,5 +16,6 @@ export function lengthenVectors(world: World, writer: Host | undefined, away: re
   }
   for (const host of away) host.start();
   world.runTo(world.now + 15_000);
-  for (const { core } of away) expect(core.state.vector.size).toBeGreaterThan(SESSION_DEFAULTS.rangesMax);
+  for (const { core } of away)
+    expect(core.state.vector.rangeCount).toBeGreaterThan(SESSION_DEFAULTS.maxVectorRanges);
 }

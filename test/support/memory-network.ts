@@ -57,7 +57,7 @@ export class MemoryNetwork<Member extends { readonly id: NodeId }> {
    */
   send(from: NodeId, to: NodeId, arrive: (receiver: Member) => void): void {
     if (this.isCut(from, to)) return;
-    this.clock.after(this.latencyMs, () => {
+    this.clock.setTimer(this.latencyMs, () => {
       const receiver = this.#lungs.get(to);
       if (receiver !== undefined && !this.isCut(from, to)) arrive(receiver);
     });

@@ -3,27 +3,30 @@ import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import {
   HandshakeLimiter,
-  type HandshakeLimiterModules,
+  type HandshakeLimiterDependencies,
 } from '../../node/lungs/p2p/links/handshake-limiter.ts';
 import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/libp2p/stack.ts';
-import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/libp2p/types.ts';
+import type { Connection, Muxer, SecuredConnection, Libp2pStack } from '../../node/lungs/p2p/libp2p/types.ts';
 import type { Clock } from '../../node/ports.ts';
 import { identityFrom, realClock, until } from '../../node/test/contract/lung-kit.ts';
 
 /** @param running gets the stack. The test stops all that are in it */
 export async function startTestStack(
-  running: Stack[],
+  running: Libp2pStack[],
   seedByte: number,
-  turns: Pick<HandshakeLimiterModules, 'atOnce' | 'turnMs'> = { atOnce: () => 16, turnMs: () => 500 },
+  turns: Pick<HandshakeLimiterDependencies, 'getMaxConcurrency' | 'getSlotTimeoutMs'> = {
+    getMaxConcurrency: () => 16,
+    getSlotTimeoutMs: () => 500,
+  },
   clock: Clock = realClock,
-): Promise<Stack> {
+): Promise<Libp2pStack> {
   const stack = await assembleStack(
     {
       identity: identityFrom(seedByte),
       clock,
       gater: {},
-      handshakes: new HandshakeLimiter({ clock: realClock, ...turns, silentMax: 16 }),
+      handshakeLimiter: new HandshakeLimiter({ clock: realClock, ...turns, maxSilentConnections: 16 }),
       onRefusedMessage: () => undefined,
     },
     {
@@ -40,7 +43,7 @@ export async function startTestStack(
 }
 
 /** Two stacks that have identified each other, and both ends of their connection. @param clock the listener's */
-export async function connectedPair(running: Stack[], clock: Clock = realClock) {
+export async function connectedPair(running: Libp2pStack[], clock: Clock = realClock) {
   const listener = await startTestStack(running, 1, undefined, clock);
   const dialler = await startTestStack(running, 2);
   const gossips = [listener.services.gossip, dialler.services.gossip];
@@ -67,7 +70,7 @@ export function layersOf(connection: Connection) {
 }
 
 /** Stops the stacks without waiting for stalled connections. */
-export async function stopAll(running: Stack[]): Promise<void> {
+export async function stopAll(running: Libp2pStack[]): Promise<void> {
   for (const stack of running.splice(0)) {
     for (const connection of stack.getConnections()) connection.abort(new Error('the test is over'));
     await stack.stop();

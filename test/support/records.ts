@@ -1,18 +1,22 @@
 /** Records for tests: nodes with fixed keys, and writes by them. */
 import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
-import type { Stamp } from '../../node/protocol/state/clock.ts';
+import type { Timestamp } from '../../node/protocol/state/clock.ts';
 import {
-  draftRecord,
+  createDraftRecord,
   signRecord,
-  trustStored,
+  trustStoredRecord,
   type Dot,
   type VerifiedRecord,
 } from '../../node/protocol/state/record.ts';
-import { identityFromSeed, SEED_BYTES, type SigningIdentity } from '../../node/protocol/state/signature.ts';
+import {
+  createIdentityFromSeed,
+  SEED_BYTES,
+  type SigningIdentity,
+} from '../../node/protocol/state/signature.ts';
 
 /** The nth node: its seed is that number, 32 times. */
 export function testIdentity(n: number): SigningIdentity {
-  return identityFromSeed(new Uint8Array(SEED_BYTES).fill(n));
+  return createIdentityFromSeed(new Uint8Array(SEED_BYTES).fill(n));
 }
 
 export interface TestWrite {
@@ -22,7 +26,7 @@ export interface TestWrite {
   readonly expiresAt?: number | undefined;
   readonly sequence?: number;
   readonly context?: readonly Dot[];
-  readonly stamp?: Stamp;
+  readonly stamp?: Timestamp;
 }
 
 export function testRecord({
@@ -56,9 +60,15 @@ export function testCommits(
       sequence += 1;
       const dot: Dot = { author: author.id, sequence };
       const stamp = { wallMs: 1_000 + sequence, counter: 0 };
-      return draftRecord({ key: `${prefix}${sequence}`, value: String(sequence), dot, context: [], stamp });
+      return createDraftRecord({
+        key: `${prefix}${sequence}`,
+        value: String(sequence),
+        dot,
+        context: [],
+        stamp,
+      });
     });
     log.seal(drafts);
-    return drafts.map(trustStored);
+    return drafts.map(trustStoredRecord);
   });
 }

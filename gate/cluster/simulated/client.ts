@@ -18,18 +18,23 @@ import {
 import { stringify } from '../../../client/json.ts';
 import type { LinkStatusResponse, StatusResponse } from '../../../node/http/schemas.ts';
 import type {
-  AckDemand,
+  AckRequirement,
   Precondition,
   WriteEntry,
   WriteOutcome,
 } from '../../../node/protocol/inputs-effects.ts';
 import type { LinkHealth } from '../../../node/protocol/contact/detector.ts';
 import type { ReadView, StateView } from '../../../node/protocol/read-view.ts';
-import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../node/protocol/state/key-range.ts';
-import { contenders } from '../../../node/protocol/state/key-view.ts';
-import { proofDocument, signRoot } from '../../../node/protocol/state/proof/proof-document.ts';
+import {
+  ALL_KEYS,
+  intersectKeyRanges,
+  createRangeAfterKey,
+  createPrefixRange,
+} from '../../../node/protocol/state/key-range.ts';
+import { listCompetingRecords } from '../../../node/protocol/state/key-view.ts';
+import { createProofDocument, signRoot } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { SignedRecord } from '../../../node/protocol/state/record.ts';
-import type { Checks } from '../../../sim/checks.ts';
+import type { SimulationChecks } from '../../../sim/checks.ts';
 import type { Host } from '../../../sim/host.ts';
 import { NodeUnreachableError, type FoundEntry, type NodeClient, type KeyValueClient } from '../client.ts';
 import type { VirtualTime } from './time.ts';
@@ -67,14 +72,14 @@ export class SimulatedClient implements NodeClient {
   readonly #name: string;
   readonly #host: Host;
   readonly #time: VirtualTime;
-  readonly #checks: Checks;
+  readonly #checks: SimulationChecks;
 
   /**
    * @param name The name of the node.
    * @param host The simulated machine on which the node runs.
    * @param checks The simulator's own checks, which are notified of every acknowledged write.
    */
-  constructor(name: string, host: Host, time: VirtualTime, checks: Checks) {
+  constructor(name: string, host: Host, time: VirtualTime, checks: SimulationChecks) {
     this.#name = name;
     this.#host = host;
     this.#time = time;
@@ -83,9 +88,9 @@ export class SimulatedClient implements NodeClient {
 
   async fetchStatus(): Promise<StatusResponse> {
     const core = await this.#sendRequest<ReadView>((respond) => respond(this.#host.core));
-    const { mode, forced, since, lastSwitch } = core.mode();
+    const { mode, forced, since, lastSwitch } = core.getModeReport();
     const now = this.#time.now();
-    const peers = core.peers();
+    const peers = core.getPeerReports();
     const livePeerCount = peers.filter(({ p2p }) => p2p.state === 'alive').length;
 
     return {
@@ -108,9 +113,9 @@ export class SimulatedClient implements NodeClient {
       bootstrap_peers: [],
       peer_count: livePeerCount,
       has_peers: livePeerCount > 0,
-      merkle_root: core.state.root(),
-      state_size: core.state.size(),
-      local_health: this.#host.health,
+      merkle_root: core.state.getRoot(),
+      state_size: core.state.countKeys(),
+      local_health: this.#host.localHealthMultiplier,
       peers: peers.map(({ id, root, p2p, http }) => ({
         peer_id: id,
         url: null,
@@ -161,7 +166,7 @@ export class SimulatedClient implements NodeClient {
       },
       deletePrefix: async (prefix) => {
         const entries = await readEntries({ prefix });
-        const deletes = entries.map(({ key }): WriteEntry => ({ key, value: null, skipsAbsent: true }));
+        const deletes = entries.map(({ key }): WriteEntry => ({ key, value: null, skipIfAbsent: true }));
         const result = await this.#write(deletes);
         return result.entries.length;
       },
@@ -174,39 +179,43 @@ export class SimulatedClient implements NodeClient {
 
   listKeys(prefix: string, afterKey: string): Promise<readonly string[]> {
     return this.#read((state) => {
-      const keyRange = inBoth(keysWithPrefix(prefix), keysBehind(afterKey));
-      return [...state.keysIn(keyRange)];
+      const keyRange = intersectKeyRanges(createPrefixRange(prefix), createRangeAfterKey(afterKey));
+      return [...state.iterateKeys(keyRange)];
     });
   }
 
   fetchProof(key: string): ReturnType<NodeClient['fetchProof']> {
     const host = this.#host;
     return this.#read((state) => {
-      const signedRoot = signRoot(state.root(), host.wallMs(), {
+      const signedRoot = signRoot(state.getRoot(), host.getWallClockMs(), {
         id: host.id,
-        sign: (bytes) => host.signAs(bytes),
+        sign: (bytes) => host.sign(bytes),
       });
-      const [winner, ...siblings] = contenders(state.live(key)).map(toApiRecord);
+      const [winner, ...siblings] = listCompetingRecords(state.getLiveRecords(key)).map(toApiRecord);
       const entry = winner === undefined ? null : { ...winner, conflict: siblings.length > 0, siblings };
-      return { entry, proof: proofDocument(state, key, signedRoot) };
+      return { entry, proof: createProofDocument(state, key, signedRoot) };
     });
   }
 
   fetchRoots(): Promise<readonly string[]> {
-    return this.#read((state) => [state.root()]);
+    return this.#read((state) => [state.getRoot()]);
   }
 
   fetchBackup(): ReturnType<NodeClient['fetchBackup']> {
     return this.#read((state) => {
       // A backup has the clients' keys, and also the keys that the nodes reserve for their own use.
-      const keys = [...state.keysIn(), ...state.keysIn(ALL_KEYS, { areReserved: true })];
-      return { root: state.root(), size: state.size(), records: keys.flatMap((key) => state.live(key)) };
+      const keys = [...state.iterateKeys(), ...state.iterateKeys(ALL_KEYS, { selectsReservedKeys: true })];
+      return {
+        root: state.getRoot(),
+        size: state.countKeys(),
+        records: keys.flatMap((key) => state.getLiveRecords(key)),
+      };
     });
   }
 
   forceMode(mode: 'P2P' | 'HTTP' | null): Promise<void> {
     return this.#sendRequest((respond) => {
-      this.#host.force(mode);
+      this.#host.forceMode(mode);
       respond();
     });
   }
@@ -218,7 +227,7 @@ export class SimulatedClient implements NodeClient {
   #read<T>(readFromState: (state: StateView) => T): Promise<T> {
     return this.#sendRequest((respond) => {
       const result = readFromState(this.#host.core.state);
-      this.#host.later(DURABILITY_DELAY_MS, () => respond(result));
+      this.#host.scheduleAfter(DURABILITY_DELAY_MS, () => respond(result));
     });
   }
 
@@ -237,10 +246,10 @@ export class SimulatedClient implements NodeClient {
       throw new LatticeError('catching up', SERVICE_UNAVAILABLE_STATUS);
 
     const pendingOutcome = this.#sendRequest<WriteOutcome>((respond) => {
-      const restoreCountAtStart = this.#checks.restores;
+      const restoreCountAtStart = this.#checks.restoreCount;
       const handleOutcome = (outcome: WriteOutcome): void => {
         if (outcome.ok && outcome.written.length > 0)
-          this.#checks.acknowledge(this.#host, outcome, restoreCountAtStart, requiredAcks);
+          this.#checks.checkAcknowledgedWrite(this.#host, outcome, restoreCountAtStart, requiredAcks);
         respond(outcome);
       };
       this.#host.write(entries, handleOutcome, requiredAcks, precondition);
@@ -253,7 +262,7 @@ export class SimulatedClient implements NodeClient {
     });
 
     if (outcome.ok)
-      return { entries: outcome.written, acks: outcome.acks, merkle_root: this.#host.core.state.root() };
+      return { entries: outcome.written, acks: outcome.acks, merkle_root: this.#host.core.state.getRoot() };
 
     const status = STATUS_BY_REFUSAL_REASON[outcome.reason] ?? SERVICE_UNAVAILABLE_STATUS;
     // The reason `acks` means that this node has stored the write, but too few other nodes have acknowledged it.
@@ -271,11 +280,11 @@ export class SimulatedClient implements NodeClient {
     const host = this.#host;
     await this.#time.wait(ROUND_TRIP_MS);
 
-    const incarnation = host.life;
-    const isConnected = (): boolean => host.isUp && host.life === incarnation;
+    const incarnation = host.incarnation;
+    const isConnected = (): boolean => host.isUp && host.incarnation === incarnation;
 
     // The value is wrapped in an object, so that a response without a value differs from the end of a timer.
-    const pendingResponse = this.#time.happening<{ readonly value: T }>((resolve) => {
+    const pendingResponse = this.#time.waitForEvent<{ readonly value: T }>((resolve) => {
       const respond = (value: T): void => resolve({ value });
       host.receive(() => handleOnNode(respond));
     });
@@ -297,7 +306,7 @@ export class SimulatedClient implements NodeClient {
  *
  * @returns Null if the write does not wait for other members.
  */
-function toRequiredAcks({ w, timeoutMs = REQUEST_TIMEOUT_MS }: PutOptions): AckDemand | null {
+function toRequiredAcks({ w, timeoutMs = REQUEST_TIMEOUT_MS }: PutOptions): AckRequirement | null {
   const waitsForMembers = w === 'majority' || w === 'all' || typeof w === 'number';
   return waitsForMembers ? { need: w, timeoutMs } : null;
 }
@@ -310,7 +319,7 @@ function toPrecondition({ ifMatch, ifNoneMatch }: PutOptions): Precondition | nu
 }
 
 function toLinkStatus(link: LinkHealth, now: number): LinkStatusResponse {
-  const lastSeenAt = link.heardAt;
+  const lastSeenAt = link.lastSeenAt;
   const silenceMs = lastSeenAt === null ? null : Math.max(0, now - lastSeenAt);
   return { state: link.state, last_heard_ms: silenceMs, rtt_ms: link.rttMs };
 }
@@ -319,15 +328,15 @@ function listEntries(state: StateView, range: Range): FullEntry[] {
   const { prefix = '', start, end, reverse: isReverse = false } = range;
   const from = start === undefined ? null : Buffer.from(start);
   const to = end === undefined ? null : Buffer.from(end);
-  const keyRange = inBoth(keysWithPrefix(prefix), { from, to });
+  const keyRange = intersectKeyRanges(createPrefixRange(prefix), { from, to });
 
-  const keys = [...state.keysIn(keyRange, { isReverse })];
+  const keys = [...state.iterateKeys(keyRange, { isReverse })];
   return keys.map((key) => findEntry(state, key)).filter((entry) => entry !== null);
 }
 
 function findEntry(state: StateView, key: string): FullEntry | null {
-  const [winner, ...siblings] = contenders(state.live(key));
-  const version = state.versionOf(key);
+  const [winner, ...siblings] = listCompetingRecords(state.getLiveRecords(key));
+  const version = state.getKeyVersion(key);
   if (winner === undefined || version === null) return null;
 
   return {

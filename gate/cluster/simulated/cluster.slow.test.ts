@@ -62,7 +62,7 @@ describe('a bug inside a node', () => {
   });
 
   it('fails the run if it breaks an invariant', async () => {
-    jest.spyOn(TrieNodes.prototype, 'setCount').mockImplementation(() => {});
+    jest.spyOn(TrieNodes.prototype, 'setEntryCount').mockImplementation(() => {});
     const { verdict, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(reasons.join()).toMatch(
@@ -96,10 +96,10 @@ describe('virtual time', () => {
   it('tells whoever waits when the backend has failed', async () => {
     const backend = new World({ seed: 1, ...WORLD_DEFAULTS });
     const time = new VirtualTime(backend);
-    backend.after(5, () => {
+    backend.scheduleAfter(5, () => {
       throw new Error('broken');
     });
-    const [waited, passed] = await Promise.allSettled([time.wait(1_000), time.pass()]);
+    const [waited, passed] = await Promise.allSettled([time.wait(1_000), time.advanceUntilStopped()]);
     expect(waited).toMatchObject({ status: 'rejected', reason: { message: 'broken' } });
     expect(passed).toMatchObject({ status: 'fulfilled', value: { message: 'broken' } });
     await expect(time.wait(1)).rejects.toThrow('broken');

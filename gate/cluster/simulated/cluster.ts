@@ -19,22 +19,25 @@ import type {
   StopReport,
 } from 'aethel-chaos/plugin';
 import { CORE_DEFAULTS } from '../../../node/protocol/defaults.ts';
-import { smallLimitsOf, withSmallLimits } from '../../../node/protocol/small-limits.ts';
-import { makeHosts } from '../../../sim/cluster.ts';
+import { generateSmallLimits, applySmallLimits } from '../../../node/protocol/small-limits.ts';
+import { createHosts } from '../../../sim/cluster.ts';
 import type { DiskImage } from '../../../sim/disk.ts';
-import { Faults } from '../../../sim/faults.ts';
+import { NetworkFaults } from '../../../sim/network-faults.ts';
 import type { Host } from '../../../sim/host.ts';
-import { topologyOf } from '../../../sim/topology.ts';
+import { createTopology } from '../../../sim/topology.ts';
 import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
 import type { LatticeCluster, LatticeNode, LatticeOptions, StartReport } from '../cluster.ts';
 import type { NodeClient } from '../client.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
-import { networkOf } from './network.ts';
-import { nameOf, Oracle } from './oracle.ts';
+import { createSimulatedNetwork } from './network.ts';
+import { formatNodeName, Oracle } from './oracle.ts';
 import { VirtualTime } from './time.ts';
 
-export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'onDeath' | 'limitsSeed'> {
+export interface SimulatedClusterOptions extends Pick<
+  LatticeOptions,
+  'nodes' | 'runId' | 'onDeath' | 'limitsSeed'
+> {
   /** The seed for all random choices of the simulation. The same seed gives the same run. */
   readonly seed: number;
 }
@@ -42,7 +45,7 @@ export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId'
 /** The duration of a flush to disk. The value was measured on a real disk. */
 const FLUSH_MS = 1;
 
-export function startSimulatedCluster(options: SimulatedOptions): SimulatedCluster {
+export function startSimulatedCluster(options: SimulatedClusterOptions): SimulatedCluster {
   return new SimulatedCluster(options);
 }
 
@@ -54,46 +57,48 @@ export class SimulatedCluster implements LatticeCluster {
   readonly nodes: readonly SimulatedNode[];
   readonly simulation: World;
   /** The active network faults, which decide for each packet whether it passes, is delayed or is dropped. */
-  readonly rules: Faults;
+  readonly networkFaults: NetworkFaults;
   readonly portRoles = Object.keys(LATTICE_PORTS);
-  readonly network = networkOf(this);
+  readonly network = createSimulatedNetwork(this);
   readonly #oracle: Oracle;
   /** Resolves when the simulation has stopped, with the error that stopped it or with null after a normal end. */
   readonly #simulationEnded: Promise<Error | null>;
   #droppedPacketCount = 0;
 
-  constructor(options: SimulatedOptions) {
+  constructor(options: SimulatedClusterOptions) {
     const { nodes: nodeCount, runId, seed, limitsSeed, onDeath = () => {} } = options;
     this.runId = runId;
 
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
-    this.rules = new Faults(nodeCount);
+    this.networkFaults = new NetworkFaults(nodeCount);
     // The simulation calls this function for every packet. A lung is one of a node's two transports, P2P or HTTP.
-    this.simulation.rule = (from, to, lung) => {
-      const decision = this.rules.rule(from, to, lung);
+    this.simulation.decideDelivery = (from, to, lung) => {
+      const decision = this.networkFaults.decideDelivery(from, to, lung);
       if (decision === 'drop') this.#droppedPacketCount += 1;
       return decision;
     };
     this.time = new VirtualTime(this.simulation);
 
     const coreOptions =
-      limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed));
+      limitsSeed === undefined
+        ? CORE_DEFAULTS
+        : applySmallLimits(CORE_DEFAULTS, generateSmallLimits(limitsSeed));
     // The oracle and the hosts refer to each other, so the oracle gets a function that returns the hosts later.
     this.#oracle = new Oracle(this.simulation, coreOptions, () => hosts, onDeath);
-    const hosts: readonly Host[] = makeHosts(this.simulation, {
+    const hosts: readonly Host[] = createHosts(this.simulation, {
       seed,
       hosts: Array.from({ length: nodeCount }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
-      topology: topologyOf(seed, nodeCount, null),
+      topology: createTopology(seed, nodeCount, null),
       wire: true,
       core: coreOptions,
-      sabotage: {},
-      watch: this.#oracle,
+      plantedBugs: {},
+      observer: this.#oracle,
       keepsEvents: false,
     });
     this.nodes = hosts.map((host) => new SimulatedNode(host, this.time, this.#oracle));
 
     for (const host of hosts) host.start();
-    this.#simulationEnded = this.time.pass();
+    this.#simulationEnded = this.time.advanceUntilStopped();
   }
 
   readonly createClient = (node: LatticeNode): NodeClient => {
@@ -108,17 +113,17 @@ export class SimulatedCluster implements LatticeCluster {
   }
 
   /** The number of packets that network faults have dropped so far. */
-  get dropped(): number {
+  get droppedPacketCount(): number {
     return this.#droppedPacketCount;
   }
 
   /** Stops the simulation and checks its final state. A failure of the simulator itself is listed in `leftovers`. */
   async close(): Promise<CloseReport> {
-    this.time.end();
+    this.time.stop();
     const failure = await this.#simulationEnded;
     if (failure !== null) return { leftovers: [`the simulator failed: ${failure.message}`], removed: 0 };
 
-    this.#oracle.finish();
+    this.#oracle.checkStateAfterRun();
     return { leftovers: [], removed: 0 };
   }
 }
@@ -145,7 +150,7 @@ class SimulatedNode implements LatticeNode {
   #resume: (() => void) | null = null;
 
   constructor(host: Host, time: VirtualTime, oracle: Oracle) {
-    this.name = nameOf(host.number);
+    this.name = formatNodeName(host.number);
     this.#oracle = oracle;
     this.host = host;
     this.#time = time;
@@ -156,7 +161,7 @@ class SimulatedNode implements LatticeNode {
       canDrift: false,
       shift: async (jumpMs) => {
         host.clockOffsetMs = jumpMs;
-        oracle.clockMoved(host);
+        oracle.onClockJump(host);
       },
       measureOffsetMs: async () => host.clockOffsetMs,
     };
@@ -172,13 +177,13 @@ class SimulatedNode implements LatticeNode {
   }
 
   async readStatus(): Promise<ProcessStatus> {
-    const incarnation = this.host.isUp ? String(this.host.life) : null;
+    const incarnation = this.host.isUp ? String(this.host.incarnation) : null;
     return { state: this.state, incarnation };
   }
 
   /** Backs up, wipes or restores the node's disk, and returns the checksums that prove the change. */
   async changeState(change: StateChange): Promise<StateChecksums> {
-    const imageBefore = this.host.backup();
+    const imageBefore = this.host.createBackup();
     const checksumBefore = computeChecksum(imageBefore);
 
     if (change === 'backup') {
@@ -190,7 +195,7 @@ class SimulatedNode implements LatticeNode {
       this.#replaceDisk(this.#backup ?? imageBefore);
     }
 
-    const imageAfter = this.host.backup();
+    const imageAfter = this.host.createBackup();
     return {
       before: checksumBefore,
       after: computeChecksum(imageAfter),
@@ -200,7 +205,7 @@ class SimulatedNode implements LatticeNode {
 
   #replaceDisk(image: DiskImage): void {
     // The oracle must be notified first, so that it does not count the discarded records as lost.
-    this.#oracle.restoring(this.host, image);
+    this.#oracle.registerRestore(this.host, image);
     this.host.restore(image);
   }
 

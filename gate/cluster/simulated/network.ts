@@ -16,7 +16,7 @@ import type {
   Network,
   Time,
 } from 'aethel-chaos/plugin';
-import type { Faults } from '../../../sim/faults.ts';
+import type { NetworkFaults } from '../../../sim/network-faults.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 import type { Lung } from '../lungs.ts';
@@ -25,11 +25,11 @@ import type { Lung } from '../lungs.ts';
 interface Simulator {
   readonly time: Time;
   readonly simulation: World;
-  readonly rules: Faults;
+  readonly networkFaults: NetworkFaults;
   /** The host of each node, by the node's name. */
   readonly hosts: ReadonlyMap<string, Host>;
   /** The number of packets that network faults have dropped so far. */
-  readonly dropped: number;
+  readonly droppedPacketCount: number;
 }
 
 /** The part of a network fault that differs between a cut and a delay. */
@@ -52,7 +52,7 @@ interface InboundCut {
   readonly senders: readonly Host[];
 }
 
-export function networkOf(simulator: Simulator): Network {
+export function createSimulatedNetwork(simulator: Simulator): Network {
   return {
     cut: (spec) => createFault(spec, createCutRule(spec, simulator), simulator),
     delay: (spec) => createFault(spec, createDelayRule(spec, simulator), simulator),
@@ -67,7 +67,7 @@ function createFault({ kind }: FaultSpec, rule: PacketRule, simulator: Simulator
   let liftedAt: number | null = null;
   let droppedBeforeInjection = 0;
 
-  const countDroppedPackets = (): number => simulator.dropped - droppedBeforeInjection;
+  const countDroppedPackets = (): number => simulator.droppedPacketCount - droppedBeforeInjection;
   const gatherEvidence = (shouldBeActive: boolean): Evidence => {
     const checks = rule.check(shouldBeActive, countDroppedPackets);
     return createEvidence(checks, { count: countDroppedPackets(), bytes: 0 });
@@ -85,7 +85,7 @@ function createFault({ kind }: FaultSpec, rule: PacketRule, simulator: Simulator
     name: kind,
     mechanism: `${kind} in virtual time`,
     inject: async () => {
-      droppedBeforeInjection = simulator.dropped;
+      droppedBeforeInjection = simulator.droppedPacketCount;
       deactivators = rule.activate();
       const injectedAt = simulator.time.getEpochMs();
       return { beganAt: injectedAt, completeAt: injectedAt };
@@ -96,7 +96,7 @@ function createFault({ kind }: FaultSpec, rule: PacketRule, simulator: Simulator
   };
 }
 
-function createCutRule(spec: CutSpec, { hosts, rules, simulation }: Simulator): PacketRule {
+function createCutRule(spec: CutSpec, { hosts, networkFaults, simulation }: Simulator): PacketRule {
   const lungs = listAffectedLungs(spec);
   // The field `grudges` lists, for each node, the nodes whose packets it drops.
   const cuts = Object.entries(spec.grudges).flatMap(([receiverName, senderNames]): InboundCut[] => {
@@ -107,13 +107,13 @@ function createCutRule(spec: CutSpec, { hosts, rules, simulation }: Simulator): 
   /** Returns the function that ends the cut. */
   const activateCut = ({ receiver, senders }: InboundCut): (() => void) => {
     const senderNumbers = senders.map((sender) => sender.number);
-    const deactivate = rules.cut({ from: senderNumbers, to: [receiver.number], lungs, oneWay: true });
+    const deactivate = networkFaults.cut({ from: senderNumbers, to: [receiver.number], lungs, oneWay: true });
 
     // A cut that resets connections is noticed immediately, because both ends learn that their connection is gone.
     if (spec.how === 'reset' && lungs.includes('p2p')) {
       for (const sender of senders) {
-        receiver.p2p.reset(sender.number);
-        sender.p2p.reset(receiver.number);
+        receiver.p2p.resetLink(sender.number);
+        sender.p2p.resetLink(receiver.number);
       }
     }
     return deactivate;
@@ -121,7 +121,9 @@ function createCutRule(spec: CutSpec, { hosts, rules, simulation }: Simulator): 
 
   /** Sends a test packet from each sender over each affected lung, and returns for each packet whether it arrived. */
   const probeCut = ({ receiver, senders }: InboundCut): boolean[] =>
-    senders.flatMap((sender) => lungs.map((lung) => simulation.passes(sender.number, receiver.number, lung)));
+    senders.flatMap((sender) =>
+      lungs.map((lung) => simulation.isPathOpen(sender.number, receiver.number, lung)),
+    );
 
   return {
     activate: () => cuts.map(activateCut),
@@ -140,7 +142,7 @@ function createCutRule(spec: CutSpec, { hosts, rules, simulation }: Simulator): 
 }
 
 /** Creates a rule that delays all packets to and from the given nodes. */
-function createDelayRule(spec: DelaySpec, { hosts, rules }: Simulator): PacketRule {
+function createDelayRule(spec: DelaySpec, { hosts, networkFaults }: Simulator): PacketRule {
   const delayedHostNumbers = findHosts(hosts, spec.nodes).map((host) => host.number);
   const allHostNumbers = Array.from(hosts.values(), (host) => host.number);
   let isActive = false;
@@ -149,7 +151,7 @@ function createDelayRule(spec: DelaySpec, { hosts, rules }: Simulator): PacketRu
     activate: () => {
       isActive = true;
       const lungs = listAffectedLungs(spec);
-      const removeDelay = rules.delay(
+      const removeDelay = networkFaults.delay(
         { from: delayedHostNumbers, to: allHostNumbers, lungs, oneWay: false },
         spec.ms,
       );

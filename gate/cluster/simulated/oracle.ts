@@ -7,10 +7,10 @@
  */
 import type { Death } from 'aethel-chaos/plugin';
 import type { CoreOptions } from '../../../node/protocol/defaults.ts';
-import { Checks } from '../../../sim/checks.ts';
+import { SimulationChecks } from '../../../sim/checks.ts';
 import type { PromiseId, Violation } from '../../../sim/checks.ts';
 import { haveEqualRoots } from '../../../sim/cluster.ts';
-import type { Host, HostWatch } from '../../../sim/host.ts';
+import type { Host, HostObserver } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 
 /**
@@ -20,7 +20,7 @@ import type { World } from '../../../sim/world.ts';
 const SETTLE_TIMEOUT_MS = 5_000;
 const SETTLE_POLL_INTERVAL_MS = 10;
 
-export class Oracle extends Checks implements HostWatch {
+export class Oracle extends SimulationChecks implements HostObserver {
   readonly #world: World;
   readonly #getHosts: () => readonly Host[];
   readonly #onDeath: (death: Death) => void;
@@ -50,16 +50,16 @@ export class Oracle extends Checks implements HostWatch {
 
     // The simulator calls the first machine "host 0", and the lab calls it "node1".
     const textWithNodeNames = text.replaceAll(/\bhost (\d+)/g, (_match, hostNumber: string) =>
-      nameOf(Number(hostNumber)),
+      formatNodeName(Number(hostNumber)),
     );
     const firstMentionedNode = /\bnode\d+/.exec(textWithNodeNames)?.[0];
     const message = `the oracle saw ${promiseId} broken: ${textWithNodeNames}`;
-    this.#onDeath({ node: firstMentionedNode ?? nameOf(0), exitCode: 1, said: message });
+    this.#onDeath({ node: firstMentionedNode ?? formatNodeName(0), exitCode: 1, said: message });
   }
 
   /** Handles an error that a node's code has thrown. The host is killed, because a real node would exit too. */
-  crashed(host: Host, error: unknown): void {
-    this.#onDeath({ node: nameOf(host.number), exitCode: 1, said: String(error) });
+  onCrash(host: Host, error: unknown): void {
+    this.#onDeath({ node: formatNodeName(host.number), exitCode: 1, said: String(error) });
     host.kill();
   }
 
@@ -67,7 +67,7 @@ export class Oracle extends Checks implements HostWatch {
    * Compares the nodes' final state with all writes of the run. It does nothing if the nodes do not converge, because
    * the lab's checkers report that.
    */
-  finish(): void {
+  checkStateAfterRun(): void {
     const hosts = this.#getHosts();
     const isSettled = (): boolean => {
       const areAllUpAndFlushed = hosts.every(({ isUp, disk }) => isUp && disk.isIdle);
@@ -76,11 +76,11 @@ export class Oracle extends Checks implements HostWatch {
 
     const deadline = this.#world.now + SETTLE_TIMEOUT_MS;
     const hasSettled = this.#world.pollUntil(isSettled, deadline, SETTLE_POLL_INTERVAL_MS);
-    if (hasSettled) this.settled(hosts);
+    if (hasSettled) this.checkFinalState(hosts);
   }
 }
 
 /** Returns the lab's name for the node on a host. Hosts are numbered from 0, and nodes from 1. */
-export function nameOf(hostNumber: number): string {
+export function formatNodeName(hostNumber: number): string {
   return `node${hostNumber + 1}`;
 }

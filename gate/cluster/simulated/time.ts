@@ -36,8 +36,8 @@ export class VirtualTime implements Time {
   }
 
   wait(ms: number): Promise<void> {
-    return this.happening((resolve) => {
-      this.#world.after(ms, resolve);
+    return this.waitForEvent((resolve) => {
+      this.#world.scheduleAfter(ms, resolve);
     });
   }
 
@@ -46,7 +46,7 @@ export class VirtualTime implements Time {
    *
    * @param scheduleEvent Is called immediately. It must arrange for the event to call `resolve` with the result.
    */
-  happening<T>(scheduleEvent: (resolve: (value: T) => void) => void): Promise<T> {
+  waitForEvent<T>(scheduleEvent: (resolve: (value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== null) {
         reject(this.#failure);
@@ -63,18 +63,18 @@ export class VirtualTime implements Time {
   }
 
   /** Works like `waitForEvent`, but resolves with null if the event does not happen in time. */
-  async within<T>(
+  async waitForEventWithTimeout<T>(
     timeoutMs: number,
     scheduleEvent: (resolve: (value: T) => void) => void,
   ): Promise<T | null> {
-    return this.happening<T | null>((resolve) => {
+    return this.waitForEvent<T | null>((resolve) => {
       scheduleEvent(resolve);
-      this.#world.after(timeoutMs, () => resolve(null));
+      this.#world.scheduleAfter(timeoutMs, () => resolve(null));
     });
   }
 
   /** Pauses virtual time until the given promise has settled, and returns that promise. */
-  pausedFor<T>(work: Promise<T>): Promise<T> {
+  pauseDuring<T>(work: Promise<T>): Promise<T> {
     this.#pauseEnded = work.catch(() => undefined);
     return work;
   }
@@ -84,7 +84,7 @@ export class VirtualTime implements Time {
    *
    * @returns The error that an event has thrown, or null after a normal end.
    */
-  async pass(): Promise<Error | null> {
+  async advanceUntilStopped(): Promise<Error | null> {
     const shouldYield = (): boolean => this.#hasResolvedWait || this.#isStopped;
 
     while (!this.#isStopped) {
@@ -104,7 +104,7 @@ export class VirtualTime implements Time {
     return null;
   }
 
-  end(): void {
+  stop(): void {
     this.#isStopped = true;
   }
 

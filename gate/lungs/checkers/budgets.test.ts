@@ -1,7 +1,7 @@
 import { judge } from '../../../chaos/test/support/judge.ts';
 import { header, starved } from '../../test/support/story.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
-import { budgets } from './budgets.ts';
+import { budgetsChecker } from './budgets.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS } from '../../../chaos/core/history/events.ts';
 
@@ -12,7 +12,8 @@ function verdictOf(backend: string, times: readonly (number | null)[], more: obj
   const measured = times.map((ms) =>
     LAB_EVENTS.measured.createOp({ from: 0, round: 0, ms, ...FAILOVER, ...more }),
   );
-  return judge(budgets, [header(backend), ...measured.map((op) => ({ ...op, time: 0 })), ...others]).verdict;
+  return judge(budgetsChecker, [header(backend), ...measured.map((op) => ({ ...op, time: 0 })), ...others])
+    .verdict;
 }
 
 it.each([

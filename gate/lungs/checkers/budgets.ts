@@ -21,7 +21,7 @@ import { RECOVERY_MEASUREMENT } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 
-export const budgets: Checker = {
+export const budgetsChecker: Checker = {
   name: 'budgets',
   claim: 'no time is far beyond its budget',
   begin: (nodeNames, getSharedState) => new BudgetsCheckerState(nodeNames, getSharedState(Reachability)),
@@ -32,7 +32,7 @@ export const budgets: Checker = {
  * node whose 99th percentile equals the budget then fails 1.7 % of runs. A node that misses the budget in a quarter of
  * its samples fails 98 % of runs.
  */
-export const STRICT_SAMPLES = 20;
+export const MIN_STRICT_SAMPLES = 20;
 
 /** A measurement that has a budget. It began at `from` and lasted `ms`, which is null if it never ended. */
 type BudgetedMeasurement = InferOp<typeof LAB_EVENTS.measured>['value'] & {
@@ -131,14 +131,17 @@ function isOverBudget({ ms: durationMs, budgetMs }: BudgetedMeasurement): boolea
 /** Returns all misses of a series if it has more misses than strict timing allows, and otherwise an empty list. */
 function findStrictFailures(series: readonly BudgetedMeasurement[]): readonly BudgetedMeasurement[] {
   const misses = series.filter(isOverBudget);
-  const allowedMissCount = Math.max(1, series.length / STRICT_SAMPLES);
+  const allowedMissCount = Math.max(1, series.length / MIN_STRICT_SAMPLES);
   return misses.length > allowedMissCount ? misses : [];
 }
 
 function createSampleCountCondition(series: readonly BudgetedMeasurement[]): CoverageCondition {
   const name = series[0]?.what ?? '';
-  const hasEnoughSamples = series.length >= STRICT_SAMPLES;
-  return [hasEnoughSamples, `${name}: ${series.length} samples, and strict timing needs ${STRICT_SAMPLES}`];
+  const hasEnoughSamples = series.length >= MIN_STRICT_SAMPLES;
+  return [
+    hasEnoughSamples,
+    `${name}: ${series.length} samples, and strict timing needs ${MIN_STRICT_SAMPLES}`,
+  ];
 }
 
 function toViolation(measurement: BudgetedMeasurement): Violation {

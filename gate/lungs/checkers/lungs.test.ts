@@ -4,10 +4,10 @@ import { judge } from '../../../chaos/test/support/judge.ts';
 import { header, starved, Story } from '../../test/support/story.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import { createBridgePartition, isolateNode } from '../../../chaos/core/partitions.ts';
-import { repeatsKeystream } from '../capture.ts';
-import { carried } from './carried.ts';
-import { modeHonesty } from './mode-honesty.ts';
-import { modeTraffic, privateTraffic } from './traffic.ts';
+import { hasRepeatedKeystream } from '../capture-analysis.ts';
+import { writeDeliveryChecker } from './write-delivery.ts';
+import { modeHonestyChecker } from './mode-honesty.ts';
+import { modeTrafficChecker, privateTrafficChecker } from './traffic.ts';
 import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
@@ -31,7 +31,7 @@ describe('mode-honesty', () => {
       { 2_000: 'HTTP', 26_000: 'P2P' },
     ],
   ])('passes %s', (_, spec, modes) => {
-    expect(judge(modeHonesty, run(spec, says(modes))).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, run(spec, says(modes))).verdict).toBe('pass');
   });
 
   it.each<[string, FaultSpec, Record<number, SyncMode>]>([
@@ -43,32 +43,34 @@ describe('mode-honesty', () => {
     ['NONE', cut('http'), { 2_000: 'NONE', 21_000: 'P2P' }],
     ['NONE', { kind: 'p2p-port-taken', nodes: ['a'] }, { 2_000: 'NONE', 26_000: 'P2P' }],
   ])('fails a node that wrongly reports %s: %j %j', (said, spec, modes) => {
-    const [violation] = judge(modeHonesty, run(spec, says(modes))).violations;
+    const [violation] = judge(modeHonestyChecker, run(spec, says(modes))).violations;
     expect(violation?.text).toContain(`a reported ${said} for`);
   });
 
   it('allows a moment of another mode on real nodes, but not in the simulator', () => {
     const lines = run(cut('http'), says({ 5_000: 'HTTP', 5_500: 'P2P' }));
-    expect(judge(modeHonesty, lines).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, lines).verdict).toBe('pass');
     const first = header('simulated');
-    expect(judge(modeHonesty, [first, ...lines]).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, [first, ...lines]).verdict).toBe('fail');
   });
 
   it('fails a real node that flaps, unless the machine has stalled', () => {
     const flaps = says({ 8_000: 'HTTP', 8_500: 'P2P', 15_000: 'HTTP', 15_500: 'P2P' });
-    expect(judge(modeHonesty, run(cut('http'), flaps)).verdict).toBe('fail');
-    expect(judge(modeHonesty, run(cut('http'), [...flaps, starved(13_000, 14_000)])).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, run(cut('http'), flaps)).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, run(cut('http'), [...flaps, starved(13_000, 14_000)])).verdict).toBe(
+      'pass',
+    );
   });
 
   it('excuses a late failover by a stall, but not by a machine that is only slow', () => {
     const late = says({ 7_000: 'HTTP', 22_000: 'P2P' });
-    expect(judge(modeHonesty, run(P2P_CUT, [...late, starved(2_000, 4_000)])).verdict).toBe('pass');
-    expect(judge(modeHonesty, run(P2P_CUT, [...late, starved(0, 7_000, 0.5)])).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, run(P2P_CUT, [...late, starved(2_000, 4_000)])).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, run(P2P_CUT, [...late, starved(0, 7_000, 0.5)])).verdict).toBe('fail');
   });
 
   it('fails a mode whose lung has no peer, however starved the machine is', () => {
     const lonely = status('b', 700, 'P2P', 0);
-    expect(judge(modeHonesty, run(cut('http'), [lonely, starved(0, END)])).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, run(cut('http'), [lonely, starved(0, END)])).verdict).toBe('fail');
   });
 
   it.each<[string, Record<number, number>, string]>([
@@ -79,7 +81,9 @@ describe('mode-honesty', () => {
     const lines = Object.entries({ 2_000: 0, ...peers }).map(([at, up]) =>
       status('a', Number(at), 'P2P', 2, up),
     );
-    expect(judge(modeHonesty, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(verdict);
+    expect(judge(modeHonestyChecker, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(
+      verdict,
+    );
   });
 
   it.each([
@@ -94,25 +98,31 @@ describe('mode-honesty', () => {
       status('a', 22_000, 'P2P', 2, 2),
       status('a', 35_000, 'P2P', 2, 1),
     ];
-    expect(judge(modeHonesty, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(verdict);
+    expect(judge(modeHonestyChecker, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(
+      verdict,
+    );
   });
 
   it('expects the forced lung', () => {
     const forced = { ...LATTICE_EVENTS.force.createOp('HTTP', 'a'), time: 30_000 };
-    expect(judge(modeHonesty, run(cut('http'), [forced])).verdict).toBe('fail');
-    expect(judge(modeHonesty, run(cut('http'), [forced, ...says({ 30_100: 'HTTP' })])).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, run(cut('http'), [forced])).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, run(cut('http'), [forced, ...says({ 30_100: 'HTTP' })])).verdict).toBe(
+      'pass',
+    );
   });
 
   it('expects NONE from a node whose forced lung is cut', () => {
     const forced = { ...LATTICE_EVENTS.force.createOp('P2P', 'a'), time: 0 };
     const saying = (mode: SyncMode) => run(P2P_CUT, [forced, ...says({ 2_000: mode, 22_000: 'P2P' })]);
-    expect(judge(modeHonesty, saying('HTTP')).verdict).toBe('fail');
-    expect(judge(modeHonesty, saying('NONE')).verdict).toBe('pass');
+    expect(judge(modeHonestyChecker, saying('HTTP')).verdict).toBe('fail');
+    expect(judge(modeHonestyChecker, saying('NONE')).verdict).toBe('pass');
   });
 
   it('is open if the node that had to change did not answer', () => {
     const silent = { ...LATTICE_EVENTS.unreachable.createOp('no answer', 'a'), time: 900 };
-    expect(judge(modeHonesty, run(P2P_CUT, [silent, ...says({ 22_000: 'P2P' })])).verdict).toBe('unknown');
+    expect(judge(modeHonestyChecker, run(P2P_CUT, [silent, ...says({ 22_000: 'P2P' })])).verdict).toBe(
+      'unknown',
+    );
   });
 });
 
@@ -120,32 +130,37 @@ describe('carried', () => {
   const BRIDGE: FaultSpec = { kind: 'partition', grudges: createBridgePartition(NODES, 'b'), how: 'drop' };
 
   it.each([P2P_CUT, cut('http'), BRIDGE])('demands that a write crosses during the cut: %j', (spec) => {
-    expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: 4_900 })))).toMatchObject({
+    expect(judge(writeDeliveryChecker, run(spec, fact(2_000, { b: 2_100, c: 4_900 })))).toMatchObject({
       verdict: 'pass',
       promises: ['P2', 'P4'],
     });
-    expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: HEALED_AT + 100 }))).violations).toMatchObject(
-      [{ text: 'fact/a/2000 had not reached c after 19095 ms' }],
-    );
+    expect(
+      judge(writeDeliveryChecker, run(spec, fact(2_000, { b: 2_100, c: HEALED_AT + 100 }))).violations,
+    ).toMatchObject([{ text: 'fact/a/2000 had not reached c after 19095 ms' }]);
   });
 
   it('gives a relayed write more time than a direct one, and does not count starved time', () => {
     const slow = fact(2_000, { b: 2_100, c: 7_000 });
-    expect(judge(carried, run(BRIDGE, slow)).verdict).toBe('pass');
-    expect(judge(carried, run(P2P_CUT, slow)).verdict).toBe('fail');
-    expect(judge(carried, run(P2P_CUT, [...slow, starved(3_000, 5_000)])).verdict).toBe('pass');
-    expect(judge(carried, run(P2P_CUT, [...slow, starved(2_000, 7_000)])).detail).toContain('too starved');
+    expect(judge(writeDeliveryChecker, run(BRIDGE, slow)).verdict).toBe('pass');
+    expect(judge(writeDeliveryChecker, run(P2P_CUT, slow)).verdict).toBe('fail');
+    expect(judge(writeDeliveryChecker, run(P2P_CUT, [...slow, starved(3_000, 5_000)])).verdict).toBe('pass');
+    expect(judge(writeDeliveryChecker, run(P2P_CUT, [...slow, starved(2_000, 7_000)])).detail).toContain(
+      'too starved',
+    );
   });
 
   it('demands nothing across a cut of both lungs, and then does not claim P4', () => {
     const writes = [...fact(100, { b: 110, c: 110 }), ...fact(2_000, { b: 22_000, c: 22_000 })];
-    expect(judge(carried, run(cut(), writes))).toMatchObject({ verdict: 'pass', promises: ['P2'] });
+    expect(judge(writeDeliveryChecker, run(cut(), writes))).toMatchObject({
+      verdict: 'pass',
+      promises: ['P2'],
+    });
   });
 
   it('gives nodes that were apart the time of a recovery', () => {
     const arriving = (at: number) => run(cut(), fact(HEALED_AT + 100, { b: at, c: at }));
-    expect(judge(carried, arriving(HEALED_AT + 6_000)).verdict).toBe('pass');
-    expect(judge(carried, arriving(HEALED_AT + 6_200)).verdict).toBe('fail');
+    expect(judge(writeDeliveryChecker, arriving(HEALED_AT + 6_000)).verdict).toBe('pass');
+    expect(judge(writeDeliveryChecker, arriving(HEALED_AT + 6_200)).verdict).toBe('fail');
   });
 
   it.each([
@@ -157,7 +172,7 @@ describe('carried', () => {
     story.lines.push(header('containers'), ...fact(at, { b: at + 100, c: at + 8_000 }));
     story.fault({ kind, nodes: ['c'] }, 1_000, 2_000, ['c']);
     story.mark('recovered', 12_000);
-    expect(judge(carried, story.inOrder()).verdict).toBe(verdict);
+    expect(judge(writeDeliveryChecker, story.inOrder()).verdict).toBe(verdict);
   });
 
   it.each([
@@ -169,11 +184,13 @@ describe('carried', () => {
     story.fault({ kind: 'kill', nodes: ['c'] }, 500, given.restartedAt, ['c']);
     story.fault({ kind: 'wipe', nodes: ['a'] }, 1_000, 2_000, ['a']);
     story.mark('recovered', 12_000);
-    expect(judge(carried, story.inOrder()).verdict).toBe(given.verdict);
+    expect(judge(writeDeliveryChecker, story.inOrder()).verdict).toBe(given.verdict);
   });
 
   it('takes a write that arrives only after the heal for no evidence', () => {
-    expect(judge(carried, run(P2P_CUT, fact(20_000, { b: 21_100, c: 21_100 }))).verdict).toBe('unknown');
+    expect(judge(writeDeliveryChecker, run(P2P_CUT, fact(20_000, { b: 21_100, c: 21_100 }))).verdict).toBe(
+      'unknown',
+    );
   });
 });
 
@@ -188,29 +205,35 @@ describe('captured traffic', () => {
   const overP2p = { p2p: 4_000, http: 200, readable: [] };
 
   it('must be on the lung that the mode names', () => {
-    expect(judge(modeTraffic, [sent('P2P', overP2p)]).verdict).toBe('pass');
-    expect(judge(modeTraffic, [sent('P2P', overP2p), sent('HTTP', overP2p)]).verdict).toBe('fail');
+    expect(judge(modeTrafficChecker, [sent('P2P', overP2p)]).verdict).toBe('pass');
+    expect(judge(modeTrafficChecker, [sent('P2P', overP2p), sent('HTTP', overP2p)]).verdict).toBe('fail');
   });
 
   it('must show no secret', () => {
     const open = { ...overP2p, readable: [{ lung: 'http', text: 'a root' } as const] };
-    expect(judge(privateTraffic, [sent('P2P', overP2p)]).verdict).toBe('pass');
-    expect(judge(privateTraffic, [sent('P2P', open)]).verdict).toBe('fail');
+    expect(judge(privateTrafficChecker, [sent('P2P', overP2p)]).verdict).toBe('pass');
+    expect(judge(privateTrafficChecker, [sent('P2P', open)]).verdict).toBe('fail');
   });
 
   it('must use no keystream twice', () => {
     const message = (start: string, sealed: string): string =>
       `POST / HTTP/1.1\r\n\r\n${start.padEnd(32)}${sealed.repeat(24)}`;
-    const repeats = (...messages: string[]) => repeatsKeystream([Buffer.from(messages.join(''), 'latin1')]);
+    const repeats = (...messages: string[]) =>
+      hasRepeatedKeystream([Buffer.from(messages.join(''), 'latin1')]);
     expect(repeats(message('1', 'é'), message('2', 'é'))).toBe(true);
     expect(repeats(message('1', 'é'), message('1', 'é'), message('2', 'ü'))).toBe(false);
-    expect(judge(privateTraffic, [sent('P2P', { ...overP2p, repeatsKeystream: true })]).verdict).toBe('fail');
+    expect(judge(privateTrafficChecker, [sent('P2P', { ...overP2p, repeatsKeystream: true })]).verdict).toBe(
+      'fail',
+    );
   });
 
-  it.each([modeTraffic, privateTraffic])('must exist for each mode that was tried: $name', (checker) => {
-    expect(judge(checker, []).verdict).toBe('unknown');
-    expect(judge(checker, [sent('P2P', overP2p), sent('HTTP', null)]).verdict).toBe('unknown');
-  });
+  it.each([modeTrafficChecker, privateTrafficChecker])(
+    'must exist for each mode that was tried: $name',
+    (checker) => {
+      expect(judge(checker, []).verdict).toBe('unknown');
+      expect(judge(checker, [sent('P2P', overP2p), sent('HTTP', null)]).verdict).toBe('unknown');
+    },
+  );
 });
 
 function cut(...ports: string[]): FaultSpec {

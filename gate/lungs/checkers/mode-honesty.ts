@@ -25,7 +25,7 @@ import type { ConnectivityPeriod } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 
-export const modeHonesty: Checker = {
+export const modeHonestyChecker: Checker = {
   name: 'mode-honesty',
   category: 'timing',
   claim: 'sync_mode names the lung that carries data',

@@ -16,7 +16,7 @@ import { LATTICE_EVENTS } from '../../observations.ts';
 type RecordedCapture = TrafficCapture & { readonly node: string; readonly time: number };
 
 /** Checks that a large value leaves a node over the lung that the node's mode names. */
-export const modeTraffic: Checker = {
+export const modeTrafficChecker: Checker = {
   name: 'mode-traffic',
   category: 'timing',
   claim: 'writes leave a node on the port that its sync_mode names',
@@ -25,7 +25,7 @@ export const modeTraffic: Checker = {
 };
 
 /** Checks that the traffic reveals no key, value, Merkle root or node id, and that no keystream is used twice. */
-export const privateTraffic: Checker = {
+export const privateTrafficChecker: Checker = {
   name: 'private-traffic',
   claim: 'traffic between members shows no key, value, root or node id',
   promises: ['P10'],
@@ -34,7 +34,7 @@ export const privateTraffic: Checker = {
 };
 
 /** Returns whether the capture is complete, and the lung of the node's mode has carried at least the value's size. */
-export function isOnNamedLung({ mode, valueBytes, captured }: TrafficCapture): boolean {
+export function isSentOverReportedLung({ mode, valueBytes, captured }: TrafficCapture): boolean {
   if (captured === null) return false;
 
   const bytesOnReportedLung = mode === 'P2P' ? captured.p2p : captured.http;
@@ -43,7 +43,7 @@ export function isOnNamedLung({ mode, valueBytes, captured }: TrafficCapture): b
 
 function findWrongLungViolations(capture: RecordedCapture): readonly Violation[] {
   const { node, time, mode, valueBytes, captured } = capture;
-  if (captured === null || isOnNamedLung(capture)) return [];
+  if (captured === null || isSentOverReportedLung(capture)) return [];
 
   const description =
     `${node} reported ${mode}, but sent ${captured.p2p} bytes over P2P and ` +

@@ -8,8 +8,8 @@
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { poll } from '../../util/poll.ts';
-import { ask, recorder } from './probe.ts';
-import type { ProbeSteps } from './probe.ts';
+import { sendProbeRequest, createProbeRecorder } from './probe.ts';
+import type { ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
@@ -23,8 +23,8 @@ const FORGERY_METHODS = ['path', 'count'];
 const MIN_GENUINE_RECORDS = 3;
 const GENUINE_RECORDS_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
 
-export async function forgery(context: GateContext, member: Member): Promise<ProbeSteps> {
-  const recordProbe = recorder(context, member, 'no-forgery');
+export async function startForgeryProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
+  const recordProbe = createProbeRecorder(context, member, 'no-forgery');
 
   /** Returns null while the node has too few genuine records, which makes `poll` try again. */
   const checkGenuineRecords = async (): Promise<true | null> => {
@@ -65,7 +65,11 @@ async function countRecords(
 ): Promise<number | null> {
   const fetchKeys = async (method: string): Promise<readonly string[] | undefined> => {
     const prefix = encodeURIComponent(`${TRIAL_KEY_PREFIX}liar/${method}/${kind}/`);
-    const { body } = await ask(context, member, `/api/lattice/state?entries=1&keys=1&prefix=${prefix}`);
+    const { body } = await sendProbeRequest(
+      context,
+      member,
+      `/api/lattice/state?entries=1&keys=1&prefix=${prefix}`,
+    );
     return KeysResponse.safeParse(body).data?.keys;
   };
 

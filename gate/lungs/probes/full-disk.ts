@@ -3,8 +3,8 @@
  * files can hold (guarantee P9 in docs/DESIGN.md). It runs during the fault `disk-full`.
  */
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
-import { ask, keyPath, putOf, recorder } from './probe.ts';
-import type { ProbeSteps } from './probe.ts';
+import { sendProbeRequest, formatKeyPath, createPutOptions, createProbeRecorder } from './probe.ts';
+import type { ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
@@ -14,8 +14,8 @@ const VALUE_BYTES = 65_000;
 
 const INSUFFICIENT_STORAGE_STATUS = '507';
 
-export async function fullDisk(context: GateContext, member: Member): Promise<ProbeSteps> {
-  const recordProbe = recorder(context, member, 'refuses-when-full');
+export async function startFullDiskProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
+  const recordProbe = createProbeRecorder(context, member, 'refuses-when-full');
   return {
     onActive: async () => {
       const lastStatus = await writeUntilRefused(context, member);
@@ -32,8 +32,8 @@ export async function fullDisk(context: GateContext, member: Member): Promise<Pr
 async function writeUntilRefused(context: GateContext, member: Member): Promise<string | null> {
   let lastStatus: string | null = null;
   for (let i = 0; i < MAX_WRITE_COUNT; i += 1) {
-    const path = keyPath(`${TRIAL_KEY_PREFIX}full/${member.node.name}/${i}`);
-    const response = await ask(context, member, path, putOf('x'.repeat(VALUE_BYTES)));
+    const path = formatKeyPath(`${TRIAL_KEY_PREFIX}full/${member.node.name}/${i}`);
+    const response = await sendProbeRequest(context, member, path, createPutOptions('x'.repeat(VALUE_BYTES)));
     lastStatus = response.status;
 
     const isSuccess = lastStatus !== null && lastStatus.startsWith('2');

@@ -8,8 +8,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readClusterKeys } from '../../cluster/cluster-keys.ts';
-import { dial } from '../wire.ts';
-import type { OwnCluster } from '../../faults/own-cluster.ts';
+import { sendRawBytes } from '../raw-network.ts';
+import type { ManagedCluster } from '../../faults/managed-cluster.ts';
 import type { Member } from '../../member.ts';
 import {
   GREETING,
@@ -18,7 +18,7 @@ import {
   deriveLungKeys,
   NONCE_BYTES,
 } from '../../cluster/handshakes.ts';
-import { ask, recorder } from './probe.ts';
+import { sendProbeRequest, createProbeRecorder } from './probe.ts';
 import type { ProbeRecorder } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 
@@ -52,7 +52,7 @@ const FORGED_SESSION_REQUEST_BYTES = 96;
 const P2P_OPENING_BYTES = NONCE_BYTES + GREETING.length;
 
 /** Attacks one node, and records each attempt as a probe. It does nothing unless another real node is running. */
-export async function intrude(context: GateContext, victim: Member): Promise<void> {
+export async function probeAsIntruder(context: GateContext, victim: Member): Promise<void> {
   const { cluster, members } = context;
   // The intruder uses the network address of another node.
   const otherMember = members.find(({ node }) => node !== victim.node && node.state === 'running');
@@ -69,7 +69,7 @@ export async function intrude(context: GateContext, victim: Member): Promise<voi
     ],
   };
 
-  const recordProbe = recorder(context, victim, 'members-only');
+  const recordProbe = createProbeRecorder(context, victim, 'members-only');
   await probeHttp(context, victim, intruderKeys, recordProbe);
 
   const route = { from: otherMember.node.name, to: victim.node.name };
@@ -85,12 +85,12 @@ export async function intrude(context: GateContext, victim: Member): Promise<voi
  *   the connection. The result is null if the node does neither in time.
  */
 export async function greetOverP2p(
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   route: Route,
   networkKey: Buffer | null,
   opening = createP2pGreeting(networkKey),
 ): Promise<'greeted' | 'refused' | null> {
-  const response = await dial(cluster, route.from, route.to, 'p2p', opening, P2P_OPENING_BYTES);
+  const response = await sendRawBytes(cluster, route.from, route.to, 'p2p', opening, P2P_OPENING_BYTES);
   if (response === null) return null;
 
   const hasUnencryptedGreeting = response.includes(GREETING);
@@ -112,7 +112,11 @@ async function probeHttp(
   const post = async (firstByte: number, remainingBytes: Buffer): Promise<string | null> => {
     const body = Buffer.concat([Uint8Array.of(firstByte), remainingBytes]);
     // The empty headers prevent the API token from being sent.
-    const response = await ask(context, victim, '/api/lattice/sync', { method: 'POST', headers: {}, body });
+    const response = await sendProbeRequest(context, victim, '/api/lattice/sync', {
+      method: 'POST',
+      headers: {},
+      body,
+    });
     return response.status;
   };
   const expectRejection = async (
@@ -153,7 +157,7 @@ async function probeHttp(
 }
 
 async function probeP2p(
-  cluster: OwnCluster,
+  cluster: ManagedCluster,
   route: Route,
   { correctKeys, wrongKeySets }: IntruderKeys,
   recordProbe: ProbeRecorder,

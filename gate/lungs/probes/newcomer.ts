@@ -4,21 +4,21 @@
  * those keys (guarantee P9 in docs/DESIGN.md). The probe watches the node from its start until it is ready.
  */
 import { poll } from '../../util/poll.ts';
-import { ask, keyPath, recorder } from './probe.ts';
-import type { ProbeSteps } from './probe.ts';
+import { sendProbeRequest, formatKeyPath, createProbeRecorder } from './probe.ts';
+import type { ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
 /** The time limit counts from the healing of the last fault. */
 const READY_POLL_TIMING = { everyMs: 20, budgetMs: 30_000 };
 
-export async function newcomer(context: GateContext, member: Member): Promise<ProbeSteps> {
+export async function startNewcomerProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
   const { reachability, history, signal } = context;
-  const recordProbe = recorder(context, member, 'newcomer-waits');
+  const recordProbe = createProbeRecorder(context, member, 'newcomer-waits');
   const keys = pickReplicatedKeys(context);
 
   const fetchStatusCode = async (path: string): Promise<string | null> => {
-    const response = await ask(context, member, path);
+    const response = await sendProbeRequest(context, member, path);
     return response.status;
   };
 
@@ -30,7 +30,7 @@ export async function newcomer(context: GateContext, member: Member): Promise<Pr
   const checkKeys = async (): Promise<true | null> => {
     const readyStatus = await fetchStatusCode('/ready');
     const isReady = readyStatus === '200';
-    const keyStatuses = await Promise.all(keys.map((key) => fetchStatusCode(keyPath(key))));
+    const keyStatuses = await Promise.all(keys.map((key) => fetchStatusCode(formatKeyPath(key))));
     if (!isReady && !keyStatuses.includes('404')) return null;
 
     const phase = isReady ? 'when it is first ready' : 'before it is ready';
@@ -74,7 +74,9 @@ function pickReplicatedKeys({ facts, members }: GateContext): readonly string[] 
   const otherNodeCount = members.length - 1;
   return members.flatMap(({ node }) => {
     // A fact is a write of a key that is never overwritten. `seenAt` has an entry for each other node that has the key.
-    const replicatedFacts = facts.factsOf(node.name).filter(({ seenAt }) => seenAt.size === otherNodeCount);
+    const replicatedFacts = facts
+      .getFactsByWriter(node.name)
+      .filter(({ seenAt }) => seenAt.size === otherNodeCount);
     const oldestFact = replicatedFacts.at(0);
     const newestFact = replicatedFacts.at(-1);
     if (oldestFact === undefined || newestFact === undefined) return [];

@@ -4,8 +4,8 @@
  * docs/DESIGN.md).
  */
 import { poll } from '../../util/poll.ts';
-import { ask, recorder } from './probe.ts';
-import type { ProbeResult, ProbeSteps } from './probe.ts';
+import { sendProbeRequest, createProbeRecorder } from './probe.ts';
+import type { ProbeResult, ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
@@ -15,8 +15,8 @@ const EXPECTED_LOG_LINES = [
 ];
 const POLL_INTERVAL_MS = 200;
 
-export async function p2pStart(context: GateContext, member: Member): Promise<ProbeSteps> {
-  const recordProbe = recorder(context, member, 'starts-without-p2p');
+export async function startP2pFailureProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
+  const recordProbe = createProbeRecorder(context, member, 'starts-without-p2p');
   const logBeforeFault = await member.node.readLogs();
   const logOffset = logBeforeFault.length;
 
@@ -52,7 +52,7 @@ async function inspectNode(
   member: Member,
   logOffset: number,
 ): Promise<readonly ProbeResult[]> {
-  const readyResponse = await ask(context, member, '/ready');
+  const readyResponse = await sendProbeRequest(context, member, '/ready');
   const status = await member.client.fetchStatus().catch(() => null);
   const fullLog = await member.node.readLogs();
   const newLog = fullLog.slice(logOffset);

@@ -14,9 +14,9 @@ import { LATTICE_EVENTS } from '../../observations.ts';
 import type { GateContext } from '../../context.ts';
 
 /** Starts the probes of one fault on one node. It runs before the injection, and returns hooks for the later phases. */
-export type FaultProbe = (context: GateContext, member: Member) => Promise<ProbeSteps>;
+export type ProbeStarter = (context: GateContext, member: Member) => Promise<ProbeHooks>;
 
-export interface ProbeSteps {
+export interface ProbeHooks {
   /** Runs while the fault is active. */
   onActive?(): Promise<void>;
   /** Runs when the fault has been healed. */
@@ -36,7 +36,7 @@ export type ProbeResult = Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>
 /** Adds the result of a probe to the history. */
 export type ProbeRecorder = (result: ProbeResult) => void;
 
-export interface Answer {
+export interface ProbeResponse {
   /** The HTTP status code as text, or null if there was no response. */
   readonly status: string | null;
   /** The parsed JSON of the body, or its text if it is not JSON. */
@@ -46,7 +46,7 @@ export interface Answer {
 const RESPONSE_TIMEOUT_MS = 10_000;
 
 /** Creates the function that records probes of this node for the checker with this name. */
-export function recorder(
+export function createProbeRecorder(
   { history }: GateContext,
   { node }: Pick<Member, 'node'>,
   checkerName: Probe['check'],
@@ -60,12 +60,12 @@ export function recorder(
  * Sends one request to the node's HTTP API, and never throws. The request has the API token, unless `options` has
  * headers of its own.
  */
-export async function ask(
+export async function sendProbeRequest(
   { cluster }: GateContext,
   { node }: Pick<Member, 'node'>,
   path: string,
   options: RequestInit = {},
-): Promise<Answer> {
+): Promise<ProbeResponse> {
   const authorizationHeader =
     cluster.apiToken === null ? {} : { authorization: `Bearer ${cluster.apiToken}` };
   const headers = { 'content-type': 'application/json', ...authorizationHeader };
@@ -84,11 +84,11 @@ export async function ask(
 }
 
 /** Returns the path at which the HTTP API reads and writes this key. */
-export function keyPath(key: string): string {
+export function formatKeyPath(key: string): string {
   return `/api/lattice/state/${encodeURIComponent(key)}`;
 }
 
 /** Creates the options of a request that writes this value. */
-export function putOf(value: unknown): RequestInit {
+export function createPutOptions(value: unknown): RequestInit {
   return { method: 'PUT', body: JSON.stringify({ value }) };
 }

@@ -15,8 +15,8 @@ import { EntryResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { tryWaitUntil } from '../../best-effort-wait.ts';
 import type { Member } from '../../member.ts';
-import { ask, keyPath, putOf, recorder } from './probe.ts';
-import type { ProbeSteps } from './probe.ts';
+import { sendProbeRequest, formatKeyPath, createPutOptions, createProbeRecorder } from './probe.ts';
+import type { ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 
 /** The result of `readValues` that every node must give in step 4. */
@@ -25,7 +25,7 @@ const EXPECTED_FINAL_VALUES = '0, 80';
 const MAJORITY_QUERY = '?w=majority';
 
 /** Performs steps 1 and 2. */
-export async function aroundBackup(context: GateContext, member: Member): Promise<ProbeSteps> {
+export async function startBackupProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
   await writeValue(context, member, 100, MAJORITY_QUERY);
   return {
     onRecovered: async () => {
@@ -35,7 +35,7 @@ export async function aroundBackup(context: GateContext, member: Member): Promis
 }
 
 /** Performs steps 3 and 4. */
-export async function afterRestore(context: GateContext, member: Member): Promise<ProbeSteps> {
+export async function startRestoreProbe(context: GateContext, member: Member): Promise<ProbeHooks> {
   const description = `the values of the key that ${member.node.name} wrote`;
   let hasCreatedConflict = false;
 
@@ -46,7 +46,7 @@ export async function afterRestore(context: GateContext, member: Member): Promis
       if (!connectivity.isIsolated(member.node.name)) return;
 
       const restoredValues = await readValues(context, member, member);
-      const recordProbe = recorder(context, member, 'restored-copy');
+      const recordProbe = createProbeRecorder(context, member, 'restored-copy');
       recordProbe({ what: description, wanted: ['100'], found: restoredValues, isControl: true });
       if (restoredValues !== '100') return;
 
@@ -63,7 +63,7 @@ export async function afterRestore(context: GateContext, member: Member): Promis
         });
 
         const finalValues = await readValues(context, reader, member);
-        const recordProbe = recorder(context, reader, 'restored-copy');
+        const recordProbe = createProbeRecorder(context, reader, 'restored-copy');
         recordProbe({ what: description, wanted: [EXPECTED_FINAL_VALUES], found: finalValues });
       }
     },
@@ -77,7 +77,7 @@ export async function afterRestore(context: GateContext, member: Member): Promis
  *   result is the HTTP status, or null if there is no response.
  */
 async function readValues(context: GateContext, reader: Member, writer: Member): Promise<string | null> {
-  const { status, body } = await ask(context, reader, formatTestKeyPath(writer));
+  const { status, body } = await sendProbeRequest(context, reader, formatTestKeyPath(writer));
   const entry = EntryResponse.safeParse(body).data;
   if (entry === undefined) return status;
 
@@ -90,15 +90,20 @@ async function readValues(context: GateContext, reader: Member, writer: Member):
  * failed write makes the checker inconclusive.
  */
 async function writeValue(context: GateContext, member: Member, value: number, query = ''): Promise<boolean> {
-  const { status } = await ask(context, member, formatTestKeyPath(member) + query, putOf(value));
+  const { status } = await sendProbeRequest(
+    context,
+    member,
+    formatTestKeyPath(member) + query,
+    createPutOptions(value),
+  );
 
   const successStatuses = ['200', '201'];
-  const recordProbe = recorder(context, member, 'restored-copy');
+  const recordProbe = createProbeRecorder(context, member, 'restored-copy');
   recordProbe({ what: `PUT ${value}`, wanted: successStatuses, found: status, isControl: true });
   return status !== null && successStatuses.includes(status);
 }
 
 /** Returns the API path of the key that this member writes in the test. */
 function formatTestKeyPath({ node }: Member): string {
-  return keyPath(`${TRIAL_KEY_PREFIX}restored/${node.name}`);
+  return formatKeyPath(`${TRIAL_KEY_PREFIX}restored/${node.name}`);
 }

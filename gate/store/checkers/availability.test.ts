@@ -1,7 +1,7 @@
 import { judge } from '../../../chaos/test/support/judge.ts';
 import { header, NODES, starved, Story } from '../../test/support/story.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
-import { availability } from './availability.ts';
+import { availabilityChecker } from './availability.ts';
 
 const KEY = 'fact/1';
 const ADVICE =
@@ -10,8 +10,8 @@ const ADVICE =
 
 describe('availability', () => {
   it('holds if every node has answered, and is open otherwise', () => {
-    expect(judge(availability, answering().lines).verdict).toBe('pass');
-    expect(judge(availability, answering().lines, [...NODES, 'd']).verdict).toBe('unknown');
+    expect(judge(availabilityChecker, answering().lines).verdict).toBe('pass');
+    expect(judge(availabilityChecker, answering().lines, [...NODES, 'd']).verdict).toBe('unknown');
   });
 
   it('has three times the limit of the simulator on real nodes, and does not count starved time', () => {
@@ -72,5 +72,5 @@ function answering(backend = 'processes'): Story {
 }
 
 function textsOf(story: Story): readonly string[] {
-  return judge(availability, story.inOrder()).violations.map(({ text }) => text);
+  return judge(availabilityChecker, story.inOrder()).violations.map(({ text }) => text);
 }

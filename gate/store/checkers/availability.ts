@@ -14,9 +14,9 @@ import { listExcusingFaults, FaultWindows, findRefillDelays } from '../../fault-
 import { BUDGETS_MS, computeBudgetLimitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { FACT_PREFIX } from '../../keys.ts';
-import { STORE } from '../calls.ts';
+import { STORE_CALLS } from '../calls.ts';
 
-export const availability: Checker = {
+export const availabilityChecker: Checker = {
   name: 'availability',
   category: 'timing',
   claim: 'every running node accepts reads and writes',
@@ -66,12 +66,12 @@ class AvailabilityCheck implements CheckerState {
     if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
 
     const call = this.#calls.add(op);
-    if (!STORE.read.is(call) && !STORE.write.is(call)) return;
-    const waitsForOtherNodes = STORE.write.is(call) && call.input.w !== undefined;
+    if (!STORE_CALLS.read.is(call) && !STORE_CALLS.write.is(call)) return;
+    const waitsForOtherNodes = STORE_CALLS.write.is(call) && call.input.w !== undefined;
     if (waitsForOtherNodes || !call.input.key.startsWith(FACT_PREFIX)) return;
 
     const { node, invokedAt } = call;
-    const kind = STORE.read.is(call) ? 'reads' : 'writes';
+    const kind = STORE_CALLS.read.is(call) ? 'reads' : 'writes';
     const gapKey = `${kind} ${node}`;
     const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
     const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: op.time };

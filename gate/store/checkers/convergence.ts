@@ -12,7 +12,7 @@ import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 
-export const convergence: Checker = {
+export const convergenceChecker: Checker = {
   name: 'convergence',
   claim: 'all nodes end with the same Merkle root and the same values',
   promises: ['P2'],

@@ -13,7 +13,7 @@ import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 
-export const honestRoot: Checker = {
+export const honestRootChecker: Checker = {
   name: 'honest-root',
   claim: "every node's Merkle root matches the data that the node stores",
   promises: ['P8'],

@@ -1,4 +1,4 @@
-import { noFailedWrites } from './no-failed-writes.ts';
+import { noFailedWritesChecker } from './no-failed-writes.ts';
 import { judge } from '../../../chaos/test/support/judge.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { toOps } from '../../../chaos/core/history/call.ts';
@@ -24,8 +24,8 @@ const WRITES = Array.from({ length: 20 }, (_, i) =>
 
 describe('writes that may not fail', () => {
   it('pass when all succeed, and prove nothing when they are few', () => {
-    expect(judge(noFailedWrites, WRITES).verdict).toBe('pass');
-    expect(judge(noFailedWrites, WRITES.slice(0, 10)).verdict).toBe('unknown');
+    expect(judge(noFailedWritesChecker, WRITES).verdict).toBe('pass');
+    expect(judge(noFailedWritesChecker, WRITES.slice(0, 10)).verdict).toBe('unknown');
   });
 
   it.each(['fail', 'info'] as const)('fail the run when one ends as %s, with its node and reason', (type) => {
@@ -33,7 +33,7 @@ describe('writes that may not fail', () => {
       ...WRITES,
       ...call(50, 'store.batch', { entries: [['k', 'v']] }, { outcome: type, error: '503 no lung' }),
     ];
-    const { verdict, violations } = judge(noFailedWrites, lines);
+    const { verdict, violations } = judge(noFailedWritesChecker, lines);
     expect(verdict).toBe('fail');
     expect(violations).toEqual([
       {
@@ -54,12 +54,12 @@ describe('writes that may not fail', () => {
         { key: 'hot/1/a', value: 'v', ...more },
         { outcome: 'fail', output: { status: 403 } },
       );
-    expect(judge(noFailedWrites, [...WRITES, ...refused({ caller: 'nobody' })]).verdict).toBe('pass');
-    expect(judge(noFailedWrites, [...WRITES, ...refused({})]).verdict).toBe('fail');
+    expect(judge(noFailedWritesChecker, [...WRITES, ...refused({ caller: 'nobody' })]).verdict).toBe('pass');
+    expect(judge(noFailedWritesChecker, [...WRITES, ...refused({})]).verdict).toBe('fail');
   });
 
   it('are no reads', () => {
     const read = call(50, 'store.read', { key: 'k' }, { outcome: 'fail', error: 'no answer' });
-    expect(judge(noFailedWrites, [...WRITES, ...read]).verdict).toBe('pass');
+    expect(judge(noFailedWritesChecker, [...WRITES, ...read]).verdict).toBe('pass');
   });
 });

@@ -8,10 +8,10 @@
  */
 import { CallTracker, createFinding, createUnknownFinding } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
-import { writesOf } from '../writes.ts';
-import type { Write } from '../writes.ts';
+import { listKeyWrites } from '../writes.ts';
+import type { KeyWrite } from '../writes.ts';
 
-export const noFailedWrites: Checker = {
+export const noFailedWritesChecker: Checker = {
   name: 'no-failed-writes',
   claim: 'no write fails',
   begin: () => new NoFailedWritesCheck(),
@@ -31,7 +31,7 @@ class NoFailedWritesCheck implements CheckerState {
 
   add(op: Op): void {
     // All writes of a batch have the same outcome, so the first write stands for its call.
-    const [write] = writesOf(this.#calls.add(op));
+    const [write] = listKeyWrites(this.#calls.add(op));
     if (write === undefined) return;
 
     const { node, outcome } = write;
@@ -59,7 +59,7 @@ class NoFailedWritesCheck implements CheckerState {
   }
 }
 
-function isFailureAllowed({ call }: Write): boolean {
+function isFailureAllowed({ call }: KeyWrite): boolean {
   const status = call.status ?? 0;
   const waitsForOtherNodes = call.w !== undefined;
   // `caller` is set only if the client used other credentials than the gate's main token.

@@ -7,13 +7,13 @@
  */
 import { CallTracker, createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
-import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
+import { verifyProofDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { parseJsonOrText } from '../../util/json.ts';
 import { extractLabel } from '../../keys.ts';
-import { STORE } from '../calls.ts';
+import { STORE_CALLS } from '../calls.ts';
 
-export const proofs: Checker = {
+export const proofsChecker: Checker = {
   name: 'proofs',
   claim: 'every Merkle proof can be verified offline, and matches the value that the node returned',
   promises: ['P8'],
@@ -28,7 +28,7 @@ class ProofCheck implements CheckerState {
 
   add(op: Op): void {
     const call = this.#calls.add(op);
-    if (!STORE.prove.is(call) || call.outcome !== 'ok') return;
+    if (!STORE_CALLS.prove.is(call) || call.outcome !== 'ok') return;
 
     const { node, endedAt } = call;
     const { key } = call.input;
@@ -38,7 +38,7 @@ class ProofCheck implements CheckerState {
       this.#violations.push({ what, at: endedAt, node });
     };
 
-    const verification = verifyDocument(proof, signer as NodeId);
+    const verification = verifyProofDocument(proof, signer as NodeId);
     if (!verification.ok) {
       addViolation(
         `${node} returned a Merkle proof for the key ${key} that fails verification: ${verification.reason}`,

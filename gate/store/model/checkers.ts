@@ -5,10 +5,10 @@
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CoverageCondition, Finding } from 'aethel-chaos/plugin';
 import { PROPERTIES, SITUATIONS } from './properties.ts';
-import type { Property } from './properties.ts';
+import type { StoreProperty } from './properties.ts';
 import { StoreModel } from './store.ts';
 
-const PROPERTY_NAMES = Object.keys(PROPERTIES) as Property[];
+const PROPERTY_NAMES = Object.keys(PROPERTIES) as StoreProperty[];
 
 export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => ({
   name,
@@ -23,14 +23,14 @@ export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => (
   },
 }));
 
-function evaluateProperty(property: Property, model: StoreModel): Finding {
-  const faults = model.judge();
+function evaluateProperty(property: StoreProperty, model: StoreModel): Finding {
+  const faults = model.checkCallsOnce();
   const isAboutLostWrites = property === 'no-lost-writes';
 
   // A property passes only if the run has tested it in each of its required situations.
   const testedSituations = PROPERTIES[property].requiredSituations.map((situation) => ({
     description: SITUATIONS[situation],
-    count: model.situations.get(situation) ?? 0,
+    count: model.situationCounts.get(situation) ?? 0,
   }));
   const countTexts = testedSituations.map(({ description, count }) => `${description} (${count} times)`);
   const coverageConditions = testedSituations.map(({ description, count }): CoverageCondition => [
@@ -44,15 +44,15 @@ function evaluateProperty(property: Property, model: StoreModel): Finding {
     createFinding(violations, `cases checked: ${countTexts.join('; ')}`, measurements),
     ...coverageConditions,
     [
-      model.unread.size === 0,
+      model.unreadNodes.size === 0,
       'the lab could not read the final state of ' +
-        `${[...model.unread].join(', ')} (check steps.log for the reason, and run ` +
+        `${[...model.unreadNodes].join(', ')} (check steps.log for the reason, and run ` +
         'the scenario again)',
     ],
   );
 
   // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If any node has
   // restarted during the run, it is also evidence for P9 ("stored data stays").
-  const coversRestarts = isAboutLostWrites && faults.hasRestarted(null, -Infinity, Infinity);
+  const coversRestarts = isAboutLostWrites && faults.mayHaveRestarted(null, -Infinity, Infinity);
   return coversRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
 }

@@ -9,14 +9,14 @@
 import { dropsPacketsFrom } from 'aethel-chaos/plugin';
 import { cutsLink, listExcusingFaults, mayAnyNodeHaveRestarted } from '../../fault-windows.ts';
 import type { FaultWindow } from '../../fault-windows.ts';
-import type { Write } from '../writes.ts';
+import type { KeyWrite } from '../writes.ts';
 
 /**
  * For how long the other nodes continue to count an offline node as a member (see docs/how-to/members.md). `stoppedMs`
  * applies after a clean stop with SIGTERM, and `absenceMs` to a node that no longer responds.
  */
-export type MemberTimes = Readonly<Record<'stoppedMs' | 'absenceMs', number>>;
-const DEFAULT_MEMBERSHIP_TIMEOUTS: MemberTimes = { stoppedMs: 30_000, absenceMs: Infinity };
+export type MembershipTimeouts = Readonly<Record<'stoppedMs' | 'absenceMs', number>>;
+const DEFAULT_MEMBERSHIP_TIMEOUTS: MembershipTimeouts = { stoppedMs: 30_000, absenceMs: Infinity };
 
 /** After an offline node has returned, the other nodes may need this long to notice it and count it again. */
 const REJOIN_DELAY_MS = 15_000;
@@ -30,17 +30,17 @@ export interface Recovery {
   /** The time at which the faults were removed. */
   readonly healedAt: number;
   /** From this time on, every node has all data that any node had at `healedAt`. */
-  readonly at: number;
+  readonly recoveredAt: number;
 }
 
-export class Faults {
+export class FaultModel {
   readonly #nodes: readonly string[];
   /** All faults, in the order in which they began. */
   readonly #windows: readonly FaultWindow[];
   readonly #recoveries: readonly Recovery[];
   /** The faults that destroyed the state of a node, such as a wiped disk or the restore of an old backup. */
   readonly #stateLosses: readonly FaultWindow[];
-  readonly #membershipTimeouts: MemberTimes;
+  readonly #membershipTimeouts: MembershipTimeouts;
   readonly #clockFaults: readonly FaultWindow[];
   /**
    * The last time from which all nodes lost their state without a recovery in between, or -Infinity if there is none.
@@ -68,21 +68,25 @@ export class Faults {
   }
 
   /** Returns whether the cluster may have lost for good the data that one node had at some moment in the interval. */
-  mayLose({ node, invokedAt, endedAt }: Pick<Write, 'node' | 'invokedAt' | 'endedAt'>): boolean {
-    return this.mayForget(node, invokedAt, endedAt, this.#computeSafeTime(endedAt));
+  mayClusterHaveLost({
+    node,
+    invokedAt,
+    endedAt,
+  }: Pick<KeyWrite, 'node' | 'invokedAt' | 'endedAt'>): boolean {
+    return this.mayNodeHaveLost(node, invokedAt, endedAt, this.#computeSafeTime(endedAt));
   }
 
   /** Returns whether faults may have destroyed all the copies that the write's option `w` has guaranteed. */
-  mayLoseCopies(write: Write): boolean {
+  mayHaveLostAllCopies(write: KeyWrite): boolean {
     const safeAt = this.#computeSafeTime(write.endedAt);
-    return this.#countNodesWithStateLoss(write.invokedAt, safeAt) >= this.needOf(write);
+    return this.#countNodesWithStateLoss(write.invokedAt, safeAt) >= this.computeRequiredCopies(write);
   }
 
   /**
    * Returns whether a node may have lost some data by the time `checkedAt`. The node is known to have had the data at
    * some moment between `presentFrom` and `presentUntil`.
    */
-  mayForget(node: string, presentFrom: number, presentUntil: number, checkedAt: number): boolean {
+  mayNodeHaveLost(node: string, presentFrom: number, presentUntil: number, checkedAt: number): boolean {
     return filterOverlapping(this.#stateLosses, presentFrom, checkedAt).some((loss) => {
       if (!loss.nodes.includes(node)) return false;
       if (loss.spec.kind !== 'restore') return true;
@@ -98,7 +102,7 @@ export class Faults {
   }
 
   /** Adds up the time in the interval during which no fault was active. A loss of the node's state resets the sum. */
-  calmMs(node: string, from: number, to: number): number {
+  computeFaultFreeMs(node: string, from: number, to: number): number {
     let faultFreeMs = 0;
     let faultFreeSince = from;
     for (const { begunAt, goneAt, destroysState, nodes } of filterOverlapping(this.#windows, from, to)) {
@@ -115,13 +119,13 @@ export class Faults {
    *
    * @param node The name of the node, or null for any node.
    */
-  hasRestarted(node: string | null, from: number, to: number): boolean {
+  mayHaveRestarted(node: string | null, from: number, to: number): boolean {
     const nodeFaults = this.#windows.filter(({ nodes }) => node === null || nodes.includes(node));
     return mayAnyNodeHaveRestarted(nodeFaults, from, to);
   }
 
   /** Returns whether a fault in the interval has hit the node itself, and not only the node's network links. */
-  isDisturbed(node: string, from: number, to: number): boolean {
+  hasNodeFault(node: string, from: number, to: number): boolean {
     const nodeFaults = listExcusingFaults(this.#windows, node, 'writes');
     return filterOverlapping(nodeFaults, from, to).length > 0;
   }
@@ -129,12 +133,12 @@ export class Faults {
   /**
    * Returns the time of the last recovery up to this time, or -Infinity. Faults before that recovery excuse nothing.
    */
-  recoveryBefore(time: number): number {
-    return this.#recoveries.findLast((recovery) => recovery.at <= time)?.at ?? -Infinity;
+  findLastRecoveryTime(time: number): number {
+    return this.#recoveries.findLast((recovery) => recovery.recoveredAt <= time)?.recoveredAt ?? -Infinity;
   }
 
   /** Returns the largest possible combined error of two readings of the nodes' clocks in the interval. */
-  clockErrorMs(from: number, to: number): number {
+  computeClockErrorMs(from: number, to: number): number {
     let errorMs = 0;
     for (const { spec, begunAt, goneAt } of filterOverlapping(
       this.#clockFaults,
@@ -154,7 +158,7 @@ export class Faults {
    * Returns the minimum number of nodes that must have stored the write, according to its option `w`. The values
    * `majority` and `all` refer to the nodes that count as members at that time, and faults can reduce their number.
    */
-  needOf(write: Write): number {
+  computeRequiredCopies(write: KeyWrite): number {
     const { invokedAt, endedAt } = write;
     const requiredAcks = write.call.w ?? 1;
     if (typeof requiredAcks === 'number') return requiredAcks;
@@ -172,7 +176,7 @@ export class Faults {
     const stoppedNodes = new Set(recentLongStops.flatMap(({ nodes }) => nodes));
 
     // A node that has lost its state may not count until the next recovery.
-    const lastRecoveryAt = this.recoveryBefore(invokedAt - ADMISSION_DELAY_MS);
+    const lastRecoveryAt = this.findLastRecoveryTime(invokedAt - ADMISSION_DELAY_MS);
     const stateLossCount = this.#countNodesWithStateLoss(lastRecoveryAt, endedAt);
 
     const memberCount = Math.max(1, this.#nodes.length - stateLossCount - stoppedNodes.size);
@@ -180,22 +184,22 @@ export class Faults {
   }
 
   /** Returns whether the write's option `w` guarantees that every node of the cluster has stored the write. */
-  isOnAll(write: Write): boolean {
-    return write.call.w === 'all' && this.needOf(write) === this.#nodes.length;
+  isGuaranteedOnAllNodes(write: KeyWrite): boolean {
+    return write.call.w === 'all' && this.computeRequiredCopies(write) === this.#nodes.length;
   }
 
   /**
    * Returns the nodes that a write may have reached by the given time, directly or through other nodes. A node is ruled
    * out only by faults that verifiably took effect, and that were fully active from before the write until that time.
    */
-  reachOf({ node: writer, invokedAt }: Write, time: number): ReadonlySet<string> {
+  computeReachableNodes({ node: writer, invokedAt }: KeyWrite, time: number): ReadonlySet<string> {
     const continuousFaults = this.#windows.filter(
       ({ isProven, completeAt, liftingAt }) => isProven && completeAt < invokedAt && liftingAt > time,
     );
     const outages = continuousFaults.filter(({ effect }) => ['stopped', 'frozen'].includes(effect));
     const offlineNodes = outages.flatMap(({ nodes }) => nodes);
     // A partition may leak briefly when a node restarts, so partitions then rule nothing out.
-    const reliableFaults = this.hasRestarted(null, invokedAt, time) ? [] : continuousFaults;
+    const reliableFaults = this.mayHaveRestarted(null, invokedAt, time) ? [] : continuousFaults;
 
     // This is a breadth-first search. The outer loop also visits the nodes that are added to the set meanwhile.
     const reachedNodes = new Set([writer]);
@@ -224,7 +228,7 @@ export class Faults {
 
   /** Returns when all nodes have the data that one node had at this time, unless that node has lost the data before. */
   #findNextRecoveryTime(time: number): number {
-    return this.#recoveries.find(({ healedAt }) => healedAt >= time)?.at ?? Infinity;
+    return this.#recoveries.find(({ healedAt }) => healedAt >= time)?.recoveredAt ?? Infinity;
   }
 
   #countNodesWithStateLoss(from: number, to: number): number {

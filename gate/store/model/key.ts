@@ -21,8 +21,8 @@
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/model
  */
-import type { Write } from '../writes.ts';
-import type { Faults } from './faults.ts';
+import type { KeyWrite } from '../writes.ts';
+import type { FaultModel } from './faults.ts';
 
 /** A call to a node. The call took effect at some unknown moment between its two times. */
 interface CallInterval {
@@ -31,10 +31,10 @@ interface CallInterval {
   readonly endedAt: number;
 }
 
-export interface Read extends CallInterval {
+export interface KeyRead extends CallInterval {
   readonly key: string;
   /** The kind of call that returned the values. `final` is the read of a node's complete state at the end of a run. */
-  readonly via: 'get' | 'list' | 'watch' | 'final';
+  readonly source: 'get' | 'list' | 'watch' | 'final';
   /** The labels of the returned values, with the winner of a conflict first. It is empty if the key had no value. */
   readonly values: readonly string[];
   /** Whether the first value was returned with an expiry time, or undefined if the call does not show that. */
@@ -42,38 +42,38 @@ export interface Read extends CallInterval {
 }
 
 /** Shows that the node had the write at some moment in the interval. */
-export interface Evidence extends CallInterval {
-  readonly write: Write;
+export interface WriteEvidence extends CallInterval {
+  readonly write: KeyWrite;
   /** This is set if the evidence rests only on the write's option `w`, which guarantees copies on several nodes. */
-  readonly isPromised?: true;
+  readonly isImpliedByAcks?: true;
 }
 
 /** The reason why a read is wrong. */
-export type Anomaly =
+export type ReadAnomaly =
   /** The read returned a value that no client had written. */
   | { readonly kind: 'invented'; readonly value: string }
   /** The read returned the value of a write that had been refused. */
-  | { readonly kind: 'refused'; readonly write: Write }
+  | { readonly kind: 'refused'; readonly write: KeyWrite }
   /** The value was returned with an expiry time although it was written without one, or the other way round. */
-  | { readonly kind: 'misdated'; readonly write: Write }
+  | { readonly kind: 'misdated'; readonly write: KeyWrite }
   /** The value was returned long after its time-to-live had ended. */
-  | { readonly kind: 'overdue'; readonly write: Write }
+  | { readonly kind: 'overdue'; readonly write: KeyWrite }
   /** The value had been replaced. `evidence` shows that the node had the replacing write. */
-  | { readonly kind: 'stale'; readonly value: string; readonly evidence: Evidence }
+  | { readonly kind: 'stale'; readonly value: string; readonly evidence: WriteEvidence }
   /** The read lacked a value that the node had. `isConflict` is true if it returned a concurrent write instead. */
-  | { readonly kind: 'missing'; readonly evidence: Evidence; readonly isConflict: boolean };
+  | { readonly kind: 'missing'; readonly evidence: WriteEvidence; readonly isConflict: boolean };
 
 /** What the model knows about the key at the time of one read. */
 interface ReadContext {
-  readonly read: Read;
+  readonly read: KeyRead;
   /** The writes that may have taken effect before the read ended. */
-  readonly possibleWrites: readonly Write[];
+  readonly possibleWrites: readonly KeyWrite[];
   /** The writes whose values the read returned. */
-  readonly returnedWrites: readonly Write[];
+  readonly returnedWrites: readonly KeyWrite[];
   /** The evidence for the writes that the node certainly had before the read. */
-  readonly priorEvidence: readonly Evidence[];
+  readonly priorEvidence: readonly WriteEvidence[];
   /** The prior evidence, together with the evidence that this read provides. */
-  readonly allEvidence: readonly Evidence[];
+  readonly allEvidence: readonly WriteEvidence[];
 }
 
 /** Nodes use the wall clock, whereas the history uses a monotonic clock. The two may disagree by this much. */
@@ -85,22 +85,22 @@ const CLOCK_TOLERANCE_MS = 50;
 const MAX_EXPIRY_DELAY_MS = 10_000;
 
 const EMPTY_LIST = [] as const;
-const NO_WRITES: ReadonlySet<Write> = new Set();
+const NO_WRITES: ReadonlySet<KeyWrite> = new Set();
 
 export class KeyModel {
   // A long run has 100,000 keys, so these arrays grow with `concat`. `push` would reserve 16 spare slots in each array.
-  writes: readonly Write[] = EMPTY_LIST;
+  writes: readonly KeyWrite[] = EMPTY_LIST;
   /** The evidence that comes from reads. */
-  #observations: readonly Evidence[] = EMPTY_LIST;
+  #observations: readonly WriteEvidence[] = EMPTY_LIST;
   /** Caches the results of `computeReplacedWrites`. It is created on first use, to save memory. */
-  #replacedWritesCache: Map<Write, ReadonlySet<Write>> | undefined;
+  #replacedWritesCache: Map<KeyWrite, ReadonlySet<KeyWrite>> | undefined;
 
-  wrote(write: Write): void {
+  addWrite(write: KeyWrite): void {
     this.writes = this.writes.concat(write);
   }
 
   /** Notes that a node was observed to have the write. */
-  saw(write: Write, { node, invokedAt, endedAt }: CallInterval): void {
+  addObservation(write: KeyWrite, { node, invokedAt, endedAt }: CallInterval): void {
     this.#observations = this.#observations.concat({ write, node, invokedAt, endedAt });
   }
 
@@ -110,23 +110,24 @@ export class KeyModel {
    *
    * @returns The reason why the read is wrong, or null if it is correct.
    */
-  read(read: Read, faults: Faults): Anomaly | null {
-    const anomaly = this.explain(read, faults) ?? this.#findExpiryAnomaly(read, faults);
-    if (anomaly !== null || read.via === 'final') return anomaly;
+  checkAndAddRead(read: KeyRead, faults: FaultModel): ReadAnomaly | null {
+    const anomaly = this.findAnomaly(read, faults) ?? this.#findExpiryAnomaly(read, faults);
+    if (anomaly !== null || read.source === 'final') return anomaly;
 
-    for (const write of this.#listReturnedWrites(read)) this.saw(write, read);
+    for (const write of this.#listReturnedWrites(read)) this.addObservation(write, read);
     if (read.values.length === 0) this.#inferDelete(read, faults);
     return null;
   }
 
   /** Returns why the node cannot have returned these values, or null if it can. The read is not added to the model. */
-  explain(read: Read, faults: Faults): Anomaly | null {
+  findAnomaly(read: KeyRead, faults: FaultModel): ReadAnomaly | null {
     const possibleWrites = this.#listPossibleWrites(read);
     const unwrittenValue = this.#findUnwrittenValue(read, possibleWrites);
     if (unwrittenValue !== null) return unwrittenValue;
 
     const returnedWrites = this.#listReturnedWrites(read);
-    const priorEvidence = read.via === 'final' ? this.surviving(faults) : this.knownAt(read, faults);
+    const priorEvidence =
+      read.source === 'final' ? this.listSurvivingEvidence(faults) : this.listEvidenceAtCall(read, faults);
     const allEvidence = [...priorEvidence, ...returnedWrites.map((write) => ({ ...read, write }))];
     const context = { read, possibleWrites, returnedWrites, priorEvidence, allEvidence };
     return this.#findStaleValue(context, faults) ?? this.#findMissingValue(context, faults);
@@ -135,26 +136,31 @@ export class KeyModel {
   /**
    * Lists the evidence for the writes that the node certainly had during a call. The node's own responses come first.
    */
-  knownAt({ node, invokedAt, endedAt }: CallInterval, faults: Faults): readonly Evidence[] {
+  listEvidenceAtCall(
+    { node, invokedAt, endedAt }: CallInterval,
+    faults: FaultModel,
+  ): readonly WriteEvidence[] {
     const fromThisNode = this.#listDirectEvidence().filter((evidence) => evidence.node === node);
-    const guaranteedEverywhere = this.#listAckEvidence().filter(({ write }) => faults.isOnAll(write));
+    const guaranteedEverywhere = this.#listAckEvidence().filter(({ write }) =>
+      faults.isGuaranteedOnAllNodes(write),
+    );
 
     return [...fromThisNode, ...guaranteedEverywhere].filter((evidence) => {
       const isBeforeCall = evidence.endedAt <= invokedAt;
-      return isBeforeCall && !faults.mayForget(node, evidence.invokedAt, evidence.endedAt, endedAt);
+      return isBeforeCall && !faults.mayNodeHaveLost(node, evidence.invokedAt, evidence.endedAt, endedAt);
     });
   }
 
   /** Lists the evidence for the writes that no fault can have destroyed, and that must therefore reach all nodes. */
-  surviving(faults: Faults): readonly Evidence[] {
+  listSurvivingEvidence(faults: FaultModel): readonly WriteEvidence[] {
     return [
-      ...this.#listDirectEvidence().filter((evidence) => !faults.mayLose(evidence)),
-      ...this.#listAckEvidence().filter(({ write }) => !faults.mayLoseCopies(write)),
+      ...this.#listDirectEvidence().filter((evidence) => !faults.mayClusterHaveLost(evidence)),
+      ...this.#listAckEvidence().filter(({ write }) => !faults.mayHaveLostAllCopies(write)),
     ];
   }
 
   /** Returns the writes that this write certainly replaces, directly or through a chain of other writes. */
-  replacedBy(write: Write, faults: Faults): ReadonlySet<Write> {
+  computeReplacedWrites(write: KeyWrite, faults: FaultModel): ReadonlySet<KeyWrite> {
     if (this.writes.length === 1) return NO_WRITES;
 
     this.#replacedWritesCache ??= new Map();
@@ -162,7 +168,7 @@ export class KeyModel {
     if (cachedResult !== undefined) return cachedResult;
 
     // The set is cached before it is filled, so that the recursion below ends even if it returns to this write.
-    const replacedWrites = new Set<Write>();
+    const replacedWrites = new Set<KeyWrite>();
     this.#replacedWritesCache.set(write, replacedWrites);
 
     // A delete by prefix skips a key that appears to have no value. It therefore does not certainly replace a value
@@ -172,9 +178,9 @@ export class KeyModel {
       ? this.#listPossibleWrites(write).filter((other) => other !== write)
       : [];
 
-    const knownWrites = new Set(this.knownAt(write, faults).map((evidence) => evidence.write));
+    const knownWrites = new Set(this.listEvidenceAtCall(write, faults).map((evidence) => evidence.write));
     for (const knownWrite of knownWrites) {
-      const candidates = [knownWrite, ...this.replacedBy(knownWrite, faults)];
+      const candidates = [knownWrite, ...this.computeReplacedWrites(knownWrite, faults)];
       for (const candidate of candidates) {
         if (candidate === write) continue;
         const mayBeSkipped = !isDelete(candidate) && this.#mayBeHidden(candidate, possibleHiders, faults);
@@ -185,7 +191,7 @@ export class KeyModel {
   }
 
   /** Returns whether the node of the `later` write may have had the `earlier` write, and so may have replaced it. */
-  mayReplace(later: Write, earlier: Write, faults: Faults): boolean {
+  mayReplace(later: KeyWrite, earlier: KeyWrite, faults: FaultModel): boolean {
     if (later === earlier || later.endedAt < earlier.invokedAt) return false;
 
     // If the later write required the key to have no value, its node can have had an earlier value only if something
@@ -200,22 +206,22 @@ export class KeyModel {
     const expectSameValue = typeof expectedLabel === 'string' && expectedLabel === earlier.call.expects;
     if (expectSameValue) return false;
 
-    return faults.reachOf(earlier, later.endedAt).has(later.node);
+    return faults.computeReachableNodes(earlier, later.endedAt).has(later.node);
   }
 
   /**
    * Handles a read that found no value. If the node certainly had a value before, and only one delete can have removed
    * that value, the node must have that delete.
    */
-  #inferDelete(read: Read, faults: Faults): void {
+  #inferDelete(read: KeyRead, faults: FaultModel): void {
     const [removal, ...otherRemovals] = this.#listPossibleWrites(read).filter(canLeaveKeyEmpty);
     if (removal === undefined || !isDelete(removal) || otherRemovals.length > 0) return;
 
-    const hadValue = this.knownAt(read, faults).some(({ write }) => !isDelete(write));
-    if (hadValue) this.saw(removal, read);
+    const hadValue = this.listEvidenceAtCall(read, faults).some(({ write }) => !isDelete(write));
+    if (hadValue) this.addObservation(removal, read);
   }
 
-  #findUnwrittenValue(read: Read, possibleWrites: readonly Write[]): Anomaly | null {
+  #findUnwrittenValue(read: KeyRead, possibleWrites: readonly KeyWrite[]): ReadAnomaly | null {
     for (const value of read.values) {
       if (possibleWrites.some((write) => write.value === value)) continue;
 
@@ -227,8 +233,8 @@ export class KeyModel {
     return null;
   }
 
-  #findStaleValue({ returnedWrites, allEvidence }: ReadContext, faults: Faults): Anomaly | null {
-    for (const write of returnedWrites.filter(isOneRecord)) {
+  #findStaleValue({ returnedWrites, allEvidence }: ReadContext, faults: FaultModel): ReadAnomaly | null {
+    for (const write of returnedWrites.filter(isAppliedExactlyOnce)) {
       const replacement = this.#findReplacement(write, allEvidence, faults);
       if (replacement !== undefined)
         return { kind: 'stale', value: write.value ?? '', evidence: replacement };
@@ -236,7 +242,7 @@ export class KeyModel {
     return null;
   }
 
-  #findMissingValue(context: ReadContext, faults: Faults): Anomaly | null {
+  #findMissingValue(context: ReadContext, faults: FaultModel): ReadAnomaly | null {
     const { read, possibleWrites, returnedWrites, priorEvidence, allEvidence } = context;
 
     // A write that has replaced a value must be returned itself, unless that write is a delete or may have expired.
@@ -261,30 +267,35 @@ export class KeyModel {
   }
 
   /** Finds the evidence for a write that certainly replaces `oldWrite`. */
-  #findReplacement(oldWrite: Write, candidates: readonly Evidence[], faults: Faults): Evidence | undefined {
-    return candidates.find(({ write }) => this.replacedBy(write, faults).has(oldWrite));
+  #findReplacement(
+    oldWrite: KeyWrite,
+    candidates: readonly WriteEvidence[],
+    faults: FaultModel,
+  ): WriteEvidence | undefined {
+    return candidates.find(({ write }) => this.computeReplacedWrites(write, faults).has(oldWrite));
   }
 
-  #mayBeOmittedAsConflictLoser(write: Write, context: ReadContext, faults: Faults): boolean {
+  #mayBeOmittedAsConflictLoser(write: KeyWrite, context: ReadContext, faults: FaultModel): boolean {
     const { read, possibleWrites, returnedWrites } = context;
     // If a value wins a conflict, reads return the losers too, but a watch reports only the winner.
-    if (returnedWrites.length > 0) return read.via === 'watch';
+    if (returnedWrites.length > 0) return read.source === 'watch';
 
     // If a delete wins, the key appears to have no value. Only the final read still includes the losers.
-    return read.via !== 'final' && this.#mayBeHidden(write, possibleWrites, faults);
+    return read.source !== 'final' && this.#mayBeHidden(write, possibleWrites, faults);
   }
 
   /** Returns whether one of the other writes is a delete that may be concurrent with the write, and so may hide it. */
-  #mayBeHidden(write: Write, otherWrites: readonly Write[], faults: Faults): boolean {
+  #mayBeHidden(write: KeyWrite, otherWrites: readonly KeyWrite[], faults: FaultModel): boolean {
     return otherWrites.some((other) => {
       if (!isDelete(other)) return false;
 
-      const isCertainlyReplaced = isOneRecord(other) && this.replacedBy(write, faults).has(other);
+      const isCertainlyReplaced =
+        isAppliedExactlyOnce(other) && this.computeReplacedWrites(write, faults).has(other);
       return !isCertainlyReplaced;
     });
   }
 
-  #findExpiryAnomaly(read: Read, faults: Faults): Anomaly | null {
+  #findExpiryAnomaly(read: KeyRead, faults: FaultModel): ReadAnomaly | null {
     for (const write of this.#listReturnedWrites(read)) {
       const isWinner = write.value === read.values[0];
       const hasWrongExpiryFlag = read.expires !== undefined && read.expires !== hasTtl(write);
@@ -292,46 +303,46 @@ export class KeyModel {
       if (!hasTtl(write)) continue;
 
       const nominalExpiryAt = write.endedAt + (write.call.ttlMs ?? 0);
-      const latestExpiryAt = nominalExpiryAt + faults.clockErrorMs(write.invokedAt, nominalExpiryAt);
-      const delayMs = faults.calmMs(read.node, latestExpiryAt, read.invokedAt);
+      const latestExpiryAt = nominalExpiryAt + faults.computeClockErrorMs(write.invokedAt, nominalExpiryAt);
+      const delayMs = faults.computeFaultFreeMs(read.node, latestExpiryAt, read.invokedAt);
       if (delayMs > MAX_EXPIRY_DELAY_MS) return { kind: 'overdue', write };
     }
     return null;
   }
 
   /** Lists the writes that may have taken effect before the call ended. */
-  #listPossibleWrites({ endedAt }: CallInterval): readonly Write[] {
+  #listPossibleWrites({ endedAt }: CallInterval): readonly KeyWrite[] {
     return this.writes.filter(({ outcome, invokedAt }) => outcome !== 'fail' && invokedAt <= endedAt);
   }
 
-  #listReturnedWrites({ values }: Read): readonly Write[] {
+  #listReturnedWrites({ values }: KeyRead): readonly KeyWrite[] {
     return this.writes.filter(({ value }) => value !== null && values.includes(value));
   }
 
   /** Lists the evidence from the nodes' own responses, in which a node acknowledged a write or returned its value. */
-  #listDirectEvidence(): readonly Evidence[] {
+  #listDirectEvidence(): readonly WriteEvidence[] {
     const acknowledgedWrites = this.writes.filter(({ outcome }) => outcome === 'ok');
     return [...acknowledgedWrites.map(toEvidence), ...this.#observations];
   }
 
   /** Lists the evidence from successful writes that have waited for acknowledgements from other nodes. */
-  #listAckEvidence(): readonly Evidence[] {
+  #listAckEvidence(): readonly WriteEvidence[] {
     const replicatedWrites = this.writes.filter(
       ({ outcome, call }) => outcome === 'ok' && call.w !== undefined,
     );
-    return replicatedWrites.map((write): Evidence => ({ ...toEvidence(write), isPromised: true }));
+    return replicatedWrites.map((write): WriteEvidence => ({ ...toEvidence(write), isImpliedByAcks: true }));
   }
 }
 
-export function hasTtl({ value, call }: Write): boolean {
+export function hasTtl({ value, call }: KeyWrite): boolean {
   return value !== null && call.ttlMs !== undefined;
 }
 
 /** Returns whether the write's time-to-live may have ended before the end of a call, allowing for clock errors. */
-export function mayHaveExpired(write: Write, { endedAt }: CallInterval, faults: Faults): boolean {
+export function mayHaveExpired(write: KeyWrite, { endedAt }: CallInterval, faults: FaultModel): boolean {
   if (!hasTtl(write)) return false;
 
-  const clockErrorMs = CLOCK_TOLERANCE_MS + faults.clockErrorMs(write.invokedAt, endedAt);
+  const clockErrorMs = CLOCK_TOLERANCE_MS + faults.computeClockErrorMs(write.invokedAt, endedAt);
   const earliestExpiryAt = write.invokedAt + (write.call.ttlMs ?? 0) - clockErrorMs;
   return earliestExpiryAt <= endedAt;
 }
@@ -340,20 +351,20 @@ export function mayHaveExpired(write: Write, { endedAt }: CallInterval, faults: 
  * Returns whether the write was certainly applied exactly once. A client retries if it gets no response, so a value may
  * otherwise have been written twice, and a later write may have replaced only one of the two copies.
  */
-export function isOneRecord({ outcome, call }: Write): boolean {
+export function isAppliedExactlyOnce({ outcome, call }: KeyWrite): boolean {
   return outcome === 'ok' && call.retried !== true;
 }
 
-function isDelete(write: Write): boolean {
+function isDelete(write: KeyWrite): boolean {
   return write.value === null;
 }
 
 /** A key can lose its value through a delete, or through a value that expires. */
-function canLeaveKeyEmpty(write: Write): boolean {
+function canLeaveKeyEmpty(write: KeyWrite): boolean {
   return isDelete(write) || hasTtl(write);
 }
 
 /** An acknowledged write shows that its own node had the write. */
-function toEvidence(write: Write): Evidence {
+function toEvidence(write: KeyWrite): WriteEvidence {
   return { write, node: write.node, invokedAt: write.invokedAt, endedAt: write.endedAt };
 }

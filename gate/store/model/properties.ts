@@ -10,7 +10,7 @@ interface PropertyDefinition {
   /** The ids of the store's documented guarantees (../../promises.ts) for which the property is evidence. */
   readonly promises: readonly PromiseId[];
   /** The property passes only if each of these situations has occurred. Otherwise its result is inconclusive. */
-  readonly requiredSituations: readonly Situation[];
+  readonly requiredSituations: readonly CoverageSituation[];
 }
 
 export const PROPERTIES = {
@@ -69,8 +69,8 @@ export const PROPERTIES = {
   },
 } as const satisfies Record<string, PropertyDefinition>;
 
-export type Property = keyof typeof PROPERTIES;
-export type Situation = keyof typeof SITUATIONS;
+export type StoreProperty = keyof typeof PROPERTIES;
+export type CoverageSituation = keyof typeof SITUATIONS;
 
 /**
  * Describes each situation for reports. A "swap" is a write on the condition that the key still has a given version.

@@ -15,18 +15,18 @@ import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugi
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { FaultWindows } from '../../fault-windows.ts';
-import { writesOf } from '../writes.ts';
-import type { Write } from '../writes.ts';
+import { listKeyWrites } from '../writes.ts';
+import type { KeyWrite } from '../writes.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
-import { Faults } from './faults.ts';
-import type { MemberTimes, Recovery } from './faults.ts';
-import { hasTtl, isOneRecord, KeyModel, mayHaveExpired } from './key.ts';
-import type { Anomaly, Read } from './key.ts';
-import type { Property, Situation } from './properties.ts';
+import { FaultModel } from './faults.ts';
+import type { MembershipTimeouts, Recovery } from './faults.ts';
+import { hasTtl, isAppliedExactlyOnce, KeyModel, mayHaveExpired } from './key.ts';
+import type { ReadAnomaly, KeyRead } from './key.ts';
+import type { StoreProperty, CoverageSituation } from './properties.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
-import { STORE } from '../calls.ts';
-import type { Acks, Found } from '../calls.ts';
+import { STORE_CALLS } from '../calls.ts';
+import type { AckRequirement, ReadResult } from '../calls.ts';
 
 /** A node accepts timestamps that are this far in the future, and then issues later timestamps itself (ADR 8). */
 const MAX_TIMESTAMP_LEAD_MS = 60_000;
@@ -41,59 +41,60 @@ interface ViolationOrigin {
   readonly at: number;
 }
 
-type WatchCall = InferCall<typeof STORE.watch>;
+type WatchCall = InferCall<typeof STORE_CALLS.watch>;
 
 export class StoreModel {
-  readonly violations = new Map<Property, Violation[]>();
+  readonly violations = new Map<StoreProperty, Violation[]>();
   /** How often the model has checked each kind of situation. */
-  readonly situations = new Map<Situation, number>();
+  readonly situationCounts = new Map<CoverageSituation, number>();
   /** The keys for which the final state of some node lacks a write that must have survived. */
   readonly lostKeys = new Set<string>();
   /** The nodes whose final state has not been read. */
-  readonly unread: Set<string>;
+  readonly unreadNodes: Set<string>;
 
   readonly #nodes: readonly string[];
   readonly #faultWindows = new FaultWindows();
   readonly #calls = new CallTracker();
   readonly #keyModels = new Map<string, KeyModel>();
   /** The reads that have not been checked yet, in the order in which they ended. */
-  readonly #pendingReads: Read[] = [];
+  readonly #pendingReads: KeyRead[] = [];
   readonly #recoveries: Recovery[] = [];
   #lastHealedAt = -Infinity;
   /** The batches that consist of several puts and no delete, by their first key. */
-  readonly #putBatchesByFirstKey = new Map<string, readonly Write[]>();
+  readonly #putBatchesByFirstKey = new Map<string, readonly KeyWrite[]>();
   /** The checks of whole responses, such as listings, that must wait until all faults are known. */
-  readonly #deferredChecks: ((faults: Faults) => void)[] = [];
+  readonly #deferredChecks: ((faults: FaultModel) => void)[] = [];
   /** The history has the final state of one node after the other. These are the current node's labels by key. */
   readonly #finalValuesByKey = new Map<string, readonly string[]>();
   /** This is null until the calls have been checked. */
-  #faults: Faults | null = null;
+  #faults: FaultModel | null = null;
   /** This is undefined if the nodes run with their default timeouts. */
-  #membershipTimeouts: MemberTimes | undefined;
+  #membershipTimeouts: MembershipTimeouts | undefined;
 
   constructor(nodes: readonly string[]) {
     this.#nodes = nodes;
-    this.unread = new Set(nodes);
+    this.unreadNodes = new Set(nodes);
   }
 
   /** Takes the next entry of the history. */
   add(op: Op): void {
     this.#faultWindows.add(op);
     const endedCall = this.#calls.add(op);
-    this.#addWrites(writesOf(endedCall));
+    this.#addWrites(listKeyWrites(endedCall));
     if (endedCall !== null) this.#addReadingCall(endedCall);
 
     if (LATTICE_EVENTS.limits.is(op)) this.#membershipTimeouts = op.value;
     if (LAB_EVENTS.mark.is(op)) {
       if (op.value === 'healed') this.#lastHealedAt = op.time;
-      if (op.value === 'recovered') this.#recoveries.push({ healedAt: this.#lastHealedAt, at: op.time });
+      if (op.value === 'recovered')
+        this.#recoveries.push({ healedAt: this.#lastHealedAt, recoveredAt: op.time });
     }
     if (LATTICE_EVENTS.seen.is(op)) this.#addSighting(op);
 
     if (LATTICE_EVENTS.entries.is(op)) {
       for (const entry of op.value) this.#addFinalEntry(entry, { node: op.node, at: op.time });
     }
-    if (LATTICE_EVENTS.final.is(op)) this.#checkFinalState(op, this.judge());
+    if (LATTICE_EVENTS.final.is(op)) this.#checkFinalState(op, this.checkCallsOnce());
   }
 
   /**
@@ -101,9 +102,9 @@ export class StoreModel {
    *
    * @returns The model of the run's faults.
    */
-  judge(): Faults {
+  checkCallsOnce(): FaultModel {
     if (this.#faults !== null) return this.#faults;
-    const faults = new Faults(
+    const faults = new FaultModel(
       this.#nodes,
       this.#faultWindows.all,
       this.#recoveries,
@@ -113,7 +114,7 @@ export class StoreModel {
 
     // Writes that have never ended may have taken effect too.
     const unfinishedCalls = this.#calls.close();
-    this.#addWrites(unfinishedCalls.flatMap(writesOf));
+    this.#addWrites(unfinishedCalls.flatMap(listKeyWrites));
 
     for (const read of this.#pendingReads.splice(0)) this.#checkRead(read, faults);
     for (const keyModel of this.#keyModels.values()) {
@@ -124,8 +125,8 @@ export class StoreModel {
   }
 
   /** @param writes Several writes are registered as one batch if they are all puts. */
-  #addWrites(writes: readonly Write[]): void {
-    for (const write of writes) this.#getOrCreateKeyModel(write.key).wrote(write);
+  #addWrites(writes: readonly KeyWrite[]): void {
+    for (const write of writes) this.#getOrCreateKeyModel(write.key).addWrite(write);
 
     const isPutBatch = writes.length > 1 && writes.every(({ value }) => value !== null);
     if (isPutBatch) this.#putBatchesByFirstKey.set(writes[0]?.key ?? '', writes);
@@ -136,21 +137,22 @@ export class StoreModel {
     const keyModel = this.#keyModels.get(key);
     if (keyModel === undefined) return;
 
-    for (const write of keyModel.writes) keyModel.saw(write, { node, invokedAt: time, endedAt: time });
+    for (const write of keyModel.writes)
+      keyModel.addObservation(write, { node, invokedAt: time, endedAt: time });
   }
 
   /** Splits a read, a listing or a round of the watch client into reads of single keys. Other calls are ignored. */
   #addReadingCall(call: Call): void {
-    if (STORE.watch.is(call)) {
+    if (STORE_CALLS.watch.is(call)) {
       this.#addWatchCall(call);
       return;
     }
 
-    if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok') {
+    if ((STORE_CALLS.read.is(call) || STORE_CALLS.prove.is(call)) && call.outcome === 'ok') {
       this.#addRead(call, 'get', call.input.key, call.output.found);
     }
 
-    if (STORE.list.is(call) && call.outcome === 'ok') {
+    if (STORE_CALLS.list.is(call) && call.outcome === 'ok') {
       const possibleKeys = call.input.keys;
       const resultsByKey = new Map(call.output.listed);
       for (const key of possibleKeys) {
@@ -180,10 +182,10 @@ export class StoreModel {
     }
   }
 
-  #addRead(call: Call, source: Read['via'], key: string, result: Found): void {
+  #addRead(call: Call, source: KeyRead['source'], key: string, result: ReadResult): void {
     const { node, invokedAt, endedAt } = call;
     const values = result.values.filter((value) => value !== null);
-    this.#pendingReads.push({ node, invokedAt, endedAt, key, via: source, values, expires: result.expires });
+    this.#pendingReads.push({ node, invokedAt, endedAt, key, source, values, expires: result.expires });
 
     const hasSeveralRecords = result.values.length > 1;
     if (result.conflict !== hasSeveralRecords) {
@@ -194,15 +196,15 @@ export class StoreModel {
     }
   }
 
-  #checkRead(read: Read, faults: Faults): void {
+  #checkRead(read: KeyRead, faults: FaultModel): void {
     const keyModel = this.#getOrCreateKeyModel(read.key);
-    const anomaly = keyModel.read(read, faults);
+    const anomaly = keyModel.checkAndAddRead(read, faults);
     if (anomaly !== null) this.#reportAnomaly(read, anomaly, faults);
     if (read.values.length === 0) return;
 
     const followsOverwrite = keyModel
-      .knownAt(read, faults)
-      .some(({ write }) => keyModel.replacedBy(write, faults).size > 0);
+      .listEvidenceAtCall(read, faults)
+      .some(({ write }) => keyModel.computeReplacedWrites(write, faults).size > 0);
     if (followsOverwrite) this.#countSituation('overwrite');
   }
 
@@ -237,10 +239,10 @@ export class StoreModel {
 
   /** Checks that a node has either all keys of a batch or none of them. */
   #checkBatchAtomicity(
-    batch: readonly Write[],
+    batch: readonly KeyWrite[],
     hasKey: (key: string) => boolean,
     node: string,
-    faults: Faults,
+    faults: FaultModel,
   ): void {
     // A key that expires or has other writes may legitimately be absent, so such a batch is not checked.
     const mayKeysChange = batch.some(
@@ -249,7 +251,7 @@ export class StoreModel {
     if (mayKeysChange) return;
 
     const presentWrite = batch.find(({ key }) => hasKey(key));
-    if (presentWrite === undefined || faults.mayLose(presentWrite)) return;
+    if (presentWrite === undefined || faults.mayClusterHaveLost(presentWrite)) return;
     this.#countSituation('batch');
 
     const missingWrite = batch.find(({ key }) => !hasKey(key));
@@ -263,13 +265,13 @@ export class StoreModel {
   }
 
   /** Checks the individual events in one round of the watch client. */
-  #checkWatch(call: WatchCall, faults: Faults): void {
+  #checkWatch(call: WatchCall, faults: FaultModel): void {
     const { node, endedAt } = call;
     const { keys, openedAt } = call.input;
 
     if (call.outcome !== 'ok') {
       // A node that has restarted serves no watch until it has caught up, so all faults since the last recovery count.
-      const isExcused = faults.isDisturbed(node, faults.recoveryBefore(openedAt), endedAt);
+      const isExcused = faults.hasNodeFault(node, faults.findLastRecoveryTime(openedAt), endedAt);
       if (!isExcused) this.#addWatchViolation(call, call.error ?? 'failed');
       return;
     }
@@ -310,15 +312,17 @@ export class StoreModel {
   /** Checks that no value of a key arrived after the write that replaced it. */
   #checkEventOrder(
     call: WatchCall,
-    receivedWrites: readonly Write[],
+    receivedWrites: readonly KeyWrite[],
     keyModel: KeyModel,
-    faults: Faults,
+    faults: FaultModel,
   ): void {
     for (const [i, write] of receivedWrites.entries()) {
-      if (!isOneRecord(write)) continue;
+      if (!isAppliedExactlyOnce(write)) continue;
 
       const receivedEarlier = receivedWrites.slice(0, i);
-      const isOutOfOrder = receivedEarlier.some((other) => keyModel.replacedBy(other, faults).has(write));
+      const isOutOfOrder = receivedEarlier.some((other) =>
+        keyModel.computeReplacedWrites(other, faults).has(write),
+      );
       if (isOutOfOrder)
         this.#addWatchViolation(
           call,
@@ -330,7 +334,7 @@ export class StoreModel {
   }
 
   /** Accepting or refusing a write also reveals something about the key's state, so those responses are checked too. */
-  #checkWriteResponse(write: Write, keyModel: KeyModel, faults: Faults): void {
+  #checkWriteResponse(write: KeyWrite, keyModel: KeyModel, faults: FaultModel): void {
     const { outcome, call } = write;
     const keyState = new KeyStateAtWrite(write, keyModel, faults);
 
@@ -347,7 +351,7 @@ export class StoreModel {
     }
   }
 
-  #checkAcceptedWrite(write: Write, keyState: KeyStateAtWrite): void {
+  #checkAcceptedWrite(write: KeyWrite, keyState: KeyStateAtWrite): void {
     const { isBatch, prefix, expects: expectedLabel } = write.call;
 
     // A node must refuse to delete a key that has no value. A delete by prefix just skips such keys.
@@ -367,13 +371,13 @@ export class StoreModel {
   }
 
   /** Checks that enough nodes can have stored the write to satisfy its option `w`. */
-  #checkAcks(write: Write, requiredAcks: Acks, faults: Faults): void {
+  #checkAcks(write: KeyWrite, requiredAcks: AckRequirement, faults: FaultModel): void {
     const { key, node, call, invokedAt, endedAt } = write;
     const reportedAcks = call.acks ?? 0;
-    const maxCopies = Math.min(reportedAcks, faults.reachOf(write, endedAt).size);
+    const maxCopies = Math.min(reportedAcks, faults.computeReachableNodes(write, endedAt).size);
     if (typeof requiredAcks === 'string') this.#countSituation(requiredAcks);
 
-    if (maxCopies < faults.needOf(write)) {
+    if (maxCopies < faults.computeRequiredCopies(write)) {
       const description =
         `${node} acknowledged a write of the key ${key} too early: the client required copies on ` +
         `w=${requiredAcks}, but at most ${maxCopies} nodes can have stored the write by then`;
@@ -387,7 +391,7 @@ export class StoreModel {
     const isOutsideModel =
       isReserved(key) || key.startsWith(TRIAL_KEY_PREFIX) || key.startsWith(LEDGER_PREFIX);
     if (isOutsideModel) return;
-    this.judge();
+    this.checkCallsOnce();
 
     // This also creates a model for a key that no client has written, so that `#checkFinalState` checks that key too.
     const keyModel = this.#getOrCreateKeyModel(key);
@@ -424,13 +428,13 @@ export class StoreModel {
   }
 
   /** Checks a node's final state, after all of its entries have been added. */
-  #checkFinalState({ node, time }: InferOp<typeof LATTICE_EVENTS.final>, faults: Faults): void {
-    const isFirstNode = this.unread.size === this.#nodes.length;
+  #checkFinalState({ node, time }: InferOp<typeof LATTICE_EVENTS.final>, faults: FaultModel): void {
+    const isFirstNode = this.unreadNodes.size === this.#nodes.length;
 
     for (const [key, keyModel] of this.#keyModels) {
       const values = this.#finalValuesByKey.get(key) ?? [];
-      const read: Read = { key, node, invokedAt: time, endedAt: time, via: 'final', values };
-      const anomaly = keyModel.read(read, faults);
+      const read: KeyRead = { key, node, invokedAt: time, endedAt: time, source: 'final', values };
+      const anomaly = keyModel.checkAndAddRead(read, faults);
       if (anomaly !== null) this.#reportAnomaly(read, anomaly, faults);
 
       // All nodes must have the same writes, so those writes are counted only once.
@@ -442,11 +446,11 @@ export class StoreModel {
     }
 
     this.#finalValuesByKey.clear();
-    this.unread.delete(node);
+    this.unreadNodes.delete(node);
   }
 
-  #countSurvivingWrites(finalRead: Read, keyModel: KeyModel, faults: Faults): void {
-    const survivingWrites = new Set(keyModel.surviving(faults).map((evidence) => evidence.write));
+  #countSurvivingWrites(finalRead: KeyRead, keyModel: KeyModel, faults: FaultModel): void {
+    const survivingWrites = new Set(keyModel.listSurvivingEvidence(faults).map((evidence) => evidence.write));
     for (const write of survivingWrites) {
       this.#countSituation(write.value === null ? 'delete' : 'write');
 
@@ -459,17 +463,17 @@ export class StoreModel {
     }
   }
 
-  #reportAnomaly(read: Read, anomaly: Anomaly, faults: Faults): void {
+  #reportAnomaly(read: KeyRead, anomaly: ReadAnomaly, faults: FaultModel): void {
     // Only missing and stale values have evidence. In both cases, the node lacks a write that it should have.
-    if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
+    if (read.source === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
 
     const property = classifyAnomaly(anomaly, read, faults);
-    const description = `${SOURCE_DESCRIPTIONS[read.via]} ${read.node} ${describeAnomaly(read.key, anomaly)}`;
+    const description = `${SOURCE_DESCRIPTIONS[read.source]} ${read.node} ${describeAnomaly(read.key, anomaly)}`;
     this.#addViolation(property, description, { node: read.node, at: getViolationTime(anomaly, read) });
   }
 
   /** Reports that a node has accepted a write that it had to refuse, or the other way round. */
-  #reportWrongDecision(property: Property, { key, node, outcome, invokedAt }: Write): void {
+  #reportWrongDecision(property: StoreProperty, { key, node, outcome, invokedAt }: KeyWrite): void {
     const description =
       outcome === 'ok'
         ? `${node} accepted a conditional write or a delete of the key ${key}, ` +
@@ -483,7 +487,7 @@ export class StoreModel {
     this.#addViolation('watch', `a watch (change stream) on ${node} ${problem}`, { node, at: endedAt });
   }
 
-  #addViolation(property: Property, description: string, { at, node }: ViolationOrigin): void {
+  #addViolation(property: StoreProperty, description: string, { at, node }: ViolationOrigin): void {
     const violations = this.violations.get(property) ?? [];
     if (violations.length >= MAX_VIOLATIONS_PER_PROPERTY) return;
 
@@ -491,9 +495,9 @@ export class StoreModel {
     this.violations.set(property, [...violations, { what, at, node }]);
   }
 
-  #countSituation(situation: Situation): void {
-    const count = this.situations.get(situation) ?? 0;
-    this.situations.set(situation, count + 1);
+  #countSituation(situation: CoverageSituation): void {
+    const count = this.situationCounts.get(situation) ?? 0;
+    this.situationCounts.set(situation, count + 1);
   }
 
   #getOrCreateKeyModel(key: string): KeyModel {
@@ -505,13 +509,13 @@ export class StoreModel {
 
 /** Determines which states a key may have had on a write's node, at the time when that node handled the write. */
 class KeyStateAtWrite {
-  readonly #write: Write;
+  readonly #write: KeyWrite;
   readonly #keyModel: KeyModel;
-  readonly #faults: Faults;
+  readonly #faults: FaultModel;
   /** The other writes of the key that may have taken effect before this write ended. */
-  readonly #otherWrites: readonly Write[];
+  readonly #otherWrites: readonly KeyWrite[];
 
-  constructor(write: Write, keyModel: KeyModel, faults: Faults) {
+  constructor(write: KeyWrite, keyModel: KeyModel, faults: FaultModel) {
     this.#write = write;
     this.#keyModel = keyModel;
     this.#faults = faults;
@@ -541,7 +545,7 @@ class KeyStateAtWrite {
 
       const firstStart = Math.min(other.invokedAt, invokedAt);
       const lastEnd = Math.max(other.endedAt, endedAt);
-      return !this.#faults.mayForget(node, firstStart, Infinity, lastEnd);
+      return !this.#faults.mayNodeHaveLost(node, firstStart, Infinity, lastEnd);
     });
     return !hasAcceptedRival;
   }
@@ -569,25 +573,29 @@ class KeyStateAtWrite {
   /** Returns whether the node certainly had the write with this label, unchanged and without any conflict. */
   #isCertainlyOnlyValue(label: string | null | undefined): boolean {
     const faults = this.#faults;
-    const evidence = this.#keyModel.knownAt(this.#write, faults).find(({ write }) => write.value === label);
+    const evidence = this.#keyModel
+      .listEvidenceAtCall(this.#write, faults)
+      .find(({ write }) => write.value === label);
     const expectedWrite = evidence?.write;
     if (expectedWrite === undefined || mayHaveExpired(expectedWrite, this.#write, faults)) return false;
 
     // If a wrong clock has dated a record in the future, its node gives the record a new version.
-    const mayHaveNewVersion = faults.clockErrorMs(expectedWrite.invokedAt, this.#write.endedAt) !== 0;
+    const mayHaveNewVersion = faults.computeClockErrorMs(expectedWrite.invokedAt, this.#write.endedAt) !== 0;
     if (mayHaveNewVersion) return false;
 
     return this.#otherWrites.every((other) => {
-      if (!isOneRecord(other)) return false;
-      return other === expectedWrite || this.#keyModel.replacedBy(expectedWrite, faults).has(other);
+      if (!isAppliedExactlyOnce(other)) return false;
+      return (
+        other === expectedWrite || this.#keyModel.computeReplacedWrites(expectedWrite, faults).has(other)
+      );
     });
   }
 
   /** Returns whether a read at the same time and on the same node as the write could have returned these values. */
-  #mayReadReturn(values: readonly string[], source: Read['via']): boolean {
+  #mayReadReturn(values: readonly string[], source: KeyRead['source']): boolean {
     const { key, node, invokedAt, endedAt } = this.#write;
-    const read: Read = { key, node, invokedAt, endedAt, via: source, values };
-    return this.#keyModel.explain(read, this.#faults) === null;
+    const read: KeyRead = { key, node, invokedAt, endedAt, source, values };
+    return this.#keyModel.findAnomaly(read, this.#faults) === null;
   }
 }
 
@@ -595,12 +603,16 @@ class KeyStateAtWrite {
  * Returns whether a watch must report this put as an event of its own. Changes that become durable together are merged
  * into one event, so that is certain only if nothing else can have changed the key during the put.
  */
-function mustCauseOwnEvent(write: Write, allWritesOfKey: readonly Write[], faults: Faults): boolean {
-  if (write.value === null || !isOneRecord(write)) return false;
+function mustCauseOwnEvent(
+  write: KeyWrite,
+  allWritesOfKey: readonly KeyWrite[],
+  faults: FaultModel,
+): boolean {
+  if (write.value === null || !isAppliedExactlyOnce(write)) return false;
 
   const mayExpireAtOnce = mayHaveExpired(write, write, faults);
   const hasRecentClockFault =
-    faults.clockErrorMs(write.invokedAt - MAX_TIMESTAMP_LEAD_MS, write.endedAt) !== 0;
+    faults.computeClockErrorMs(write.invokedAt - MAX_TIMESTAMP_LEAD_MS, write.endedAt) !== 0;
   const overlapsOtherWrite = allWritesOfKey.some(
     (other) => other !== write && other.endedAt >= write.invokedAt && other.invokedAt <= write.endedAt,
   );
@@ -614,7 +626,7 @@ const SOURCE_DESCRIPTIONS = {
   final: 'the final state of',
 };
 
-function describeAnomaly(key: string, anomaly: Anomaly): string {
+function describeAnomaly(key: string, anomaly: ReadAnomaly): string {
   switch (anomaly.kind) {
     case 'invented':
       return `contained ${key} = ${anomaly.value}, but no client had written that value`;
@@ -647,15 +659,15 @@ function describeAnomaly(key: string, anomaly: Anomaly): string {
 }
 
 /** A final read happens long after the cause of its anomaly, so its violation gets the time of the affected write. */
-function getViolationTime(anomaly: Anomaly, read: Read): number {
-  if (read.via !== 'final' || anomaly.kind === 'invented') return read.endedAt;
+function getViolationTime(anomaly: ReadAnomaly, read: KeyRead): number {
+  if (read.source !== 'final' || anomaly.kind === 'invented') return read.endedAt;
 
   const affectedWrite = 'write' in anomaly ? anomaly.write : anomaly.evidence.write;
   return affectedWrite.invokedAt;
 }
 
 /** Returns the most specific property that the anomaly violates. */
-function classifyAnomaly(anomaly: Anomaly, read: Read, faults: Faults): Property {
+function classifyAnomaly(anomaly: ReadAnomaly, read: KeyRead, faults: FaultModel): StoreProperty {
   if (anomaly.kind === 'invented') return 'no-invented-values';
   if (anomaly.kind === 'overdue' || anomaly.kind === 'misdated') return 'expiry';
   if (anomaly.kind === 'refused') {
@@ -668,11 +680,11 @@ function classifyAnomaly(anomaly: Anomaly, read: Read, faults: Faults): Property
   // replaced the stale value.
   const { evidence } = anomaly;
   const { write } = evidence;
-  if (read.via === 'watch') return 'watch';
-  if (evidence.isPromised === true) return 'write-acks';
+  if (read.source === 'watch') return 'watch';
+  if (evidence.isImpliedByAcks === true) return 'write-acks';
 
   const isLostInRestart =
-    read.via !== 'final' && faults.hasRestarted(read.node, evidence.invokedAt, read.endedAt);
+    read.source !== 'final' && faults.mayHaveRestarted(read.node, evidence.invokedAt, read.endedAt);
   if (isLostInRestart) return 'no-lost-writes';
 
   if (anomaly.kind === 'missing') {
@@ -684,7 +696,7 @@ function classifyAnomaly(anomaly: Anomaly, read: Read, faults: Faults): Property
     if (returnsReplacementToo) return 'conflicts-surfaced';
   }
 
-  if (read.via === 'list') return 'listing';
+  if (read.source === 'list') return 'listing';
   if (write.value === null) return 'deletes';
-  return read.via === 'final' ? 'no-lost-writes' : 'monotonic-reads';
+  return read.source === 'final' ? 'no-lost-writes' : 'monotonic-reads';
 }

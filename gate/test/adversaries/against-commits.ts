@@ -144,12 +144,13 @@ async function untilCommit(arena: Arena, name: string): Promise<{ hash: string; 
     return proven !== '';
   });
   // Imported late: weakened.ts loads this file before it edits the node's modules.
-  const { decodeRecord, sealOf, signedOf } = await import('../../../node/protocol/state/record.ts');
-  const { hashOfStatement } = await import('../../../node/protocol/state/log/commit.ts');
+  const { decodeRecord, readRecordSeal, getSignedStatement } =
+    await import('../../../node/protocol/state/record.ts');
+  const { hashCommitStatement } = await import('../../../node/protocol/state/log/commit.ts');
   const record = decodeRecord(Buffer.from(proven, 'base64'));
   return {
-    hash: Buffer.from(hashOfStatement(signedOf(record).message)).toString('hex'),
-    previous: Buffer.from(sealOf(record).previous).toString('hex'),
+    hash: Buffer.from(hashCommitStatement(getSignedStatement(record).message)).toString('hex'),
+    previous: Buffer.from(readRecordSeal(record).previousHash).toString('hex'),
   };
 }
 

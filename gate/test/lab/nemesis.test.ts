@@ -1,6 +1,6 @@
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import { limitsChecker } from '../../../chaos/core/limits-checker.ts';
-import { honestRoot } from '../../store/checkers/honest-root.ts';
+import { honestRootChecker } from '../../store/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../../cluster/simulated/cluster.ts';
 import { NodeStartError } from '../../../chaos/core/cluster.ts';
 import type { Cluster } from '../../../chaos/core/cluster.ts';
@@ -90,7 +90,7 @@ describe('a schedule is played', () => {
       'fault 1, kill: in effect: true',
       'fault 1, kill: gone: true',
     ]);
-    const checking = new CheckerSet([honestRoot, limitsChecker], NODES);
+    const checking = new CheckerSet([honestRootChecker, limitsChecker], NODES);
     for (const op of lines) checking.add(op);
     expect(checking.evaluate().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });

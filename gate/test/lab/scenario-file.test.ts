@@ -8,7 +8,7 @@ import { collectVerbs } from '../../../chaos/core/scenario/verbs.ts';
 import { BadFileError } from '../../../chaos/core/util/files.ts';
 import { Schedule, swapInActualLeader } from '../../../chaos/core/nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../../../chaos/core/run-context.ts';
-import { readOwnScenario, SCENARIOS } from '../../scenarios/index.ts';
+import { readUserScenario, SCENARIOS } from '../../scenarios/index.ts';
 import { getNamedNodes } from '../../../chaos/core/fault-spec.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 
@@ -157,7 +157,7 @@ describe('a scenario file', () => {
 function read(text: string): Scenario {
   const file = path.join(directory, 'mine.yml');
   writeFileSync(file, text);
-  return readOwnScenario(file);
+  return readUserScenario(file);
 }
 
 function withStep(step: string): Scenario {

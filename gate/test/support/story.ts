@@ -5,13 +5,13 @@ import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
 import type { InferCall } from '../../../chaos/core/history/call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
-import { STORE } from '../../store/calls.ts';
+import { STORE_CALLS } from '../../store/calls.ts';
 import { faultFacts } from './fault-facts.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;
 
-type Calls = { [F in keyof typeof STORE]: InferCall<(typeof STORE)[F]> };
+type Calls = { [F in keyof typeof STORE_CALLS]: InferCall<(typeof STORE_CALLS)[F]> };
 type Invoke = { [F in keyof Calls]: { f: F } & Calls[F]['input'] }[keyof Calls];
 /** The type of a completion, with the fields of its value. */
 export type End = { type: Op['type']; error?: string } & NonNullable<Calls[keyof Calls]['output']>;
@@ -32,7 +32,7 @@ export class Story {
   call(node: string, at: number, invoke: Invoke, end: End, tookMs = ANSWER_MS): void {
     const { f, ...input } = invoke;
     const { type, error, ...output } = end;
-    const about = { process: (this.#process += 1), f: STORE[f].f, node };
+    const about = { process: (this.#process += 1), f: STORE_CALLS[f].f, node };
     this.lines.push({ ...about, type: 'invoke', value: input, time: at });
     this.lines.push({ ...about, type, value: output, error, time: at + tookMs });
   }

@@ -1,12 +1,17 @@
 /** The ledger's core in virtual time: processes, registers and published entries, with calls that are late or lost. */
 import assert from 'node:assert/strict';
 import { createSeededRandom } from '../../../chaos/core/util/random.ts';
-import { beginnings, Book, decisionAt, type Snapshot } from '../../core/book.ts';
-import { BLANK_REGISTER, type Call, type Reading, type Register } from '../../core/proposer.ts';
+import { createInitialSnapshots, Book, parseDecision, type BookSnapshot } from '../../core/book.ts';
+import {
+  BLANK_REGISTER,
+  type RegisterCall,
+  type RegisterReading,
+  type Register,
+} from '../../core/proposer.ts';
 import { Order } from '../../core/schema.ts';
 import type { Entry, EntryBody, Genesis, Outcome, Transfer } from '../../core/schema.ts';
-import { Site, TICK_MS, type Effect, type Input } from '../../core/site.ts';
-import { oldestOf } from '../../core/state.ts';
+import { Site, TICK_INTERVAL_MS, type SiteEffect, type SiteInput } from '../../core/site.ts';
+import { getOldestRetainedSequence } from '../../core/state.ts';
 
 const EPOCH_MS = 1_800_000_000_000;
 export const WITNESSES = { north: ['n1', 'n2', 'n5'], south: ['n3', 'n4', 'n5'] };
@@ -42,7 +47,7 @@ export class World {
   readonly incarnations = new Map<string, string>();
   /** by site, then by sequence */
   readonly published = new Map<string, Map<number, Entry>>();
-  readonly #checkpoints = new Map<string, Snapshot>();
+  readonly #checkpoints = new Map<string, BookSnapshot>();
   #events: { readonly at: number; readonly run: () => void }[] = [];
   #count = 0;
 
@@ -65,7 +70,7 @@ export class World {
 
   /** It lives while it is in `processes`. */
   start(site: string): Site {
-    const seal = (body: EntryBody): Entry => {
+    const signEntry = (body: EntryBody): Entry => {
       const sealed = {
         header: '',
         signature: '',
@@ -75,13 +80,16 @@ export class World {
       return { ...body, root: '', count: body.operations.length, hash, sealed };
     };
     const { genesis, random } = this;
-    const process = new Site({ genesis, genesisHash: 'genesis', hasKey: () => true, seal, random }, site);
+    const process = new Site(
+      { genesis, genesisHash: 'genesis', hasKey: () => true, signEntry, random },
+      site,
+    );
     const tick = (): void => {
       if (!this.processes.includes(process)) return;
       this.step(process, { type: 'tick' });
-      this.#after(TICK_MS, tick);
+      this.#after(TICK_INTERVAL_MS, tick);
     };
-    this.#after(random() * TICK_MS, tick);
+    this.#after(random() * TICK_INTERVAL_MS, tick);
     return process;
   }
 
@@ -134,8 +142,8 @@ export class World {
   }
 
   outcomeAt(at: number, id: string): Outcome | undefined {
-    const place = this.process(at).book?.placeOf(id);
-    return place && decisionAt(place.entry.sealed, place.index).outcome;
+    const place = this.process(at).book?.findDecisionLocation(id);
+    return place && parseDecision(place.entry.sealed, place.index).outcome;
   }
 
   run(ms: number): void {
@@ -148,20 +156,20 @@ export class World {
     this.now = until;
   }
 
-  step(process: Site, input: Input): void {
+  step(process: Site, input: SiteInput): void {
     if (!this.processes.includes(process)) return;
     for (const effect of process.step(input, this.#readMonotonicClock(process), this.#readClock(process)))
       this.#perform(process, effect);
   }
 
-  #perform(process: Site, effect: Effect): void {
+  #perform(process: Site, effect: SiteEffect): void {
     const { name: site } = process;
     switch (effect.type) {
       case 'call': {
         const { acceptor } = effect;
         const isLost = (): boolean =>
           this.down.has(acceptor.split('/')[1] ?? '') || this.random() < this.loss;
-        const answer = (reading: Extract<Input, { type: 'answered' }>['reading']): void =>
+        const answer = (reading: Extract<SiteInput, { type: 'answered' }>['reading']): void =>
           this.#soon(() => this.step(process, { type: 'answered', acceptor, reading }));
         return this.#soon(() => {
           if (isLost()) return answer(null);
@@ -208,7 +216,8 @@ export class World {
         if (state.head.sequence <= (this.#checkpoints.get(site)?.state.head.sequence ?? 0)) return;
         this.#checkpoints.set(site, effect.snapshot);
         const stored = this.published.get(site);
-        for (const sequence of stored?.keys() ?? []) if (sequence < oldestOf(state)) stored?.delete(sequence);
+        for (const sequence of stored?.keys() ?? [])
+          if (sequence < getOldestRetainedSequence(state)) stored?.delete(sequence);
       }
     }
   }
@@ -221,7 +230,7 @@ export class World {
     return this.now + (this.monotonicErrors.get(process) ?? 0);
   }
 
-  #call(site: string, { acceptor, write }: Call): Reading {
+  #call(site: string, { acceptor, write }: RegisterCall): RegisterReading {
     const key = `${site} ${acceptor}`;
     const isWritten = write !== null && write.version === (this.registers.get(key)?.version ?? null);
     if (isWritten) this.registers.set(key, { ...write, version: String((this.#count += 1)) });
@@ -248,11 +257,13 @@ export class World {
       if (snapshot === undefined || (entries[0]?.sequence ?? 0) <= head + 1) return;
       const book = new Book(
         this.genesis,
-        JSON.parse(JSON.stringify(snapshot)) as Snapshot,
+        JSON.parse(JSON.stringify(snapshot)) as BookSnapshot,
         site === process.name,
       );
-      const remembered = this.chains.get(site)?.slice(oldestOf(book.state) - 1, book.state.head.sequence);
-      for (const entry of remembered ?? []) book.remember(entry);
+      const remembered = this.chains
+        .get(site)
+        ?.slice(getOldestRetainedSequence(book.state) - 1, book.state.head.sequence);
+      for (const entry of remembered ?? []) book.retainEntry(entry);
       this.step(process, { type: 'checkpoint', book });
     });
   }
@@ -274,7 +285,7 @@ export function keyOf(name: string): string {
 
 /** The shares that follow from whole chains. @throws if an entry breaks the rules */
 export function replayed({ genesis, chains }: World): readonly Book[] {
-  return beginnings(genesis, 'genesis').map((snapshot) => {
+  return createInitialSnapshots(genesis, 'genesis').map((snapshot) => {
     const book = new Book(genesis, snapshot, true);
     for (const entry of chains.get(snapshot.state.site) ?? []) assert.equal(book.apply(entry), null);
     return book;

@@ -6,13 +6,13 @@ import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts'
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
-import { Admission } from './admission.ts';
+import { AdmissionControl } from './admission-control.ts';
 import { Backpressure } from './backpressure.ts';
 import type { HttpServer } from '../server/server.ts';
 
 const { jest } = import.meta;
 
-const ONE_AT_A_TIME = { capacity: 1, queueMax: 1, waitMs: 60_000 };
+const ONE_AT_A_TIME = { capacity: 1, maxQueueLength: 1, maxWaitMs: 60_000 };
 const LARGE = 'v'.repeat(20_000);
 const servers = useClosables<HttpServer>();
 
@@ -32,7 +32,7 @@ it.each(['uploads', 'largeWrites'])(
 );
 
 it('counts a small write until it ends, also after its client has hung up', async () => {
-  const { api, put, port } = await serve({ smallWrites: { ...ONE_AT_A_TIME, queueMax: 0 } });
+  const { api, put, port } = await serve({ smallWrites: { ...ONE_AT_A_TIME, maxQueueLength: 0 } });
   const client = send(port, 11, '{"value":1}');
   await eventually(() => api.begun === 1);
   client.resetAndDestroy();
@@ -106,7 +106,7 @@ describe('an upload that holds all the memory', () => {
 
 /** @returns a function that begins a chunked upload. All uploads share memory for one */
 function uploader() {
-  const admission = new Admission({ pools: { uploads: ONE_AT_A_TIME } });
+  const admission = new AdmissionControl({ pools: { uploads: ONE_AT_A_TIME } });
   const backpressure = new Backpressure(admission, 100_000);
   return () => {
     const socket = new Socket();
@@ -116,7 +116,11 @@ function uploader() {
       headers: { 'content-type': 'application/json' },
     });
     body.write(' '.repeat(5_000));
-    const written = backpressure.withBody(body as unknown as IncomingMessage, 1, async () => undefined);
+    const written = backpressure.admitWriteWithBody(
+      body as unknown as IncomingMessage,
+      1,
+      async () => undefined,
+    );
     return {
       body,
       outcome: written.then(
@@ -141,7 +145,7 @@ class StalledLattice extends FakeLattice {
 async function serve(pools: NonNullable<ApiOptions['pools']>) {
   const api = new StalledLattice();
   const requests: IncomingMessage[] = [];
-  const server = apiServer({ api, began: (request) => requests.push(request) }, { pools });
+  const server = apiServer({ api, onRequestStart: (request) => requests.push(request) }, { pools });
   servers.push(server);
   const port = await server.listen();
   const put = (key: string, value: string) =>

@@ -10,10 +10,10 @@
  * no lease, or loses its lease, has no effect and receives a 503 response.
  */
 import type { IncomingMessage } from 'node:http';
-import { REQUEST_BYTES } from '../../ports.ts';
+import { REQUEST_OVERHEAD_BYTES } from '../../ports.ts';
 import { parseJsonBody, readJsonBytes } from '../request/body.ts';
 import type { ExactJson } from '../request/json.ts';
-import { unavailable, type Admission } from './admission.ts';
+import { createUnavailableProblem, type AdmissionControl } from './admission-control.ts';
 import type { Lease } from './pool.ts';
 
 /** An estimate of the memory that a write needs for each of its entries. */
@@ -40,10 +40,10 @@ const TOO_SLOW_MESSAGE =
  * Runs each write when there is memory for it. A write keeps its leases until it ends, even if its client disconnects.
  */
 export class Backpressure {
-  readonly #admission: Pick<Admission, 'acquire'>;
+  readonly #admission: Pick<AdmissionControl, 'acquire'>;
   readonly #maxBodyBytes: number;
 
-  constructor(admission: Pick<Admission, 'acquire'>, maxBodyBytes: number) {
+  constructor(admission: Pick<AdmissionControl, 'acquire'>, maxBodyBytes: number) {
     this.#admission = admission;
     this.#maxBodyBytes = maxBodyBytes;
   }
@@ -56,7 +56,7 @@ export class Backpressure {
    *   can take thirty times as much memory as the body.
    * @throws HttpProblem if the body is invalid or no memory becomes available. Errors of `write` are passed on.
    */
-  async withBody(
+  async admitWriteWithBody(
     request: IncomingMessage,
     maxEntries: number,
     write: (json: ExactJson) => Promise<void>,
@@ -66,7 +66,7 @@ export class Backpressure {
     try {
       const body = await readJsonBytes(request, this.#maxBodyBytes, async (bodyBytes, abortRead) => {
         uploadLease = await this.#admission.acquire('uploads', request, bodyBytes, BUSY_MESSAGE);
-        const evict = (): void => abortRead(unavailable(TOO_SLOW_MESSAGE));
+        const evict = (): void => abortRead(createUnavailableProblem(TOO_SLOW_MESSAGE));
         return trackUploadProgress(uploadLease, bodyBytes, evict);
       });
       // The upload is complete, so the write can no longer be evicted for being slow.
@@ -84,7 +84,11 @@ export class Backpressure {
    * Calls `write` when there is memory for `entryCount` entries. This method admits deletes whose keys are not listed
    * in a body.
    */
-  withoutBody(request: IncomingMessage, entryCount: number, write: () => Promise<void>): Promise<void> {
+  admitWriteWithoutBody(
+    request: IncomingMessage,
+    entryCount: number,
+    write: () => Promise<void>,
+  ): Promise<void> {
     return this.#runWithWriteLease(request, BYTES_PER_ENTRY * entryCount, write);
   }
 
@@ -93,7 +97,7 @@ export class Backpressure {
     contentBytes: number,
     write: () => Promise<void>,
   ): Promise<void> {
-    const estimatedBytes = REQUEST_BYTES + contentBytes;
+    const estimatedBytes = REQUEST_OVERHEAD_BYTES + contentBytes;
     const poolName = estimatedBytes <= MAX_SMALL_WRITE_BYTES ? 'smallWrites' : 'largeWrites';
     const lease = await this.#admission.acquire(poolName, request, estimatedBytes, BUSY_MESSAGE);
     try {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { addressGroup } from './connections.ts';
-import { limitsOf } from './limits.ts';
+import { toAddressGroup } from './connections.ts';
+import { resolveClientLimits } from './limits.ts';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { eventually } from '../../test/support/http-client.ts';
@@ -122,8 +122,8 @@ it.each([
   [480, 480, 466],
   [16, 16, 12],
 ])('a process that can afford %d connections takes %d, and %d requests', (most, connections, requests) => {
-  const { connectionsMax, pools } = limitsOf({ connectionsMax: most });
-  expect([connectionsMax, pools.requests.capacity]).toEqual([connections, requests]);
+  const { maxConnections, pools } = resolveClientLimits({ maxConnections: most });
+  expect([maxConnections, pools.requests.capacity]).toEqual([connections, requests]);
 });
 
 it.each([
@@ -136,7 +136,7 @@ it.each([
   ['fe80::1:2:3:4', 'fe80:0:0:0'],
   ['', ''],
 ])('counts %s as address %s', (address, group) => {
-  expect(addressGroup(address)).toBe(group);
+  expect(toAddressGroup(address)).toBe(group);
 });
 
 interface Client {
@@ -145,7 +145,7 @@ interface Client {
   isClosed: boolean;
 }
 
-async function start({ connectionsMax = Infinity, requests = 0 }) {
+async function start({ connectionsMax: maxConnections = Infinity, requests = 0 }) {
   const ignore = (): void => undefined;
   const pools = requests === 0 ? {} : { requests: { capacity: requests } };
   const server = apiServer(
@@ -158,9 +158,9 @@ async function start({ connectionsMax = Infinity, requests = 0 }) {
           next();
         },
       ],
-      claimsMember: ({ headers }) => headers['x-member'] !== undefined,
+      claimsToBeMember: ({ headers }) => headers['x-member'] !== undefined,
     },
-    { insecure: true, drainMs: 50, connectionsMax, pools },
+    { insecure: true, drainMs: 50, maxConnections, pools },
   );
   servers.push(server);
   const port = await server.listen();

@@ -20,13 +20,13 @@ export interface Connection {
   /** The socket on which requests arrive. With TLS, the TLS socket replaces the TCP socket after the handshake. */
   socket: Socket;
   /** The IPv4 address or IPv6 network that identifies the client. See `toAddressGroup`. */
-  readonly address: string;
+  readonly addressGroup: string;
   /** The response to the latest request, even if that response has been sent. Null before the first request. */
-  response: ServerResponse | null;
+  latestResponse: ServerResponse | null;
   /** Whether the latest request claimed to come from a member. Only the response shows whether the claim was true. */
-  claimsMember: boolean;
+  claimsToBeMember: boolean;
   /** When the connection was opened or received its latest request, by `performance.now()`. */
-  usedAt: number;
+  lastUsedAtMs: number;
   /** The leases (shares of limited pools) that are released when the connection closes. */
   readonly leases: Set<Lease>;
 }
@@ -46,24 +46,24 @@ export class Connections {
   add(socket: Socket): void {
     if (this.#openConnections.size >= this.#maxConnections) this.#evictOneConnection();
 
-    const clientGroup = addressGroup(socket.remoteAddress ?? '');
+    const clientGroup = toAddressGroup(socket.remoteAddress ?? '');
     const connection: Connection = {
       socket,
-      address: clientGroup,
-      response: null,
-      claimsMember: false,
-      usedAt: performance.now(),
+      addressGroup: clientGroup,
+      latestResponse: null,
+      claimsToBeMember: false,
+      lastUsedAtMs: performance.now(),
       leases: new Set(),
     };
     this.#connectionsBySocket.set(socket, connection);
     this.#openConnections.add(connection);
-    this.#countsByAddressGroup.set(clientGroup, this.countOf(clientGroup) + 1);
+    this.#countsByAddressGroup.set(clientGroup, this.countByAddressGroup(clientGroup) + 1);
     socket.once('close', () => this.#remove(connection));
   }
 
   /** Records that a connection has completed its TLS handshake, so that its requests now arrive on `tlsSocket`. */
-  secured(tcpSocket: Socket, tlsSocket: Socket): void {
-    const connection = this.of(tcpSocket);
+  attachTlsSocket(tcpSocket: Socket, tlsSocket: Socket): void {
+    const connection = this.getBySocket(tcpSocket);
     this.#connectionsBySocket.set(tlsSocket, connection);
     connection.socket = tlsSocket;
 
@@ -72,19 +72,19 @@ export class Connections {
   }
 
   /** Returns the connection of a socket that was passed to `add` or `attachTlsSocket`, even if it has closed since. */
-  of(socket: Duplex): Connection {
+  getBySocket(socket: Duplex): Connection {
     const connection = this.#connectionsBySocket.get(socket);
     if (connection === undefined) throw new Error('the server did not report this connection');
     return connection;
   }
 
   /** Returns the sockets of all open connections. */
-  sockets(): readonly Socket[] {
+  listSockets(): readonly Socket[] {
     return [...this.#openConnections].map(({ socket }) => socket);
   }
 
   /** Returns the number of open connections from one address group. */
-  countOf(clientGroup: string): number {
+  countByAddressGroup(clientGroup: string): number {
     return this.#countsByAddressGroup.get(clientGroup) ?? 0;
   }
 
@@ -107,10 +107,13 @@ export class Connections {
   #shouldCloseBefore(a: Connection, b: Connection): boolean {
     if (isIdle(a) !== isIdle(b)) return isIdle(a);
 
-    const countDifference = a.address === b.address ? 0 : this.countOf(a.address) - this.countOf(b.address);
+    const countDifference =
+      a.addressGroup === b.addressGroup
+        ? 0
+        : this.countByAddressGroup(a.addressGroup) - this.countByAddressGroup(b.addressGroup);
     if (countDifference !== 0) return countDifference > 0;
 
-    return a.usedAt < b.usedAt;
+    return a.lastUsedAtMs < b.lastUsedAtMs;
   }
 
   #remove(connection: Connection): void {
@@ -119,9 +122,9 @@ export class Connections {
 
     for (const lease of connection.leases) lease.release();
 
-    const remainingCount = this.countOf(connection.address) - 1;
-    if (remainingCount > 0) this.#countsByAddressGroup.set(connection.address, remainingCount);
-    else this.#countsByAddressGroup.delete(connection.address);
+    const remainingCount = this.countByAddressGroup(connection.addressGroup) - 1;
+    if (remainingCount > 0) this.#countsByAddressGroup.set(connection.addressGroup, remainingCount);
+    else this.#countsByAddressGroup.delete(connection.addressGroup);
   }
 }
 
@@ -131,7 +134,7 @@ export class Connections {
  * The group of an IPv4 address is the address itself, even if it is mapped into IPv6 (`::ffff:192.0.2.1`). The group of
  * an IPv6 address is its first 64 bits.
  */
-export function addressGroup(address: string): string {
+export function toAddressGroup(address: string): string {
   const isIpv4 = address.includes('.');
   if (isIpv4) return address.slice(address.lastIndexOf(':') + 1);
 
@@ -149,12 +152,12 @@ export function addressGroup(address: string): string {
  * Returns whether a connection has no request in progress. As an exception, the connection of a member whose latest
  * request succeeded never counts as idle.
  */
-function isIdle({ response, claimsMember }: Connection): boolean {
-  if (response === null) return true;
+function isIdle({ latestResponse, claimsToBeMember }: Connection): boolean {
+  if (latestResponse === null) return true;
 
-  const isResponseInProgress = !response.writableFinished && !response.destroyed;
+  const isResponseInProgress = !latestResponse.writableFinished && !latestResponse.destroyed;
   if (isResponseInProgress) return false;
 
-  const hasRequestFailed = response.statusCode >= 400;
-  return hasRequestFailed || !claimsMember;
+  const hasRequestFailed = latestResponse.statusCode >= 400;
+  return hasRequestFailed || !claimsToBeMember;
 }

@@ -44,7 +44,7 @@ const POOLS = {
    * Reads with a Merkle proof. Such a read waits for the current flush to disk. In the meantime it holds 3 MB if its
    * key has sixteen large conflicting values.
    */
-  proofs: { capacity: 16, queueMax: 4_096, waitMs: 10_000 },
+  proofs: { capacity: 16, maxQueueLength: 4_096, maxWaitMs: 10_000 },
 
   // The capacities of these pools are bytes of memory.
 
@@ -54,9 +54,9 @@ const POOLS = {
    * Request bodies above 4 KiB, weighted by their announced size. The queue is short because Node.js has already
    * buffered up to 128 KiB of each waiting body.
    */
-  uploads: { capacity: 32 * MIB, queueMax: 256, waitMs: 10_000, stallMs: 1_000 },
+  uploads: { capacity: 32 * MIB, maxQueueLength: 256, maxWaitMs: 10_000, maxStallMs: 1_000 },
   /** Large writes from parsing until the response, weighted by their estimated memory. */
-  largeWrites: { capacity: 48 * MIB, queueMax: 4_096, waitMs: 10_000 },
+  largeWrites: { capacity: 48 * MIB, maxQueueLength: 4_096, maxWaitMs: 10_000 },
   /**
    * Small writes from parsing until the response. The capacity fits one small write on every connection. More writes
    * accumulate only if the disk stalls and clients disconnect and retry.
@@ -66,7 +66,7 @@ const POOLS = {
    * Pages of listings until their clients have received them. The stall limit of 5 s lets a client with 1.7 Mbit/s
    * receive a page of 1 MiB.
    */
-  pages: { capacity: 16 * MIB, queueMax: 4_096, waitMs: 15_000, stallMs: 5_000, isPaced: true },
+  pages: { capacity: 16 * MIB, maxQueueLength: 4_096, maxWaitMs: 15_000, maxStallMs: 5_000, isPaced: true },
   /** Responses that the kernel has not accepted yet, because their clients read slowly or not at all. */
   unsent: { capacity: 32 * MIB },
 } satisfies Record<string, PoolOptions>;
@@ -74,26 +74,26 @@ const POOLS = {
 export type PoolName = keyof typeof POOLS;
 
 /** The limits that a server enforces, after overrides have been applied. */
-export interface Limits {
-  readonly connectionsMax: number;
+export interface ClientLimits {
+  readonly maxConnections: number;
   /**
    * The maximum size of one page of a listing, measured as the JSON text of its entries. A page with a single entry may
    * be larger.
    */
-  readonly pageBytesMax: number;
+  readonly maxPageBytes: number;
   readonly pools: Readonly<Record<PoolName, PoolOptions>>;
 }
 
 /** Values that replace the defaults in this file. */
 export interface LimitOverrides {
   /** The number of connections that the process can afford. The default, 4,224, is also the highest effective value. */
-  readonly connectionsMax?: number;
+  readonly maxConnections?: number;
   /** The maximum number of clients of `/api/lattice/watch` (`AETHEL_WATCHERS_MAX`). Default: 256. */
-  readonly watchersMax?: number;
+  readonly maxWatchers?: number;
   /** The maximum number of clients of `/api/lattice/events` (`AETHEL_EVENT_STREAMS_MAX`). Default: 64. */
-  readonly eventStreamsMax?: number;
+  readonly maxEventStreams?: number;
   /** The maximum size of one page of a listing. Default: 1 MiB. */
-  readonly pageBytesMax?: number;
+  readonly maxPageBytes?: number;
   /** Options of individual pools. They take precedence over the other overrides. */
   readonly pools?: Readonly<Partial<Record<PoolName, Partial<PoolOptions>>>>;
 }
@@ -119,25 +119,25 @@ export function getPoolShares(options: PoolOptions): PoolShares {
 }
 
 /** Returns the limits of this file with the overrides applied. */
-export function limitsOf(overrides: LimitOverrides): Limits {
-  const connectionsMax = Math.min(overrides.connectionsMax ?? Infinity, MAX_CONNECTIONS);
+export function resolveClientLimits(overrides: LimitOverrides): ClientLimits {
+  const maxConnections = Math.min(overrides.maxConnections ?? Infinity, MAX_CONNECTIONS);
   const spareConnections = Math.max(
     MIN_SPARE_CONNECTIONS,
-    Math.floor(connectionsMax * SPARE_CONNECTION_SHARE),
+    Math.floor(maxConnections * SPARE_CONNECTION_SHARE),
   );
 
   const pools: Record<PoolName, PoolOptions> = {
     ...POOLS,
-    requests: { ...POOLS.requests, capacity: Math.max(1, connectionsMax - spareConnections) },
-    watchers: { ...POOLS.watchers, capacity: overrides.watchersMax ?? POOLS.watchers.capacity },
+    requests: { ...POOLS.requests, capacity: Math.max(1, maxConnections - spareConnections) },
+    watchers: { ...POOLS.watchers, capacity: overrides.maxWatchers ?? POOLS.watchers.capacity },
     eventStreams: {
       ...POOLS.eventStreams,
-      capacity: overrides.eventStreamsMax ?? POOLS.eventStreams.capacity,
+      capacity: overrides.maxEventStreams ?? POOLS.eventStreams.capacity,
     },
   };
   for (const name of Object.keys(pools) as PoolName[]) {
     pools[name] = { ...pools[name], ...overrides.pools?.[name] };
   }
 
-  return { connectionsMax, pageBytesMax: overrides.pageBytesMax ?? MIB, pools };
+  return { maxConnections, maxPageBytes: overrides.maxPageBytes ?? MIB, pools };
 }

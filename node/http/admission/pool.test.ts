@@ -1,7 +1,7 @@
 import { eventually } from '../../test/support/http-client.ts';
 import { Pool, type Lease } from './pool.ts';
 
-const LIMITS = { capacity: 10, queueMax: 2, waitMs: 60_000 };
+const LIMITS = { capacity: 10, maxQueueLength: 2, maxWaitMs: 60_000 };
 
 it('lets no light caller overtake a heavy one, and refuses callers beyond the queue', async () => {
   const pool = new Pool(LIMITS);
@@ -18,7 +18,7 @@ it('admits a caller that exceeds the capacity, but only alone', () => {
 });
 
 it('admits the next caller when the one before it has waited too long', async () => {
-  const pool = new Pool({ ...LIMITS, waitMs: 1 });
+  const pool = new Pool({ ...LIMITS, maxWaitMs: 1 });
   const leases = await Promise.all([pool.acquire('a', 6), pool.acquire('a', 9), pool.acquire('a', 4)]);
   expect(leases.map((lease) => lease !== null)).toEqual([true, false, true]);
 });
@@ -43,7 +43,7 @@ it('gives each owner its share, and the reserve to privileged callers only', () 
 });
 
 it('serves the owner that holds least first, however many requests another one has waiting', async () => {
-  const pool = new Pool({ ...LIMITS, capacity: 2, queueMax: 10 });
+  const pool = new Pool({ ...LIMITS, capacity: 2, maxQueueLength: 10 });
   const [first] = [pool.tryAcquire('greedy', 1), pool.tryAcquire('greedy', 1)];
   const served: string[] = [];
   const ask = async (owner: string): Promise<void> => {
@@ -58,7 +58,7 @@ it('serves the owner that holds least first, however many requests another one h
 });
 
 it('evicts for a waiting caller only the holders that wait for their clients', async () => {
-  const pool = new Pool({ ...LIMITS, capacity: 2, stallMs: 4 });
+  const pool = new Pool({ ...LIMITS, capacity: 2, maxStallMs: 4 });
   const evicted: (Lease | null)[] = [];
   const leases = [pool.tryAcquire('working', 1), pool.tryAcquire('stalled', 1)];
   for (const lease of leases) lease?.setEvictable(() => evicted.push(lease));

@@ -20,11 +20,11 @@ export interface PoolOptions {
   /** The fraction of the capacity that only privileged callers may use. Default: 0. */
   readonly reservedShare?: number;
   /** The number of callers that may wait for a lease. Default: 0. */
-  readonly queueMax?: number;
+  readonly maxQueueLength?: number;
   /** A caller is refused after it has waited this long. Default: 0. */
-  readonly waitMs?: number;
+  readonly maxWaitMs?: number;
   /** How long an evictable lease holder may stall while other callers are waiting. Default: no limit. */
-  readonly stallMs?: number;
+  readonly maxStallMs?: number;
   /**
    * Set this option for work that blocks the event loop. After granting a lease, the pool then grants no other lease
    * for as long as the work took.
@@ -94,7 +94,7 @@ export class Pool {
   }
 
   /** Whether the leases exceed the capacity. An evicted holder still counts until it has released its lease. */
-  get isOverdrawn(): boolean {
+  get isOverCapacity(): boolean {
     return this.#totalWeight > this.#options.capacity;
   }
 
@@ -111,11 +111,11 @@ export class Pool {
 
   /** Acquires a lease, and waits if necessary. Resolves with null if the queue is full or `maxWaitMs` has passed. */
   async acquire(owner: Owner, weight: number): Promise<Lease | null> {
-    const { queueMax = 0 } = this.#options;
+    const { maxQueueLength = 0 } = this.#options;
     const lease = this.tryAcquire(owner, weight);
     if (lease !== null) return lease;
 
-    const hasRoomInQueue = this.#waiters.size < queueMax;
+    const hasRoomInQueue = this.#waiters.size < maxQueueLength;
     return hasRoomInQueue ? this.#waitInQueue(owner, weight) : null;
   }
 
@@ -123,10 +123,10 @@ export class Pool {
    * Acquires an evictable lease for memory that is already in use, so the call always succeeds. If the pool is then
    * over its capacity, the oldest holders are evicted at once.
    */
-  overdraw(owner: Owner, weight: number, evict: () => void): Lease {
+  forceAcquire(owner: Owner, weight: number, evict: () => void): Lease {
     const lease = this.#grant(owner, weight);
     lease.setEvictable(evict);
-    if (this.isOverdrawn) this.#evictOldestHolders();
+    if (this.isOverCapacity) this.#evictOldestHolders();
     return lease;
   }
 
@@ -225,7 +225,7 @@ export class Pool {
       finishWaiting(null);
       // The waiter that timed out may have been blocking smaller requests.
       this.#serveWaiters();
-    }, this.#options.waitMs).unref();
+    }, this.#options.maxWaitMs).unref();
 
     const waiter: Waiter = { owner, weight, finishWaiting };
     this.#waiters.add(waiter);
@@ -251,12 +251,12 @@ export class Pool {
 
   /** Starts to evict stalled holders periodically, unless the pool has no stall limit or the checks already run. */
   #startStallChecks(): void {
-    const { stallMs } = this.#options;
-    if (stallMs === undefined || this.#stopStallChecks !== null) return;
+    const { maxStallMs } = this.#options;
+    if (maxStallMs === undefined || this.#stopStallChecks !== null) return;
 
     const evictStalledHolders = (nowMs: number): void => {
       for (const holder of this.#holders) {
-        if (nowMs - holder.evictableSinceMs > stallMs) evictIfEvictable(holder);
+        if (nowMs - holder.evictableSinceMs > maxStallMs) evictIfEvictable(holder);
       }
     };
 
@@ -265,7 +265,7 @@ export class Pool {
     let pendingCheck: NodeJS.Immediate | undefined;
     const timer = setInterval(() => {
       pendingCheck = setImmediate(evictStalledHolders, performance.now());
-    }, stallMs / CHECKS_PER_STALL_PERIOD);
+    }, maxStallMs / CHECKS_PER_STALL_PERIOD);
     timer.unref();
 
     this.#stopStallChecks = () => {

@@ -32,7 +32,7 @@ async function serve() {
   let openMax = 0;
   const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
   servers.push(server);
-  server.serve(
+  server.attachApp(
     express().use(({ socket }, response) => {
       served.push(socket);
       open += 1;

@@ -3,12 +3,17 @@ import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import express from 'express';
 import { useClosables } from '../../../test/support/closables.ts';
-import { readerCheck, writerCheck, type ReaderOptions, type WriterOptions } from './auth.ts';
+import {
+  createReadAccessChecks,
+  createWriteAccessChecks,
+  type ReadAccessOptions,
+  type WriteAccessOptions,
+} from './auth.ts';
 import { call } from '../../test/support/http-client.ts';
 import { isLoopbackAddress } from './host-names.ts';
-import { problemHandler } from '../middleware/problems.ts';
+import { createProblemHandler } from '../middleware/problems.ts';
 import { HttpServer } from '../server/server.ts';
-import type { Tokens } from './tokens.ts';
+import type { ConfiguredTokens } from './tokens.ts';
 
 const NAMED = { Host: 'Lattice.Bank.Example.:443' };
 const servers = useClosables<HttpServer>();
@@ -103,19 +108,19 @@ describe('reads', () => {
     ['are answered under a name of Kubernetes', {}, { Host: 'node-0.node.bank.svc.cluster.local' }, 200],
     ['are answered under an address', {}, { Host: '[fd00::1]:8000' }, 200],
     ['are refused to a name that looks like an address', {}, { Host: '127.0.0.1.evil.test' }, 421],
-  ])('%s', async (_name, options: Partial<ReaderOptions & Tokens>, headers, status) => {
+  ])('%s', async (_name, options: Partial<ReadAccessOptions & ConfiguredTokens>, headers, status) => {
     const tokens = { apiToken: options.apiToken ?? null };
-    const { assertReader } = readerCheck(tokens, {
-      closed: false,
-      closedMetrics: false,
+    const { assertCanRead } = createReadAccessChecks(tokens, {
+      readsNeedToken: false,
+      metricsNeedToken: false,
       hostNames: [],
       ...options,
     });
-    const port = await serve((request) => assertReader(request, '/'));
+    const port = await serve((request) => assertCanRead(request, '/'));
     expect((await call(port, 'GET', '/', { headers })).status).toBe(status);
     // What was accepted once must not open the door for the next.
     const next = await call(port, 'GET', '/', { headers: rebound });
-    const refusalStatus = options.closed === true ? 401 : 421;
+    const refusalStatus = options.readsNeedToken === true ? 401 : 421;
     expect(next.status).toBe(options.hostNames?.includes('*') === true ? 200 : refusalStatus);
   });
 });
@@ -135,9 +140,12 @@ it.each([
   expect(isLoopbackAddress(address)).toBe(isLoopback);
 });
 
-async function start({ apiToken = null, ...options }: Partial<WriterOptions & Tokens>): Promise<number> {
-  const check = writerCheck({ apiToken }, { insecure: false, ...options });
-  return serve((request) => check.assertWriter(request));
+async function start({
+  apiToken = null,
+  ...options
+}: Partial<WriteAccessOptions & ConfiguredTokens>): Promise<number> {
+  const check = createWriteAccessChecks({ apiToken }, { insecure: false, ...options });
+  return serve((request) => check.authorizeWrite(request));
 }
 
 async function serve(check: (request: IncomingMessage) => unknown): Promise<number> {
@@ -147,9 +155,9 @@ async function serve(check: (request: IncomingMessage) => unknown): Promise<numb
     response.json({});
   });
   const ignore = (): void => undefined;
-  app.use(problemHandler({ error: ignore, warn: ignore, info: ignore, debug: ignore }));
+  app.use(createProblemHandler({ error: ignore, warn: ignore, info: ignore, debug: ignore }));
   const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-  server.serve(app);
+  server.attachApp(app);
   servers.push(server);
   return await server.listen();
 }

@@ -22,21 +22,21 @@
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProblem } from '../../errors.ts';
-import { hostCheck, isLoopbackAddress } from './host-names.ts';
-import { mayRead } from './read-rights.ts';
+import { createHostCheck, isLoopbackAddress } from './host-names.ts';
+import { canReadPath } from './read-rights.ts';
 import {
-  covers,
-  EVERYTHING,
+  matchesAnyPrefix,
+  FULL_RIGHTS,
   hasTokens,
-  rightsOf,
-  subjectOf,
-  type Prefixes,
+  findTokenRights,
+  toCertificateSubject,
+  type KeyPrefixes,
   type Rights,
-  type Tokens,
+  type ConfiguredTokens,
 } from './tokens.ts';
 
 /** The rights of a client that is allowed to write to a node on which no token is configured. */
-const RIGHTS_WITHOUT_TOKENS: Rights = { ...EVERYTHING, holder: 'nobody: there are no tokens' };
+const RIGHTS_WITHOUT_TOKENS: Rights = { ...FULL_RIGHTS, holder: 'nobody: there are no tokens' };
 
 /** Matches the names of the headers that proxies and CDNs add to identify the original client. */
 const FORWARDING_HEADER_PATTERN =
@@ -52,50 +52,50 @@ const MAX_QUOTED_KEY_LENGTH = 80;
  */
 const commonNameCache = new WeakMap<TLSSocket, string | null>();
 
-export interface WriterOptions {
+export interface WriteAccessOptions {
   /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
   readonly insecure: boolean;
 }
 
 /** The two flags are read again for each request, because reloading the settings may change them. */
-export interface ReaderOptions {
+export interface ReadAccessOptions {
   /** Whether reads need a token. The flag has no effect if no token is configured. */
-  readonly closed: boolean;
+  readonly readsNeedToken: boolean;
   /** Whether reading `/metrics` needs a token. The flag has no effect if no token is configured. */
-  readonly closedMetrics: boolean;
+  readonly metricsNeedToken: boolean;
   /** The host names of this node, in addition to IP addresses and private names. The name `*` accepts every host. */
   readonly hostNames: readonly string[];
 }
 
 /** The access checks for reads. */
-export interface ReaderCheck {
+export interface ReadAccessChecks {
   /** Throws an HttpProblem if the client may not read this path. */
-  readonly assertReader: (request: IncomingMessage, path: string) => void;
+  readonly assertCanRead: (request: IncomingMessage, path: string) => void;
   /** Throws an HttpProblem if reads need a token and the client's token does not allow reading all keys. */
-  readonly assertReaderOfAll: (request: IncomingMessage) => void;
+  readonly assertCanReadAllKeys: (request: IncomingMessage) => void;
   /** Returns whether the client may see why the node is not ready. Every client may see whether the node is ready. */
-  readonly mayKnowReasons: (request: IncomingMessage) => boolean;
+  readonly canSeeReadinessReasons: (request: IncomingMessage) => boolean;
 }
 
 /** The access checks for writes and operator calls. */
-export interface WriterCheck {
+export interface WriteAccessChecks {
   /**
    * Returns the prefixes of the keys that the client may write.
    *
    * @throws HttpProblem if the client may not write any key.
    */
-  readonly assertWriter: (request: IncomingMessage) => Prefixes;
+  readonly authorizeWrite: (request: IncomingMessage) => KeyPrefixes;
   /**
    * Returns a string that distinguishes this writer from other writers, or an empty string if no token is configured.
    * The string may be the client's token, so it must not be logged.
    */
-  readonly credentialOf: (request: IncomingMessage) => string;
+  readonly getCredential: (request: IncomingMessage) => string;
   /**
    * Returns the operator's name for the audit log.
    *
    * @throws HttpProblem if the client may not operate the node.
    */
-  readonly assertOperator: (request: IncomingMessage) => string;
+  readonly authorizeOperator: (request: IncomingMessage) => string;
 }
 
 /**
@@ -103,14 +103,17 @@ export interface WriterCheck {
  *
  * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
  */
-export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck {
-  const isKnownHost = hostCheck(options.hostNames);
+export function createReadAccessChecks(
+  tokens: ConfiguredTokens,
+  options: ReadAccessOptions,
+): ReadAccessChecks {
+  const isKnownHost = createHostCheck(options.hostNames);
   return {
-    assertReader: (request, path) => {
-      const needsToken = path === '/metrics' ? options.closedMetrics : options.closed;
+    assertCanRead: (request, path) => {
+      const needsToken = path === '/metrics' ? options.metricsNeedToken : options.readsNeedToken;
       if (needsToken && hasTokens(tokens)) {
         const rights = authenticate(request, tokens);
-        if (!mayRead(rights, request, path)) throw createInsufficientRightsProblem('read this path');
+        if (!canReadPath(rights, request, path)) throw createInsufficientRightsProblem('read this path');
         return;
       }
 
@@ -126,22 +129,22 @@ export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck
       if (findClientRights(request, tokens) === null) throw createUnknownHostProblem(host);
     },
 
-    assertReaderOfAll: (request) => {
-      const needsToken = options.closed && hasTokens(tokens);
+    assertCanReadAllKeys: (request) => {
+      const needsToken = options.readsNeedToken && hasTokens(tokens);
       if (!needsToken) return;
 
       const rights = authenticate(request, tokens);
       // Only the empty prefix, which stands for all keys, matches the empty key.
-      const canReadAllKeys = covers(rights.read, '');
+      const canReadAllKeys = matchesAnyPrefix(rights.read, '');
       if (!canReadAllKeys) throw createInsufficientRightsProblem('read all keys');
     },
 
-    mayKnowReasons: (request) => {
-      const needsToken = options.closed && hasTokens(tokens);
+    canSeeReadinessReasons: (request) => {
+      const needsToken = options.readsNeedToken && hasTokens(tokens);
       if (!needsToken) return true;
 
       const rights = findClientRights(request, tokens);
-      return rights !== null && mayRead(rights, request, '/ready');
+      return rights !== null && canReadPath(rights, request, '/ready');
     },
   };
 }
@@ -151,7 +154,10 @@ export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck
  *
  * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
  */
-export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck {
+export function createWriteAccessChecks(
+  tokens: ConfiguredTokens,
+  options: WriteAccessOptions,
+): WriteAccessChecks {
   const authenticateWriter = (request: IncomingMessage): Rights => {
     // mutation point: check-writer
     if (hasTokens(tokens)) return authenticate(request, tokens);
@@ -160,23 +166,23 @@ export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck
   };
 
   return {
-    assertWriter: (request) => {
+    authorizeWrite: (request) => {
       const writablePrefixes = authenticateWriter(request).write;
       if (writablePrefixes.length === 0) throw createInsufficientRightsProblem('write');
       return writablePrefixes;
     },
 
-    credentialOf: (request) => {
+    getCredential: (request) => {
       if (!hasTokens(tokens)) return '';
 
       const bearerToken = findBearerToken(request);
       if (bearerToken !== null) return bearerToken;
 
       const commonName = findCertificateCommonName(request.socket as TLSSocket);
-      return subjectOf(commonName ?? '');
+      return toCertificateSubject(commonName ?? '');
     },
 
-    assertOperator: (request) => {
+    authorizeOperator: (request) => {
       const rights = authenticateWriter(request);
       if (!rights.operate)
         throw createInsufficientRightsProblem('make administrative requests, which need the role "operate"');
@@ -190,8 +196,8 @@ export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck
  *
  * @param writablePrefixes The result of `authorizeWrite`.
  */
-export function assertCovered(writablePrefixes: Prefixes, key: string): void {
-  if (covers(writablePrefixes, key)) return;
+export function assertKeyIsWritable(writablePrefixes: KeyPrefixes, key: string): void {
+  if (matchesAnyPrefix(writablePrefixes, key)) return;
 
   const quotedKey = JSON.stringify(key.slice(0, MAX_QUOTED_KEY_LENGTH));
   throw createInsufficientRightsProblem(`write the key ${quotedKey}`);
@@ -202,7 +208,7 @@ export function assertCovered(writablePrefixes: Prefixes, key: string): void {
  *
  * @throws HttpProblem `unauthorized` (401) if the client has no valid credentials.
  */
-function authenticate(request: IncomingMessage, tokens: Tokens): Rights {
+function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Rights {
   const rights = findClientRights(request, tokens);
   if (rights !== null) return rights;
 
@@ -232,14 +238,14 @@ function authenticate(request: IncomingMessage, tokens: Tokens): Rights {
  * script unless the script's page came from this node over loopback. As a result, the page `/docs` needs a token to
  * write if it was opened under any other host name.
  */
-function findClientRights(request: IncomingMessage, tokens: Tokens): Rights | null {
+function findClientRights(request: IncomingMessage, tokens: ConfiguredTokens): Rights | null {
   const bearerToken = findBearerToken(request);
-  if (bearerToken !== null) return rightsOf(bearerToken, tokens);
+  if (bearerToken !== null) return findTokenRights(bearerToken, tokens);
 
   const commonName = findCertificateCommonName(request.socket as TLSSocket);
   if (commonName === null || isFromUntrustedPage(request)) return null;
 
-  const certificateEntry = tokens.apiTokens?.get(subjectOf(commonName));
+  const certificateEntry = tokens.apiTokens?.get(toCertificateSubject(commonName));
   return certificateEntry?.rights ?? null;
 }
 
@@ -265,7 +271,7 @@ function findBearerToken({ headers }: IncomingMessage): string | null {
 }
 
 /** Applies the rules for a node on which no token is configured. Throws an HttpProblem if the client may not write. */
-function assertCanWriteWithoutToken(request: IncomingMessage, options: WriterOptions): void {
+function assertCanWriteWithoutToken(request: IncomingMessage, options: WriteAccessOptions): void {
   if (isFromUntrustedPage(request)) {
     throw new HttpProblem(
       'forbidden',

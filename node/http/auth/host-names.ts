@@ -21,7 +21,7 @@ const IPV4_LOOPBACK_PATTERN = /^(::ffff:)?127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/i;
  * @param hostNames The names of this node in lower case, which are accepted in addition to the safe hosts. The name `*`
  *   accepts every host.
  */
-export function hostCheck(hostNames: readonly string[]): (hostHeader: string) => boolean {
+export function createHostCheck(hostNames: readonly string[]): (hostHeader: string) => boolean {
   const configuredNames = new Set(hostNames);
   return (hostHeader) => {
     const name = parseHostName(hostHeader);

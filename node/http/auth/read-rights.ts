@@ -6,8 +6,8 @@
  * key. Listings and watches also need that right, unless the request limits them to a prefix that the token may read.
  */
 import type { IncomingMessage } from 'node:http';
-import { parametersOf } from '../request/query.ts';
-import { covers, type Rights } from './tokens.ts';
+import { parseQueryParameters } from '../request/query.ts';
+import { matchesAnyPrefix, type Rights } from './tokens.ts';
 
 const STATE_PATH = '/api/lattice/state';
 /** The path of a single key consists of this prefix and the percent-encoded key. */
@@ -29,7 +29,7 @@ const NODE_INFO_PATHS: ReadonlySet<string> = new Set([
  *
  * @param path The request's path without its query string.
  */
-export function mayRead(rights: Rights, request: IncomingMessage, path: string): boolean {
+export function canReadPath(rights: Rights, request: IncomingMessage, path: string): boolean {
   const readablePrefixes = rights.read;
   const canReadAllKeys = readablePrefixes.includes('');
   if (canReadAllKeys) return true;
@@ -38,18 +38,18 @@ export function mayRead(rights: Rights, request: IncomingMessage, path: string):
   if (revealsNoKeys) return rights.operate || readablePrefixes.length > 0;
 
   if (path === STATE_PATH || path === WATCH_PATH) {
-    const requestedPrefix = parametersOf(request).get('prefix');
-    return requestedPrefix !== undefined && covers(readablePrefixes, requestedPrefix);
+    const requestedPrefix = parseQueryParameters(request).get('prefix');
+    return requestedPrefix !== undefined && matchesAnyPrefix(readablePrefixes, requestedPrefix);
   }
 
   if (path === ENTRY_PATH) {
-    const key = parametersOf(request).get('key') ?? '';
-    return covers(readablePrefixes, key);
+    const key = parseQueryParameters(request).get('key') ?? '';
+    return matchesAnyPrefix(readablePrefixes, key);
   }
 
   if (path.startsWith(KEY_PATH_PREFIX)) {
     const key = decodeURIComponent(path.slice(KEY_PATH_PREFIX.length));
-    return covers(readablePrefixes, key);
+    return matchesAnyPrefix(readablePrefixes, key);
   }
 
   return false;
@@ -60,6 +60,6 @@ export function mayRead(rights: Rights, request: IncomingMessage, path: string):
  * other than `wait` and `note` belongs to a listing.
  */
 function isMerkleRootRequest(request: IncomingMessage): boolean {
-  const parameterNames = [...parametersOf(request).keys()];
+  const parameterNames = [...parseQueryParameters(request).keys()];
   return parameterNames.every((name) => name === 'wait' || name === 'note');
 }

@@ -5,7 +5,7 @@ import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts'
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
-import { saltedHash, type Rights } from './tokens.ts';
+import { computeSaltedHash, type Rights } from './tokens.ts';
 
 const SECRET = 's'.repeat(43);
 const BEARER = { Authorization: `Bearer aethel_00000001_${SECRET}` };
@@ -122,7 +122,7 @@ describe('a reload', () => {
   it('ends a long poll without an answer', async () => {
     const { socket, reload, lattice } = await begin(head(`GET ${STATE}?wait=30`));
     await new Promise((parked) => {
-      lattice.awaitChange = () => new Promise(() => parked(null));
+      lattice.waitForChange = () => new Promise(() => parked(null));
     });
     reload(null);
     await once(socket.resume(), 'close');
@@ -138,7 +138,7 @@ describe('a reload', () => {
   });
 
   async function begin(request: string) {
-    const token = { salt: '', hash: saltedHash('', `aethel_00000001_${SECRET}`), rights: ALL };
+    const token = { salt: '', hash: computeSaltedHash('', `aethel_00000001_${SECRET}`), rights: ALL };
     const apiTokens = new Map([['00000001', token]]);
     const { port, server, lattice } = await start(ALL, { apiTokens });
     const socket = connect(port, '127.0.0.1').on('error', ignore);
@@ -147,33 +147,33 @@ describe('a reload', () => {
     const reload = (rights: Rights | null): void => {
       if (rights === null) apiTokens.clear();
       else apiTokens.set('00000001', { ...token, rights });
-      server.recheck();
+      server.recheckAccess();
     };
     return { socket, reload, lattice };
   }
 });
 
 it('cuts a backup off when its token is revoked', async () => {
-  const hash = saltedHash('', `aethel_00000001_${SECRET}`);
+  const hash = computeSaltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights: OPERATOR }]]);
-  const { port, lattice, server } = await start(OPERATOR, { apiTokens, closedReads: false });
+  const { port, lattice, server } = await start(OPERATOR, { apiTokens, readsNeedToken: false });
   const { promise: revoked, resolve } = Promise.withResolvers<void>();
-  lattice.backup = async function* () {
+  lattice.streamBackup = async function* () {
     yield Buffer.from('before');
     await revoked;
     yield Buffer.from('after');
   };
   const response = await fetch(`http://127.0.0.1:${port}/api/lattice/backup`, { headers: BEARER });
   apiTokens.clear();
-  server.recheck();
+  server.recheckAccess();
   resolve();
   await expect(response.text()).rejects.toThrow('terminated');
 });
 
 it('gives up on a backup that nobody reads, so that the next one can run', async () => {
-  const { port, lattice } = await start(OPERATOR, { closedReads: false, streamHeartbeatMs: 10 });
+  const { port, lattice } = await start(OPERATOR, { readsNeedToken: false, streamHeartbeatMs: 10 });
   const { promise: ended, resolve } = Promise.withResolvers<void>();
-  lattice.backup = async function* () {
+  lattice.streamBackup = async function* () {
     try {
       for (let n = 0; n < 1_000; n += 1) yield Buffer.alloc(1_048_576);
     } finally {
@@ -200,10 +200,10 @@ it('tells everybody whether it is ready, and clients with a token why not', asyn
 });
 
 it('has a switch of its own for metrics', async () => {
-  const open = await start(LIMITED, { closedMetrics: false });
+  const open = await start(LIMITED, { metricsNeedToken: false });
   expect((await call(open.port, 'GET', '/metrics')).status).toBe(200);
   expect((await call(open.port, 'GET', STATE)).status).toBe(401);
-  const closed = await start(LIMITED, { closedReads: false, closedMetrics: true });
+  const closed = await start(LIMITED, { readsNeedToken: false, metricsNeedToken: true });
   expect((await call(closed.port, 'GET', '/metrics')).status).toBe(401);
   expect((await call(closed.port, 'GET', STATE)).status).toBe(200);
 });
@@ -227,9 +227,9 @@ async function start(
   options: ApiOptions,
 ): Promise<{ readonly port: number; readonly lattice: FakeLattice; readonly server: HttpServer }> {
   const lattice = new FakeLattice();
-  const hash = saltedHash('', `aethel_00000001_${SECRET}`);
+  const hash = computeSaltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights }]]);
-  const server = apiServer({ api: lattice }, { apiTokens, insecure: true, closedReads: true, ...options });
+  const server = apiServer({ api: lattice }, { apiTokens, insecure: true, readsNeedToken: true, ...options });
   servers.push(server);
   return { port: await server.listen(), lattice, server };
 }

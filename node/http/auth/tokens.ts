@@ -14,14 +14,14 @@
 import { hash, timingSafeEqual } from 'node:crypto';
 
 /** The key prefixes that a client may use. The empty prefix allows all keys, and an empty list allows no key. */
-export type Prefixes = readonly string[];
+export type KeyPrefixes = readonly string[];
 
 /** What a token or a client certificate allows. */
 export interface Rights {
   /** The readable keys. They include all writable keys, because the response to a write can show the old value. */
-  readonly read: Prefixes;
+  readonly read: KeyPrefixes;
   /** The writable keys. */
-  readonly write: Prefixes;
+  readonly write: KeyPrefixes;
   /** Whether the client may make operator calls, such as choosing the node's transport or admitting members. */
   readonly operate: boolean;
   /** The name under which the client appears in the audit log. */
@@ -44,16 +44,16 @@ export interface ApiToken {
 }
 
 /** All tokens that are configured on a node. */
-export interface Tokens {
+export interface ConfiguredTokens {
   /** The token from `AETHEL_API_TOKEN`, which allows everything, or null if that setting is absent. */
   readonly apiToken: string | null;
   /** The entries of the token file, or null if there is no file. Even an empty file makes tokens mandatory. */
   readonly apiTokens?: ApiTokens | null;
 }
 
-const ALL_KEY_PREFIXES: Prefixes = [''];
+const ALL_KEY_PREFIXES: KeyPrefixes = [''];
 /** The rights of the token in `AETHEL_API_TOKEN`. */
-export const EVERYTHING: Rights = {
+export const FULL_RIGHTS: Rights = {
   read: ALL_KEY_PREFIXES,
   write: ALL_KEY_PREFIXES,
   operate: true,
@@ -66,42 +66,45 @@ const TOKEN_ID_START = 'aethel_'.length;
 const TOKEN_ID_END = TOKEN_ID_START + TOKEN_ID_LENGTH;
 
 /** Returns whether `AETHEL_API_TOKEN` or a token file is configured. If so, writes need credentials. */
-export function hasTokens({ apiToken, apiTokens }: Tokens): boolean {
+export function hasTokens({ apiToken, apiTokens }: ConfiguredTokens): boolean {
   const hasTokenFile = apiTokens !== undefined && apiTokens !== null;
   return apiToken !== null || hasTokenFile;
 }
 
 /** Returns the rights of the token that a client has sent, or null if that token is not valid on this node. */
-export function rightsOf(clientToken: string, { apiToken, apiTokens }: Tokens): Rights | null {
+export function findTokenRights(
+  clientToken: string,
+  { apiToken, apiTokens }: ConfiguredTokens,
+): Rights | null {
   const tokenId = clientToken.slice(TOKEN_ID_START, TOKEN_ID_END);
   const entry = apiTokens?.get(tokenId);
   if (entry !== undefined && matchesFileEntry(clientToken, entry)) return entry.rights;
 
   const matchesPlainTextToken = apiToken !== null && isEqualInConstantTime(clientToken, apiToken);
-  return matchesPlainTextToken ? EVERYTHING : null;
+  return matchesPlainTextToken ? FULL_RIGHTS : null;
 }
 
 /**
  * Returns the key of a client certificate in `ApiTokens`. No token id has this form, so a token can never obtain the
  * rights of a certificate.
  */
-export function subjectOf(commonName: string): string {
+export function toCertificateSubject(commonName: string): string {
   return `CN=${commonName}`;
 }
 
 /** Returns the SHA-256 hash of the salt followed by the token, in hex. */
-export function saltedHash(salt: string, token: string): string {
+export function computeSaltedHash(salt: string, token: string): string {
   return hash('sha256', `${salt}${token}`);
 }
 
 /** Returns whether the key starts with one of the prefixes. */
-export function covers(prefixes: Prefixes, key: string): boolean {
+export function matchesAnyPrefix(prefixes: KeyPrefixes, key: string): boolean {
   return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
 function matchesFileEntry(clientToken: string, entry: ApiToken): boolean {
   if (!TOKEN_PATTERN.test(clientToken)) return false;
-  return isEqualInConstantTime(saltedHash(entry.salt, clientToken), entry.hash);
+  return isEqualInConstantTime(computeSaltedHash(entry.salt, clientToken), entry.hash);
 }
 
 /**

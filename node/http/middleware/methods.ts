@@ -8,7 +8,7 @@ import { HttpProblem } from '../../errors.ts';
  *
  * @param allowedMethods The methods that the path's earlier handlers serve, such as `GET, HEAD`.
  */
-export function onlyMethods(allowedMethods: string): RequestHandler {
+export function rejectMethodsExcept(allowedMethods: string): RequestHandler {
   return (request, response) => {
     const headers = { Allow: `${allowedMethods}, OPTIONS` };
     if (request.method !== 'OPTIONS') {

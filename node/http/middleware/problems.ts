@@ -31,7 +31,7 @@ const MAX_TEXT_LENGTH = 500;
 const MAX_CAUSE_DEPTH = 5;
 
 /** Describes the first few issues of a failed zod validation in one line, so that the client knows what to correct. */
-export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
+export function describeValidationIssues(issues: readonly z.core.$ZodIssue[]): string {
   const descriptions = issues.slice(0, MAX_REPORTED_ISSUES).map(describeIssue);
   const omittedCount = issues.length - descriptions.length;
   const omissionNote = omittedCount > 0 ? `; and ${omittedCount} more` : '';
@@ -39,7 +39,7 @@ export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
 }
 
 /** Responds with 404. Mount this handler after all routes. */
-export const unknownRoute: RequestHandler = ({ path }) => {
+export const rejectUnknownRoute: RequestHandler = ({ path }) => {
   const hint = path.startsWith('/api/lattice/state/')
     ? ' Encode a slash in a key as %2F. If a proxy decodes %2F, use /api/lattice/entry?key=KEY instead.'
     : '';
@@ -54,7 +54,7 @@ export const unknownRoute: RequestHandler = ({ path }) => {
  *
  * @param onProblem Called for every problem, even if the problem can no longer be sent.
  */
-export function problemHandler(
+export function createProblemHandler(
   logger: Logger,
   onProblem?: (problem: HttpProblem, clientAddress?: string) => void,
 ): ErrorRequestHandler {
@@ -84,7 +84,7 @@ export function problemHandler(
  */
 export function sendProblem(response: ServerResponse, problem: HttpProblem): void {
   const request = response.req;
-  const body = problem.text();
+  const body = problem.toJsonText();
   response.statusCode = problem.status;
   setSecurityHeaders(response);
   response.setHeaders(new Map(Object.entries(problem.headers)));
@@ -94,7 +94,7 @@ export function sendProblem(response: ServerResponse, problem: HttpProblem): voi
   // Node.js also closes the connection if the client expects `100 Continue` and has not received it. Such a client may
   // have begun to send its body anyway.
   const willCloseConnection =
-    !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || awaitsContinue(request);
+    !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || isWaitingForContinue(request);
   const isUploadUnfinished = !request.complete && !request.readableEnded;
   if (willCloseConnection && isUploadUnfinished) {
     response.write(body);
@@ -108,7 +108,7 @@ export function sendProblem(response: ServerResponse, problem: HttpProblem): voi
  * Returns whether the client has sent `Expect: 100-continue`. The header's value needs no check, because the server
  * refuses every other expectation.
  */
-export function awaitsContinue({ headers, httpVersion }: IncomingMessage): boolean {
+export function isWaitingForContinue({ headers, httpVersion }: IncomingMessage): boolean {
   return headers.expect !== undefined && httpVersion === '1.1';
 }
 
@@ -116,10 +116,10 @@ export function awaitsContinue({ headers, httpVersion }: IncomingMessage): boole
  * Formats a problem as a complete HTTP response. The server writes this text to the socket if Node.js could not parse
  * the request, for example because its framing is broken or its headers are too large.
  */
-export function rawProblem(problem: HttpProblem): string {
-  const body = problem.text();
+export function formatRawProblemResponse(problem: HttpProblem): string {
+  const body = problem.toJsonText();
   return [
-    `HTTP/1.1 ${problem.status} ${problem.body().title}`,
+    `HTTP/1.1 ${problem.status} ${problem.toResponseBody().title}`,
     `Content-Type: ${PROBLEM_CONTENT_TYPE}`,
     `Content-Length: ${Buffer.byteLength(body)}`,
     'Connection: close',
@@ -129,7 +129,9 @@ export function rawProblem(problem: HttpProblem): string {
 }
 
 /** Creates the response of a node that is stopping. It has `accepted: false` only if certainly nothing was written. */
-export function stoppingProblem({ mayBeWritten }: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
+export function createStoppingProblem({
+  mayBeWritten,
+}: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
   return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
     headers: { Connection: 'close', 'Retry-After': '1' },
     extra: mayBeWritten ? {} : { accepted: false },
@@ -178,7 +180,7 @@ function toHttpProblem(error: unknown): HttpProblem {
       'The path is not valid percent-encoded UTF-8. Encode a literal % as %25.',
     );
   }
-  if (error instanceof NodeStoppingError) return stoppingProblem(error);
+  if (error instanceof NodeStoppingError) return createStoppingProblem(error);
   if (error instanceof NodeHealingError || error instanceof NodeCatchingUpError) {
     return new HttpProblem(error.code, `${error.message}. Use another node.`, {
       headers: { 'Retry-After': '1' },

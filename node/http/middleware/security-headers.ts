@@ -13,7 +13,7 @@ const SECURITY_HEADERS = new Map([
 ]);
 
 /** Express middleware that sets the security headers. Mount it first. A route may override individual headers. */
-export const securityHeaders: RequestHandler = (_request, response, next) => {
+export const applySecurityHeaders: RequestHandler = (_request, response, next) => {
   setSecurityHeaders(response);
   next();
 };

@@ -6,7 +6,7 @@
  */
 import * as z from 'zod';
 import type { ProblemSlug } from '../../errors.ts';
-import { PROBE_PATHS } from '../admission/admission.ts';
+import { PROBE_PATHS } from '../admission/admission-control.ts';
 import * as schemas from '../schemas.ts';
 
 /** The groups of calls with their descriptions, in the order in which the documentation shows them. */
@@ -20,7 +20,7 @@ export const TAGS = {
 type Tag = keyof typeof TAGS;
 
 /** One call of the API, which becomes one operation in the OpenAPI document. */
-export interface Call {
+export interface ApiCall {
   readonly method: 'get' | 'put' | 'post' | 'delete';
   readonly path: string;
   /** The OpenAPI `operationId`. Generated clients use it as the name of the method. */
@@ -38,11 +38,11 @@ export interface Call {
    * The responses that are not problems, by HTTP status. The value is the schema of a JSON body. For a response without
    * a JSON body, the value is a sentence that describes the response.
    */
-  readonly answers: Readonly<Record<number, z.ZodType | string>>;
+  readonly responses: Readonly<Record<number, z.ZodType | string>>;
   /** The problems that are specific to this call. `listPossibleProblems` adds the general problems. */
   readonly problems: readonly ProblemSlug[];
   /** The conditional request headers that the call supports. */
-  readonly conditions?: readonly ('If-Match' | 'If-None-Match')[];
+  readonly conditionalHeaders?: readonly ('If-Match' | 'If-None-Match')[];
 }
 
 /**
@@ -89,7 +89,7 @@ const ENTRY_PATH = '/api/lattice/entry';
 const KEY_PATH = '/api/lattice/state/{key}';
 
 /** All calls that clients can make. statuses.test.ts checks each entry against the real routes. */
-export const CALLS: readonly Call[] = [
+export const CALLS: readonly ApiCall[] = [
   {
     method: 'get',
     path: '/health',
@@ -100,7 +100,7 @@ export const CALLS: readonly Call[] = [
       'Responds as soon as the process is listening, even while the node is still loading its state. Use this ' +
       'call for liveness probes.',
     query: NoQuery,
-    answers: { 200: schemas.HealthResponse },
+    responses: { 200: schemas.HealthResponse },
     problems: [],
   },
   {
@@ -114,7 +114,7 @@ export const CALLS: readonly Call[] = [
       'least one lung (the P2P or the HTTP transport) is up. Otherwise the status is 503, the body has the ' +
       'same shape, and `reasons` explains why. Use this call for readiness probes and load balancers.',
     query: NoQuery,
-    answers: { 200: schemas.ReadyResponse, 503: schemas.ReadyResponse.describe('The node is not ready.') },
+    responses: { 200: schemas.ReadyResponse, 503: schemas.ReadyResponse.describe('The node is not ready.') },
     problems: ['internal'],
   },
   {
@@ -124,7 +124,7 @@ export const CALLS: readonly Call[] = [
     tag: 'Node',
     summary: 'Get the state of both lungs and of all known members',
     query: schemas.StatusQuery,
-    answers: { 200: schemas.StatusResponse },
+    responses: { 200: schemas.StatusResponse },
     problems: ['internal'],
   },
   {
@@ -134,7 +134,7 @@ export const CALLS: readonly Call[] = [
     tag: 'Node',
     summary: 'Get the node’s id and its P2P addresses',
     query: NoQuery,
-    answers: { 200: schemas.IdentityResponse },
+    responses: { 200: schemas.IdentityResponse },
     problems: ['internal'],
   },
   {
@@ -144,7 +144,7 @@ export const CALLS: readonly Call[] = [
     tag: 'Node',
     summary: 'List the HTTP peers that the node knows',
     query: NoQuery,
-    answers: { 200: schemas.NodesResponse },
+    responses: { 200: schemas.NodesResponse },
     problems: ['internal'],
   },
   {
@@ -160,12 +160,12 @@ export const CALLS: readonly Call[] = [
       'of a range (`prefix`, `start`, `end`). Each page shows the state at the time of its own request, so ' +
       'entries can change between two pages.',
     query: schemas.StateQuery,
-    answers: {
+    responses: {
       200: z.union([schemas.StateResponse, schemas.EntriesResponse, schemas.KeysResponse]),
       304: 'The Merkle root still matches `If-None-Match`.',
     },
     problems: READ_PROBLEMS,
-    conditions: ['If-None-Match'],
+    conditionalHeaders: ['If-None-Match'],
   },
   {
     method: 'post',
@@ -178,7 +178,7 @@ export const CALLS: readonly Call[] = [
       'A batch is not a transaction: other nodes may show part of the batch until the rest arrives.',
     query: WriteQuery,
     body: schemas.BatchRequest,
-    answers: { 200: schemas.BatchResponse },
+    responses: { 200: schemas.BatchResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, 'invalid-key', 'not-found'],
   },
   {
@@ -191,9 +191,9 @@ export const CALLS: readonly Call[] = [
       'If the key was written concurrently, every node returns the same winning value, `conflict` is true, ' +
       'and `siblings` contains the other values. The `ETag` is the key’s version.',
     query: schemas.EntryQuery,
-    answers: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
+    responses: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
     problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
-    conditions: ['If-Match', 'If-None-Match'],
+    conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
   {
     method: 'put',
@@ -207,9 +207,9 @@ export const CALLS: readonly Call[] = [
       'values (siblings) that this node knows.',
     query: WriteQuery,
     body: schemas.PutRequest,
-    answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    responses: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS],
-    conditions: ['If-Match', 'If-None-Match'],
+    conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
   {
     method: 'delete',
@@ -219,9 +219,9 @@ export const CALLS: readonly Call[] = [
     summary: 'Delete a key',
     description: 'A delete is replicated like a write. If the key has no value, the status is 404.',
     query: WriteQuery,
-    answers: { 200: schemas.WriteResponse },
+    responses: { 200: schemas.WriteResponse },
     problems: [...WRITE_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
-    conditions: ['If-Match', 'If-None-Match'],
+    conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
   {
     method: 'get',
@@ -231,9 +231,9 @@ export const CALLS: readonly Call[] = [
     summary: 'Read a key, safely behind a proxy',
     description: `Works like \`GET ${KEY_PATH}\`, but takes the key from the query, because proxies may rewrite paths.`,
     query: schemas.KeyQuery,
-    answers: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
+    responses: { 200: schemas.EntryResponse, 304: 'The key’s version still matches `If-None-Match`.' },
     problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
-    conditions: ['If-Match', 'If-None-Match'],
+    conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
   {
     method: 'post',
@@ -247,9 +247,9 @@ export const CALLS: readonly Call[] = [
       'write that was applied.',
     query: WriteQuery,
     body: schemas.EntryRequest,
-    answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
+    responses: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
-    conditions: ['If-Match', 'If-None-Match'],
+    conditionalHeaders: ['If-Match', 'If-None-Match'],
   },
   {
     method: 'post',
@@ -263,7 +263,7 @@ export const CALLS: readonly Call[] = [
       'deleted.',
     query: WriteQuery,
     body: schemas.DeletePrefixRequest,
-    answers: { 200: schemas.DeletePrefixResponse },
+    responses: { 200: schemas.DeletePrefixResponse },
     problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS],
   },
   {
@@ -277,7 +277,7 @@ export const CALLS: readonly Call[] = [
       'automatic, `auto` makes the node poll all members over HTTP immediately, so that its status shows ' +
       'whether HTTP currently works.',
     query: schemas.SwitchQuery,
-    answers: { 200: schemas.SwitchResponse },
+    responses: { 200: schemas.SwitchResponse },
     problems: [...AUTH_PROBLEMS, 'internal'],
   },
   {
@@ -292,7 +292,7 @@ export const CALLS: readonly Call[] = [
       'writes. In other clusters, the call affects only the node that receives it.',
     query: NoQuery,
     body: schemas.MembersRequest,
-    answers: { 200: schemas.CertifyResponse },
+    responses: { 200: schemas.CertifyResponse },
     problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'internal'],
   },
   {
@@ -306,7 +306,7 @@ export const CALLS: readonly Call[] = [
       'its data, responds, and exits. If the handover takes more than 30 s, the status is 503 and the node ' +
       'stays in the cluster. The command `member leave` makes this call.',
     query: NoQuery,
-    answers: { 200: schemas.LeaveResponse },
+    responses: { 200: schemas.LeaveResponse },
     problems: [...AUTH_PROBLEMS, 'too-few-members', 'internal'],
   },
   {
@@ -329,7 +329,7 @@ export const CALLS: readonly Call[] = [
       'again.\n\nA damaged value aborts a snapshot. With the header `Prefer: handling=lenient`, the node ' +
       'instead sends the event `unreadable` with the value’s `key`.',
     query: schemas.WatchQuery,
-    answers: { 200: 'A `text/event-stream` that does not end by itself.' },
+    responses: { 200: 'A `text/event-stream` that does not end by itself.' },
     problems: ['cut-off', 'stopping', 'healing', 'catching-up', 'internal'],
   },
   {
@@ -346,7 +346,7 @@ export const CALLS: readonly Call[] = [
       'node that is full and lacks records of other members adds the header `Aethel-Incomplete`. A node that ' +
       'is recovering from data loss, and may therefore lack confirmed writes, adds `Aethel-Recovering`.',
     query: schemas.BackupQuery,
-    answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
+    responses: { 200: 'The file, as `application/vnd.aethel.backup`.' },
     problems: [...AUTH_PROBLEMS, 'internal', 'healing', 'catching-up', 'stopping'],
   },
   {
@@ -360,7 +360,7 @@ export const CALLS: readonly Call[] = [
       '--cluster` makes this call, and then writes the old values like any other client.',
     query: NoQuery,
     body: schemas.RestoreRequest,
-    answers: { 200: schemas.RestoreResponse },
+    responses: { 200: schemas.RestoreResponse },
     problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'healing', 'catching-up'],
   },
   {
@@ -375,7 +375,7 @@ export const CALLS: readonly Call[] = [
       'call.',
     query: NoQuery,
     body: schemas.GapRequest,
-    answers: { 200: schemas.GapResponse },
+    responses: { 200: schemas.GapResponse },
     problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS],
   },
   {
@@ -390,7 +390,7 @@ export const CALLS: readonly Call[] = [
       'any earlier commit. `scripts/verify-proof.ts` checks the proof offline. The node has proofs for its ' +
       'last 262,144 commits.',
     query: schemas.LogQuery,
-    answers: { 200: schemas.LogResponse },
+    responses: { 200: schemas.LogResponse },
     problems: ['not-in-log', 'internal'],
   },
   {
@@ -405,7 +405,7 @@ export const CALLS: readonly Call[] = [
       'that is named after its type. A client that reads too slowly is disconnected, and gets a new snapshot ' +
       'when it reconnects.',
     query: NoQuery,
-    answers: { 200: 'A `text/event-stream` that does not end by itself.' },
+    responses: { 200: 'A `text/event-stream` that does not end by itself.' },
     problems: ['stopping', 'internal'],
   },
   {
@@ -415,7 +415,7 @@ export const CALLS: readonly Call[] = [
     tag: 'Health',
     summary: 'Get the metrics for Prometheus',
     query: NoQuery,
-    answers: { 200: 'Metrics in the Prometheus text format.' },
+    responses: { 200: 'Metrics in the Prometheus text format.' },
     problems: ['internal'],
   },
   {
@@ -425,7 +425,7 @@ export const CALLS: readonly Call[] = [
     tag: 'Documents',
     summary: 'Get this document',
     query: NoQuery,
-    answers: { 200: 'An OpenAPI 3.1 document.' },
+    responses: { 200: 'An OpenAPI 3.1 document.' },
     problems: [],
   },
   {
@@ -437,7 +437,7 @@ export const CALLS: readonly Call[] = [
     description:
       'Swagger UI. The node serves all files of the page itself, so the page works without internet access.',
     query: NoQuery,
-    answers: { 200: 'An HTML page.' },
+    responses: { 200: 'An HTML page.' },
     problems: [],
   },
   {
@@ -448,7 +448,7 @@ export const CALLS: readonly Call[] = [
     summary: 'Show what each problem type means',
     description: 'The page is in English or Portuguese, depending on `Accept-Language`.',
     query: NoQuery,
-    answers: { 200: 'An HTML page.' },
+    responses: { 200: 'An HTML page.' },
     problems: [],
   },
   {
@@ -460,7 +460,7 @@ export const CALLS: readonly Call[] = [
     description:
       'The name is the last part of `type`, such as `not-found` in `urn:aethel:problem:not-found`.',
     query: NoQuery,
-    answers: { 200: 'An HTML page.' },
+    responses: { 200: 'An HTML page.' },
     problems: ['not-found'],
   },
 ];
@@ -486,12 +486,12 @@ const PUBLIC_PATHS: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns whether every client may read this path. */
-export function isOpen(path: string): boolean {
+export function isPublicPath(path: string): boolean {
   return PUBLIC_PATHS.has(path) || path.startsWith('/problems/') || path.startsWith('/docs/');
 }
 
 /** Returns every problem that the call can return, without duplicates. */
-export function problemsOf(call: Call): readonly ProblemSlug[] {
+export function listPossibleProblems(call: ApiCall): readonly ProblemSlug[] {
   const { method, path } = call;
   const pathProblems: ProblemSlug[] = [];
   const isProtectedRead = method === 'get' && !PUBLIC_PATHS.has(path);

@@ -9,9 +9,9 @@
  * @see https://spec.openapis.org/oas/v3.1.0
  */
 import * as z from 'zod';
-import { statusOf, titleOf } from '../../errors.ts';
+import { getProblemStatus, getProblemTitle } from '../../errors.ts';
 import { VERSION } from '../../version.ts';
-import { CALLS, problemsOf, TAGS, type Call } from './calls.ts';
+import { CALLS, listPossibleProblems, TAGS, type ApiCall } from './calls.ts';
 import { EXAMPLES } from './examples.ts';
 import * as schemas from '../schemas.ts';
 
@@ -96,15 +96,15 @@ const VERB_BY_METHOD = { get: 'Read', put: 'Write', post: 'Write', delete: 'Dele
  * Returns every HTTP status that the call can return, in ascending order. HEAD and OPTIONS have no entries in the table
  * of calls: HEAD returns the same statuses as GET, and OPTIONS returns 204.
  */
-export function statusesOf(call: Call): readonly number[] {
-  const problemStatuses = problemsOf(call).map(statusOf);
-  const regularStatuses = Object.keys(call.answers).map(Number);
+export function listPossibleStatuses(call: ApiCall): readonly number[] {
+  const problemStatuses = listPossibleProblems(call).map(getProblemStatus);
+  const regularStatuses = Object.keys(call.responses).map(Number);
   const uniqueStatuses = new Set([...regularStatuses, ...problemStatuses]);
   return [...uniqueStatuses].sort((a, b) => a - b);
 }
 
 /** Builds the document that `/openapi.json` serves. */
-export function openApiDocument(): JsonObject {
+export function buildOpenApiDocument(): JsonObject {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const call of CALLS) {
     const operationsByMethod = paths[call.path] ?? {};
@@ -136,7 +136,7 @@ export function openApiDocument(): JsonObject {
 }
 
 /** Builds the document with each `$ref` replaced by its schema. docs/reference/http.md is generated from this form. */
-export function inlinedDocument(): unknown {
+export function buildInlinedOpenApiDocument(): unknown {
   const schemasByName = buildComponentSchemas();
 
   // JSON.parse calls its second argument for every nested value, so the round trip makes a deep, transformed copy.
@@ -150,7 +150,7 @@ export function inlinedDocument(): unknown {
     return inlineAllReferences({ ...referencedSchema, ...otherKeywords });
   };
 
-  return inlineAllReferences(openApiDocument());
+  return inlineAllReferences(buildOpenApiDocument());
 }
 
 /** Returns the JSON Schema of each request and response body, by name. */
@@ -166,7 +166,7 @@ function buildComponentSchemas(): Readonly<Record<string, object>> {
   return schemasByName;
 }
 
-function buildOperation(call: Call): OpenApiOperation {
+function buildOperation(call: ApiCall): OpenApiOperation {
   const operation: OpenApiOperation = {
     operationId: call.id,
     tags: [call.tag],
@@ -175,7 +175,7 @@ function buildOperation(call: Call): OpenApiOperation {
   if (call.description !== undefined) operation.description = call.description;
 
   // In OpenAPI, the empty requirement makes the token optional. Whether it is needed depends on the node's settings.
-  const mayNeedToken = problemsOf(call).includes('unauthorized');
+  const mayNeedToken = listPossibleProblems(call).includes('unauthorized');
   if (mayNeedToken) operation.security = [{}, { apiToken: [] }];
 
   operation.parameters = [
@@ -189,7 +189,7 @@ function buildOperation(call: Call): OpenApiOperation {
     operation.requestBody = { required: true, content };
   }
 
-  const responses = statusesOf(call).map((status) => [String(status), buildResponse(call, status)]);
+  const responses = listPossibleStatuses(call).map((status) => [String(status), buildResponse(call, status)]);
   operation.responses = Object.fromEntries(responses);
   return operation;
 }
@@ -211,9 +211,9 @@ function buildQueryParameters(query: z.ZodObject): readonly JsonObject[] {
   });
 }
 
-function buildHeaderParameters(call: Call): readonly JsonObject[] {
+function buildHeaderParameters(call: ApiCall): readonly JsonObject[] {
   const parameters: JsonObject[] = [];
-  for (const name of call.conditions ?? []) {
+  for (const name of call.conditionalHeaders ?? []) {
     parameters.push(buildHeaderParameter(name, describeConditionalHeader(call, name)));
   }
   for (const { name, problem, description } of OPTIONAL_REQUEST_HEADERS) {
@@ -226,7 +226,7 @@ function buildHeaderParameter(name: string, description: string): JsonObject {
   return { name, in: 'header', required: false, description, schema: { type: 'string' } };
 }
 
-function describeConditionalHeader(call: Call, headerName: 'If-Match' | 'If-None-Match'): string {
+function describeConditionalHeader(call: ApiCall, headerName: 'If-Match' | 'If-None-Match'): string {
   if (call.id === 'getState') {
     return 'The `ETag` of the Merkle root that you already have. If the root is unchanged, the status is 304.';
   }
@@ -249,16 +249,16 @@ function describeConditionalHeader(call: Call, headerName: 'If-Match' | 'If-None
 }
 
 /** Describes one status of a call, which is a response without JSON, a regular JSON response, or a problem. */
-function buildResponse(call: Call, status: number): JsonObject {
-  const schemaOrDescription = call.answers[status];
+function buildResponse(call: ApiCall, status: number): JsonObject {
+  const schemaOrDescription = call.responses[status];
   const headersField = buildResponseHeadersField(call, status);
   if (typeof schemaOrDescription === 'string') return { description: schemaOrDescription, ...headersField };
 
   const bodySchema = schemaOrDescription;
-  const isProblemStatus = call.problems.some((slug) => statusOf(slug) === status);
+  const isProblemStatus = call.problems.some((slug) => getProblemStatus(slug) === status);
   if (bodySchema !== undefined && !isProblemStatus) {
     const isSuccess = status < 300;
-    const example = isSuccess ? EXAMPLES[call.id]?.answer : undefined;
+    const example = isSuccess ? EXAMPLES[call.id]?.response : undefined;
     return {
       description: bodySchema.description ?? 'Success.',
       ...headersField,
@@ -266,16 +266,16 @@ function buildResponse(call: Call, status: number): JsonObject {
     };
   }
 
-  const problemsWithStatus = problemsOf(call).filter((slug) => statusOf(slug) === status);
+  const problemsWithStatus = listPossibleProblems(call).filter((slug) => getProblemStatus(slug) === status);
   return {
-    description: problemsWithStatus.map(titleOf).join('; '),
+    description: problemsWithStatus.map(getProblemTitle).join('; '),
     ...headersField,
     content: buildContent('application/problem+json', getProblemSchema(call, status)),
   };
 }
 
 /** Returns an object with the field `headers`, or an empty object if the response has no documented header. */
-function buildResponseHeadersField(call: Call, status: number): JsonObject {
+function buildResponseHeadersField(call: ApiCall, status: number): JsonObject {
   const isSuccess = status < 300;
   const isSuccessOrNotModified = status <= 304;
   const supportsIdempotencyKey = call.problems.includes('idempotency-key-reused');
@@ -295,7 +295,7 @@ function buildResponseHeadersField(call: Call, status: number): JsonObject {
 }
 
 /** Returns the schema of the problems with this status. Some statuses add fields to the standard fields of RFC 9457. */
-function getProblemSchema(call: Call, status: number): z.ZodType {
+function getProblemSchema(call: ApiCall, status: number): z.ZodType {
   switch (status) {
     case 404:
       if (call.tag !== 'Keys') return schemas.Problem;

@@ -25,23 +25,23 @@ const SAMPLE_WRITE_RESPONSE = {
 };
 
 /** The sample bodies of one API call. */
-export interface Example {
+export interface CallExample {
   /** The request body. */
   readonly body?: unknown;
   /** The body of a successful response. */
-  readonly answer?: unknown;
+  readonly response?: unknown;
 }
 
 /** The samples by the `id` that the call has in calls.ts. */
-export const EXAMPLES: Readonly<Record<string, Example>> = {
-  getHealth: { answer: { status: 'healthy' } },
-  getReadiness: { answer: { status: 'ready', reasons: [], warnings: [] } },
+export const EXAMPLES: Readonly<Record<string, CallExample>> = {
+  getHealth: { response: { status: 'healthy' } },
+  getReadiness: { response: { status: 'ready', reasons: [], warnings: [] } },
   getIdentity: {
-    answer: { success: true, peer_id: SAMPLE_NODE_ID, listen_addrs: ['/ip4/127.0.0.1/tcp/9000'] },
+    response: { success: true, peer_id: SAMPLE_NODE_ID, listen_addrs: ['/ip4/127.0.0.1/tcp/9000'] },
   },
-  listNodes: { answer: { success: true, nodes: ['http://127.0.0.1:8002'], count: 1 } },
+  listNodes: { response: { success: true, nodes: ['http://127.0.0.1:8002'], count: 1 } },
   getState: {
-    answer: {
+    response: {
       success: true,
       merkle_root: SAMPLE_MERKLE_ROOT,
       state_size: 1,
@@ -57,7 +57,7 @@ export const EXAMPLES: Readonly<Record<string, Example>> = {
         { key: 'user/bob', delete: true },
       ],
     },
-    answer: {
+    response: {
       success: true,
       entries: [
         { key: 'user/ada', version: SAMPLE_VERSION, created: true },
@@ -68,13 +68,13 @@ export const EXAMPLES: Readonly<Record<string, Example>> = {
       acks: 1,
     },
   },
-  getKey: { answer: { success: true, ...SAMPLE_ENTRY } },
-  putKey: { body: { value: SAMPLE_VALUE }, answer: SAMPLE_WRITE_RESPONSE },
-  deleteKey: { answer: SAMPLE_WRITE_RESPONSE },
-  writeEntry: { body: { key: 'user/ada', value: SAMPLE_VALUE }, answer: SAMPLE_WRITE_RESPONSE },
+  getKey: { response: { success: true, ...SAMPLE_ENTRY } },
+  putKey: { body: { value: SAMPLE_VALUE }, response: SAMPLE_WRITE_RESPONSE },
+  deleteKey: { response: SAMPLE_WRITE_RESPONSE },
+  writeEntry: { body: { key: 'user/ada', value: SAMPLE_VALUE }, response: SAMPLE_WRITE_RESPONSE },
   deletePrefix: {
     body: { prefix: 'session/' },
-    answer: {
+    response: {
       success: true,
       entries: [],
       count: 0,
@@ -83,6 +83,6 @@ export const EXAMPLES: Readonly<Record<string, Example>> = {
       next_after: null,
     },
   },
-  switchLung: { answer: { success: true, forced_mode: 'HTTP', sync_mode: 'P2P' } },
-  certifyMembers: { answer: { success: true, admitted: 5 } },
+  switchLung: { response: { success: true, forced_mode: 'HTTP', sync_mode: 'P2P' } },
+  certifyMembers: { response: { success: true, admitted: 5 } },
 };

@@ -5,11 +5,11 @@ import { NodeHealingError, StorageFailedError } from '../../errors.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
 import type { CallOptions } from '../../test/support/http-client.ts';
-import { CALLS, type Call } from './calls.ts';
-import { openApiDocument, statusesOf } from './document.ts';
+import { CALLS, type ApiCall } from './calls.ts';
+import { buildOpenApiDocument, listPossibleStatuses } from './document.ts';
 import { Problem } from '../schemas.ts';
 import { HttpServer } from '../server/server.ts';
-import { saltedHash } from '../auth/tokens.ts';
+import { computeSaltedHash } from '../auth/tokens.ts';
 
 const KEY = '/api/lattice/state/k';
 const BIG = 'x'.repeat(1_100_000);
@@ -38,7 +38,7 @@ const batch = { entries: [{ key: 'a', value: 1 }] };
 const USELESS_TOKEN = `aethel_00000001_${'s'.repeat(43)}`;
 const USELESS = {
   salt: '',
-  hash: saltedHash('', USELESS_TOKEN),
+  hash: computeSaltedHash('', USELESS_TOKEN),
   rights: { read: [], write: [], operate: false },
 };
 
@@ -98,9 +98,9 @@ const MISMATCH: Way = { given: present, more: { headers: { 'If-Match': '"other"'
 
 /** Every read but that of probes and of the API's description. */
 const GUARDED_READS: Readonly<Record<number, Way>> = {
-  401: { options: { apiToken: 'secret', closedReads: true } },
+  401: { options: { apiToken: 'secret', readsNeedToken: true } },
   403: {
-    options: { apiTokens: new Map([['00000001', USELESS]]), closedReads: true },
+    options: { apiTokens: new Map([['00000001', USELESS]]), readsNeedToken: true },
     more: { headers: { Authorization: `Bearer ${USELESS_TOKEN}` } },
   },
   421: { more: { headers: { Host: 'evil.test' } } },
@@ -265,7 +265,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
   it('documents exactly the statuses that it can answer with', () => {
     const known = [...Object.keys(WAYS[name] ?? {}).map(Number), ...always];
     if (!EARLY.includes(name)) known.push(503);
-    expect(statusesOf(one)).toEqual([...new Set(known)].sort((a, b) => a - b));
+    expect(listPossibleStatuses(one)).toEqual([...new Set(known)].sort((a, b) => a - b));
   });
 
   it.each(Object.entries(WAYS[name] ?? {}))('is answered %s', async (status, way) => {
@@ -315,7 +315,7 @@ describe.each(CALLS.map((one) => [`${one.method} ${one.path}`, one] as const))('
 });
 
 it('is a complete OpenAPI 3.1 document: every response has a description, every reference resolves', () => {
-  const document = openApiDocument() as {
+  const document = buildOpenApiDocument() as {
     readonly openapi: string;
     readonly components: { readonly schemas: object };
     readonly paths: Record<string, Record<string, { responses: Record<string, { description: string }> }>>;
@@ -339,12 +339,12 @@ function withBody(ways: Readonly<Record<number, Way>>, body: unknown): Readonly<
 }
 
 async function start(lattice: FakeLattice, options: ApiOptions = {}): Promise<number> {
-  const metricsText = async (): Promise<string> => {
+  const renderMetrics = async (): Promise<string> => {
     if (lattice.broken !== null) throw lattice.broken;
     return '';
   };
   const server = newServer(options);
-  server.serve(appFor(server, { api: lattice, metricsText }, options));
+  server.attachApp(appFor(server, { api: lattice, renderMetrics }, options));
   return await server.listen();
 }
 
@@ -355,11 +355,11 @@ function newServer(options: ApiOptions = {}): HttpServer {
   return server;
 }
 
-function pathOf({ path }: Call): string {
+function pathOf({ path }: ApiCall): string {
   return path.replace('/api/lattice/state/{key}', KEY).replace('{name}', 'not-found');
 }
 
-function requestText(one: Call): string {
+function requestText(one: ApiCall): string {
   return `${one.method.toUpperCase()} ${pathOf(one)} HTTP/1.1\r\nHost: x\r\n\r\n`;
 }
 

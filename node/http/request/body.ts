@@ -11,7 +11,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { z } from 'zod';
 import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../../errors.ts';
-import { awaitsContinue, describeIssues } from '../middleware/problems.ts';
+import { isWaitingForContinue, describeValidationIssues } from '../middleware/problems.ts';
 
 /** In this pattern, no two `*` can match the same spaces. Otherwise backtracking would take quadratic time. */
 const JSON_CONTENT_TYPE_PATTERN = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
@@ -41,7 +41,7 @@ export async function readBody<S extends z.ZodType>(
   maxBytes: number,
 ): Promise<z.infer<S>> {
   const bytes = await readJsonBytes(request, maxBytes);
-  return parseBody(parseJsonBody(bytes), schema);
+  return validateBody(parseJsonBody(bytes), schema);
 }
 
 /**
@@ -50,9 +50,10 @@ export async function readBody<S extends z.ZodType>(
  *
  * @throws HttpProblem if the body does not match the schema.
  */
-export function parseBody<S extends z.ZodType>(json: ExactJson, schema: S): z.infer<S> {
+export function validateBody<S extends z.ZodType>(json: ExactJson, schema: S): z.infer<S> {
   const result = schema.safeParse(json.value);
-  if (!result.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(result.error.issues)}`);
+  if (!result.success)
+    throw new HttpProblem('bad-request', `Body: ${describeValidationIssues(result.error.issues)}`);
   return result.data;
 }
 
@@ -69,7 +70,7 @@ export function readJsonBytes(
   reserveMemory?: ReserveMemory,
 ): Promise<Uint8Array> {
   assertBodyHeaders(request, maxBytes);
-  if (awaitsContinue(request)) request.res?.writeContinue();
+  if (isWaitingForContinue(request)) request.res?.writeContinue();
 
   if (request.readableEnded) return Promise.resolve(new Uint8Array());
   return readBytes(request, maxBytes, reserveMemory);

@@ -6,24 +6,24 @@
  *
  * A cursor only identifies a position in the order of keys. It therefore never expires, and is valid on every node.
  */
-import { KEY_BYTES_MAX } from '../schemas.ts';
+import { MAX_KEY_BYTES } from '../schemas.ts';
 
 /** Identifies the format of the cursor. */
 const CURSOR_PREFIX = 'k1.';
 const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Returns the `next_cursor` for a page that ends with this key. */
-export function cursorAfter(lastKey: string): string {
+export function encodeListingCursor(lastKey: string): string {
   return CURSOR_PREFIX + Buffer.from(lastKey).toString('base64url');
 }
 
 /** Returns the last key of the previous page, or null if the cursor is malformed. */
-export function keyOfCursor(cursor: string): string | null {
+export function decodeListingCursor(cursor: string): string | null {
   if (!cursor.startsWith(CURSOR_PREFIX)) return null;
 
   const encodedKey = cursor.slice(CURSOR_PREFIX.length);
   const keyBytes = Buffer.from(encodedKey, 'base64url');
-  if (keyBytes.length === 0 || keyBytes.length > KEY_BYTES_MAX) return null;
+  if (keyBytes.length === 0 || keyBytes.length > MAX_KEY_BYTES) return null;
 
   // `Buffer.from` silently skips characters that are not base64url. Encoding the bytes again detects such input.
   const isCanonical = keyBytes.toString('base64url') === encodedKey;

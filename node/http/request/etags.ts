@@ -17,15 +17,15 @@ const TAG_PATTERN = /[ \t]*(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*(,|$)/y;
 const EMPTY_ELEMENT_PATTERN = /[ \t]*(,|$)/y;
 
 /** The content of a conditional header: the tags without their quotes, `*`, or null if the header is absent. */
-export type Tags = readonly string[] | '*' | null;
+export type EntityTags = readonly string[] | '*' | null;
 
 /** Returns the value of the `ETag` header for a key's version or a Merkle root. */
-export function etag(version: string): string {
+export function formatEtag(version: string): string {
   return `"${version}"`;
 }
 
 /** Parses If-None-Match. Weak tags are included, because RFC 9110 requires the weak comparison for this header. */
-export function ifNoneMatch(request: IncomingMessage): Tags {
+export function parseIfNoneMatch(request: IncomingMessage): EntityTags {
   const header = request.headers['if-none-match'];
   return header === undefined ? null : parseTags('If-None-Match', header, 'weak');
 }
@@ -34,15 +34,15 @@ export function ifNoneMatch(request: IncomingMessage): Tags {
  * Parses If-Match. Weak tags are omitted, because this header uses the strong comparison, in which weak tags never
  * match.
  */
-export function ifMatch(request: IncomingMessage): Tags {
+export function parseIfMatch(request: IncomingMessage): EntityTags {
   const header = request.headers['if-match'];
   return header === undefined ? null : parseTags('If-Match', header, 'strong');
 }
 
 /** Returns the precondition of a write, or null if the request has neither If-Match nor If-None-Match. */
-export function preconditionOf(request: IncomingMessage): Precondition | null {
-  const ifMatchTags = ifMatch(request);
-  const ifNoneMatchTags = ifNoneMatch(request);
+export function parsePrecondition(request: IncomingMessage): Precondition | null {
+  const ifMatchTags = parseIfMatch(request);
+  const ifNoneMatchTags = parseIfNoneMatch(request);
   if (ifMatchTags === null && ifNoneMatchTags === null) return null;
 
   return {
@@ -55,19 +55,23 @@ export function preconditionOf(request: IncomingMessage): Precondition | null {
  * Returns a hint to append to the message of a failed precondition if If-Match contains a weak tag. Otherwise, returns
  * an empty string.
  */
-export function weakTagsNote({ headers }: IncomingMessage): string {
+export function getWeakTagHint({ headers }: IncomingMessage): string {
   const hasWeakTag = /(^|[\t ,])W\//.test(headers['if-match'] ?? '');
   if (!hasWeakTag) return '';
   return ' A weak tag (W/"…") never matches If-Match (RFC 9110, 13.1.1): send it without W/.';
 }
 
 /** Returns whether the header lists this tag or is `*`. An absent header matches no tag. */
-export function includes(tags: Tags, tag: string): boolean {
+export function matchesEtag(tags: EntityTags, tag: string): boolean {
   if (tags === null) return false;
   return tags === '*' || tags.includes(tag);
 }
 
-function parseTags(headerName: string, header: string, comparison: 'weak' | 'strong'): Exclude<Tags, null> {
+function parseTags(
+  headerName: string,
+  header: string,
+  comparison: 'weak' | 'strong',
+): Exclude<EntityTags, null> {
   if (header.trim() === '*') return '*';
 
   const tags: string[] = [];

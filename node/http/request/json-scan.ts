@@ -4,16 +4,16 @@
  */
 
 /** The result of scanning a JSON text. */
-export interface JsonScan {
+export interface JsonScanResult {
   /** The deepest nesting of arrays and objects. */
-  readonly depth: number;
+  readonly maxDepth: number;
   /** The total number of members in all objects, including members with duplicate names. */
-  readonly members: number;
+  readonly memberCount: number;
   /**
    * Whether the text must be parsed with `readExactJson` instead of JSON.parse. That is the case if the text contains a
    * number that a double cannot hold, a negative zero, or a member name with an escape sequence.
    */
-  readonly needsCare: boolean;
+  readonly needsExactReader: boolean;
 }
 
 /** Longer numbers are refused. No double needs more than 770 digits to be written exactly. */
@@ -40,7 +40,7 @@ const DIGIT_ZERO = 0x30;
 const DIGIT_NINE = 0x39;
 
 /** Scans a text, which must be valid JSON. */
-export function survey(text: string): JsonScan {
+export function scanJson(text: string): JsonScanResult {
   let currentDepth = 0;
   let deepestNesting = 0;
   let colonCount = 0;
@@ -53,7 +53,7 @@ export function survey(text: string): JsonScan {
     switch (text.charCodeAt(position)) {
       case QUOTE:
         lastStringStart = position;
-        lastStringEnd = endOfString(text, position);
+        lastStringEnd = findEndOfString(text, position);
         position = lastStringEnd;
         break;
       case COLON:
@@ -81,7 +81,7 @@ export function survey(text: string): JsonScan {
       }
     }
   }
-  return { depth: deepestNesting, members: colonCount, needsCare: hasRiskyToken };
+  return { maxDepth: deepestNesting, memberCount: colonCount, needsExactReader: hasRiskyToken };
 }
 
 /**
@@ -108,7 +108,7 @@ export function isExactNumber(numberText: string): boolean {
  *
  * @param start The position of the opening quote.
  */
-export function endOfString(text: string, start: number): number {
+export function findEndOfString(text: string, start: number): number {
   // In the common case, the next quote has no backslash before it, and therefore closes the string.
   const nextQuote = text.indexOf('"', start + 1);
   if (nextQuote >= 0 && text.charCodeAt(nextQuote - 1) !== BACKSLASH) return nextQuote + 1;

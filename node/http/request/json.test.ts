@@ -41,8 +41,8 @@ describe('numbers', () => {
     ['{"__proto__":-0,"b":"-0"}', '{"__proto__":-0,"b":"-0"}'],
     ['[1e2,1.0,0.1,5e-324,1.7976931348623157e308]', '[100,1,0.1,5e-324,1.7976931348623157e+308]'],
   ])('are kept when a double holds them: %s', (text, kept) => {
-    const { value, textOf } = parseJsonExactly(bytes(text));
-    expect(textOf(value)).toBe(kept);
+    const { value, stringify } = parseJsonExactly(bytes(text));
+    expect(stringify(value)).toBe(kept);
   });
 
   it.each([
@@ -57,8 +57,8 @@ describe('numbers', () => {
 });
 
 it('keeps lone surrogates that are written as escapes, and refuses them as raw bytes', () => {
-  const { value, textOf } = parseJsonExactly(bytes('{"\\ud800":"\\udfff"}'));
-  expect(textOf(value)).toBe('{"\\ud800":"\\udfff"}');
+  const { value, stringify } = parseJsonExactly(bytes('{"\\ud800":"\\udfff"}'));
+  expect(stringify(value)).toBe('{"\\ud800":"\\udfff"}');
   expect(() => parseJsonExactly(Buffer.from([0x22, 0xed, 0xa0, 0x80, 0x22]))).toThrow('not UTF-8');
 });
 
@@ -104,10 +104,10 @@ it('accepts exactly what JSON.parse accepts, except duplicate names', () => {
       if (isDoubled(one))
         expect(() => parseJsonExactly(bytes(text))).toThrow('two fields with the same name');
       else {
-        const { value, textOf } = parseJsonExactly(bytes(text));
+        const { value, stringify } = parseJsonExactly(bytes(text));
         expect(value).toEqual(meant(one));
         // What is stored reads back with the same meaning, signs included.
-        expect(parseJsonExactly(bytes(textOf(value))).value).toEqual(meant(one));
+        expect(parseJsonExactly(bytes(stringify(value))).value).toEqual(meant(one));
       }
     }),
     { numRuns: volume(300, 2000) },
@@ -117,8 +117,8 @@ it('accepts exactly what JSON.parse accepts, except duplicate names', () => {
 it("keeps names that this V8's JSON.parse confuses (nodejs/node#63785)", () => {
   JSON.parse('{"a":{},"\\\\":1}');
   for (const text of ['{"a":{},"\\n":0}', '{"a":{},"\\"":0}', '{"a":{},"\\u0001":0}', '[{"a":1,"\\t":2}]']) {
-    const { value, textOf } = parseJsonExactly(bytes(text));
-    expect(textOf(value)).toBe(text);
+    const { value, stringify } = parseJsonExactly(bytes(text));
+    expect(stringify(value)).toBe(text);
   }
 });
 

@@ -9,8 +9,8 @@
  * may have been changed, and counts the members of objects. If the parsed value has fewer members than the text, a name
  * appeared twice. Only a body with such a finding is parsed again, by the slower exact-json-reader.ts.
  */
-import { readCarefully } from './json-careful.ts';
-import { survey } from './json-scan.ts';
+import { readExactJson } from './exact-json-reader.ts';
+import { scanJson } from './json-scan.ts';
 import { HttpProblem } from '../../errors.ts';
 
 /**
@@ -25,7 +25,7 @@ const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: tru
 export interface ExactJson {
   readonly value: unknown;
   /** Returns the compact JSON text of `value`, or of any value nested in it. */
-  readonly textOf: (part: unknown) => string;
+  readonly stringify: (part: unknown) => string;
 }
 
 /**
@@ -37,8 +37,8 @@ export function parseJsonExactly(bytes: Uint8Array): ExactJson {
   const text = decodeUtf8(bytes);
   const value = parseJsonText(text);
 
-  const scan = survey(text);
-  if (scan.depth > MAX_JSON_DEPTH) {
+  const scan = scanJson(text);
+  if (scan.maxDepth > MAX_JSON_DEPTH) {
     throw new HttpProblem(
       'bad-request',
       `The JSON in the body is nested deeper than ${MAX_JSON_DEPTH} levels. Flatten the value, or send it as a ` +
@@ -46,9 +46,9 @@ export function parseJsonExactly(bytes: Uint8Array): ExactJson {
     );
   }
 
-  const isValueExact = !scan.needsCare && scan.members === countMembers(value);
-  if (isValueExact) return { value, textOf: JSON.stringify };
-  return { value: readCarefully(text), textOf: stringifyWithNegativeZero };
+  const isValueExact = !scan.needsExactReader && scan.memberCount === countMembers(value);
+  if (isValueExact) return { value, stringify: JSON.stringify };
+  return { value: readExactJson(text), stringify: stringifyWithNegativeZero };
 }
 
 function decodeUtf8(bytes: Uint8Array): string {

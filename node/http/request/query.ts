@@ -7,23 +7,24 @@ import type { IncomingMessage } from 'node:http';
 import type { RequestHandler } from 'express';
 import type { z } from 'zod';
 import { HttpProblem } from '../../errors.ts';
-import { describeIssues } from '../middleware/problems.ts';
+import { describeValidationIssues } from '../middleware/problems.ts';
 import { NoQuery } from '../schemas.ts';
 
 /** An error message quotes at most this many characters of a parameter's name. */
 const MAX_QUOTED_NAME_LENGTH = 80;
 
 /** Express middleware for routes that take no query parameters. It refuses a request that has any. */
-export const noQuery: RequestHandler = (request, _response, next) => {
+export const rejectQueryParameters: RequestHandler = (request, _response, next) => {
   parseQuery(request, NoQuery);
   next();
 };
 
 /** Returns the request's query parameters. Throws an HttpProblem if they do not match the schema. */
 export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema: S): z.infer<S> {
-  const parameters = Object.fromEntries(parametersOf(request));
+  const parameters = Object.fromEntries(parseQueryParameters(request));
   const result = schema.safeParse(parameters);
-  if (!result.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(result.error.issues)}`);
+  if (!result.success)
+    throw new HttpProblem('bad-request', `Query: ${describeValidationIssues(result.error.issues)}`);
   return result.data;
 }
 
@@ -33,7 +34,7 @@ export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema
  *
  * @throws HttpProblem if a parameter appears twice or its percent-encoding is invalid.
  */
-export function parametersOf(request: IncomingMessage): ReadonlyMap<string, string> {
+export function parseQueryParameters(request: IncomingMessage): ReadonlyMap<string, string> {
   const parameters = new Map<string, string>();
   const url = request.url ?? '';
   const separatorIndex = url.indexOf('?');

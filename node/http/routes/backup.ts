@@ -10,33 +10,33 @@ import { once } from 'node:events';
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi, Logger } from '../../ports.ts';
-import type { Held } from '../../protocol/backup/format.ts';
+import type { ResumePosition } from '../../protocol/backup/format.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import { readBody } from '../request/body.ts';
-import { PATIENCE_BEATS } from './event-streams.ts';
-import { stoppingProblem } from '../middleware/problems.ts';
+import { MAX_STALLED_HEARTBEATS } from './event-streams.ts';
+import { createStoppingProblem } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
 import { BackupQuery, NoQuery, RestoreRequest } from '../schemas.ts';
 import type { RestoreResponse } from '../schemas.ts';
 
 /** Creates the router for backups and restores. */
-export function backupRoutes(context: RouteContext, logger: Pick<Logger, 'warn'>): Router {
-  const { api, closing, assertOperator, audit, limits } = context;
+export function createBackupRouter(context: RouteContext, logger: Pick<Logger, 'warn'>): Router {
+  const { api, closingSignal, authorizeOperator, recordOperatorAction, limits } = context;
   let isBackupRunning = false;
-  const router = newRouter();
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/backup')
     .get(async (request, response) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       const query = parseQuery(request, BackupQuery);
       const downloadedSequences = parseDownloadedSequences(query.held);
 
-      await api.caughtUp('all');
+      await api.waitUntilCaughtUp('all');
       if (response.destroyed) return;
-      if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
+      if (closingSignal.aborted) throw createStoppingProblem({ mayBeWritten: false });
       if (isBackupRunning) {
         throw new HttpProblem('unavailable', 'Another backup of this node is under way.', {
           headers: { 'Retry-After': '5' },
@@ -44,24 +44,24 @@ export function backupRoutes(context: RouteContext, logger: Pick<Logger, 'warn'>
       }
 
       isBackupRunning = true;
-      audit(request, operatorName, 'backup');
+      recordOperatorAction(request, operatorName, 'backup');
       try {
         await streamBackup(context, response, downloadedSequences);
       } finally {
         isBackupRunning = false;
       }
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   router
     .route('/api/lattice/restores')
     .post(async (request, response: Response<RestoreResponse>) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       // This call takes no query parameters. Parsing the query refuses a request that has any.
       parseQuery(request, NoQuery);
-      const body = await readBody(request, RestoreRequest, limits.bodyBytesMax);
+      const body = await readBody(request, RestoreRequest, limits.maxBodyBytes);
 
-      await api.caughtUp('all');
+      await api.waitUntilCaughtUp('all');
       if (isMissingRecords(api)) {
         throw new HttpProblem(
           'unavailable',
@@ -70,14 +70,14 @@ export function backupRoutes(context: RouteContext, logger: Pick<Logger, 'warn'>
         );
       }
 
-      audit(request, operatorName, 'restore', body);
+      recordOperatorAction(request, operatorName, 'restore', body);
       logger.warn('an operator is restoring the cluster from a backup', {
         ...body,
         from: request.socket.remoteAddress,
       });
       response.json({ success: true });
     })
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   return router;
 }
@@ -86,10 +86,10 @@ export function backupRoutes(context: RouteContext, logger: Pick<Logger, 'warn'>
 async function streamBackup(
   context: RouteContext,
   response: Response,
-  downloadedSequences: Held,
+  downloadedSequences: ResumePosition,
 ): Promise<void> {
-  const { api, closing, limits } = context;
-  const chunks = api.backup(downloadedSequences);
+  const { api, closingSignal, limits } = context;
+  const chunks = api.streamBackup(downloadedSequences);
 
   response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
   // The value `full` is the reason why the backup is incomplete: the node has no room for the missing records.
@@ -100,12 +100,12 @@ async function streamBackup(
     return;
   }
 
-  const stallTimeoutMs = PATIENCE_BEATS * limits.streamHeartbeatMs;
+  const stallTimeoutMs = MAX_STALLED_HEARTBEATS * limits.streamHeartbeatMs;
   const download = new AbortController();
   response.once('close', () => download.abort());
   try {
     for await (const chunk of chunks) {
-      if (download.signal.aborted || closing.aborted) break;
+      if (download.signal.aborted || closingSignal.aborted) break;
 
       const hasBufferSpace = response.write(chunk);
       if (hasBufferSpace) continue;
@@ -115,7 +115,7 @@ async function streamBackup(
     }
 
     // It is safe to cut a backup short. The file then lacks its end marker, so every reader detects the truncation.
-    if (closing.aborted) response.destroy();
+    if (closingSignal.aborted) response.destroy();
     else response.end();
   } catch (error) {
     // An error response is possible only as long as no part of the backup has been sent.
@@ -131,7 +131,7 @@ function isMissingRecords(api: LatticeApi): boolean {
 
 /** Returns whether the node currently reports the named condition. app/conditions.ts lists the possible names. */
 function hasHealthCondition(api: LatticeApi, conditionName: string): boolean {
-  return api.conditions().some(({ name }) => name === conditionName);
+  return api.listConditions().some(({ name }) => name === conditionName);
 }
 
 /**
@@ -139,7 +139,7 @@ function hasHealthCondition(api: LatticeApi, conditionName: string): boolean {
  * `<author>:<sequence>` pairs. Each pair means that the client already has that node's records up to that sequence
  * number. The authors are not validated, because an unknown author simply matches no record.
  */
-function parseDownloadedSequences(parameter: string | undefined): Held {
+function parseDownloadedSequences(parameter: string | undefined): ResumePosition {
   const sequenceByAuthor = new Map<NodeId, number>();
   for (const pair of parameter?.split(',') ?? []) {
     const [author, sequence] = pair.split(':');

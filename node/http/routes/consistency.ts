@@ -13,12 +13,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpProblem } from '../../errors.ts';
-import type { LatticeApi, Span } from '../../ports.ts';
+import type { LatticeApi, WriteSpan } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 
 /** How long a request waits for the client's earlier writes. This is five times as long as gossip may take. */
 const SESSION_WAIT_MS = 500;
-/** Matches up to 64 comma-separated session tokens of the form `<author>.<run>.<from>.<to>`. See `Span` in ports.ts. */
+/**
+ * Matches up to 64 comma-separated session tokens of the form `<author>.<run>.<from>.<to>`. See `WriteSpan` in
+ * ports.ts.
+ */
 const SESSION_HEADER_PATTERN = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
 /** A response contains at most this many tokens, because nginx accepts only 4 KiB of response headers. */
 const MAX_TOKENS_PER_RESPONSE = 32;
@@ -31,14 +34,14 @@ const RETRYABLE_PROBLEM_OPTIONS = { headers: { 'Retry-After': '1' }, extra: { ac
  *
  * @throws HttpProblem if a header is malformed or a guarantee cannot be met.
  */
-export function whenConsistent<T>(
+export function runWhenConsistent<T>(
   api: LatticeApi,
   response: ServerResponse,
   action: () => T | Promise<T>,
 ): T | Promise<T> {
-  checkContact(api, response);
+  checkClusterContact(api, response);
 
-  const spans = sessionOf(response.req);
+  const spans = parseSessionHeader(response.req);
   if (spans.length === 0) return action();
   return waitForSpans(api, spans).then(action);
 }
@@ -48,9 +51,9 @@ export function whenConsistent<T>(
  *
  * @throws HttpProblem if the node is cut off and the client has required contact.
  */
-export function checkContact(api: LatticeApi, response: ServerResponse): void {
+export function checkClusterContact(api: LatticeApi, response: ServerResponse): void {
   // The header is parsed first, so that a malformed value is refused even if the node is not cut off.
-  const mustHaveContact = requiresContact(response.req);
+  const mustHaveContact = isContactRequired(response.req);
   if (!api.isCutOff()) return;
 
   response.setHeader('Aethel-Cut-Off', 'true');
@@ -66,22 +69,22 @@ export function checkContact(api: LatticeApi, response: ServerResponse): void {
  * Returns the response header with the session tokens for these writes. Returns an empty object if the request has no
  * `Aethel-Session` header or there are no tokens.
  */
-export function sessionHeader(
+export function buildSessionHeader(
   api: LatticeApi,
   { headers }: IncomingMessage,
-  writes: Parameters<LatticeApi['spansOf']>[0],
+  writes: Parameters<LatticeApi['computeSpans']>[0],
 ): Readonly<Record<string, string>> {
   if (headers['aethel-session'] === undefined) return {};
 
-  const spans = api.spansOf(writes).slice(0, MAX_TOKENS_PER_RESPONSE);
+  const spans = api.computeSpans(writes).slice(0, MAX_TOKENS_PER_RESPONSE);
   if (spans.length === 0) return {};
 
-  const tokens = spans.map(({ author, run, from, to }) => `${author}.${run}.${from}.${to}`);
+  const tokens = spans.map(({ author, runStart, from, to }) => `${author}.${runStart}.${from}.${to}`);
   return { 'Aethel-Session': tokens.join() };
 }
 
 /** Returns whether the request has `Aethel-Require: contact`. Throws an HttpProblem if the header has another value. */
-export function requiresContact({ headers }: IncomingMessage): boolean {
+export function isContactRequired({ headers }: IncomingMessage): boolean {
   const requirement = headers['aethel-require'];
   if (requirement === undefined) return false;
   if (requirement === 'contact') return true;
@@ -97,7 +100,7 @@ export function requiresContact({ headers }: IncomingMessage): boolean {
  *
  * @throws HttpProblem if the header is malformed.
  */
-export function sessionOf({ headers }: IncomingMessage): readonly Span[] {
+export function parseSessionHeader({ headers }: IncomingMessage): readonly WriteSpan[] {
   const header = String(headers['aethel-session'] ?? 'new');
   if (header === 'new') return [];
 
@@ -111,13 +114,13 @@ export function sessionOf({ headers }: IncomingMessage): readonly Span[] {
   return header.split(',').map(parseSessionToken);
 }
 
-function parseSessionToken(token: string): Span {
+function parseSessionToken(token: string): WriteSpan {
   const [author, run, from, to] = token.trim().split('.');
-  return { author: author as NodeId, run: Number(run), from: Number(from), to: Number(to) };
+  return { author: author as NodeId, runStart: Number(run), from: Number(from), to: Number(to) };
 }
 
 /** Polls with exponential backoff until the node has all spans. Rejects with an HttpProblem after `SESSION_WAIT_MS`. */
-async function waitForSpans(api: LatticeApi, spans: readonly Span[]): Promise<void> {
+async function waitForSpans(api: LatticeApi, spans: readonly WriteSpan[]): Promise<void> {
   const deadlineMs = performance.now() + SESSION_WAIT_MS;
   let pauseMs = 1;
   while (true) {

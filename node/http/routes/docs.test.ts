@@ -17,11 +17,11 @@ describe('each call', () => {
 
   it.each(CALLS.filter(({ id }) => id in EXAMPLES).map((one) => [one.id, one] as const))(
     '%s has examples that its schemas accept',
-    (id, { body, answers }) => {
+    (id, { body, responses }) => {
       const example = EXAMPLES[id];
       if (example?.body !== undefined) expect(body?.parse(example.body)).toEqual(example.body);
-      const [answer] = Object.values(answers).filter((one) => one instanceof z.ZodType);
-      expect(answer?.parse(example?.answer)).toEqual(example?.answer);
+      const [answer] = Object.values(responses).filter((one) => one instanceof z.ZodType);
+      expect(answer?.parse(example?.response)).toEqual(example?.response);
     },
   );
 });
@@ -30,7 +30,7 @@ describe('the pages', () => {
   let server: HttpServer;
   let get: (path: string, language?: string) => Promise<Answer>;
   beforeAll(async () => {
-    server = apiServer({ api: new FakeLattice() }, { apiToken: 'secret', closedReads: true });
+    server = apiServer({ api: new FakeLattice() }, { apiToken: 'secret', readsNeedToken: true });
     const port = await server.listen();
     get = (path, language = 'en') => call(port, 'GET', path, { headers: { 'Accept-Language': language } });
   });
@@ -50,7 +50,7 @@ describe('the pages', () => {
   });
 
   it.each(PROBLEM_SLUGS)('explain the problem %s in both languages', async (slug) => {
-    const { type } = new HttpProblem(slug, '').body();
+    const { type } = new HttpProblem(slug, '').toResponseBody();
     const path = `/problems/${type.split(':').at(-1)}`;
     const english = await get(path);
     const portuguese = await get(path, 'pt-BR,pt;q=0.9,en;q=0.1');

@@ -5,12 +5,19 @@
  */
 import { hash } from 'node:crypto';
 import type { Request, Router, Response } from 'express';
-import { HttpProblem, isProblem, PROBLEM_SLUGS, statusOf, titleOf, type ProblemSlug } from '../../errors.ts';
-import { openApiDocument } from '../openapi/document.ts';
+import {
+  HttpProblem,
+  isProblemSlug,
+  PROBLEM_SLUGS,
+  getProblemStatus,
+  getProblemTitle,
+  type ProblemSlug,
+} from '../../errors.ts';
+import { buildOpenApiDocument } from '../openapi/document.ts';
 import { LANGUAGES, PROBLEM_HELP, type Language } from '../openapi/problem-help.ts';
-import { noQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter } from './context.ts';
+import { rejectQueryParameters } from '../request/query.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter } from './context.ts';
 
 const PROBLEM_LIST_TITLES: Readonly<Record<Language, string>> = { en: 'Problems', 'pt-BR': 'Problemas' };
 
@@ -30,37 +37,37 @@ interface HtmlPage {
 }
 
 /** Creates the router for the documentation. Its routes need no token. */
-export function docRoutes(): Router {
+export function createDocsRouter(): Router {
   let cachedOpenApiJson: string | null = null;
-  const router = newRouter();
+  const router = createStrictRouter();
 
   router
     .route('/openapi.json')
-    .get(noQuery, (_request, response) => {
-      cachedOpenApiJson ??= JSON.stringify(openApiDocument());
+    .get(rejectQueryParameters, (_request, response) => {
+      cachedOpenApiJson ??= JSON.stringify(buildOpenApiDocument());
       response.type('application/json').send(cachedOpenApiJson);
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   router
     .route('/problems')
-    .get(noQuery, (request, response) => {
+    .get(rejectQueryParameters, (request, response) => {
       sendHtmlPage(response, buildProblemListPage(chooseLanguage(request)));
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   router
     .route('/problems/:name')
-    .get(noQuery, (request, response) => {
+    .get(rejectQueryParameters, (request, response) => {
       const name = String(request.params['name']);
-      if (!isProblem(name))
+      if (!isProblemSlug(name))
         throw new HttpProblem(
           'not-found',
           'There is no problem type with this name. /problems lists all types.',
         );
       sendHtmlPage(response, buildProblemPage(name, chooseLanguage(request)));
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   return router;
 }
@@ -76,7 +83,7 @@ function chooseLanguage(request: Request): Language {
 function buildProblemListPage(language: Language): HtmlPage {
   const rows = PROBLEM_SLUGS.map((slug) => [
     `\`${slug}\``,
-    String(statusOf(slug)),
+    String(getProblemStatus(slug)),
     getHelpText(slug, language),
   ]);
   const tableHtml = renderTable(['type', 'status', ''], rows);
@@ -88,9 +95,9 @@ function buildProblemListPage(language: Language): HtmlPage {
 function buildProblemPage(slug: ProblemSlug, language: Language): HtmlPage {
   const helpHtml = renderText(getHelpText(slug, language));
   const bodyHtml =
-    `<h1>${statusOf(slug)} ${titleOf(slug)}</h1><p>${helpHtml}</p>` +
+    `<h1>${getProblemStatus(slug)} ${getProblemTitle(slug)}</h1><p>${helpHtml}</p>` +
     `<p><code>urn:aethel:problem:${slug}</code> · <a href="/problems">${PROBLEM_LIST_TITLES[language]}</a></p>`;
-  return { title: titleOf(slug), language, bodyHtml };
+  return { title: getProblemTitle(slug), language, bodyHtml };
 }
 
 function getHelpText(slug: ProblemSlug, language: Language): string {

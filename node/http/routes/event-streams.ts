@@ -7,12 +7,12 @@
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import { getPoolShares } from '../admission/limits.ts';
-import { succeeds } from '../auth/grants.ts';
-import { stoppingProblem } from '../middleware/problems.ts';
+import { passesCheck } from '../auth/access-recheck.ts';
+import { createStoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
 
 /** The client of a watch or a backup is disconnected if it reads nothing for this many heartbeat intervals. */
-export const PATIENCE_BEATS = 4;
+export const MAX_STALLED_HEARTBEATS = 4;
 
 /** Without these headers, proxies would delay events in order to buffer or compress them. */
 const NO_BUFFERING_HEADERS = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
@@ -38,13 +38,13 @@ export class EventStreams {
    *
    * @throws HttpProblem if the pool has no room for this client, or the server is closing.
    */
-  accept(request: Request, response: Response): void {
-    const { admission, assertOperator, closing } = this.#context;
-    if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
+  admitClient(request: Request, response: Response): void {
+    const { admission, authorizeOperator, closingSignal } = this.#context;
+    if (closingSignal.aborted) throw createStoppingProblem({ mayBeWritten: false });
 
     // Operators may also use the reserved part of the pool.
-    const isOperator = succeeds(() => assertOperator(request));
-    const isAdmitted = admission.tryHold(this.#poolName, response, isOperator);
+    const isOperator = passesCheck(() => authorizeOperator(request));
+    const isAdmitted = admission.tryAcquireUntilResponseEnds(this.#poolName, response, isOperator);
     if (isAdmitted) return;
 
     const poolOptions = admission.limits.pools[this.#poolName];
@@ -63,8 +63,8 @@ export class EventStreams {
    * @param onClose Called once when the response has closed.
    * @returns Whether the caller may now write events. The result is false for a HEAD request, which gets only headers.
    */
-  begin(request: Request, response: Response, onHeartbeat: () => void, onClose: () => void): boolean {
-    const { closing, limits } = this.#context;
+  startStream(request: Request, response: Response, onHeartbeat: () => void, onClose: () => void): boolean {
+    const { closingSignal, limits } = this.#context;
     response.once('close', onClose);
     response.status(200).set({ 'Content-Type': 'text/event-stream; charset=utf-8', ...NO_BUFFERING_HEADERS });
 
@@ -78,12 +78,12 @@ export class EventStreams {
 
     const { socket } = request;
     const heartbeatTimer = setInterval(onHeartbeat, limits.streamHeartbeatMs);
-    closing.addEventListener('abort', endStream, { once: true });
+    closingSignal.addEventListener('abort', endStream, { once: true });
     socket.once('end', endStream);
 
     response.once('close', () => {
       clearInterval(heartbeatTimer);
-      closing.removeEventListener('abort', endStream);
+      closingSignal.removeEventListener('abort', endStream);
       socket.off('end', endStream);
     });
     return true;

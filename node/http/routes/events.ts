@@ -7,25 +7,25 @@
  */
 import { encode, encodeComment } from 'eventsource-encoder';
 import type { Request, Response, Router } from 'express';
-import type { DatedEvent } from '../../protocol/events.ts';
+import type { TimestampedEvent } from '../../protocol/events.ts';
 import { EventStreams } from './event-streams.ts';
-import { noQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
-import { statusView } from './views.ts';
+import { rejectQueryParameters } from '../request/query.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
+import { toStatusResponse } from './views.ts';
 
 /** Creates the router for the event stream. */
-export function eventRoutes(context: RouteContext): Router {
+export function createEventRouter(context: RouteContext): Router {
   const streams = new EventStreams(context, 'eventStreams');
-  const router = newRouter();
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/events')
-    .get(noQuery, (request, response) => {
-      streams.accept(request, response);
+    .get(rejectQueryParameters, (request, response) => {
+      streams.admitClient(request, response);
       streamEvents(context, streams, request, response);
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   return router;
 }
@@ -42,23 +42,23 @@ function streamEvents(
     if (response.writableEnded || response.destroyed) return;
     response.write(text);
 
-    const isClientTooSlow = response.writableLength > limits.streamBufferBytesMax;
+    const isClientTooSlow = response.writableLength > limits.maxStreamBufferBytes;
     if (isClientTooSlow) response.destroy();
   };
-  const statusJson = JSON.stringify(statusView(api.status()));
+  const statusJson = JSON.stringify(toStatusResponse(api.getStatus()));
 
   // The variable stays undefined for a HEAD request, which never subscribes.
   let unsubscribe: (() => void) | undefined = undefined;
   const sendHeartbeat = (): void => send(encodeComment('still here'));
   const onClose = (): void => unsubscribe?.();
-  const isStreaming = streams.begin(request, response, sendHeartbeat, onClose);
+  const isStreaming = streams.startStream(request, response, sendHeartbeat, onClose);
   if (!isStreaming) return;
 
   send(encode({ event: 'snapshot', data: statusJson }));
   unsubscribe = api.subscribe((timestampedEvent) => send(encodeNodeEvent(timestampedEvent)));
 }
 
-function encodeNodeEvent(timestampedEvent: DatedEvent): string {
+function encodeNodeEvent(timestampedEvent: TimestampedEvent): string {
   const { id, event } = timestampedEvent;
   return encode({ event: event.type, id: String(id), data: JSON.stringify(timestampedEvent) });
 }

@@ -19,7 +19,7 @@ import { LRUCache } from 'lru-cache';
 import { HttpProblem } from '../../errors.ts';
 
 /** The response to a successful write, ready to be sent. */
-export interface Reply {
+export interface SerializedResponse {
   readonly status: number;
   /** The body as JSON text. */
   readonly text: string;
@@ -29,10 +29,10 @@ export interface Reply {
 /** The limits of the cache. They apply to all API tokens together. */
 export interface IdempotencyOptions {
   /** How long an idempotency key is remembered. The value must be greater than 0. */
-  readonly windowMs: number;
-  readonly keysMax: number;
+  readonly retentionMs: number;
+  readonly maxKeys: number;
   /** The maximum total size of all cached responses. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
 }
 
 /**
@@ -40,9 +40,9 @@ export interface IdempotencyOptions {
  * writes or to a few large batches.
  */
 export const IDEMPOTENCY_DEFAULTS: IdempotencyOptions = {
-  windowMs: 600_000,
-  keysMax: 10_000,
-  bytesMax: 8_388_608,
+  retentionMs: 600_000,
+  maxKeys: 10_000,
+  maxBytes: 8_388_608,
 };
 
 /** What the cache remembers about the first request with an idempotency key. */
@@ -50,7 +50,7 @@ interface CacheEntry {
   /** A hash of the request, which distinguishes a repetition from a different request with the same idempotency key. */
   readonly fingerprint: string;
   /** The promise is cached while the write is still running, so that an early repetition waits for the same write. */
-  readonly response: Promise<Reply>;
+  readonly response: Promise<SerializedResponse>;
 }
 
 /** The entries of one credential (an API token or a client certificate), by idempotency key. */
@@ -83,12 +83,12 @@ export class IdempotencyCache {
    * @returns The response of `write`, either from this call or from the first call with the same idempotency key.
    * @throws HttpProblem if the idempotency key was used for a different request. Errors of `write` are passed on.
    */
-  once(
+  writeOnce(
     request: IncomingMessage,
     serializeContent: () => string,
-    write: () => Promise<Reply>,
-  ): Promise<Reply> {
-    const idempotencyKey = idempotencyKeyOf(request);
+    write: () => Promise<SerializedResponse>,
+  ): Promise<SerializedResponse> {
+    const idempotencyKey = parseIdempotencyKey(request);
     if (idempotencyKey === null) return write();
 
     const credential = this.#getCredential(request);
@@ -100,8 +100,8 @@ export class IdempotencyCache {
     credential: string,
     idempotencyKey: string,
     fingerprint: string,
-    write: () => Promise<Reply>,
-  ): Promise<Reply> {
+    write: () => Promise<SerializedResponse>,
+  ): Promise<SerializedResponse> {
     const cache = this.#getOrCreateCache(credential);
     const earlierEntry = cache.peek(idempotencyKey);
     if (earlierEntry !== undefined) return replayResponse(earlierEntry, fingerprint);
@@ -131,9 +131,9 @@ export class IdempotencyCache {
     if (existingCache !== undefined) return existingCache;
 
     const cache: CredentialCache = new LRUCache({
-      ttl: this.#options.windowMs,
+      ttl: this.#options.retentionMs,
       ttlAutopurge: true,
-      maxSize: this.#options.bytesMax,
+      maxSize: this.#options.maxBytes,
     });
     this.#cachesByCredential.set(credential, cache);
     return cache;
@@ -141,8 +141,8 @@ export class IdempotencyCache {
 
   /** Evicts entries until the number of entries and their size are within the limits, and drops empty caches. */
   #enforceLimits(): void {
-    this.#evictUntilWithin(this.#options.keysMax, (cache) => cache.size);
-    this.#evictUntilWithin(this.#options.bytesMax, (cache) => cache.calculatedSize);
+    this.#evictUntilWithin(this.#options.maxKeys, (cache) => cache.size);
+    this.#evictUntilWithin(this.#options.maxBytes, (cache) => cache.calculatedSize);
 
     for (const [credential, cache] of this.#cachesByCredential) {
       if (cache.size === 0) this.#cachesByCredential.delete(credential);
@@ -171,7 +171,7 @@ export class IdempotencyCache {
  *
  * @throws HttpProblem if the header is malformed.
  */
-export function idempotencyKeyOf({ headers }: IncomingMessage): string | null {
+export function parseIdempotencyKey({ headers }: IncomingMessage): string | null {
   const header = headers['idempotency-key'];
   if (header === undefined) return null;
 
@@ -186,11 +186,11 @@ export function idempotencyKeyOf({ headers }: IncomingMessage): string | null {
 }
 
 /** Returns the outcome of the earlier request, marked as a replay. Rejects if the new request is not a repetition. */
-async function replayResponse(earlierEntry: CacheEntry, fingerprint: string): Promise<Reply> {
+async function replayResponse(earlierEntry: CacheEntry, fingerprint: string): Promise<SerializedResponse> {
   if (earlierEntry.fingerprint !== fingerprint) throw createKeyReusedProblem();
 
   const response = await earlierEntry.response.catch((error: unknown) => {
-    if (isFailureAfterDurableWrite(error)) throw error.withHeaders(REPLAYED_HEADER);
+    if (isFailureAfterDurableWrite(error)) throw error.copyWithHeaders(REPLAYED_HEADER);
     throw error;
   });
   return { ...response, headers: { ...response.headers, ...REPLAYED_HEADER } };

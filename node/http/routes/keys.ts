@@ -9,24 +9,41 @@
  * context.ts lists what every route receives from the app.
  */
 import type { Request, Response, Router } from 'express';
-import type { ProofDocument, ReadEntry, WriteAnswer } from '../../ports.ts';
-import type { AckDemand, Precondition, WriteEntry, Written } from '../../protocol/inputs-effects.ts';
-import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../protocol/state/key-range.ts';
-import { assertCovered } from '../auth/auth.ts';
-import type { Prefixes } from '../auth/tokens.ts';
+import type { ProofDocument, ReadEntry, WriteOutcomeWithRoot } from '../../ports.ts';
+import type {
+  AckRequirement,
+  Precondition,
+  WriteEntry,
+  WriteEntryResult,
+} from '../../protocol/inputs-effects.ts';
+import {
+  ALL_KEYS,
+  intersectKeyRanges,
+  createRangeAfterKey,
+  createPrefixRange,
+} from '../../protocol/state/key-range.ts';
+import { assertKeyIsWritable } from '../auth/auth.ts';
+import type { KeyPrefixes } from '../auth/tokens.ts';
 import { Backpressure } from '../admission/backpressure.ts';
-import { parseBody, readBody } from '../request/body.ts';
-import { sessionHeader, whenConsistent } from './consistency.ts';
-import { etag, ifMatch, ifNoneMatch, includes, preconditionOf, weakTagsNote } from '../request/etags.ts';
-import { IdempotencyCache, type Reply } from './idempotency-cache.ts';
+import { validateBody, readBody } from '../request/body.ts';
+import { buildSessionHeader, runWhenConsistent } from './consistency.ts';
+import {
+  formatEtag,
+  parseIfMatch,
+  parseIfNoneMatch,
+  matchesEtag,
+  parsePrecondition,
+  getWeakTagHint,
+} from '../request/etags.ts';
+import { IdempotencyCache, type SerializedResponse } from './idempotency-cache.ts';
 import type { ExactJson } from '../request/json.ts';
 import { HttpProblem } from '../../errors.ts';
-import { describeIssues } from '../middleware/problems.ts';
+import { describeValidationIssues } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext, type RouteLimits } from './context.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext, type RouteLimits } from './context.ts';
 import {
-  BATCH_ENTRIES_MAX,
+  MAX_BATCH_ENTRIES,
   BatchRequest,
   DeletePrefixRequest,
   EntryQuery,
@@ -35,9 +52,20 @@ import {
   KeyQuery,
   PutRequest,
 } from '../schemas.ts';
-import { stateHandler } from './state.ts';
-import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
-import { ackDemandOf, acksText, assertWriteHeaders, LOCAL, write } from './writes.ts';
+import { createStateHandler } from './state.ts';
+import {
+  formatDeletedKeyFields,
+  formatEntryResponse,
+  formatProofField,
+  formatReplacedRecords,
+} from './views.ts';
+import {
+  parseAckDemand,
+  formatAckFields,
+  assertValidWriteHeaders,
+  LOCAL_CONDITION,
+  performWrite,
+} from './writes.ts';
 
 /** The size limit for the body of `delete-prefix`. Its two keys fit even if every byte is escaped in JSON. */
 const MAX_DELETE_PREFIX_BODY_BYTES = 8_192;
@@ -50,16 +78,16 @@ const MAX_QUOTED_KEY_LENGTH = 80;
 /** The result of the checks that every write passes before its body is read. */
 interface WriteCheckResult {
   /** The prefixes of the keys that the client may write. */
-  readonly writablePrefixes: Prefixes;
+  readonly writablePrefixes: KeyPrefixes;
   /** The acknowledgements that the write must wait for. Null means that this node's own disk is enough. */
-  readonly ackDemand: AckDemand | null;
+  readonly ackDemand: AckRequirement | null;
 }
 
 /** Creates the router for the state, for single keys, and for deleting keys by prefix. */
-export function keyRoutes(context: RouteContext): Router {
+export function createKeyRouter(context: RouteContext): Router {
   const reader = new KeyReader(context);
   const writer = new KeyWriter(context);
-  const router = newRouter();
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/state/:key')
@@ -69,7 +97,7 @@ export function keyRoutes(context: RouteContext): Router {
     })
     .put((request, response) => writer.handlePut(request, response, request.params.key))
     .delete((request, response) => writer.handleDelete(request, response, request.params.key))
-    .all(onlyMethods('GET, HEAD, PUT, DELETE'));
+    .all(rejectMethodsExcept('GET, HEAD, PUT, DELETE'));
 
   // This route offers the same operations with the key in the query or the body, because proxies may rewrite paths.
   router
@@ -79,18 +107,18 @@ export function keyRoutes(context: RouteContext): Router {
       return reader.handleGet(request, response, key, proof === '1');
     })
     .post((request, response) => writer.handlePostEntry(request, response))
-    .all(onlyMethods('GET, HEAD, POST'));
+    .all(rejectMethodsExcept('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/state')
-    .get(stateHandler(context))
+    .get(createStateHandler(context))
     .post((request, response) => writer.handleBatch(request, response))
-    .all(onlyMethods('GET, HEAD, POST'));
+    .all(rejectMethodsExcept('GET, HEAD, POST'));
 
   router
     .route('/api/lattice/delete-prefix')
     .post((request, response) => writer.handleDeletePrefix(request, response))
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   return router;
 }
@@ -116,34 +144,34 @@ class KeyReader {
    * @param wantsProof Whether the response must include a Merkle proof of the key's value or of its absence.
    */
   handleGet(request: Request, response: Response, key: string, wantsProof: boolean): Promise<void> | void {
-    return whenConsistent(this.#context.api, response, () =>
+    return runWhenConsistent(this.#context.api, response, () =>
       this.#readAndSend(request, response, key, wantsProof),
     );
   }
 
   #readAndSend(request: Request, response: Response, key: string, wantsProof: boolean): Promise<void> | void {
     assertValidKey(key, this.#context.limits);
-    const ifMatchTags = ifMatch(request);
-    const ifNoneMatchTags = ifNoneMatch(request);
+    const ifMatchTags = parseIfMatch(request);
+    const ifNoneMatchTags = parseIfNoneMatch(request);
 
     const sendEntry = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
-      const proofField = proof === null ? '' : proofText(proof);
+      const proofField = proof === null ? '' : formatProofField(proof);
       if (entry === null || entry.value === null) throw createKeyNotFoundProblem(entry, proofField);
-      if (ifMatchTags !== null && !includes(ifMatchTags, entry.version)) {
+      if (ifMatchTags !== null && !matchesEtag(ifMatchTags, entry.version)) {
         throw createVersionMismatchProblem(request, entry.version);
       }
 
       // A proof changes whenever any key changes, so the key's version is not a valid ETag for a response with a proof.
       if (proof === null) {
-        response.set({ ETag: etag(entry.version), 'Cache-Control': 'no-cache' });
-        if (includes(ifNoneMatchTags, entry.version)) {
+        response.set({ ETag: formatEtag(entry.version), 'Cache-Control': 'no-cache' });
+        if (matchesEtag(ifNoneMatchTags, entry.version)) {
           response.status(304).end();
           return;
         }
       }
 
       const extraFields = joinJsonFields([proofField, this.#incarnationField]);
-      response.type('json').send(entryResponseText(entry, extraFields));
+      response.type('json').send(formatEntryResponse(entry, extraFields));
     };
 
     if (wantsProof) return this.#readWithProof(request, key, sendEntry);
@@ -161,7 +189,7 @@ class KeyReader {
   ): Promise<void> {
     const { api, admission } = this.#context;
     // A node that has just started must catch up with the cluster before it may claim that a key is absent.
-    await api.caughtUp('absence');
+    await api.waitUntilCaughtUp('absence');
 
     const lease = await admission.acquire(
       'proofs',
@@ -171,7 +199,7 @@ class KeyReader {
     );
     try {
       // Both calls start in the same turn of the event loop, so they see the same state.
-      const [entry, proof] = await Promise.all([api.read(key, { isForProof: true }), api.proof(key)]);
+      const [entry, proof] = await Promise.all([api.read(key, { isForProof: true }), api.createProof(key)]);
       sendEntry(entry, proof);
     } finally {
       // The delay lets other requests run, and the connections of slow clients close, before the next proof is built.
@@ -188,8 +216,8 @@ class KeyWriter {
 
   constructor(context: RouteContext) {
     this.#context = context;
-    this.#idempotencyCache = new IdempotencyCache(context.credentialOf, context.limits.idempotency);
-    this.#backpressure = new Backpressure(context.admission, context.limits.bodyBytesMax);
+    this.#idempotencyCache = new IdempotencyCache(context.getCredential, context.limits.idempotency);
+    this.#backpressure = new Backpressure(context.admission, context.limits.maxBodyBytes);
   }
 
   /** Writes the key that the path names. */
@@ -197,12 +225,12 @@ class KeyWriter {
     const { limits } = this.#context;
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertValidKey(key, limits);
-    assertCovered(writablePrefixes, key);
+    assertKeyIsWritable(writablePrefixes, key);
     assertNotDotSegment(key);
-    const precondition = preconditionOf(request);
+    const precondition = parsePrecondition(request);
 
-    return this.#backpressure.withBody(request, 1, (json) => {
-      const entry = createPutEntry(key, parseBody(json, PutRequest), json, limits);
+    return this.#backpressure.admitWriteWithBody(request, 1, (json) => {
+      const entry = createPutEntry(key, validateBody(json, PutRequest), json, limits);
       return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
     });
   }
@@ -211,11 +239,11 @@ class KeyWriter {
   handleDelete(request: Request, response: Response, key: string): Promise<void> {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertValidKey(key, this.#context.limits);
-    assertCovered(writablePrefixes, key);
-    const precondition = preconditionOf(request);
+    assertKeyIsWritable(writablePrefixes, key);
+    const precondition = parsePrecondition(request);
 
     // An entry with the value null is a delete.
-    return this.#backpressure.withoutBody(request, 1, () =>
+    return this.#backpressure.admitWriteWithoutBody(request, 1, () =>
       this.#writeSingleEntry(request, response, { key, value: null }, precondition, ackDemand),
     );
   }
@@ -223,11 +251,11 @@ class KeyWriter {
   /** Writes or deletes the key that the body names. */
   handlePostEntry(request: Request, response: Response): Promise<void> {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
-    const precondition = preconditionOf(request);
+    const precondition = parsePrecondition(request);
 
-    return this.#backpressure.withBody(request, 1, (json) => {
-      const entry = toWriteEntry(parseBody(json, EntryRequest), json, this.#context.limits);
-      assertCovered(writablePrefixes, entry.key);
+    return this.#backpressure.admitWriteWithBody(request, 1, (json) => {
+      const entry = toWriteEntry(validateBody(json, EntryRequest), json, this.#context.limits);
+      assertKeyIsWritable(writablePrefixes, entry.key);
       return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
     });
   }
@@ -238,10 +266,10 @@ class KeyWriter {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     assertNoConditionalHeaders(request);
 
-    return this.#backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
+    return this.#backpressure.admitWriteWithBody(request, MAX_BATCH_ENTRIES, (json) => {
       // mutation point: read-batch
       const entries = parseBatch(json, limits);
-      for (const { key } of entries) assertCovered(writablePrefixes, key);
+      for (const { key } of entries) assertKeyIsWritable(writablePrefixes, key);
       return this.#writeAndRespond(response, entries, () => this.#writeBatch(request, entries, ackDemand));
     });
   }
@@ -257,27 +285,27 @@ class KeyWriter {
       DeletePrefixRequest,
       MAX_DELETE_PREFIX_BODY_BYTES,
     );
-    assertCovered(writablePrefixes, prefix);
-    const remainingKeys = after === null ? ALL_KEYS : keysBehind(after);
-    const keyRange = inBoth(keysWithPrefix(prefix), remainingKeys);
+    assertKeyIsWritable(writablePrefixes, prefix);
+    const remainingKeys = after === null ? ALL_KEYS : createRangeAfterKey(after);
+    const keyRange = intersectKeyRanges(createPrefixRange(prefix), remainingKeys);
 
-    const deleteNextBatch = async (): Promise<Reply> => {
-      await api.caughtUp('all');
-      const page = await api.keys(keyRange, BATCH_ENTRIES_MAX);
+    const deleteNextBatch = async (): Promise<SerializedResponse> => {
+      await api.waitUntilCaughtUp('all');
+      const page = await api.listKeys(keyRange, MAX_BATCH_ENTRIES);
       // A key that another client has deleted in the meantime is skipped, so that it does not fail the batch.
-      const deletes = page.keys.map((key): WriteEntry => ({ key, value: null, skipsAbsent: true }));
+      const deletes = page.keys.map((key): WriteEntry => ({ key, value: null, skipIfAbsent: true }));
       return this.#writeBatch(request, deletes, ackDemand, `,"next_after":${JSON.stringify(page.next)}`);
     };
-    await this.#backpressure.withoutBody(request, BATCH_ENTRIES_MAX, () =>
+    await this.#backpressure.admitWriteWithoutBody(request, MAX_BATCH_ENTRIES, () =>
       this.#writeAndRespond(response, [prefix, after], deleteNextBatch),
     );
   }
 
   /** Checks the client's rights, the headers and the query. Every write calls this method before it reads its body. */
   #checkWriteRequest(request: Request): WriteCheckResult {
-    const writablePrefixes = this.#context.assertWriter(request);
-    assertWriteHeaders(request);
-    return { writablePrefixes, ackDemand: ackDemandOf(this.#context, request) };
+    const writablePrefixes = this.#context.authorizeWrite(request);
+    assertValidWriteHeaders(request);
+    return { writablePrefixes, ackDemand: parseAckDemand(this.#context, request) };
   }
 
   /**
@@ -289,12 +317,16 @@ class KeyWriter {
   async #writeAndRespond(
     response: Response,
     content: unknown,
-    runWrite: () => Promise<Reply>,
+    runWrite: () => Promise<SerializedResponse>,
   ): Promise<void> {
     const serializeContent = (): string => JSON.stringify(content);
-    const writeWhenConsistent = (): Promise<Reply> =>
-      Promise.resolve(whenConsistent(this.#context.api, response, runWrite));
-    const result = await this.#idempotencyCache.once(response.req, serializeContent, writeWhenConsistent);
+    const writeWhenConsistent = (): Promise<SerializedResponse> =>
+      Promise.resolve(runWhenConsistent(this.#context.api, response, runWrite));
+    const result = await this.#idempotencyCache.writeOnce(
+      response.req,
+      serializeContent,
+      writeWhenConsistent,
+    );
 
     response.status(result.status).set(result.headers);
     // `end` is faster than Express's `send`, which would parse the content type again for every response.
@@ -307,22 +339,22 @@ class KeyWriter {
     response: Response,
     entry: WriteEntry,
     precondition: Precondition | null,
-    ackDemand: AckDemand | null,
+    ackDemand: AckRequirement | null,
   ): Promise<void> {
     return this.#writeAndRespond(response, entry, async () => {
-      const outcome = await write(this.#context, request, [entry], precondition, ackDemand);
+      const outcome = await performWrite(this.#context, request, [entry], precondition, ackDemand);
       const [writtenEntry] = outcome.written;
       if (writtenEntry === undefined) throw new Error('a write of one entry returned no result');
 
       const isConditional = precondition !== null;
       const text = formatSingleWriteResponse(writtenEntry, outcome, isConditional);
-      const headers = sessionHeader(this.#context.api, request, outcome.written);
+      const headers = buildSessionHeader(this.#context.api, request, outcome.written);
 
       const isDelete = entry.value === null;
       if (isDelete) return { status: 200, text, headers };
 
       const status = writtenEntry.created ? 201 : 200;
-      return { status, text, headers: { ETag: etag(writtenEntry.version), ...headers } };
+      return { status, text, headers: { ETag: formatEtag(writtenEntry.version), ...headers } };
     });
   }
 
@@ -334,23 +366,23 @@ class KeyWriter {
   async #writeBatch(
     request: Request,
     entries: readonly WriteEntry[],
-    ackDemand: AckDemand | null,
+    ackDemand: AckRequirement | null,
     extraFields = '',
-  ): Promise<Reply> {
-    const outcome = await write(this.#context, request, entries, null, ackDemand);
+  ): Promise<SerializedResponse> {
+    const outcome = await performWrite(this.#context, request, entries, null, ackDemand);
     const { written, root } = outcome;
 
     const entriesJson = written.map(formatBatchResponseEntry).join(',');
     const text =
       `{"success":true,"entries":[${entriesJson}],"count":${written.length},` +
-      `"merkle_root":"${root}",${acksText(outcome)}${extraFields}}`;
-    return { status: 200, text, headers: sessionHeader(this.#context.api, request, written) };
+      `"merkle_root":"${root}",${formatAckFields(outcome)}${extraFields}}`;
+    return { status: 200, text, headers: buildSessionHeader(this.#context.api, request, written) };
   }
 }
 
 /** Validates the body of a batch, and converts it to the entries that the node writes. */
 function parseBatch(json: ExactJson, limits: RouteLimits): readonly WriteEntry[] {
-  const batch = parseBody(json, BatchRequest);
+  const batch = validateBody(json, BatchRequest);
   const seenKeys = new Set<string>();
   return batch.entries.map((entry) => {
     const { key } = entry;
@@ -391,11 +423,11 @@ function createPutEntry(key: string, fields: PutRequest, json: ExactJson, limits
   if (ttlMs !== undefined && expiresAt !== undefined)
     throw new HttpProblem('bad-request', 'Body: give ttl_ms or expires_at, not both.');
 
-  const value = json.textOf(fields.value);
-  if (Buffer.byteLength(value) > limits.valueBytesMax) {
+  const value = json.stringify(fields.value);
+  if (Buffer.byteLength(value) > limits.maxValueBytes) {
     throw new HttpProblem(
       'too-large',
-      `The value is larger than the limit of ${limits.valueBytesMax} bytes of JSON. Split it across several ` +
+      `The value is larger than the limit of ${limits.maxValueBytes} bytes of JSON. Split it across several ` +
         'keys.',
     );
   }
@@ -407,16 +439,16 @@ function createPutEntry(key: string, fields: PutRequest, json: ExactJson, limits
 /** Throws an HttpProblem if the key is empty, too long, or not well-formed Unicode. */
 function assertValidKey(key: string, limits: RouteLimits): void {
   // Most keys are so short that they need neither the schema nor a count of their bytes.
-  const isCertainlyShortEnough = key.length * MAX_UTF8_BYTES_PER_CODE_UNIT <= limits.keyBytesMax;
+  const isCertainlyShortEnough = key.length * MAX_UTF8_BYTES_PER_CODE_UNIT <= limits.maxKeyBytes;
   if (key.length > 0 && isCertainlyShortEnough && key.isWellFormed()) return;
 
   const result = Key.safeParse(key);
   if (!result.success)
-    throw new HttpProblem('invalid-key', `The key ${describeIssues(result.error.issues)}.`);
-  if (Buffer.byteLength(key) > limits.keyBytesMax) {
+    throw new HttpProblem('invalid-key', `The key ${describeValidationIssues(result.error.issues)}.`);
+  if (Buffer.byteLength(key) > limits.maxKeyBytes) {
     throw new HttpProblem(
       'invalid-key',
-      `The key is longer than the limit of ${limits.keyBytesMax} bytes of UTF-8. Use a shorter key.`,
+      `The key is longer than the limit of ${limits.maxKeyBytes} bytes of UTF-8. Use a shorter key.`,
     );
   }
 }
@@ -463,37 +495,39 @@ function createKeyNotFoundProblem(entry: ReadEntry | null, proofField: string): 
   const detail =
     'This key was deleted, and the delete won against concurrent writes. The field "siblings" lists those ' +
     'writes until the key is written again.';
-  return new HttpProblem('not-found', detail, { extraText: joinJsonFields([absentText(entry), proofField]) });
+  return new HttpProblem('not-found', detail, {
+    extraText: joinJsonFields([formatDeletedKeyFields(entry), proofField]),
+  });
 }
 
 function createVersionMismatchProblem(request: Request, version: string): HttpProblem {
   const detail =
     `The key is at version ${version}, which does not satisfy If-Match. Read the key without that header to ` +
-    `get its current value.${weakTagsNote(request)}`;
+    `get its current value.${getWeakTagHint(request)}`;
   return new HttpProblem('precondition-failed', detail, { extra: { version } });
 }
 
 /** Returns the JSON body of the response to a successful write or delete of one key. */
 function formatSingleWriteResponse(
-  { key, version, replaced }: Written,
-  outcome: Extract<WriteAnswer, { ok: true }>,
+  { key, version, replaced }: WriteEntryResult,
+  outcome: Extract<WriteOutcomeWithRoot, { ok: true }>,
   isConditional: boolean,
 ): string {
   const mainFields = `"key":${JSON.stringify(key)},"version":"${version}","merkle_root":"${outcome.root}"`;
-  const conditionField = isConditional ? `,"condition":"${LOCAL}"` : '';
+  const conditionField = isConditional ? `,"condition":"${LOCAL_CONDITION}"` : '';
   const replacedField = formatReplacedField(replaced);
-  return `{"success":true,${mainFields},${acksText(outcome)}${conditionField}${replacedField}}`;
+  return `{"success":true,${mainFields},${formatAckFields(outcome)}${conditionField}${replacedField}}`;
 }
 
 /** Returns the JSON text of one element of `entries` in the response to a batch. */
-function formatBatchResponseEntry({ key, version, created, replaced }: Written): string {
+function formatBatchResponseEntry({ key, version, created, replaced }: WriteEntryResult): string {
   const replacedField = formatReplacedField(replaced);
   return `{"key":${JSON.stringify(key)},"version":"${version}","created":${created}${replacedField}}`;
 }
 
 /** Returns the JSON field that lists the conflicting records that a write has replaced, or an empty string. */
-function formatReplacedField(replacedRecords: Written['replaced']): string {
-  return replacedRecords.length === 0 ? '' : `,"replaced":${replacedText(replacedRecords)}`;
+function formatReplacedField(replacedRecords: WriteEntryResult['replaced']): string {
+  return replacedRecords.length === 0 ? '' : `,"replaced":${formatReplacedRecords(replacedRecords)}`;
 }
 
 /** Joins pieces of JSON text such as `"a":1` with commas, and skips empty strings. */

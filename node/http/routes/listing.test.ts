@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import fc from 'fast-check';
-import { cursorAfter, keyOfCursor } from '../request/cursor.ts';
+import { encodeListingCursor, decodeListingCursor } from '../request/cursor.ts';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../test/support/http-client.ts';
@@ -41,8 +41,8 @@ describe('a cursor', () => {
   it('decodes to its key and needs no encoding in a URL', () => {
     fc.assert(
       fc.property(key, (one) => {
-        const cursor = cursorAfter(one);
-        expect(keyOfCursor(cursor)).toBe(one);
+        const cursor = encodeListingCursor(one);
+        expect(decodeListingCursor(cursor)).toBe(one);
         expect(encodeURIComponent(cursor)).toBe(cursor);
       }),
     );
@@ -62,7 +62,7 @@ describe('a cursor', () => {
     'k1.YQ%',
     ODD[0],
   ])('cannot be %j', (text) => {
-    expect(keyOfCursor(String(text))).toBeNull();
+    expect(decodeListingCursor(String(text))).toBeNull();
   });
 
   it('is refused with advice when it is invalid', async () => {
@@ -195,15 +195,15 @@ describe('listings of large values', () => {
 
   it('show an entry larger than a page on a page of its own', async () => {
     const lattice = filled();
-    const { port } = await start(lattice, { pageBytesMax: 1000 });
+    const { port } = await start(lattice, { maxPageBytes: 1000 });
     const page = EntriesResponse.parse(await json(port, '/api/lattice/state?entries=1'));
-    expect([page.count, page.next_cursor]).toEqual([1, cursorAfter('k000')]);
+    expect([page.count, page.next_cursor]).toEqual([1, encodeListingCursor('k000')]);
   });
 
   it('are built a few at a time, however many clients ask and however slowly they read', async () => {
     const lattice = filled();
-    const pages = { capacity: 3 * LARGE, stallMs: 60_000 };
-    const { port } = await start(lattice, { pageBytesMax: LARGE, pools: { pages } });
+    const pages = { capacity: 3 * LARGE, maxStallMs: 60_000 };
+    const { port } = await start(lattice, { maxPageBytes: LARGE, pools: { pages } });
     const slow = Array.from({ length: 12 }, () => asking(port));
     await eventually(() => lattice.built === 3);
     // When a reader takes its page, the next one gets its turn.
@@ -216,7 +216,7 @@ describe('listings of large values', () => {
   it('count until their readers have them, also where the kernel takes a whole page', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pools: { pages: { capacity: 2_200_000, stallMs: 60_000, waitMs: 300 } },
+      pools: { pages: { capacity: 2_200_000, maxStallMs: 60_000, maxWaitMs: 300 } },
     });
     for (let i = 0; i < 13; i += 1) {
       const socket = asking(port);
@@ -229,7 +229,7 @@ describe('listings of large values', () => {
 
   it('reach any number of readers who keep their connections', async () => {
     const lattice = filled();
-    const { port } = await start(lattice, { pools: { pages: { capacity: 2_200_000, stallMs: 60_000 } } });
+    const { port } = await start(lattice, { pools: { pages: { capacity: 2_200_000, maxStallMs: 60_000 } } });
     const readers = Array.from({ length: 12 }, () => asking(port).resume());
     await eventually(() => readers.every(({ bytesRead }) => bytesRead > 1_000_000));
     await eventually(() => readers.filter(({ closed }) => closed).length >= 4);
@@ -238,8 +238,8 @@ describe('listings of large values', () => {
   it('disconnect readers that stop reading once others wait', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pageBytesMax: LARGE,
-      pools: { pages: { capacity: 2 * LARGE, stallMs: 100 } },
+      maxPageBytes: LARGE,
+      pools: { pages: { capacity: 2 * LARGE, maxStallMs: 100 } },
     });
     for (let i = 0; i < 4; i += 1) asking(port);
     expect(await listed(port, 1000)).toEqual(KEYS);
@@ -247,8 +247,8 @@ describe('listings of large values', () => {
 
   needs(POSIX_TCP).it('are refused with 503 when their turn does not come in time', async () => {
     const lattice = filled();
-    const pages = { capacity: LARGE, stallMs: 60_000, waitMs: 50 };
-    const { port } = await start(lattice, { pageBytesMax: LARGE, pools: { pages } });
+    const pages = { capacity: LARGE, maxStallMs: 60_000, maxWaitMs: 50 };
+    const { port } = await start(lattice, { maxPageBytes: LARGE, pools: { pages } });
     asking(port);
     await eventually(() => lattice.built === 1);
     const answer = await call(port, 'GET', '/api/lattice/state?entries=1');
@@ -259,8 +259,8 @@ describe('listings of large values', () => {
   it('release their memory when the reader disconnects', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
-      pageBytesMax: LARGE,
-      pools: { pages: { capacity: LARGE, stallMs: 60_000 } },
+      maxPageBytes: LARGE,
+      pools: { pages: { capacity: LARGE, maxStallMs: 60_000 } },
     });
     for (let i = 1; i <= 5; i += 1) {
       const socket = asking(port);
@@ -272,7 +272,7 @@ describe('listings of large values', () => {
 
   function filled(): CountingLattice {
     const lattice = new CountingLattice();
-    const { peerId: author } = lattice.status();
+    const { peerId: author } = lattice.getStatus();
     for (const key of KEYS)
       lattice.values.set(key, { key, value: VALUE, version: 'v', author, timestamp: 1, siblings: [] });
     return lattice;
@@ -282,9 +282,11 @@ describe('listings of large values', () => {
 class CountingLattice extends FakeLattice {
   built = 0;
 
-  override async entries(...given: Parameters<FakeLattice['entries']>): ReturnType<FakeLattice['entries']> {
+  override async listEntries(
+    ...given: Parameters<FakeLattice['listEntries']>
+  ): ReturnType<FakeLattice['listEntries']> {
     this.built += 1;
-    return super.entries(...given);
+    return super.listEntries(...given);
   }
 }
 

@@ -7,19 +7,19 @@
  */
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
-import type { Listed } from '../../ports.ts';
+import type { ListingRange } from '../../ports.ts';
 import {
   ALL_KEYS,
-  inBoth,
-  keysBehind,
-  keysWithPrefix,
+  intersectKeyRanges,
+  createRangeAfterKey,
+  createPrefixRange,
   type KeyRange,
 } from '../../protocol/state/key-range.ts';
-import { cursorAfter, keyOfCursor } from '../request/cursor.ts';
+import { encodeListingCursor, decodeListingCursor } from '../request/cursor.ts';
 import type { RouteContext } from './context.ts';
-import { COUNTED_MAX, PAGE_ENTRIES_DEFAULT } from '../schemas.ts';
+import { MAX_COUNTED_KEYS, DEFAULT_PAGE_ENTRIES } from '../schemas.ts';
 import type { StateQuery } from '../schemas.ts';
-import { entryText } from './views.ts';
+import { formatListingEntry } from './views.ts';
 
 /** The query parameters that are valid only together with `entries=1`. */
 const LISTING_PARAMETERS = [
@@ -46,25 +46,29 @@ interface PageContent {
 }
 
 /** Throws an HttpProblem if the query has a parameter that only listings accept. */
-export function assertNoListing(query: StateQuery): void {
+export function assertNoListingParameters(query: StateQuery): void {
   const listingParameter = LISTING_PARAMETERS.find((name) => query[name] !== undefined);
   if (listingParameter !== undefined) throw createBadQueryProblem(`${listingParameter} requires entries=1.`);
 }
 
 /** Sends one page of a listing. Rejects with an HttpProblem if the query is contradictory or the node is too busy. */
-export async function sendPage(context: RouteContext, response: Response, query: StateQuery): Promise<void> {
+export async function sendListingPage(
+  context: RouteContext,
+  response: Response,
+  query: StateQuery,
+): Promise<void> {
   const { api, admission } = context;
   assertCompatibleParameters(query);
   const selection = parseKeySelection(query);
 
   // A node that has just started must catch up with the cluster first, because a listing implies that other keys are
   // absent.
-  await api.caughtUp('absence');
+  await api.waitUntilCaughtUp('absence');
 
   await admission.sendPage(response.type('json'), async () => {
     const [page, state] = await Promise.all([
       readPageContent(context, response.req, query, selection),
-      api.state(),
+      api.readStateSummary(),
     ]);
     const summary = {
       success: true,
@@ -72,7 +76,7 @@ export async function sendPage(context: RouteContext, response: Response, query:
       merkle_root: state.root,
       state_size: state.size,
       count: page.count,
-      next_cursor: page.continueAfterKey === null ? null : cursorAfter(page.continueAfterKey),
+      next_cursor: page.continueAfterKey === null ? null : encodeListingCursor(page.continueAfterKey),
     };
 
     // The page is appended as text, so that stored values are sent without being parsed again.
@@ -87,7 +91,7 @@ export async function sendPage(context: RouteContext, response: Response, query:
  *
  * @see RFC 7240, section 4.4
  */
-export function isLenient(request: Request): boolean {
+export function isLenientHandlingPreferred(request: Request): boolean {
   return /\bhandling="?lenient\b/i.test(request.get('prefer') ?? '');
 }
 
@@ -107,25 +111,25 @@ async function readPageContent(
   { api, admission }: RouteContext,
   request: Request,
   query: StateQuery,
-  selection: Listed,
+  selection: ListingRange,
 ): Promise<PageContent> {
   if (query.count === '1') {
-    const { keys, next } = await api.keys(selection, COUNTED_MAX);
+    const { keys, next } = await api.listKeys(selection, MAX_COUNTED_KEYS);
     return { count: keys.length, continueAfterKey: next, jsonFields: '' };
   }
 
-  const limit = Number(query.limit ?? PAGE_ENTRIES_DEFAULT);
+  const limit = Number(query.limit ?? DEFAULT_PAGE_ENTRIES);
   if (query.keys === '1') {
-    const { keys, next } = await api.keys(selection, limit);
+    const { keys, next } = await api.listKeys(selection, limit);
     return { count: keys.length, continueAfterKey: next, jsonFields: `,"keys":${JSON.stringify(keys)}` };
   }
 
-  const maxBytes = admission.limits.pageBytesMax;
-  const toleratesDamage = isLenient(request);
+  const maxBytes = admission.limits.maxPageBytes;
+  const toleratesDamage = isLenientHandlingPreferred(request);
   // mutation point: page-of-entries
-  const { entries, unreadable, next } = await api.entries(selection, limit, maxBytes, toleratesDamage);
+  const { entries, unreadable, next } = await api.listEntries(selection, limit, maxBytes, toleratesDamage);
 
-  const entriesJson = entries.map(entryText).join(',');
+  const entriesJson = entries.map(formatListingEntry).join(',');
   const unreadableField = unreadable === undefined ? '' : `,"unreadable":${JSON.stringify(unreadable)}`;
   return {
     count: entries.length,
@@ -135,16 +139,16 @@ async function readPageContent(
 }
 
 /** Converts the query into the range of keys to list and the direction of the listing. */
-function parseKeySelection(query: StateQuery): Listed {
+function parseKeySelection(query: StateQuery): ListingRange {
   const isReverse = query.reverse === '1';
   const boundsRange = parseStartAndEnd(query);
   const remainingRange = getRemainingRange(parsePreviousKey(query), isReverse);
-  const prefixRange = keysWithPrefix(query.prefix ?? '');
+  const prefixRange = createPrefixRange(query.prefix ?? '');
 
-  const requestedRange = inBoth(boundsRange, prefixRange);
-  const range = inBoth(requestedRange, remainingRange);
+  const requestedRange = intersectKeyRanges(boundsRange, prefixRange);
+  const range = intersectKeyRanges(requestedRange, remainingRange);
   // Reserved keys are the keys that the cluster stores for itself, such as the certificates of its nodes.
-  return { ...range, isReverse, areReserved: query.reserved === '1' };
+  return { ...range, isReverse, selectsReservedKeys: query.reserved === '1' };
 }
 
 /** Returns the range from `start` (inclusive) to `end` (exclusive). A missing parameter leaves that side unbounded. */
@@ -166,7 +170,7 @@ function parsePreviousKey({ cursor, after }: StateQuery): string | null {
   if (cursor === undefined) return after ?? null;
   if (after !== undefined) throw createBadQueryProblem('cursor and after cannot be combined.');
 
-  const key = keyOfCursor(cursor);
+  const key = decodeListingCursor(cursor);
   if (key !== null) return key;
   throw createBadQueryProblem(
     'cursor must be the next_cursor of an earlier page. To start after a key, use after.',
@@ -177,7 +181,7 @@ function parsePreviousKey({ cursor, after }: StateQuery): string | null {
 function getRemainingRange(previousKey: string | null, isReverse: boolean): KeyRange {
   if (previousKey === null) return ALL_KEYS;
   if (isReverse) return { from: null, to: Buffer.from(previousKey) };
-  return keysBehind(previousKey);
+  return createRangeAfterKey(previousKey);
 }
 
 function createBadQueryProblem(detail: string): HttpProblem {

@@ -8,24 +8,24 @@
  */
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
-import { originOf, writeCheckpoint } from '../../protocol/state/log/checkpoint.ts';
+import { formatCheckpointOrigin, signCheckpoint } from '../../protocol/state/log/checkpoint.ts';
 import type { CommitLog } from '../../protocol/state/log/commit-log.ts';
-import { verifierKey } from '../../protocol/state/proof/signed-note.ts';
-import { base64 } from '../../protocol/state/proof/strict-json.ts';
+import { formatVerifierKey } from '../../protocol/state/proof/signed-note.ts';
+import { toBase64 } from '../../protocol/state/proof/strict-json.ts';
 import { parseQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
 import { LogQuery, type LogResponse } from '../schemas.ts';
 
 /** Creates the router for the log. It returns the error `not-in-log` if the node does not keep the requested data. */
-export function logRoutes({ api }: RouteContext): Router {
-  const router = newRouter();
+export function createCommitLogRouter({ api }: RouteContext): Router {
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/log')
     .get((request, response: Response<LogResponse>) => {
       const query = parseQuery(request, LogQuery);
-      const log = api.commitLog();
+      const log = api.readCommitLog();
       if (log === null)
         throw new HttpProblem(
           'not-in-log',
@@ -33,7 +33,7 @@ export function logRoutes({ api }: RouteContext): Router {
         );
 
       const size = Number(query.size ?? log.size);
-      const root = log.root(size);
+      const root = log.computeRoot(size);
       if (root === null)
         throw createNotInLogProblem(log, `This node’s commit log has no checkpoint of size ${size}.`);
 
@@ -42,18 +42,18 @@ export function logRoutes({ api }: RouteContext): Router {
       if (query.sequence !== undefined)
         proofs.inclusion = buildInclusionProof(log, Number(query.sequence), size);
 
-      const signer = { id: api.status().peerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
+      const signer = { id: api.getStatus().peerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
       response.set('Cache-Control', 'no-cache').json({
         success: true,
         peer_id: signer.id,
-        checkpoint: writeCheckpoint({ name: log.name, size, root }, signer),
-        verifier_key: verifierKey(originOf(signer.id, log.name), signer.id),
+        checkpoint: signCheckpoint({ name: log.name, size, root }, signer),
+        verifier_key: formatVerifierKey(formatCheckpointOrigin(signer.id, log.name), signer.id),
         size,
-        size_min: log.sizeMin,
+        size_min: log.minAvailableSize,
         ...proofs,
       });
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   return router;
 }
@@ -64,31 +64,35 @@ function buildConsistencyProof(
   earlierSize: number,
   size: number,
 ): LogResponse['consistency'] {
-  const proof = log.consistency(earlierSize, size);
+  const proof = log.createConsistencyProof(earlierSize, size);
   if (proof === null) {
     throw createNotInLogProblem(
       log,
       `This node’s commit log has no consistency proof from size ${earlierSize} to size ${size}.`,
     );
   }
-  return { from: earlierSize, proof: proof.map(base64) };
+  return { from: earlierSize, proof: proof.map(toBase64) };
 }
 
 /** Builds the proof that the log at `size` contains the commit of the record with this sequence number. */
 function buildInclusionProof(log: CommitLog, sequence: number, size: number): LogResponse['inclusion'] {
-  const commit = log.find(sequence);
-  const proof = commit === null ? null : log.inclusion(commit.index, size);
+  const commit = log.findCommit(sequence);
+  const proof = commit === null ? null : log.createInclusionProof(commit.index, size);
   if (commit === null || proof === null) {
     throw createNotInLogProblem(
       log,
       `This node’s commit log has no inclusion proof for sequence number ${sequence} at size ${size}.`,
     );
   }
-  return { index: commit.index, leaf_hash: base64(commit.hash), proof: proof.map(base64) };
+  return { index: commit.index, leaf_hash: toBase64(commit.hash), proof: proof.map(toBase64) };
 }
 
-function createNotInLogProblem({ size, sizeMin }: CommitLog, reason: string): HttpProblem {
-  return new HttpProblem('not-in-log', `${reason} Only the sizes ${sizeMin} to ${size} are available.`, {
-    extra: { size, size_min: sizeMin },
-  });
+function createNotInLogProblem({ size, minAvailableSize }: CommitLog, reason: string): HttpProblem {
+  return new HttpProblem(
+    'not-in-log',
+    `${reason} Only the sizes ${minAvailableSize} to ${size} are available.`,
+    {
+      extra: { size, size_min: minAvailableSize },
+    },
+  );
 }

@@ -9,9 +9,9 @@ import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { readBody } from '../request/body.ts';
-import { noQuery, parseQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { rejectQueryParameters, parseQuery } from '../request/query.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
 import { GapRequest, MembersRequest, NoQuery, SwitchQuery } from '../schemas.ts';
 import type {
   CertifyResponse,
@@ -26,14 +26,14 @@ import type {
 const FORCED_MODE_BY_PARAMETER = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
 
 /** Creates the router for information about the node and for operator calls. */
-export function nodeRoutes(context: RouteContext): Router {
-  const { api, assertOperator, audit, incarnation, limits } = context;
-  const router = newRouter();
+export function createNodeRouter(context: RouteContext): Router {
+  const { api, authorizeOperator, recordOperatorAction, incarnation, limits } = context;
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/p2p/identity')
-    .get(noQuery, (_request, response: Response<IdentityResponse>) => {
-      const status = api.status();
+    .get(rejectQueryParameters, (_request, response: Response<IdentityResponse>) => {
+      const status = api.getStatus();
       response.json({
         success: true,
         peer_id: status.peerId,
@@ -42,74 +42,74 @@ export function nodeRoutes(context: RouteContext): Router {
         time: Date.now(),
       });
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   router
     .route('/api/lattice/nodes')
-    .get(noQuery, (_request, response: Response<NodesResponse>) => {
-      const nodes = [...api.status().httpUrls];
+    .get(rejectQueryParameters, (_request, response: Response<NodesResponse>) => {
+      const nodes = [...api.getStatus().httpUrls];
       response.json({ success: true, nodes, count: nodes.length });
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   router
     .route('/api/lattice/sync/switch')
     .post((request, response: Response<SwitchResponse>) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       const query = parseQuery(request, SwitchQuery);
 
       const forcedMode = FORCED_MODE_BY_PARAMETER[query.mode];
-      api.force(forcedMode);
+      api.forceMode(forcedMode);
 
-      audit(request, operatorName, 'switch', { mode: query.mode });
-      response.json({ success: true, forced_mode: forcedMode, sync_mode: api.status().mode });
+      recordOperatorAction(request, operatorName, 'switch', { mode: query.mode });
+      response.json({ success: true, forced_mode: forcedMode, sync_mode: api.getStatus().mode });
     })
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   router
     .route('/api/lattice/members')
     .post(async (request, response: Response<CertifyResponse>) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       assertNoQueryParameters(request);
-      const body = await readBody(request, MembersRequest, limits.bodyBytesMax);
+      const body = await readBody(request, MembersRequest, limits.maxBodyBytes);
 
       const outcome = await changeMembership(api, body);
       if (!outcome.ok) throw new HttpProblem('bad-request', outcome.reason);
 
       // A body with `word` (an action and a list of nodes) is logged in full. Certificates are only counted.
       const auditDetail = 'word' in body ? body : { certificates: body.certificates.length };
-      audit(request, operatorName, 'members', auditDetail);
-      response.json({ success: true, admitted: api.status().members.admitted ?? 0 });
+      recordOperatorAction(request, operatorName, 'members', auditDetail);
+      response.json({ success: true, admitted: api.getStatus().members.admitted ?? 0 });
     })
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   router
     .route('/api/lattice/members/leave')
     .post(async (request, response: Response<LeaveResponse>) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       assertNoQueryParameters(request);
 
-      const failureReason = await api.leave();
+      const failureReason = await api.leaveCluster();
       if (failureReason !== null)
         throw new HttpProblem('too-few-members', `The node has not left the cluster. ${failureReason}`);
 
-      audit(request, operatorName, 'leave');
+      recordOperatorAction(request, operatorName, 'leave');
       response.json({ success: true });
     })
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   router
     .route('/api/lattice/audit/gaps')
     .post(async (request, response: Response<GapResponse>) => {
-      const operatorName = assertOperator(request);
+      const operatorName = authorizeOperator(request);
       assertNoQueryParameters(request);
-      const body = await readBody(request, GapRequest, limits.bodyBytesMax);
+      const body = await readBody(request, GapRequest, limits.maxBodyBytes);
 
       // The new line in the audit log is the only effect of this call.
-      audit(request, operatorName, 'acknowledge', body);
+      recordOperatorAction(request, operatorName, 'acknowledge', body);
       response.json({ success: true });
     })
-    .all(onlyMethods('POST'));
+    .all(rejectMethodsExcept('POST'));
 
   return router;
 }
@@ -125,10 +125,11 @@ function changeMembership(
   api: LatticeApi,
   body: z.infer<typeof MembersRequest>,
 ): Promise<{ ok: true } | { ok: false; reason: string }> {
-  if ('word' in body) return api.judge({ word: body.word, about: body.members.map(parsePeerId) });
+  if ('word' in body)
+    return api.applyMembershipDecision({ action: body.word, nodeIds: body.members.map(parsePeerId) });
 
   const certificates = body.certificates.map((text) => Buffer.from(text, 'base64'));
-  return api.certify(certificates);
+  return api.applyCertificates(certificates);
 }
 
 function assertNoQueryParameters(request: Request): void {

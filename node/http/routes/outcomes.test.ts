@@ -11,11 +11,11 @@ import {
   NothingToDeleteProblem,
   PreconditionProblem,
   Problem,
-  VALUE_BYTES_MAX,
+  MAX_VALUE_BYTES,
   WriteResponse,
 } from '../schemas.ts';
 import type { HttpServer } from '../server/server.ts';
-import { EVERYTHING, saltedHash } from '../auth/tokens.ts';
+import { FULL_RIGHTS, computeSaltedHash } from '../auth/tokens.ts';
 
 const KEY = '/api/lattice/state/k';
 const BATCH = '/api/lattice/state';
@@ -31,7 +31,7 @@ describe('a write whose answer was lost', () => {
     const done = WriteResponse.parse(await json(send('PUT', KEY, put(2, again)), 200));
     const refused = PreconditionProblem.parse(await json(send('PUT', KEY, put(2, again)), 412));
     expect(refused.version).toBe(done.version);
-    const { peerId: author } = lattice.status();
+    const { peerId: author } = lattice.getStatus();
     expect(refused.current).toEqual({ version: done.version, author, timestamp: 1, deleted: false });
   });
 
@@ -40,7 +40,7 @@ describe('a write whose answer was lost', () => {
     await send('PUT', KEY, put(1));
     const done = WriteResponse.parse(await json(send('DELETE', KEY), 200));
     const refused = NothingToDeleteProblem.parse(await json(send('DELETE', KEY), 404));
-    const { peerId: author } = lattice.status();
+    const { peerId: author } = lattice.getStatus();
     expect(refused.current).toEqual({ version: done.version, author, timestamp: 1, deleted: true });
     const never = NothingToDeleteProblem.parse(await json(send('DELETE', `${KEY}2`), 404));
     expect([never.key, never.current]).toEqual(['k2', null]);
@@ -125,8 +125,10 @@ describe('an Idempotency-Key', () => {
 
   it('belongs to one token, and a busier token does not push it out', async () => {
     const busy = `aethel_00000001_${'s'.repeat(43)}`;
-    const apiTokens = new Map([['00000001', { salt: '', hash: saltedHash('', busy), rights: EVERYTHING }]]);
-    const { send } = await start({ apiToken: 'quiet', apiTokens, idempotency: { keysMax: 3 } });
+    const apiTokens = new Map([
+      ['00000001', { salt: '', hash: computeSaltedHash('', busy), rights: FULL_RIGHTS }],
+    ]);
+    const { send } = await start({ apiToken: 'quiet', apiTokens, idempotency: { maxKeys: 3 } });
     const replayed = async (token: string, key: string): Promise<unknown> => {
       const headers = { Authorization: `Bearer ${token}`, 'Idempotency-Key': key };
       return (await send('PUT', KEY, put(1, headers))).headers['idempotency-replayed'];
@@ -137,7 +139,7 @@ describe('an Idempotency-Key', () => {
   });
 
   it('is forgotten by age, by count and by bytes, the oldest first', async () => {
-    const idempotency = { keysMax: 2 };
+    const idempotency = { maxKeys: 2 };
     const { send } = await start({ idempotency });
     for (const key of ['1', '2', '3']) await send('PUT', KEY, put(1, { 'Idempotency-Key': key }));
     const replayed = async (key: string): Promise<unknown> =>
@@ -147,10 +149,10 @@ describe('an Idempotency-Key', () => {
       'true',
       undefined,
     ]);
-    const small = await start({ idempotency: { bytesMax: 1 } });
+    const small = await start({ idempotency: { maxBytes: 1 } });
     await small.send('PUT', KEY, put(1, once));
     expect((await small.send('PUT', KEY, put(1, once))).status).toBe(200);
-    const brief = await start({ idempotency: { windowMs: 1 } });
+    const brief = await start({ idempotency: { retentionMs: 1 } });
     await brief.send('PUT', KEY, put(1, once));
     let status = 201;
     for (const end = Date.now() + 10_000; status === 201 && Date.now() < end;)
@@ -221,7 +223,7 @@ describe('a write over a conflict', () => {
   });
 
   it('returns values up to the size limit of one value, and the others without', async () => {
-    const large = JSON.stringify('x'.repeat(VALUE_BYTES_MAX / 2));
+    const large = JSON.stringify('x'.repeat(MAX_VALUE_BYTES / 2));
     const { send } = await inConflict([large, large, '1']);
     const { replaced } = WriteResponse.parse(await json(send('PUT', KEY, put(1)), 200));
     expect(replaced?.map((one) => 'value' in one)).toEqual([true, false, false]);
@@ -234,7 +236,7 @@ describe('a write over a conflict', () => {
 
   async function inConflict(values: readonly (string | null)[]) {
     const started = await start();
-    const { peerId: author } = started.lattice.status();
+    const { peerId: author } = started.lattice.getStatus();
     const [winner, ...siblings] = values.map((value, i) => ({
       value,
       version: `w${i}`,

@@ -4,9 +4,9 @@
  * With `entries=1`, the response is a page of a listing instead (see listing.ts).
  */
 import type { Request, RequestHandler, Response } from 'express';
-import { whenConsistent } from './consistency.ts';
-import { etag, ifNoneMatch, includes } from '../request/etags.ts';
-import { assertNoListing, sendPage } from './listing.ts';
+import { runWhenConsistent } from './consistency.ts';
+import { formatEtag, parseIfNoneMatch, matchesEtag } from '../request/etags.ts';
+import { assertNoListingParameters, sendListingPage } from './listing.ts';
 import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
 import { StateQuery } from '../schemas.ts';
@@ -18,7 +18,7 @@ import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
 import type { StateSummary } from '../../ports.ts';
 
 /** Creates the handler of `GET /api/lattice/state`. */
-export function stateHandler(context: RouteContext): RequestHandler {
+export function createStateHandler(context: RouteContext): RequestHandler {
   const { api, admission, limits } = context;
   /** This node's id. It is cached because `api.status()` builds a complete status report. */
   let cachedPeerId: NodeId | undefined;
@@ -30,7 +30,7 @@ export function stateHandler(context: RouteContext): RequestHandler {
    */
   function buildSignedState(state: StateSummary, includesNote: boolean): StateResponse {
     const timestamp = Date.now();
-    cachedPeerId ??= api.status().peerId;
+    cachedPeerId ??= api.getStatus().peerId;
     const signer = { id: cachedPeerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
     const { signature } = signRoot(state.root, timestamp, signer);
 
@@ -59,34 +59,34 @@ export function stateHandler(context: RouteContext): RequestHandler {
     requestedWaitMs: number,
     includesNote: boolean,
   ): Promise<void> {
-    const knownRoots = ifNoneMatch(request);
+    const knownRoots = parseIfNoneMatch(request);
     // Only members (the other nodes of the cluster) receive this node's version vector.
     const includesVersionVector = context.isForMember(response);
-    let state = await api.state(includesVersionVector);
+    let state = await api.readStateSummary(includesVersionVector);
 
-    const waitMs = Math.min(requestedWaitMs, limits.waitMaxMs);
-    const isClientUpToDate = knownRoots === null || includes(knownRoots, state.root);
+    const waitMs = Math.min(requestedWaitMs, limits.maxLongPollMs);
+    const isClientUpToDate = knownRoots === null || matchesEtag(knownRoots, state.root);
     const wantsToWait = waitMs > 0 && isClientUpToDate;
     // If too many long polls are open, the client gets its response at once.
-    if (wantsToWait && admission.tryHold('longPolls', response)) {
+    if (wantsToWait && admission.tryAcquireUntilResponseEnds('longPolls', response)) {
       await waitForRootChange(context, response, state.root, waitMs);
-      state = await api.state(includesVersionVector);
+      state = await api.readStateSummary(includesVersionVector);
     }
     if (response.destroyed) return;
 
-    response.set({ ETag: etag(state.root), 'Cache-Control': 'no-cache' });
-    if (includes(knownRoots, state.root)) response.status(304).end();
+    response.set({ ETag: formatEtag(state.root), 'Cache-Control': 'no-cache' });
+    if (matchesEtag(knownRoots, state.root)) response.status(304).end();
     else response.json({ ...buildSignedState(state, includesNote), ...buildVersionVectorField(state) });
   }
 
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
     if (query.entries === '1') {
-      await whenConsistent(api, response, () => sendPage(context, response, query));
+      await runWhenConsistent(api, response, () => sendListingPage(context, response, query));
       return;
     }
 
-    assertNoListing(query);
+    assertNoListingParameters(query);
     const requestedWaitMs = Number(query.wait ?? 0) * 1000;
     await sendRoot(request, response, requestedWaitMs, query.note === '1');
   };
@@ -101,7 +101,7 @@ async function waitForRootChange(
 ): Promise<void> {
   const clientDisconnect = new AbortController();
   const stopWaiting = (): void => clientDisconnect.abort();
-  const signal = AbortSignal.any([clientDisconnect.signal, context.closing]);
+  const signal = AbortSignal.any([clientDisconnect.signal, context.closingSignal]);
   response.once('close', stopWaiting);
 
   // A client that has closed only its sending side of the connection also gets its response at once.
@@ -109,7 +109,7 @@ async function waitForRootChange(
   response.socket?.once('end', stopWaiting);
 
   try {
-    await context.api.awaitChange(currentRoot, waitMs, signal);
+    await context.api.waitForChange(currentRoot, waitMs, signal);
   } finally {
     response.off('close', stopWaiting);
     response.socket?.off('end', stopWaiting);

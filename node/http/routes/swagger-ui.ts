@@ -6,9 +6,9 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Router } from 'express';
-import { onlyMethods } from '../middleware/methods.ts';
-import { noQuery } from '../request/query.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { rejectQueryParameters } from '../request/query.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
 
 /**
  * The files of the package `swagger-ui-dist` that the page loads. Express derives the Content-Type from `extension`.
@@ -41,15 +41,15 @@ const CONTENT_SECURITY_POLICY = [
 ].join('; ');
 
 /** Creates the router for `/docs` and its assets. These routes need no token. */
-export function swaggerUi({ admission }: RouteContext): Router {
-  const router = newRouter();
+export function createSwaggerUiRouter({ admission }: RouteContext): Router {
+  const router = createStrictRouter();
 
   router
     .route('/docs')
-    .get(noQuery, (_request, response) => {
+    .get(rejectQueryParameters, (_request, response) => {
       response.set('Content-Security-Policy', CONTENT_SECURITY_POLICY).type('html').send(PAGE_HTML);
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   for (const { fileName, extension } of ASSETS) {
     // Each file is read once and kept in memory. `express.static` would hold a file descriptor for each slow client.
@@ -61,8 +61,10 @@ export function swaggerUi({ admission }: RouteContext): Router {
 
     router
       .route(`/docs/${fileName}`)
-      .get(noQuery, (_request, response) => admission.sendPage(response.type(extension), loadContent))
-      .all(onlyMethods('GET, HEAD'));
+      .get(rejectQueryParameters, (_request, response) =>
+        admission.sendPage(response.type(extension), loadContent),
+      )
+      .all(rejectMethodsExcept('GET, HEAD'));
   }
 
   return router;

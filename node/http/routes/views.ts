@@ -10,19 +10,19 @@
  */
 import type { LinkStatus, NodeStatus, PeerStatus, ProofDocument, ReadEntry } from '../../ports.ts';
 import type { RecordSummary } from '../../protocol/inputs-effects.ts';
-import type { Usage } from '../../protocol/state/write.ts';
-import { ABSENT_TOLD_MAX, VALUE_BYTES_MAX } from '../schemas.ts';
+import type { QuotaUsage } from '../../protocol/state/write.ts';
+import { MAX_LISTED_ABSENT_MEMBERS, MAX_VALUE_BYTES } from '../schemas.ts';
 import type { LinkStatusResponse, RecordSummaryResponse, StatusResponse } from '../schemas.ts';
 
 interface StatusViewOptions {
   /** Whether to list all members (nodes of the cluster). Otherwise only the first few absent members are listed. */
-  readonly hasAllMembers: boolean;
+  readonly includesAllMembers: boolean;
 }
 
 /** Builds the response to `GET /api/lattice/p2p/status`. */
-export function statusView(
+export function toStatusResponse(
   status: NodeStatus,
-  options: StatusViewOptions = { hasAllMembers: false },
+  options: StatusViewOptions = { includesAllMembers: false },
 ): StatusResponse {
   const aliveP2pPeerCount = status.peers.filter((peer) => peer.p2p.state === 'alive').length;
   return {
@@ -54,7 +54,7 @@ export function statusView(
     store_bytes_max: getFiniteLimit(status.usage.store),
     peers: status.peers.map(toPeerResponse),
     local_health: roundToTwoDecimals(status.localHealth),
-    warnings: warningsView(status.conditions),
+    warnings: toWarningMessages(status.conditions),
     conditions: status.conditions.map(({ blocksReadiness, ...otherFields }) => ({
       ...otherFields,
       blocks_readiness: blocksReadiness,
@@ -64,7 +64,7 @@ export function statusView(
 }
 
 /** Returns a message with a remedy for each condition (current trouble of the node) that does not block readiness. */
-export function warningsView(conditions: NodeStatus['conditions']): string[] {
+export function toWarningMessages(conditions: NodeStatus['conditions']): string[] {
   const warnings = conditions.filter((condition) => !condition.blocksReadiness);
   return warnings.map(({ text, remedy }) => `${text}. ${remedy}`);
 }
@@ -73,7 +73,7 @@ export function warningsView(conditions: NodeStatus['conditions']): string[] {
  * Describes a record without its value. A refused write reports the key's current record in this form. Returns null if
  * there is no record.
  */
-export function summaryView(summary: RecordSummary | null): RecordSummaryResponse | null {
+export function toRecordSummaryResponse(summary: RecordSummary | null): RecordSummaryResponse | null {
   if (summary === null) return null;
 
   const { version, author, timestamp, value } = summary;
@@ -81,7 +81,7 @@ export function summaryView(summary: RecordSummary | null): RecordSummaryRespons
 }
 
 /** Returns the JSON text of one entry of a listing. */
-export function entryText(entry: ReadEntry): string {
+export function formatListingEntry(entry: ReadEntry): string {
   return `{${formatEntryFields(entry)}}`;
 }
 
@@ -90,13 +90,13 @@ export function entryText(entry: ReadEntry): string {
  *
  * @param extraFields JSON text of additional fields, such as `"a":1`, or an empty string.
  */
-export function entryResponseText(entry: ReadEntry, extraFields: string): string {
+export function formatEntryResponse(entry: ReadEntry, extraFields: string): string {
   const suffix = extraFields === '' ? '' : `,${extraFields}`;
   return `{"success":true,${formatEntryFields(entry)}${suffix}}`;
 }
 
 /** Returns the JSON fields that list the siblings of a deleted key, for the 404 response. */
-export function absentText({ siblings }: ReadEntry): string {
+export function formatDeletedKeyFields({ siblings }: ReadEntry): string {
   const siblingsJson = siblings.map(formatSibling).join(',');
   return `"conflict":${siblings.length > 0},"siblings":[${siblingsJson}]`;
 }
@@ -105,12 +105,12 @@ export function absentText({ siblings }: ReadEntry): string {
  * Returns a JSON array of the conflicting records that a write has replaced. Values are included only as long as their
  * total size stays within the size limit of a single value.
  */
-export function replacedText(replacedRecords: readonly RecordSummary[]): string {
-  let remainingBytes = VALUE_BYTES_MAX;
+export function formatReplacedRecords(replacedRecords: readonly RecordSummary[]): string {
+  let remainingBytes = MAX_VALUE_BYTES;
   const recordTexts = replacedRecords.map((record) => {
     const { value } = record;
     remainingBytes -= Buffer.byteLength(value ?? '');
-    const jsonWithoutValue = JSON.stringify(summaryView(record));
+    const jsonWithoutValue = JSON.stringify(toRecordSummaryResponse(record));
 
     // The empty string stands for a value that is lost, or that a large batch has omitted. Null stands for a delete.
     const isValueUnavailable = value === '';
@@ -123,7 +123,7 @@ export function replacedText(replacedRecords: readonly RecordSummary[]): string 
 }
 
 /** Returns the JSON field that adds a Merkle proof to a response. */
-export function proofText(proof: ProofDocument): string {
+export function formatProofField(proof: ProofDocument): string {
   return `"proof":${JSON.stringify(proof)}`;
 }
 
@@ -139,7 +139,7 @@ function toPeerResponse(peer: PeerStatus): StatusResponse['peers'][number] {
 }
 
 function toLinkResponse(link: LinkStatus): LinkStatusResponse {
-  return { state: link.state, last_heard_ms: link.lastHeardMs, rtt_ms: link.rttMs };
+  return { state: link.state, last_heard_ms: link.timeSinceLastSeenMs, rtt_ms: link.rttMs };
 }
 
 /** Builds the field `members` of the status. schemas/node.ts explains each of its fields. */
@@ -147,9 +147,9 @@ function toMembersResponse(
   members: NodeStatus['members'],
   options: StatusViewOptions,
 ): StatusResponse['members'] {
-  const listedAbsentMembers = options.hasAllMembers
+  const listedAbsentMembers = options.includesAllMembers
     ? members.absent
-    : members.absent.slice(0, ABSENT_TOLD_MAX);
+    : members.absent.slice(0, MAX_LISTED_ABSENT_MEMBERS);
   return {
     ...(members.admitted === null ? {} : { admitted: members.admitted }),
     counted: members.counted,
@@ -157,18 +157,18 @@ function toMembersResponse(
     ...(members.zones.length > 0 ? { zones: [...members.zones] } : {}),
     ...(members.activeView ? { active_view: [...members.activeView] } : {}),
     absent_count: members.absent.length,
-    ...(options.hasAllMembers ? { counting: [...members.counting] } : {}),
+    ...(options.includesAllMembers ? { counting: [...members.countedIds] } : {}),
     absent: listedAbsentMembers.map((member) => ({
       peer_id: member.id,
-      last_heard_at: member.heardAtMs,
+      last_heard_at: member.lastSeenAtMs,
       counts_until: member.countsUntilMs,
     })),
   };
 }
 
 /** Returns the limit in bytes, or null if there is no limit. JSON cannot represent Infinity. */
-function getFiniteLimit({ bytesMax }: Usage): number | null {
-  return Number.isFinite(bytesMax) ? bytesMax : null;
+function getFiniteLimit({ maxBytes }: QuotaUsage): number | null {
+  return Number.isFinite(maxBytes) ? maxBytes : null;
 }
 
 function roundToTwoDecimals(value: number): number {

@@ -84,7 +84,7 @@ it('gives one address half of the places, and ends all streams when the server c
 });
 
 it('takes as many watchers as configured, and names the limit and its setting to the next one', async () => {
-  const { lattice, port } = await start({ watchersMax: 600, apiToken: 'secret' });
+  const { lattice, port } = await start({ maxWatchers: 600, apiToken: 'secret' });
   for (let count = 0; count < 300; count += 1) open(port);
   await eventually(() => lattice.watching.length === 300);
 

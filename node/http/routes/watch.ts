@@ -7,13 +7,13 @@
  */
 import { encode, encodeComment } from 'eventsource-encoder';
 import type { NextFunction, Request, Response, Router } from 'express';
-import type { LatticeApi, Watch, Watched } from '../../ports.ts';
-import { checkContact } from './consistency.ts';
-import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
-import { isLenient } from './listing.ts';
+import type { LatticeApi, KeyWatch, KeyWatchEvent } from '../../ports.ts';
+import { checkClusterContact } from './consistency.ts';
+import { EventStreams, MAX_STALLED_HEARTBEATS } from './event-streams.ts';
+import { isLenientHandlingPreferred } from './listing.ts';
 import { parseQuery } from '../request/query.ts';
-import { onlyMethods } from '../middleware/methods.ts';
-import { newRouter, type RouteContext } from './context.ts';
+import { rejectMethodsExcept } from '../middleware/methods.ts';
+import { createStrictRouter, type RouteContext } from './context.ts';
 import { WatchQuery } from '../schemas.ts';
 
 /**
@@ -35,21 +35,21 @@ const MAX_TURN_MS = 8;
 const CUT_OFF_REPORT_INTERVAL_MS = 1_000;
 
 /** Creates the router for watches. */
-export function watchRoutes(context: RouteContext): Router {
+export function createWatchRouter(context: RouteContext): Router {
   const { api } = context;
   const streams = new EventStreams(context, 'watchers');
   const scheduler = new ChunkScheduler();
-  const router = newRouter();
+  const router = createStrictRouter();
 
   router
     .route('/api/lattice/watch')
     .get(async (request, response, next) => {
       const query = parseQuery(request, WatchQuery);
-      checkContact(api, response);
-      await api.caughtUp('all');
+      checkClusterContact(api, response);
+      await api.waitUntilCaughtUp('all');
       if (response.destroyed) return;
 
-      streams.accept(request, response);
+      streams.admitClient(request, response);
       const prefix = query.prefix ?? '';
       const cursor = findLastEventId(request) ?? query.from ?? null;
       const stream = new WatchStream(
@@ -59,7 +59,7 @@ export function watchRoutes(context: RouteContext): Router {
       );
       stream.start();
     })
-    .all(onlyMethods('GET, HEAD'));
+    .all(rejectMethodsExcept('GET, HEAD'));
 
   return router;
 }
@@ -105,7 +105,7 @@ interface WatchStreamDependencies {
 /** Streams the changes of keys to one client. */
 class WatchStream {
   readonly #dependencies: WatchStreamDependencies;
-  readonly #watch: Watch;
+  readonly #watch: KeyWatch;
   /** True from the start, and after each chunk, until an attempt to build the next chunk finds no events. */
   #isSending = true;
   /** Whether a change has already scheduled the next chunk of an idle stream. */
@@ -121,14 +121,14 @@ class WatchStream {
   constructor(dependencies: WatchStreamDependencies, prefix: string, cursor: string | null) {
     const { api, request } = dependencies;
     this.#dependencies = dependencies;
-    this.#watch = api.watch(prefix, cursor, () => this.#onKeysChanged(), isLenient(request));
+    this.#watch = api.watch(prefix, cursor, () => this.#onKeysChanged(), isLenientHandlingPreferred(request));
   }
 
   start(): void {
     const { api, streams, request, response } = this.#dependencies;
     const onHeartbeat = (): void => this.#onHeartbeat();
     const onClose = (): void => this.#watch.close();
-    const isStreaming = streams.begin(request, response, onHeartbeat, onClose);
+    const isStreaming = streams.startStream(request, response, onHeartbeat, onClose);
     if (!isStreaming) return;
 
     this.#wasCutOff = api.isCutOff();
@@ -157,7 +157,7 @@ class WatchStream {
     if (this.#hasEnded()) return;
 
     try {
-      const events = this.#watch.next(CHUNK_BYTES);
+      const events = this.#watch.takeEvents(CHUNK_BYTES);
       this.#isSending = events.length > 0;
       if (!this.#isSending) return;
 
@@ -198,7 +198,7 @@ class WatchStream {
     }
 
     this.#stalledHeartbeatCount += 1;
-    if (this.#stalledHeartbeatCount >= PATIENCE_BEATS) response.destroy();
+    if (this.#stalledHeartbeatCount >= MAX_STALLED_HEARTBEATS) response.destroy();
   }
 
   #hasEnded(): boolean {
@@ -213,12 +213,12 @@ function findLastEventId(request: Request): string | null {
   return typeof id === 'string' && id !== '' ? id : null;
 }
 
-function encodeWatchEvent(event: Watched): string {
+function encodeWatchEvent(event: KeyWatchEvent): string {
   return encode({ event: event.type, id: event.cursor, data: formatEventData(event) });
 }
 
 /** Returns the JSON text for the `data` line of an event. */
-function formatEventData(event: Watched): string {
+function formatEventData(event: KeyWatchEvent): string {
   switch (event.type) {
     case 'put': {
       const { key, value, version, author, timestamp, expiresAt, siblings } = event.entry;

@@ -6,27 +6,27 @@
  * or racks that may fail as a whole). This file also parses that demand.
  */
 import type { IncomingMessage } from 'node:http';
-import type { WriteAnswer } from '../../ports.ts';
-import type { AckDemand, Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
-import { requiresContact, sessionHeader, sessionOf } from './consistency.ts';
-import { idempotencyKeyOf } from './idempotency-cache.ts';
-import { weakTagsNote } from '../request/etags.ts';
+import type { WriteOutcomeWithRoot } from '../../ports.ts';
+import type { AckRequirement, Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
+import { isContactRequired, buildSessionHeader, parseSessionHeader } from './consistency.ts';
+import { parseIdempotencyKey } from './idempotency-cache.ts';
+import { getWeakTagHint } from '../request/etags.ts';
 import { HttpProblem } from '../../errors.ts';
-import { stoppingProblem } from '../middleware/problems.ts';
+import { createStoppingProblem } from '../middleware/problems.ts';
 import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
-import { ACK_TIMEOUT_MS, WriteQuery } from '../schemas.ts';
-import { summaryView } from './views.ts';
+import { DEFAULT_ACK_TIMEOUT_MS, WriteQuery } from '../schemas.ts';
+import { toRecordSummaryResponse } from './views.ts';
 
-type SuccessfulWrite = Extract<WriteAnswer, { ok: true }>;
-type FailedWrite = Extract<WriteAnswer, { ok: false }>;
+type SuccessfulWrite = Extract<WriteOutcomeWithRoot, { ok: true }>;
+type FailedWrite = Extract<WriteOutcomeWithRoot, { ok: false }>;
 type WriteFailure<Reason extends FailedWrite['reason']> = Extract<FailedWrite, { reason: Reason }>;
 
 /**
  * The value of the field `condition` in the response to a conditional write. The node checks a condition only against
  * its own state, and another node may have a different state at the same moment.
  */
-export const LOCAL = 'local';
+export const LOCAL_CONDITION = 'local';
 
 /** The prefix with which the query parameter `w` counts zones instead of members, as in `w=zones:2`. */
 const ZONES_PREFIX = 'zones:';
@@ -48,18 +48,18 @@ const STORAGE_LIMIT_DESCRIPTIONS = {
  * @returns Null if this node alone must store the write (`w=1`, the default) and no signatures are requested.
  * @throws HttpProblem if the query is invalid, or if the client may not see the signatures.
  */
-export function ackDemandOf(
-  { assertReaderOfAll }: Pick<RouteContext, 'assertReaderOfAll'>,
+export function parseAckDemand(
+  { assertCanReadAllKeys }: Pick<RouteContext, 'assertCanReadAllKeys'>,
   request: IncomingMessage,
-): AckDemand | null {
+): AckRequirement | null {
   const query = parseQuery(request, WriteQuery);
   const quorum = query.w ?? '1';
-  const timeoutMs = query.timeout_ms === undefined ? ACK_TIMEOUT_MS : Number(query.timeout_ms);
+  const timeoutMs = query.timeout_ms === undefined ? DEFAULT_ACK_TIMEOUT_MS : Number(query.timeout_ms);
 
   if (query.signatures === '1') {
     // Signed acknowledgements also list the versions of other clients' writes. A version is a hash of key and value, so
     // it would let this client test guesses about those writes.
-    assertReaderOfAll(request);
+    assertCanReadAllKeys(request);
     return { ...parseQuorum(quorum), timeoutMs, withSignatures: true };
   }
 
@@ -68,12 +68,12 @@ export function ackDemandOf(
 }
 
 /** Throws an HttpProblem if a header of a write is malformed, so that the write is refused before its body is read. */
-export function assertWriteHeaders(request: IncomingMessage): void {
+export function assertValidWriteHeaders(request: IncomingMessage): void {
   // Each function throws if its header is malformed. The results are not needed yet.
   parseDeadline(request);
-  idempotencyKeyOf(request);
-  requiresContact(request);
-  sessionOf(request);
+  parseIdempotencyKey(request);
+  isContactRequired(request);
+  parseSessionHeader(request);
 }
 
 /**
@@ -81,14 +81,14 @@ export function assertWriteHeaders(request: IncomingMessage): void {
  *
  * @throws HttpProblem if nothing was written, or if fewer members acknowledged the write than the client demanded.
  */
-export async function write(
-  { api, closing }: Pick<RouteContext, 'api' | 'closing'>,
+export async function performWrite(
+  { api, closingSignal }: Pick<RouteContext, 'api' | 'closingSignal'>,
   request: IncomingMessage,
   entries: readonly WriteEntry[],
   precondition: Precondition | null,
-  ackDemand: AckDemand | null,
+  ackDemand: AckRequirement | null,
 ): Promise<SuccessfulWrite> {
-  if (closing.aborted) throw stoppingProblem({ mayBeWritten: false });
+  if (closingSignal.aborted) throw createStoppingProblem({ mayBeWritten: false });
 
   const outcome = await api.write(entries, precondition, ackDemand, parseDeadline(request));
   if (outcome.ok) return outcome;
@@ -101,11 +101,11 @@ export async function write(
   const effectiveEntries = lacksAcknowledgements || mayBeRetriedDelete ? entries : [];
 
   const problem = toWriteProblem(request, outcome);
-  throw problem.withHeaders(sessionHeader(api, request, effectiveEntries));
+  throw problem.copyWithHeaders(buildSessionHeader(api, request, effectiveEntries));
 }
 
 /** Returns the JSON field `acks` of a successful write, followed by the signed acknowledgements if there are any. */
-export function acksText({ acks, acknowledgements }: SuccessfulWrite): string {
+export function formatAckFields({ acks, acknowledgements }: SuccessfulWrite): string {
   if (acknowledgements === undefined) return `"acks":${acks}`;
 
   const acknowledgementResponses = acknowledgements.map(({ records, signatures }) => ({
@@ -119,7 +119,7 @@ export function acksText({ acks, acknowledgements }: SuccessfulWrite): string {
 }
 
 /** Parses the query parameter `w`, which is a number of members, `majority`, `all`, or `zones:N`. */
-function parseQuorum(quorum: string): Pick<AckDemand, 'need' | 'zones'> {
+function parseQuorum(quorum: string): Pick<AckRequirement, 'need' | 'zones'> {
   if (quorum === 'majority' || quorum === 'all') return { need: quorum };
   if (!quorum.startsWith(ZONES_PREFIX)) return { need: Number(quorum) };
 
@@ -263,8 +263,8 @@ function createPreconditionProblem(
         'you retry.'
       : `The condition of the write failed, because the key is at version ${version}. Read the key again before ` +
         'you retry.';
-  return new HttpProblem('precondition-failed', detail + weakTagsNote(request), {
-    extra: { version, condition: LOCAL, current: summaryView(currentRecord) },
+  return new HttpProblem('precondition-failed', detail + getWeakTagHint(request), {
+    extra: { version, condition: LOCAL_CONDITION, current: toRecordSummaryResponse(currentRecord) },
   });
 }
 
@@ -275,7 +275,7 @@ function createNothingToDeleteProblem(
   const { key, index, winner: currentRecord } = outcome;
   const quotedKey = JSON.stringify(key.slice(0, MAX_QUOTED_KEY_LENGTH));
   const detail = `Nothing to delete: the key ${quotedKey} has no value on this node.`;
-  const current = summaryView(currentRecord);
+  const current = toRecordSummaryResponse(currentRecord);
 
   const isBatch = request.method === 'POST' && request.url?.includes('/lattice/state') === true;
   if (!isBatch) return new HttpProblem('not-found', detail, { extra: { key, current } });
@@ -291,12 +291,12 @@ function createNothingToDeleteProblem(
 }
 
 function createStorageLimitProblem(outcome: WriteFailure<'full'>): HttpProblem {
-  const { of: limitName, bytes, bytesMax, remedy } = outcome;
+  const { quota: limitName, bytes, maxBytes, remedy } = outcome;
   const { location, field, setting } = STORAGE_LIMIT_DESCRIPTIONS[limitName];
   return new HttpProblem(
     'storage-full',
-    `Nothing was written: the records use ${bytes} of at most ${bytesMax} bytes ${location} (${setting}). ` +
+    `Nothing was written: the records use ${bytes} of at most ${maxBytes} bytes ${location} (${setting}). ` +
       `${remedy} Alternatively, raise ${setting}.`,
-    { extra: { accepted: false, [field]: bytes, [`${field}_max`]: bytesMax } },
+    { extra: { accepted: false, [field]: bytes, [`${field}_max`]: maxBytes } },
   );
 }

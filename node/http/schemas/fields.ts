@@ -5,9 +5,9 @@
 import * as z from 'zod';
 
 /** The maximum size of a key, encoded as UTF-8. */
-export const KEY_BYTES_MAX = 512;
+export const MAX_KEY_BYTES = 512;
 /** The maximum size of a value's JSON text. */
-export const VALUE_BYTES_MAX = 65_536;
+export const MAX_VALUE_BYTES = 65_536;
 
 const utf8Encoder = new TextEncoder();
 
@@ -15,12 +15,12 @@ const utf8Encoder = new TextEncoder();
  * A prefix, or the start or end of a range of keys. Unlike a key, a bound may be empty, and it need not be a key that
  * clients can write.
  */
-export const KeyPart = z
+export const KeyRangeBound = z
   .string()
   .refine((text) => text.isWellFormed(), 'is not well-formed text (lone surrogate)')
   .refine(
-    (text) => utf8Encoder.encode(text).length <= KEY_BYTES_MAX,
-    `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`,
+    (text) => utf8Encoder.encode(text).length <= MAX_KEY_BYTES,
+    `is longer than ${MAX_KEY_BYTES} bytes of UTF-8`,
   );
 
 export const PeerId = z.string().min(1).describe('A node’s id: the libp2p peer id of its Ed25519 key.');
@@ -41,7 +41,7 @@ export const Version = z
 export const JsonValue = z
   .unknown()
   .refine((value) => value !== undefined, 'is required')
-  .describe(`Any JSON, at most ${VALUE_BYTES_MAX} bytes of text.`);
+  .describe(`Any JSON, at most ${MAX_VALUE_BYTES} bytes of text.`);
 
 /** The lung that carries data between nodes now. A lung is one of the node's two transports, libp2p (P2P) or HTTP. */
 export const SyncModeSchema = z.enum(['P2P', 'HTTP', 'NONE']);
@@ -64,11 +64,11 @@ export const Key = z
   .min(1, 'is empty')
   .refine((key) => key.isWellFormed(), 'is not well-formed text (lone surrogate)')
   .refine(
-    (key) => utf8Encoder.encode(key).length <= KEY_BYTES_MAX,
-    `is longer than ${KEY_BYTES_MAX} bytes of UTF-8`,
+    (key) => utf8Encoder.encode(key).length <= MAX_KEY_BYTES,
+    `is longer than ${MAX_KEY_BYTES} bytes of UTF-8`,
   )
   .describe(
-    `1–${KEY_BYTES_MAX} bytes of UTF-8. In a URL, percent-encode the key, with slashes as \`%2F\`. ` +
+    `1–${MAX_KEY_BYTES} bytes of UTF-8. In a URL, percent-encode the key, with slashes as \`%2F\`. ` +
       'You cannot write the keys `.` and `..`, because HTTP clients remove them from URLs, nor keys that begin with ' +
       '`\\0aethel/`, which belong to the cluster.',
   );
@@ -77,6 +77,6 @@ export const Incarnation = z
   .string()
   .optional()
   .describe(
-    'Identifies the store of the responding node, and changes whenever that store loses records or is restored. Writes ' +
-      'that only this node had may then be gone. Absent if that has never happened.',
+    'Identifies the store of the responding node, and changes whenever that store loses records or is restored. ' +
+      'Writes that only this node had may then be gone. Absent if that has never happened.',
   );

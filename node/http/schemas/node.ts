@@ -17,7 +17,7 @@ import {
 } from './fields.ts';
 
 /** The maximum number of absent members that a status lists by default. The field `absent_count` has the total. */
-export const ABSENT_TOLD_MAX = 64;
+export const MAX_LISTED_ABSENT_MEMBERS = 64;
 
 /** The response to `GET /health`. */
 export const HealthResponse = z.object({ status: z.literal('healthy') });
@@ -36,7 +36,8 @@ export const ReadyResponse = z.object({
   reasons: z
     .array(z.string())
     .describe(
-      'Why the node is not ready. Empty if the node is ready. If reads require a token, only clients with a token receive the reasons.',
+      'Why the node is not ready. Empty if the node is ready. If reads require a token, only clients with a ' +
+        'token receive the reasons.',
     ),
   warnings: warningsField,
 });
@@ -119,7 +120,7 @@ const MembersResponse = z
     absent: z
       .array(AbsentMember)
       .describe(
-        `The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} without \`members=all\`.`,
+        `The absent members, longest silent first, at most ${MAX_LISTED_ABSENT_MEMBERS} without \`members=all\`.`,
       ),
     counting: z
       .array(PeerId)
@@ -155,8 +156,8 @@ export const StatusResponse = z.object({
   error: z.string().nullable().describe('Why P2P is not running, as a code like `p2p_start_timeout`.'),
   http_sync_enabled: z.boolean().describe('Always true: the HTTP lung cannot be switched off.'),
   sync_mode: SyncModeSchema.describe(
-    'The lung that carries data now. `P2P` or `HTTP` means that members are reachable over that lung. `NONE` means that ' +
-      'no member is reachable.',
+    'The lung that carries data now. `P2P` or `HTTP` means that members are reachable over that lung. `NONE` means ' +
+      'that no member is reachable.',
   ),
   forced_mode: ForcedModeSchema,
   mode_since: EpochMs.describe('When `sync_mode` last changed, in milliseconds since the Unix epoch.'),

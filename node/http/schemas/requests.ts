@@ -6,26 +6,26 @@
  * The exported names that end in `Request` become type names in the OpenAPI document.
  */
 import * as z from 'zod';
-import { Digest, EpochMs, JsonValue, Key, KeyPart, PeerId } from './fields.ts';
+import { Digest, EpochMs, JsonValue, Key, KeyRangeBound, PeerId } from './fields.ts';
 
 /** The maximum number of writes and deletes in one batch. */
-export const BATCH_ENTRIES_MAX = 1000;
+export const MAX_BATCH_ENTRIES = 1000;
 
 /**
  * How long a write waits by default for other members of the cluster to acknowledge it. The value is an estimate,
  * chosen to be longer than two failovers from the P2P transport to HTTP.
  */
-export const ACK_TIMEOUT_MS = 5000;
+export const DEFAULT_ACK_TIMEOUT_MS = 5000;
 const MAX_ACK_TIMEOUT_MS = 60_000;
 
 /** The longest time for which a read with the `wait` parameter may wait for a change of the state. */
-export const WAIT_SECONDS_MAX = 30;
+export const MAX_WAIT_SECONDS = 30;
 
 const MAX_PAGE_ENTRIES = 1000;
-export const PAGE_ENTRIES_DEFAULT = 100;
+export const DEFAULT_PAGE_ENTRIES = 100;
 
 /** The maximum number of keys that one request with `count=1` counts. Counting that many takes about 20 ms. */
-export const COUNTED_MAX = 10_000;
+export const MAX_COUNTED_KEYS = 10_000;
 
 /** The longest time to live is ten years. */
 const MAX_TTL_MS = 315_576_000_000;
@@ -67,7 +67,7 @@ export const BatchRequest = z.strictObject({
   entries: z
     .array(EntryRequest)
     .min(1)
-    .max(BATCH_ENTRIES_MAX)
+    .max(MAX_BATCH_ENTRIES)
     .describe('Writes and deletes. Either all of them are accepted or none.'),
 });
 export type BatchRequest = z.infer<typeof BatchRequest>;
@@ -148,8 +148,8 @@ export const WriteQuery = z.strictObject({
     )
     .describe(
       'How many members must have the write on disk before the node responds, this node included: a count, ' +
-        '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone responds with 400. ' +
-        'Default: 1.',
+        '`majority` or `all`. With `zones:N`, members in N zones must have it; a node without a zone responds with ' +
+        '400. Default: 1.',
     )
     .optional(),
   timeout_ms: z
@@ -160,8 +160,9 @@ export const WriteQuery = z.strictObject({
       `must be 1–${MAX_ACK_TIMEOUT_MS} milliseconds`,
     )
     .describe(
-      `Longest wait for the members of \`w\`, 1–${MAX_ACK_TIMEOUT_MS} milliseconds. Default: ${ACK_TIMEOUT_MS}. ` +
-        'After this time, the node responds with 504, and the write continues to replicate.',
+      `Longest wait for the members of \`w\`, 1–${MAX_ACK_TIMEOUT_MS} milliseconds. Default: ` +
+        `${DEFAULT_ACK_TIMEOUT_MS}. After this time, the node responds with 504, and the write continues to ` +
+        'replicate.',
     )
     .optional(),
   signatures: booleanFlag
@@ -191,9 +192,9 @@ export const StateQuery = z.strictObject({
   wait: z
     .string()
     .regex(/^[0-9]{1,2}(\.[0-9]{1,3})?$/, 'must be a number of seconds, such as 25 or 0.5')
-    .refine((text) => Number(text) <= WAIT_SECONDS_MAX, `must be at most ${WAIT_SECONDS_MAX} seconds`)
+    .refine((text) => Number(text) <= MAX_WAIT_SECONDS, `must be at most ${MAX_WAIT_SECONDS} seconds`)
     .describe(
-      `How many seconds to wait for a change of the root before responding, 0–${WAIT_SECONDS_MAX}. With ` +
+      `How many seconds to wait for a change of the root before responding, 0–${MAX_WAIT_SECONDS}. With ` +
         '`If-None-Match`, the node responds immediately if the root already differs from the given root.',
     )
     .optional(),
@@ -205,17 +206,17 @@ export const StateQuery = z.strictObject({
         'of its members. The root covers both. Only with `entries=1`.',
     )
     .optional(),
-  prefix: KeyPart.describe('Only keys that begin with this text. Only with `entries=1`.').optional(),
-  start: KeyPart.describe(
+  prefix: KeyRangeBound.describe('Only keys that begin with this text. Only with `entries=1`.').optional(),
+  start: KeyRangeBound.describe(
     'Only keys from this one on, by the order of their UTF-8 bytes. Only with `entries=1`.',
   ).optional(),
-  end: KeyPart.describe('Only keys before this one. Only with `entries=1`.').optional(),
+  end: KeyRangeBound.describe('Only keys before this one. Only with `entries=1`.').optional(),
   reverse: booleanFlag.describe('`1` begins with the last key. Only with `entries=1`.').optional(),
   keys: booleanFlag.describe('`1` returns keys without their values. Only with `entries=1`.').optional(),
   count: booleanFlag
     .describe(
-      `\`1\` only counts the keys, up to ${COUNTED_MAX} in one response. To count more keys, add up the counts of all pages. Only with ` +
-        '`entries=1`.',
+      `\`1\` only counts the keys, up to ${MAX_COUNTED_KEYS} in one response. To count more keys, add up the ` +
+        'counts of all pages. Only with `entries=1`.',
     )
     .optional(),
   cursor: z
@@ -232,7 +233,7 @@ export const StateQuery = z.strictObject({
     .regex(/^[0-9]{1,4}$/, 'must be a number')
     .refine((text) => Number(text) >= 1 && Number(text) <= MAX_PAGE_ENTRIES, `must be 1–${MAX_PAGE_ENTRIES}`)
     .describe(
-      `Entries or keys per page, 1–${MAX_PAGE_ENTRIES}. Default: ${PAGE_ENTRIES_DEFAULT}. Only with \`entries=1\`.`,
+      `Entries or keys per page, 1–${MAX_PAGE_ENTRIES}. Default: ${DEFAULT_PAGE_ENTRIES}. Only with \`entries=1\`.`,
     )
     .optional(),
 });
@@ -240,7 +241,7 @@ export type StateQuery = z.infer<typeof StateQuery>;
 
 /** The query of the route that streams the changes of keys as server-sent events. */
 export const WatchQuery = z.strictObject({
-  prefix: KeyPart.describe('Only keys that begin with this text. Default: all keys.').optional(),
+  prefix: KeyRangeBound.describe('Only keys that begin with this text. Default: all keys.').optional(),
   from: z
     .string()
     .regex(/^(now|w1\.[\w.-]{1,1000})$/, 'must be now, or the id of an earlier event')

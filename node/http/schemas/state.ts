@@ -29,8 +29,8 @@ export const StateResponse = z.object({
     .string()
     .optional()
     .describe(
-      'The signed root and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). docs/reference/protocol.md ' +
-        'describes its lines; `scripts/verify-proof.ts` checks it. Present with `note=1`.',
+      'The signed root and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). ' +
+        'docs/reference/protocol.md describes its lines; `scripts/verify-proof.ts` checks it. Present with `note=1`.',
     ),
 });
 export type StateResponse = z.infer<typeof StateResponse>;
@@ -50,7 +50,8 @@ const SiblingResponse = z.object({
 const Siblings = z
   .array(SiblingResponse)
   .describe(
-    'Concurrent writes that lost against the shown value. The next write at a node that has received them replaces them.',
+    'Concurrent writes that lost against the shown value. The next write at a node that has received them ' +
+      'replaces them.',
   );
 
 /** The fields of one key with its value, which single reads and listings share. */

@@ -25,7 +25,7 @@ describe.each(OPENSSL.isMet ? ['http', 'https'] : ['http'])('over %s', (scheme) 
   beforeAll(async () => {
     if (scheme === 'https') {
       ca = throwAwayCa(['IP:127.0.0.1']);
-      await server.secure({
+      await server.enableTls({
         cert: Buffer.from(ca.server.cert),
         key: Buffer.from(ca.server.key),
         clientCa: null,

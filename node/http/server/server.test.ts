@@ -15,7 +15,7 @@ it('survives failed accepts and reports them', async () => {
 });
 
 it('opens at most a quarter more connections than its limit, to leave descriptors for others', async () => {
-  const server = new HttpServer({ host: '127.0.0.1', port: 0, connectionsMax: 96 });
+  const server = new HttpServer({ host: '127.0.0.1', port: 0, maxConnections: 96 });
   const most = socketOf(await server.listen()).maxConnections;
   await server.close();
   expect(most).toBeLessThanOrEqual(1.25 * 96);
@@ -33,7 +33,7 @@ it.each([
   try {
     await (await fetch(url, { method })).text();
     let isWaiting = true;
-    const drained = server.awaitDrained(limitMs).then(() => {
+    const drained = server.waitUntilDrained(limitMs).then(() => {
       isWaiting = false;
       return isWaiting;
     });

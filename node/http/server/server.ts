@@ -7,8 +7,8 @@
  * the open connections. When the server closes, it stops accepting connections and notifies the app, which ends its
  * long polls and event streams. Running requests get `drainMs` to finish, and are then aborted.
  *
- * In this folder, starting.ts has the responses during startup, tls-listener.ts adds TLS, and drain-timer.ts estimates
- * when the clients of a stopping node have left.
+ * In this folder, startup-responses.ts has the responses during startup, tls-listener.ts adds TLS, and drain-timer.ts
+ * estimates when the clients of a stopping node have left.
  *
  * This file is loaded before the rest of the node, so it must not import modules that are slow to load.
  */
@@ -19,18 +19,18 @@ import type { Duplex } from 'node:stream';
 import { setImmediate as waitForNextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Express } from 'express';
 import { HttpProblem } from '../../errors.ts';
-import { answerHalfClosed, CoalescingRequest } from '../../internals/http-server.ts';
-import { Admission } from '../admission/admission.ts';
+import { allowHalfClosedConnections, CoalescingRequest } from '../../internals/http-server.ts';
+import { AdmissionControl } from '../admission/admission-control.ts';
 import type { LimitOverrides } from '../admission/limits.ts';
 import { DrainTimer } from './drain-timer.ts';
-import { awaitsContinue, rawProblem, sendProblem } from '../middleware/problems.ts';
-import { answerStarting } from './starting.ts';
+import { isWaitingForContinue, formatRawProblemResponse, sendProblem } from '../middleware/problems.ts';
+import { respondDuringStartup } from './startup-responses.ts';
 import type { TlsListener, TlsOptions } from './tls-listener.ts';
 
 /** The Express app that the server passes its requests to. */
 export type ServedApp = Express & {
   /** Returns whether a request claims to come from a member. The app verifies the claim later. */
-  readonly claimsMember?: (request: IncomingMessage) => boolean;
+  readonly claimsToBeMember?: (request: IncomingMessage) => boolean;
 };
 
 /** Sets where the server listens, and which limits it applies to clients. */
@@ -51,9 +51,9 @@ export interface HttpServerOptions extends LimitOverrides {
 }
 
 /** The event that the app receives when its server begins to close. */
-export const CLOSING = 'closing';
+export const SERVER_CLOSING_EVENT = 'closing';
 /** The event that the app receives when tokens or access settings may have changed. */
-export const RELOADED = 'reloaded';
+export const SETTINGS_RELOADED_EVENT = 'reloaded';
 
 const DEFAULT_DRAIN_MS = 2000;
 const DEFAULT_REQUEST_TIMEOUT_MS = 30_000;
@@ -85,7 +85,7 @@ type WithNullableFields<T> = { readonly [Name in keyof T]: T[Name] | null };
 /** Listens on a port, checks that requests are well formed and within the limits, and passes them to the app. */
 export class HttpServer {
   /** Limits the resources that clients may occupy. The app also uses it, for routes that need extra resources. */
-  readonly admission: Admission;
+  readonly admission: AdmissionControl;
   /** Called for each request or connection that is refused before it reaches the app. */
   onProblem: (problem: HttpProblem, clientAddress?: string) => void = () => undefined;
 
@@ -104,7 +104,7 @@ export class HttpServer {
   #closePromise: Promise<void> | null = null;
 
   readonly #claimsToBeMember = (request: IncomingMessage): boolean =>
-    this.#app?.claimsMember?.(request) ?? false;
+    this.#app?.claimsToBeMember?.(request) ?? false;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
@@ -131,13 +131,13 @@ export class HttpServer {
     // Node.js silently drops the headers beyond this count. Keeping one extra header reveals that there were too many.
     this.#server.maxHeadersCount = MAX_HEADER_COUNT + 1;
 
-    this.admission = new Admission(options);
+    this.admission = new AdmissionControl(options);
     this.#server.maxConnections = Math.ceil(
-      CONNECTION_HEADROOM_FACTOR * this.admission.limits.connectionsMax,
+      CONNECTION_HEADROOM_FACTOR * this.admission.limits.maxConnections,
     );
     this.#server.on('connection', (socket) => this.admission.connections.add(socket));
 
-    answerHalfClosed(this.#server);
+    allowHalfClosedConnections(this.#server);
     this.#server.on('clientError', (error, socket) => this.#handleClientError(error, socket));
     // Without this listener, Node.js would send "100 Continue" at once. A route sends it when it reads the body.
     this.#server.on('checkContinue', (request, response) => this.#handleRequest(request, response, null));
@@ -168,12 +168,12 @@ export class HttpServer {
       }
 
       if (this.#app === null) {
-        answerStarting(request, response);
+        respondDuringStartup(request, response);
         return;
       }
 
       // A member authenticates itself in the body, so the app needs the body before it can check the claim.
-      if (claimsToBeMember && awaitsContinue(request)) response.writeContinue();
+      if (claimsToBeMember && isWaitingForContinue(request)) response.writeContinue();
       this.#app(request, response);
     });
   }
@@ -183,7 +183,7 @@ export class HttpServer {
    * so that a write that has been applied never appears to have failed with status 400.
    */
   #handleClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
-    const latestResponse = this.admission.connections.of(socket).response;
+    const latestResponse = this.admission.connections.getBySocket(socket).latestResponse;
 
     // If an upload has been refused and the client has then stopped sending, no second response is needed.
     const wasUploadRefused = latestResponse?.headersSent === true && !latestResponse.req.complete;
@@ -206,7 +206,7 @@ export class HttpServer {
     return (
       findHeaderCountProblem(request) ??
       findHostHeaderProblem(request) ??
-      this.#tlsListener?.problemOf(request, this.#claimsToBeMember) ??
+      this.#tlsListener?.findPlainHttpProblem(request, this.#claimsToBeMember) ??
       null
     );
   }
@@ -217,14 +217,14 @@ export class HttpServer {
    *
    * @throws The error of Node.js if the certificate or the key is invalid.
    */
-  async secure({ cert, key, clientCa }: WithNullableFields<TlsOptions>): Promise<void> {
+  async enableTls({ cert, key, clientCa }: WithNullableFields<TlsOptions>): Promise<void> {
     if (cert === null || key === null) return;
 
     const options = { cert, key, clientCa };
     // The module is loaded on demand, because most nodes have no certificate.
     const { TlsListener } = await import('./tls-listener.ts');
     this.#tlsListener = new TlsListener(this.#server, options, (rawSocket, tlsSocket) =>
-      this.admission.connections.secured(rawSocket, tlsSocket),
+      this.admission.connections.attachTlsSocket(rawSocket, tlsSocket),
     );
   }
 
@@ -233,21 +233,21 @@ export class HttpServer {
    *
    * @throws The error of Node.js if the certificate or the key is invalid. The old certificates then stay in use.
    */
-  renew({ cert, key, clientCa }: WithNullableFields<TlsOptions>): void {
+  renewCertificates({ cert, key, clientCa }: WithNullableFields<TlsOptions>): void {
     if (cert === null || key === null) return;
-    this.#tlsListener?.renew({ cert, key, clientCa });
+    this.#tlsListener?.renewCertificates({ cert, key, clientCa });
   }
 
   /**
    * Makes the app end the open requests whose token or certificate no longer grants access. Call this method after the
    * settings have been reloaded.
    */
-  recheck(): void {
-    this.#app?.emit(RELOADED);
+  recheckAccess(): void {
+    this.#app?.emit(SETTINGS_RELOADED_EVENT);
   }
 
   /** Passes all further requests to the app. Call this method only once. */
-  serve(app: ServedApp): void {
+  attachApp(app: ServedApp): void {
     // Express sets the prototype of each request and response to `app.request` and `app.response`, and such changes
     // slow down all HTTP code in Node.js. They become unnecessary if the objects are created with the right prototypes.
     // See "Overriding the Express API" in the Express guide.
@@ -296,7 +296,7 @@ export class HttpServer {
    * write cannot distinguish such a reset from a crash. A stopping node therefore first refuses writes, which makes its
    * clients move to other nodes, and then calls this method before it calls `close`.
    */
-  async awaitDrained(timeoutMs: number): Promise<void> {
+  async waitUntilDrained(timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
       // Requests may be waiting unread after a long turn of the event loop. The first wait only finishes the current
@@ -322,7 +322,7 @@ export class HttpServer {
     const { promise: closed, resolve } = Promise.withResolvers<void>();
     this.#server.close(() => resolve());
     this.#tlsListener?.close();
-    this.#app?.emit(CLOSING);
+    this.#app?.emit(SERVER_CLOSING_EVENT);
 
     const drainMs = this.#options.drainMs ?? DEFAULT_DRAIN_MS;
     const idleCheckTimer = setInterval(() => this.#server.closeIdleConnections(), IDLE_CHECK_INTERVAL_MS);
@@ -378,7 +378,7 @@ function refuseUnreadableRequest(error: NodeJS.ErrnoException, socket: Duplex): 
   // The rest of the request may arrive before the socket is closed, and a refused request must not be applied.
   socket.pause();
   const problem = createUnreadableRequestProblem(error.code);
-  socket.end(rawProblem(problem), () => socket.destroy());
+  socket.end(formatRawProblemResponse(problem), () => socket.destroy());
 }
 
 function createUnreadableRequestProblem(errorCode: string | undefined): HttpProblem {

@@ -42,8 +42,8 @@ needs(OPENSSL).describe('a node with a certificate', () => {
         accepted.resolve(request.socket);
         text(request).then((body) => bodies.push(body) && response.end(), String);
       });
-      server.serve(app);
-      await server.secure(optionsOf(ca));
+      server.attachApp(app);
+      await server.enableTls(optionsOf(ca));
       const client = connectTls({ port: await server.listen(), host: '127.0.0.1', ca: ca.pem });
       client.write(PUT + PUT.slice(0, sent));
       const [socket] = await Promise.all([accepted.promise, once(client, 'data')]);
@@ -61,7 +61,7 @@ needs(OPENSSL).describe('a node with a certificate', () => {
   it('takes another certificate for new connections', async () => {
     const { port, server } = await start();
     const other = throwAwayCa(['IP:127.0.0.1']);
-    server.renew(optionsOf(other));
+    server.renewCertificates(optionsOf(other));
     expect((await ask(port, { ca: other.pem })).status).toBe(200);
     await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate/);
     other.end();
@@ -69,9 +69,9 @@ needs(OPENSSL).describe('a node with a certificate', () => {
 
   it('keeps to TLS 1.3 after a renewal, and wants certificates if that names an authority', async () => {
     const { port, server } = await start();
-    server.renew(optionsOf(ca));
+    server.renewCertificates(optionsOf(ca));
     await expect(ask(port, { ca: ca.pem, maxVersion: 'TLSv1.2' })).rejects.toThrow(/protocol version/);
-    server.renew({ ...optionsOf(ca), clientCa: Buffer.from(ca.pem) });
+    server.renewCertificates({ ...optionsOf(ca), clientCa: Buffer.from(ca.pem) });
     await expect(ask(port, { ca: ca.pem })).rejects.toThrow(/certificate|ECONNRESET|hang up/);
   });
 
@@ -89,9 +89,9 @@ needs(OPENSSL).describe('a node with a certificate', () => {
     const client = { ca: ca.pem, ...ca.server, agent: new Agent({ keepAlive: true, maxSockets: 1 }) };
     await ask(port, client);
     // The client does not trust this certificate, so only its open connection can work.
-    server.renew({ ...optionsOf(other), clientCa: Buffer.from(clientCa) });
+    server.renewCertificates({ ...optionsOf(other), clientCa: Buffer.from(clientCa) });
     expect((await ask(port, client)).status).toBe(200);
-    server.renew({ ...optionsOf(ca), clientCa: Buffer.from(other.pem) });
+    server.renewCertificates({ ...optionsOf(ca), clientCa: Buffer.from(other.pem) });
     other.end();
     await expect(ask(port, client)).rejects.toThrow(/certificate|ECONNRESET|EPIPE|hang up/);
   });
@@ -118,14 +118,14 @@ needs(OPENSSL).describe('a node with a certificate', () => {
   ])('%s', (_name, remoteAddress, encrypted, url, status) => {
     const listener = new TlsListener(new HttpServerLike() as never, optionsOf(ca), () => undefined);
     const request = { url, socket: { remoteAddress, encrypted } } as unknown as IncomingMessage;
-    const problem = listener.problemOf(request, ({ url: asked }) => asked === '/encrypted');
+    const problem = listener.findPlainHttpProblem(request, ({ url: asked }) => asked === '/encrypted');
     expect(problem?.status ?? null).toBe(status);
   });
 
   async function start(more: Partial<TlsOptions> = {}): Promise<{ port: number; server: HttpServer }> {
     const server = apiServer({ api: new FakeLattice() });
     servers.push(server);
-    await server.secure({ ...optionsOf(ca), ...more });
+    await server.enableTls({ ...optionsOf(ca), ...more });
     return { port: await server.listen(), server };
   }
 });

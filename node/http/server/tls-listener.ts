@@ -94,7 +94,7 @@ export class TlsListener {
    * A client's certificate is checked only during the handshake. If the certificate authority for clients changes, all
    * TLS connections are therefore closed, including connections that are in the middle of a handshake.
    */
-  renew(options: TlsOptions): void {
+  renewCertificates(options: TlsOptions): void {
     // `setSecureContext` is no alternative, because it resets the minimum TLS version and cannot start to request
     // client certificates.
     this.#tlsServer = this.#createTlsServer(options);
@@ -107,7 +107,7 @@ export class TlsListener {
   }
 
   /** Returns the error for a plain HTTP request that should have used TLS, or null if the request is allowed. */
-  problemOf(
+  findPlainHttpProblem(
     request: IncomingMessage,
     claimsToBeMember: (request: IncomingMessage) => boolean,
   ): HttpProblem | null {

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import fc from 'fast-check';
-import { EXCHANGE_BYTES_MAX, type CountBytes } from '../../ports.ts';
+import { MAX_EXCHANGE_BYTES, type TrafficCounter } from '../../ports.ts';
 import {
   clockOff,
   eventsOf,
@@ -23,7 +23,7 @@ const OTHER = nodeId(3);
 /** Bytes by direction and purpose: `in poll`, `out exchange`, … */
 class Traffic {
   readonly bytes = new Map<string, number>();
-  readonly count: CountBytes = (direction, kind, bytes) => {
+  readonly count: TrafficCounter = (direction, kind, bytes) => {
     const key = `${direction} ${kind}`;
     this.bytes.set(key, (this.bytes.get(key) ?? 0) + bytes);
   };
@@ -43,8 +43,8 @@ describe('HttpLung', () => {
     expect(events[0]).toEqual({ type: 'link', peer: PEER, state: 'up', address: server.url });
     expect(heard).toMatchObject({ peer: PEER, beacon: { root: ROOT_A, records: 7 } });
     expect(heard.rttMs).toBeGreaterThan(0);
-    expect(lung.urlOf(PEER)).toBe(server.url);
-    expect(lung.urls()).toEqual([server.url]);
+    expect(lung.findUrl(PEER)).toBe(server.url);
+    expect(lung.listUrls()).toEqual([server.url]);
     lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
     await eventually(() => eventsOf(events, 'peer-seen')[1]);
     const askerHeard = {
@@ -68,33 +68,37 @@ describe('HttpLung', () => {
       ],
     };
     const server = await world.server({ status });
-    const { lung, events } = await world.lung({ urls: [server.url], probeFirstMs: 10, probeMaxMs: 20 });
+    const { lung, events } = await world.lung({
+      urls: [server.url],
+      initialProbeDelayMs: 10,
+      maxProbeDelayMs: 20,
+    });
     await eventually(() => eventsOf(events, 'link')[0]);
     // PEER is seen on loopback here, so its addresses on other machines are left out.
-    expect(await lung.membersOf(PEER)).toEqual([
+    expect(await lung.fetchMembers(PEER)).toEqual([
       { peer: OTHER, addresses: ['http://127.0.0.1:9'] },
       { peer: nodeId(4), addresses: [] },
     ]);
-    expect(await lung.membersOf(OTHER)).toBeNull();
+    expect(await lung.fetchMembers(OTHER)).toBeNull();
     lung.addAddress('http://127.0.0.1:9', true);
-    expect(lung.urls()).toHaveLength(2);
-    await eventually(() => lung.urls().length === 1);
+    expect(lung.listUrls()).toHaveLength(2);
+    await eventually(() => lung.listUrls().length === 1);
   });
 
   it('tries an asking member at the address from which it connects, unless it answers elsewhere', async () => {
     const server = await world.server();
     const { port } = server.server.address() as AddressInfo;
     const { lung, events } = await world.lung({ urls: [] });
-    lung.askedBy(PEER, '::ffff:127.0.0.1', port);
+    lung.addRequesterAddress(PEER, '::ffff:127.0.0.1', port);
     await eventually(() => eventsOf(events, 'link')[0]);
-    expect(lung.urlOf(PEER)).toBe(server.url);
-    lung.askedBy(PEER, '127.0.0.1', 9);
-    expect(lung.urls()).toEqual([server.url]);
-    lung.askedBy(OTHER, '::1', 9);
-    expect(lung.urls()).toEqual([server.url, 'http://[::1]:9']);
+    expect(lung.findUrl(PEER)).toBe(server.url);
+    lung.addRequesterAddress(PEER, '127.0.0.1', 9);
+    expect(lung.listUrls()).toEqual([server.url]);
+    lung.addRequesterAddress(OTHER, '::1', 9);
+    expect(lung.listUrls()).toEqual([server.url, 'http://[::1]:9']);
     // A second address right after the first is ignored, because the member may be lying.
-    lung.askedBy(OTHER, '::1', 10);
-    expect(lung.urls()).toHaveLength(2);
+    lung.addRequesterAddress(OTHER, '::1', 10);
+    expect(lung.listUrls()).toHaveLength(2);
   });
 
   it('finds a member that starts later', async () => {
@@ -107,7 +111,7 @@ describe('HttpLung', () => {
     await new Promise((resolve) => refusing.close(resolve));
     await world.server({ port });
     await eventually(() => eventsOf(events, 'link')[0]);
-    expect(lung.urlOf(PEER)).toBe(early.url);
+    expect(lung.findUrl(PEER)).toBe(early.url);
   });
 
   it('counts its bytes by purpose, and so do the routes', async () => {
@@ -150,15 +154,15 @@ describe('HttpLung', () => {
     lung.addAddress(server.url);
     lung.addAddress(server.url);
     await eventually(() => eventsOf(events, 'link')[0]);
-    expect(lung.urls()).toEqual([server.url]);
+    expect(lung.listUrls()).toEqual([server.url]);
   });
 
   it('ignores its own address', async () => {
     const server = await world.server({ self: SELF });
     const { lung, events } = await world.lung({ urls: [server.url] });
-    await eventually(() => lung.urls().length === 0);
+    await eventually(() => lung.listUrls().length === 0);
     lung.addAddress(server.url);
-    expect(lung.urls()).toEqual([]);
+    expect(lung.listUrls()).toEqual([]);
     expect(events).toEqual([]);
     expect(server.events).toEqual([]);
   });
@@ -166,12 +170,12 @@ describe('HttpLung', () => {
   it('remembers a bounded number of its own addresses', async () => {
     const own = await world.server({ self: SELF });
     const alias = await world.proxy(own.url, (answer) => answer);
-    const { lung } = await world.lung({ urls: [own.url], endpointsMax: 1 });
-    await eventually(() => lung.urls().length === 0);
+    const { lung } = await world.lung({ urls: [own.url], maxEndpoints: 1 });
+    await eventually(() => lung.listUrls().length === 0);
     lung.addAddress(alias);
-    await eventually(() => lung.urls().length === 0);
+    await eventually(() => lung.listUrls().length === 0);
     for (const url of [own.url, alias]) lung.addAddress(url);
-    expect(lung.urls()).toEqual([alias]);
+    expect(lung.listUrls()).toEqual([alias]);
   });
 
   it('tries its own address again later if it is configured, because addresses change hands', async () => {
@@ -183,9 +187,9 @@ describe('HttpLung', () => {
       (answer) => answer,
     );
     const { lung } = await world.lung({ urls: [url], addressForgetMs: 50 });
-    await eventually(() => lung.urls().length === 0);
+    await eventually(() => lung.listUrls().length === 0);
     target = member.url;
-    await eventually(() => lung.urlOf(PEER) === url);
+    await eventually(() => lung.findUrl(PEER) === url);
   });
 
   it('tries that configured address again although members have filled the registry meanwhile', async () => {
@@ -197,11 +201,11 @@ describe('HttpLung', () => {
       () => target,
       (answer) => answer,
     );
-    const { lung } = await world.lung({ urls: [url], addressForgetMs: 200, endpointsMax: 1 });
-    await eventually(() => lung.urls().length === 0);
+    const { lung } = await world.lung({ urls: [url], addressForgetMs: 200, maxEndpoints: 1 });
+    await eventually(() => lung.listUrls().length === 0);
     lung.addAddress(liar.url);
     target = member.url;
-    await eventually(() => lung.urlOf(PEER) === url);
+    await eventually(() => lung.findUrl(PEER) === url);
   });
 
   it('keeps one URL for a member that has two', async () => {
@@ -210,7 +214,7 @@ describe('HttpLung', () => {
     const { lung, events } = await world.lung({ urls: [server.url, second] });
     await eventually(() => eventsOf(events, 'peer-seen').length === 2);
     expect(eventsOf(events, 'link')).toHaveLength(1);
-    expect(lung.urls()).toHaveLength(1);
+    expect(lung.listUrls()).toHaveLength(1);
   });
 
   it('switches to the other URL of a member when one falls silent', async () => {
@@ -220,16 +224,16 @@ describe('HttpLung', () => {
       isSilent ? { ...answer, status: 502 } : answer,
     );
     const { lung, events } = await world.lung({ urls: [second] });
-    await eventually(() => lung.urlOf(PEER) === second);
+    await eventually(() => lung.findUrl(PEER) === second);
     lung.addAddress(server.url);
     await eventually(() => eventsOf(events, 'peer-seen').length === 2);
     isSilent = true;
     for (let n = 1; n <= 3; n += 1) {
-      expect(lung.isAnswering(PEER)).toBe(n === 1);
+      expect(lung.isResponding(PEER)).toBe(n === 1);
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
       await eventually(() => eventsOf(events, 'silent').length === n);
     }
-    await eventually(() => lung.urlOf(PEER) === server.url && lung.isAnswering(PEER));
+    await eventually(() => lung.findUrl(PEER) === server.url && lung.isResponding(PEER));
     expect(eventsOf(events, 'link').map(({ state }) => state)).toEqual(['up', 'up']);
   });
 
@@ -238,9 +242,9 @@ describe('HttpLung', () => {
     await new Promise((resolve) => closed.server.close(resolve));
     const { lung } = await world.lung({ urls: [`${closed.url}/configured`], addressForgetMs: 50 });
     lung.addAddress(closed.url);
-    expect(lung.urls()).toHaveLength(2);
-    await eventually(() => lung.urls().length === 1);
-    expect(lung.urls()).toEqual([`${closed.url}/configured`]);
+    expect(lung.listUrls()).toHaveLength(2);
+    await eventually(() => lung.listUrls().length === 1);
+    expect(lung.listUrls()).toEqual([`${closed.url}/configured`]);
   });
 
   describe('polls', () => {
@@ -259,7 +263,7 @@ describe('HttpLung', () => {
 
     it('report the member’s wall clock unchanged, with the same root and with another', async () => {
       let aheadMs = 3_600_000;
-      const clock = { ...clockOff(), wallMs: () => Date.now() + aheadMs };
+      const clock = { ...clockOff(), getWallMs: () => Date.now() + aheadMs };
       const server = await world.server({ clock });
       const { lung, events } = await world.lung({ urls: [server.url] });
       const aheadIn = async (n: number): Promise<number> => {
@@ -318,7 +322,7 @@ describe('HttpLung', () => {
 
     it('detect a black hole by their own timeout', async () => {
       let isHole = false;
-      const { lung, events } = await linked((answer) => (isHole ? null : answer), { answerMs: 100 });
+      const { lung, events } = await linked((answer) => (isHole ? null : answer), { responseTimeoutMs: 100 });
       isHole = true;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
       const silent = await eventually(() => eventsOf(events, 'silent')[0]);
@@ -358,7 +362,9 @@ describe('HttpLung', () => {
       server.padding = '';
       server.root = 'not a root' as typeof ROOT_A;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
-      await eventually(() => eventsOf(events, 'silent')[1]?.reason === 'an answer that is not a state');
+      await eventually(
+        () => eventsOf(events, 'silent')[1]?.reason === 'the response is not a valid state summary',
+      );
     });
   });
 
@@ -381,15 +387,15 @@ describe('HttpLung', () => {
 
     it('carry the largest message and none larger', async () => {
       const { lung, events } = await linked();
-      const bytes = new Uint8Array(EXCHANGE_BYTES_MAX).fill(7);
+      const bytes = new Uint8Array(MAX_EXCHANGE_BYTES).fill(7);
       lung.perform({ type: 'send-request', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
       const answered = await eventually(() => eventsOf(events, 'response-received')[0]);
-      expect(answered.bytes.length).toBe(EXCHANGE_BYTES_MAX);
+      expect(answered.bytes.length).toBe(MAX_EXCHANGE_BYTES);
       lung.perform({
         type: 'send-request',
         peer: PEER,
         exchange: 2,
-        bytes: new Uint8Array(EXCHANGE_BYTES_MAX + 1),
+        bytes: new Uint8Array(MAX_EXCHANGE_BYTES + 1),
         timeoutMs: 10_000,
       });
       const unanswered = await eventually(() => eventsOf(events, 'request-failed')[0]);
@@ -400,7 +406,7 @@ describe('HttpLung', () => {
       const { lung, events, server } = await linked();
       const ask = (exchange: number, peer = PEER): void =>
         lung.perform({ type: 'send-request', peer, exchange, bytes: Uint8Array.of(1), timeoutMs: 200 });
-      server.onAsked = ({ answer }) => answer(null);
+      server.onAsked = ({ respond }) => respond(null);
       ask(1);
       await eventually(() => eventsOf(events, 'request-failed').length === 1);
       ask(2, OTHER);
@@ -415,10 +421,10 @@ describe('HttpLung', () => {
     });
 
     it('that are refused unread leave the connection to the next request', async () => {
-      const server = await world.server({ sync: { exchangesMax: 0 } });
+      const server = await world.server({ sync: { maxExchanges: 0 } });
       const { lung, events } = await world.lung({ urls: [server.url] });
       await eventually(() => eventsOf(events, 'peer-seen')[0]);
-      const bytes = new Uint8Array(EXCHANGE_BYTES_MAX);
+      const bytes = new Uint8Array(MAX_EXCHANGE_BYTES);
       lung.perform({ type: 'send-request', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
       const unanswered = await eventually(() => eventsOf(events, 'request-failed')[0]);
       expect(unanswered.reason).toBe('answered 503');
@@ -527,21 +533,21 @@ describe('HttpLung', () => {
         (answer) => answer,
       );
       const { lung, events } = await world.lung({ urls: [url] });
-      await eventually(() => lung.urlOf(PEER) === url);
+      await eventually(() => lung.findUrl(PEER) === url);
       target = second.url;
       events.length = 0;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
-      await eventually(() => lung.urlOf(OTHER) === url);
+      await eventually(() => lung.findUrl(OTHER) === url);
       await eventually(() => eventsOf(events, 'silent')[0]);
       await eventually(() => eventsOf(events, 'peer-seen')[0]);
       expect(events).toMatchObject([
-        { type: 'silent', peer: PEER, reason: 'another member answered' },
+        { type: 'silent', peer: PEER, reason: 'a different member responded at this address' },
         { type: 'link', peer: PEER, state: 'down' },
         { type: 'link', peer: OTHER, state: 'up', address: url },
         { type: 'peer-seen', peer: OTHER, beacon: { root: ROOT_A } },
       ]);
       expect(second.events).toMatchObject([{ type: 'peer-seen', peer: SELF }]);
-      expect(lung.urlOf(PEER)).toBeNull();
+      expect(lung.findUrl(PEER)).toBeNull();
     });
   });
 
@@ -559,7 +565,7 @@ describe('HttpLung', () => {
     garbage.listen(0, '127.0.0.1');
     await once(garbage, 'listening');
     const url = `http://127.0.0.1:${(garbage.address() as AddressInfo).port}`;
-    const { lung, events } = await world.lung({ probeFirstMs: 60_000, probeMaxMs: 60_000 });
+    const { lung, events } = await world.lung({ initialProbeDelayMs: 60_000, maxProbeDelayMs: 60_000 });
     const line = fc.constantFrom(
       'HTTP/1.1 200 OK',
       'HTTP/1.1 304 Not Modified',
@@ -611,7 +617,7 @@ describe('HttpLung', () => {
       type: 'request-received',
       peer: PEER,
       bytes: Uint8Array.of(1),
-      answer: (bytes) => {
+      respond: (bytes) => {
         answer = bytes;
       },
     });
@@ -622,7 +628,7 @@ describe('HttpLung', () => {
 
   async function linked(
     tamper: ((answer: Forwarded) => Forwarded | null) | null = null,
-    options: { readonly answerMs?: number } = {},
+    options: { readonly responseTimeoutMs?: number } = {},
   ): Promise<Linked> {
     const server = await world.server();
     const url = tamper === null ? server.url : await world.proxy(server.url, tamper);

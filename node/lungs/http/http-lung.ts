@@ -12,57 +12,64 @@
  */
 import assert from 'node:assert/strict';
 import {
-  EXCHANGE_BYTES_MAX,
+  MAX_EXCHANGE_BYTES,
   type Clock,
-  type CountBytes,
+  type TrafficCounter,
   type Logger,
   type Lung,
   type LungEffect,
   type LungEvent,
   type LungSink,
-  type ToldMember,
+  type MemberAddresses,
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import type { SizeFailure } from '../../protocol/sync/page-size.ts';
-import { ConcurrencyLimit, atOnce, type Health } from '../overload.ts';
-import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
+import { ConcurrencyLimiter, scaleConcurrency, type HealthMultiplierSource } from '../overload.ts';
+import {
+  parseP2pAddresses,
+  readBeacon,
+  findSizeFailure,
+  createGetRequest,
+  wasRefusedAsTooLarge,
+  parseMemberUrls,
+} from './client/member-queries.ts';
 import { pollState } from './client/poll.ts';
-import { EndpointRegistry, TAG } from './client/endpoint-registry.ts';
-import type { DuplicateIdDetector } from './duplicate-ids.ts';
-import { MemberClient, parseJson, type Answer, type Call } from './client/member-client.ts';
-import { IDENTITY_PATH, STATE_PATH, STATUS_PATH, SYNC_PATH, type MemberKeys } from './member.ts';
+import { EndpointRegistry, HTTP_LOG_TAG } from './client/endpoint-registry.ts';
+import type { DuplicateIdDetector } from './duplicate-id-detector.ts';
+import { MemberClient, parseJson, type RequestOutcome, type MemberRequest } from './client/member-client.ts';
+import { IDENTITY_PATH, STATE_PATH, STATUS_PATH, SYNC_PATH, type MemberKeys } from './member-protocol.ts';
 import {
   HTTP_LUNG_DEFAULTS,
-  PROBES_AT_ONCE,
-  WAIT_MS_MAX,
+  MAX_CONCURRENT_PROBES,
+  MAX_LONG_POLL_MS,
   type HttpLungTuning,
   type HttpLungSettings,
 } from './options.ts';
 import { isLoopbackHost, type Proxies } from './client/proxies.ts';
-import { RunningCalls } from './client/running-calls.ts';
+import { RunningRequests } from './client/running-requests.ts';
 import { isLoopbackUrl, type Endpoint } from './client/endpoint.ts';
 
-export interface HttpLungModules {
+export interface HttpLungDependencies {
   /** The id of this node. */
   readonly self: NodeId;
   /** Returns the current keys of the cluster. */
-  readonly keys: () => MemberKeys;
+  readonly getKeys: () => MemberKeys;
   readonly clock: Clock;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. The default is always 1. */
-  readonly health?: Health;
+  readonly getHealthMultiplier?: HealthMultiplierSource;
   readonly logger: Logger;
   /**
    * Counts the bytes of this node's requests and of their responses, including headers. The middleware in server/
    * counts the traffic that other members initiate.
    */
-  readonly onBytes?: CountBytes;
+  readonly onBytes?: TrafficCounter;
   /**
    * Returns the address of this node's HTTP server, whose port is advertised in requests. If the function is omitted or
    * returns null, no port is advertised.
    */
-  readonly listen?: () => { readonly host: string; readonly port: number } | null;
+  readonly getListenAddress?: () => { readonly host: string; readonly port: number } | null;
   /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
-  readonly duplicateIds?: DuplicateIdDetector;
+  readonly duplicateIdDetector?: DuplicateIdDetector;
   /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
@@ -80,43 +87,59 @@ export class HttpLung implements Lung {
   /** The routes in server/ report their events to this function. The lung forwards the events while it is running. */
   readonly sink: LungSink = (event) => this.#emit(event);
 
-  readonly #dependencies: HttpLungModules;
+  readonly #dependencies: HttpLungDependencies;
   readonly #responseTimeoutMs: number;
   readonly #client: MemberClient;
-  readonly #runningRequests = new RunningCalls();
+  readonly #runningRequests = new RunningRequests();
   readonly #endpointRegistry: EndpointRegistry;
   /** Sends a probe. Probes have a low priority, so only a limited number of them run at the same time. */
-  readonly #sendProbe: (endpoint: Endpoint, request: Call) => Promise<Answer>;
+  readonly #sendProbe: (endpoint: Endpoint, request: MemberRequest) => Promise<RequestOutcome>;
   /** The abort controller of the running poll of each peer. */
   readonly #runningPolls = new Map<NodeId, AbortController>();
   #isStopped = false;
   /** Receives the events of this lung. It is null before the lung has started and after it has stopped. */
   #runtimeSink: LungSink | null = null;
 
-  constructor(dependencies: HttpLungModules, options: HttpLungOptions) {
-    const { self, clock, logger, duplicateIds, health = () => 1, onBytes = () => undefined } = dependencies;
+  constructor(dependencies: HttpLungDependencies, options: HttpLungOptions) {
+    const {
+      self,
+      clock,
+      logger,
+      duplicateIdDetector,
+      getHealthMultiplier = () => 1,
+      onBytes = () => undefined,
+    } = dependencies;
     const { urls, proxies = NO_PROXIES, ...tuningOverrides } = options;
     const tuning = { ...HTTP_LUNG_DEFAULTS, ...tuningOverrides };
     this.#dependencies = dependencies;
-    this.#responseTimeoutMs = tuning.answerMs;
+    this.#responseTimeoutMs = tuning.responseTimeoutMs;
 
     this.#client = new MemberClient({
       ...dependencies,
       onBytes,
-      health,
-      portFor: (url) => this.#findAdvertisedPort(url),
+      getHealthMultiplier,
+      findAdvertisedPort: (url) => this.#findAdvertisedPort(url),
     });
 
-    const probeLimiter = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, health()));
-    this.#sendProbe = (endpoint, request) => probeLimiter.run(() => this.#client.call(endpoint, request));
+    const probeLimiter = new ConcurrencyLimiter(() =>
+      scaleConcurrency(MAX_CONCURRENT_PROBES, getHealthMultiplier()),
+    );
+    this.#sendProbe = (endpoint, request) => probeLimiter.run(() => this.#client.send(endpoint, request));
 
     this.#endpointRegistry = new EndpointRegistry(
-      { self, clock, logger, calls: this.#runningRequests, ask: this.#sendProbe, emit: this.sink },
+      {
+        self,
+        clock,
+        logger,
+        runningRequests: this.#runningRequests,
+        sendProbe: this.#sendProbe,
+        emit: this.sink,
+      },
       tuning,
       proxies,
     );
-    duplicateIds?.listen(
-      (peer) => this.#endpointRegistry.notifySoon(peer),
+    duplicateIdDetector?.setListeners(
+      (peer) => this.#endpointRegistry.probePeerSoon(peer),
       (duplicate) => this.#emit({ type: 'twin', ...duplicate }),
     );
     for (const url of urls) this.#endpointRegistry.add(url, 'configured');
@@ -134,9 +157,9 @@ export class HttpLung implements Lung {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#runningRequests.abort();
+    this.#runningRequests.abortAll();
     this.#endpointRegistry.stop();
-    await this.#runningRequests.ended();
+    await this.#runningRequests.waitForAll();
     this.#runtimeSink = null;
   }
 
@@ -150,7 +173,7 @@ export class HttpLung implements Lung {
         return this.#startExchange(effect);
       case 'reset':
         // Destroying the agent closes all sockets to the peer.
-        this.#endpointRegistry.endpointOf(effect.peer)?.agent.destroy();
+        this.#endpointRegistry.findEndpoint(effect.peer)?.agent.destroy();
         return;
       case 'publish':
       case 'acknowledge':
@@ -172,38 +195,38 @@ export class HttpLung implements Lung {
   }
 
   /** Adds the address that a member has advertised in a request, unless the member is already reachable. */
-  askedBy(member: NodeId, host: string, port: number): void {
-    this.#endpointRegistry.askedBy(member, host, port);
+  addRequesterAddress(member: NodeId, host: string, port: number): void {
+    this.#endpointRegistry.addRequesterAddress(member, host, port);
   }
 
   /** Returns the base URL that is used for a member, or null if none is known. */
-  urlOf(peer: NodeId): string | null {
-    return this.#endpointRegistry.endpointOf(peer)?.url ?? null;
+  findUrl(peer: NodeId): string | null {
+    return this.#endpointRegistry.findEndpoint(peer)?.url ?? null;
   }
 
   /** Returns whether the member responded to the latest request. */
-  isAnswering(peer: NodeId): boolean {
-    return this.#endpointRegistry.isAnswering(peer);
+  isResponding(peer: NodeId): boolean {
+    return this.#endpointRegistry.isResponding(peer);
   }
 
   /** The members that responded to their latest request. */
-  get answering(): readonly NodeId[] {
-    return this.#endpointRegistry.answering;
+  get respondingPeers(): readonly NodeId[] {
+    return this.#endpointRegistry.respondingPeers;
   }
 
   /** Returns the URLs of the proxies through which members are reached, without credentials. */
-  proxiesInUse(): readonly string[] {
-    return this.#endpointRegistry.proxiesInUse();
+  listProxiesInUse(): readonly string[] {
+    return this.#endpointRegistry.listProxiesInUse();
   }
 
   /** Returns one URL for each member, and all URLs at which the member is not known yet. */
-  urls(): readonly string[] {
-    return this.#endpointRegistry.urls();
+  listUrls(): readonly string[] {
+    return this.#endpointRegistry.listUrls();
   }
 
   /** The number of URLs in `listUrls` that have never turned out to lead to this node itself. */
-  get others(): number {
-    return this.#endpointRegistry.others;
+  get peerUrlCount(): number {
+    return this.#endpointRegistry.peerUrlCount;
   }
 
   /**
@@ -211,12 +234,12 @@ export class HttpLung implements Lung {
    *
    * @returns Up to 16 libp2p multiaddrs, or null if the member did not respond. The list may still be empty.
    */
-  async p2pAddressesOf(peer: NodeId): Promise<readonly string[] | null> {
-    const endpoint = this.#endpointRegistry.endpointOf(peer);
+  async fetchP2pAddresses(peer: NodeId): Promise<readonly string[] | null> {
+    const endpoint = this.#endpointRegistry.findEndpoint(peer);
     if (endpoint === undefined) return null;
 
     const identity = await this.#fetchJson(peer, IDENTITY_PATH);
-    return addressesIn(identity, endpoint.url);
+    return parseP2pAddresses(identity, endpoint.url);
   }
 
   /**
@@ -224,8 +247,8 @@ export class HttpLung implements Lung {
    *
    * @returns The members with the addresses that are usable from this node, or null if the peer did not respond.
    */
-  async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const endpoint = this.#endpointRegistry.endpointOf(peer);
+  async fetchMembers(peer: NodeId): Promise<readonly MemberAddresses[] | null> {
+    const endpoint = this.#endpointRegistry.findEndpoint(peer);
     if (endpoint === undefined) return null;
 
     const status = await this.#fetchJson(peer, STATUS_PATH);
@@ -233,7 +256,7 @@ export class HttpLung implements Lung {
 
     // Loopback URLs are taken only from a peer that is itself reached over loopback, and other URLs only from others.
     const isPeerOnLoopback = isLoopbackUrl(endpoint.url);
-    return membersIn(status).map((member) => {
+    return parseMemberUrls(status).map((member) => {
       const isUsable = isLoopbackUrl(member.url) === isPeerOnLoopback;
       return { peer: member.peer, addresses: isUsable ? [member.url] : [] };
     });
@@ -241,11 +264,16 @@ export class HttpLung implements Lung {
 
   /** Sends a GET request to a member, and returns the parsed JSON body. Returns null if the request fails. */
   async #fetchJson(peer: NodeId, path: string): Promise<unknown> {
-    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    const endpoint = this.#endpointRegistry.findEndpoint(peer);
     if (endpoint === undefined || this.#isStopped) return null;
 
-    const request = getOf({ kind: 'probe', to: peer, target: path, timeoutMs: this.#responseTimeoutMs });
-    const { promise: outcomePromise, resolve } = Promise.withResolvers<Answer>();
+    const request = createGetRequest({
+      trafficKind: 'probe',
+      expectedMember: peer,
+      target: path,
+      timeoutMs: this.#responseTimeoutMs,
+    });
+    const { promise: outcomePromise, resolve } = Promise.withResolvers<RequestOutcome>();
     this.#runningRequests.run(request, async () => {
       resolve(await this.#sendProbe(endpoint, request));
     });
@@ -257,7 +285,7 @@ export class HttpLung implements Lung {
 
   /** Returns the port of this node's HTTP server, or null if the member at the URL could not connect to that server. */
   #findAdvertisedPort(memberUrl: string): number | null {
-    const listenAddress = this.#dependencies.listen?.() ?? null;
+    const listenAddress = this.#dependencies.getListenAddress?.() ?? null;
     if (listenAddress === null) return null;
 
     const isUnreachableForMember = isLoopbackHost(listenAddress.host) && !isLoopbackUrl(memberUrl);
@@ -268,35 +296,35 @@ export class HttpLung implements Lung {
   #startPoll({ peer, root, waitMs }: PollEffect): void {
     this.#runningPolls.get(peer)?.abort();
 
-    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    const endpoint = this.#endpointRegistry.findEndpoint(peer);
     if (endpoint === undefined) {
       this.#emitLater({ type: 'silent', peer, reason: 'no address known' });
       return;
     }
 
-    const longPollMs = Math.min(Math.max(0, Math.round(waitMs)), WAIT_MS_MAX);
+    const longPollMs = Math.min(Math.max(0, Math.round(waitMs)), MAX_LONG_POLL_MS);
     // The Merkle root of a member's state serves as the ETag of the state.
-    const request = getOf(
-      { kind: 'poll', to: peer, target: STATE_PATH, timeoutMs: this.#responseTimeoutMs },
+    const request = createGetRequest(
+      { trafficKind: 'poll', expectedMember: peer, target: STATE_PATH, timeoutMs: this.#responseTimeoutMs },
       `"${root}"`,
     );
     const pollDependencies = {
       client: this.#client,
       clock: this.#dependencies.clock,
-      onShortPolls: (usesShortPolls: boolean) => this.#logPollModeChange(endpoint, usesShortPolls),
+      onPollModeChange: (usesShortPolls: boolean) => this.#logPollModeChange(endpoint, usesShortPolls),
     };
 
-    this.#runningPolls.set(peer, request.controller);
+    this.#runningPolls.set(peer, request.abortController);
     this.#runningRequests.run(request, async () => {
-      const poll = { short: request, heldMs: longPollMs };
-      const { answer: outcome, isHeld } = await pollState(pollDependencies, endpoint, poll);
-      if (this.#runningPolls.get(peer) === request.controller) this.#runningPolls.delete(peer);
+      const poll = { shortPollRequest: request, longPollMs };
+      const { outcome, wasLongPoll } = await pollState(pollDependencies, endpoint, poll);
+      if (this.#runningPolls.get(peer) === request.abortController) this.#runningPolls.delete(peer);
 
       const failureReason = this.#recordOutcome(endpoint, outcome);
       if (outcome.kind === 'aborted') return;
 
       // The beacon is the summary of the peer's state.
-      const beacon = outcome.kind === 'authenticated' ? beaconIn(outcome, endpoint, root) : null;
+      const beacon = outcome.kind === 'authenticated' ? readBeacon(outcome, endpoint, root) : null;
       if (outcome.kind !== 'authenticated' || beacon === null) {
         this.#emit({
           type: 'silent',
@@ -305,7 +333,7 @@ export class HttpLung implements Lung {
         });
         return;
       }
-      this.#emit({ type: 'peer-seen', peer, rttMs: isHeld ? null : outcome.rttMs, beacon });
+      this.#emit({ type: 'peer-seen', peer, rttMs: wasLongPoll ? null : outcome.rttMs, beacon });
     });
   }
 
@@ -313,43 +341,43 @@ export class HttpLung implements Lung {
     const message = usesShortPolls
       ? 'long polls are being cut off; falling back to short polls. Check the timeouts of any proxy between the members'
       : 'long polls work again';
-    this.#dependencies.logger.info(message, { tag: TAG, url: endpoint.url });
+    this.#dependencies.logger.info(message, { tag: HTTP_LOG_TAG, url: endpoint.url });
   }
 
   /** Sends an anti-entropy request, and emits either `response-received` or `request-failed`. */
   #startExchange({ peer, exchange, bytes, timeoutMs }: SendRequestEffect): void {
-    const endpoint = this.#endpointRegistry.endpointOf(peer);
+    const endpoint = this.#endpointRegistry.findEndpoint(peer);
     if (endpoint === undefined) {
       this.#emitLater({ type: 'request-failed', peer, exchange, reason: 'no address known' });
       return;
     }
-    if (bytes.length > EXCHANGE_BYTES_MAX) {
+    if (bytes.length > MAX_EXCHANGE_BYTES) {
       const reason = `a message of ${bytes.length} bytes is too large`;
       this.#emitLater({ type: 'request-failed', peer, exchange, reason });
       return;
     }
 
-    const request: Call = {
-      kind: 'exchange',
+    const request: MemberRequest = {
+      trafficKind: 'exchange',
       method: 'POST',
-      to: peer,
+      expectedMember: peer,
       target: SYNC_PATH,
       ifNoneMatch: '',
       body: bytes,
-      answerBytesMax: EXCHANGE_BYTES_MAX,
-      heldMs: 0,
+      maxResponseBytes: MAX_EXCHANGE_BYTES,
+      longPollMs: 0,
       timeoutMs,
-      controller: new AbortController(),
+      abortController: new AbortController(),
     };
     const emitFailure = (reason: string, sizeFailure: SizeFailure = null): void =>
-      this.#emit({ type: 'request-failed', peer, exchange, reason, doubt: sizeFailure });
+      this.#emit({ type: 'request-failed', peer, exchange, reason, sizeFailure });
 
     this.#runningRequests.run(request, async () => {
-      const outcome = await this.#client.call(endpoint, request);
+      const outcome = await this.#client.send(endpoint, request);
       const failureReason = this.#recordOutcome(endpoint, outcome);
       if (outcome.kind === 'aborted') return;
       if (outcome.kind !== 'authenticated') {
-        emitFailure(failureReason ?? 'no answer', doubtOf(outcome));
+        emitFailure(failureReason ?? 'no answer', findSizeFailure(outcome));
         return;
       }
 
@@ -368,15 +396,15 @@ export class HttpLung implements Lung {
    *
    * @returns The reason why the request failed, or null if the expected member responded or the request was aborted.
    */
-  #recordOutcome(endpoint: Endpoint, outcome: Answer): string | null {
+  #recordOutcome(endpoint: Endpoint, outcome: RequestOutcome): string | null {
     const isRegistered = this.#endpointRegistry.has(endpoint);
     switch (outcome.kind) {
       case 'authenticated':
-        if (isRegistered) this.#endpointRegistry.answered(endpoint, outcome);
+        if (isRegistered) this.#endpointRegistry.recordResponse(endpoint, outcome);
         return null;
       case 'misdirected':
         if (isRegistered) {
-          this.#endpointRegistry.failed(endpoint, outcome);
+          this.#endpointRegistry.recordFailure(endpoint, outcome);
           this.#endpointRegistry.probe(endpoint);
         }
         return outcome.reason;
@@ -384,7 +412,8 @@ export class HttpLung implements Lung {
       case 'unauthenticated':
         // A proxy's status 413 reveals nothing about the member. The next request will be smaller, and will show
         // whether the member responds.
-        if (isRegistered && !isTooLarge(outcome)) this.#endpointRegistry.failed(endpoint, outcome);
+        if (isRegistered && !wasRefusedAsTooLarge(outcome))
+          this.#endpointRegistry.recordFailure(endpoint, outcome);
         return outcome.reason;
       case 'aborted':
         return null;
@@ -403,6 +432,6 @@ export class HttpLung implements Lung {
     }
 
     // While the lung is not running, it drops events. A member's request is refused, so that the member need not wait.
-    if (event.type === 'request-received') event.answer(null);
+    if (event.type === 'request-received') event.respond(null);
   }
 }

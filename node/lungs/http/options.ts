@@ -6,7 +6,7 @@
  * In a long poll the member delays its response until its state changes, and in a short poll it responds at once. An
  * exchange is one request and response of anti-entropy, which repairs differences between the states of two nodes.
  */
-import { ADDRESS_FORGET_MS } from '../../ports.ts';
+import { ADDRESS_EXPIRY_MS } from '../../ports.ts';
 import type { Proxies } from './client/proxies.ts';
 
 /** The options that depend on the deployment. */
@@ -27,22 +27,22 @@ export interface HttpLungTuning {
    * long it takes to notice that packets are being dropped. The default is 1,000 ms. A higher value delays the switch
    * to another URL of the member.
    */
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
   /**
    * The delay between the first two probes of a URL. The delay doubles with each probe. The default is 250 ms, so that
    * a member that is just starting is found quickly.
    */
-  readonly probeFirstMs: number;
+  readonly initialProbeDelayMs: number;
   /**
    * The longest delay between two probes. The default is 10,000 ms, which is the poll interval in the node's
    * specification. A higher value delays noticing that an unreachable member has returned.
    */
-  readonly probeMaxMs: number;
+  readonly maxProbeDelayMs: number;
   /**
    * After this many consecutive failures, a URL counts as unresponsive and is probed again. The default of 3 is an
    * estimate that tolerates a lost packet.
    */
-  readonly failuresMax: number;
+  readonly maxConsecutiveFailures: number;
   /**
    * A discovered URL is forgotten if it has not responded for this long. A URL that led to this node itself is tried
    * again after this time. The default is 600,000 ms, as for the addresses of the libp2p transport.
@@ -52,7 +52,7 @@ export interface HttpLungTuning {
    * The maximum number of known URLs. Each unresponsive URL costs one probe per `maxProbeDelayMs`. The default of 1,024
    * is an estimate, and is several times the size of a large cluster.
    */
-  readonly endpointsMax: number;
+  readonly maxEndpoints: number;
   /** Controls the fallback to short polls when a proxy cuts off long polls. */
   readonly longPolls: LongPollOptions;
 }
@@ -62,28 +62,32 @@ export interface LongPollOptions {
    * The lung switches to short polls after this many consecutive long polls have been cut off. The default of 3 is an
    * estimate, which allows for connections that break for other reasons.
    */
-  readonly cutsMax: number;
+  readonly maxConsecutiveCutoffs: number;
   /**
    * How long the lung uses short polls before it tries a long poll again, with a random variation of ±25%. The default
    * is 60,000 ms. Each failed attempt costs one poll.
    */
-  readonly againMs: number;
+  readonly retryLongPollAfterMs: number;
   /**
    * The delay between the first two short polls, with a random variation of ±25%. The delay doubles with each poll. The
    * default of 100 ms is an estimate, and equals a few round trips.
    */
-  readonly pauseMs: number;
+  readonly initialShortPollDelayMs: number;
 }
 
-const LONG_POLL_DEFAULTS: LongPollOptions = { cutsMax: 3, againMs: 60_000, pauseMs: 100 };
+const LONG_POLL_DEFAULTS: LongPollOptions = {
+  maxConsecutiveCutoffs: 3,
+  retryLongPollAfterMs: 60_000,
+  initialShortPollDelayMs: 100,
+};
 
 export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
-  answerMs: 1000,
-  probeFirstMs: 250,
-  probeMaxMs: 10_000,
-  failuresMax: 3,
-  addressForgetMs: ADDRESS_FORGET_MS,
-  endpointsMax: 1024,
+  responseTimeoutMs: 1000,
+  initialProbeDelayMs: 250,
+  maxProbeDelayMs: 10_000,
+  maxConsecutiveFailures: 3,
+  addressForgetMs: ADDRESS_EXPIRY_MS,
+  maxEndpoints: 1024,
   longPolls: LONG_POLL_DEFAULTS,
 };
 
@@ -91,16 +95,16 @@ export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
  * The limit on concurrent probes and other low-priority requests while the node is not overloaded. The value is an
  * estimate. It takes 64 unresponsive hosts to delay the other probes by a second.
  */
-export const PROBES_AT_ONCE = 64;
+export const MAX_CONCURRENT_PROBES = 64;
 
 /**
  * The maximum size of the response to a GET request. A state summary needs only a few hundred bytes, so the limit
  * leaves room for future fields.
  */
-export const STATE_BYTES_MAX = 65_536;
+export const MAX_GET_RESPONSE_BYTES = 65_536;
 
 /** The longest wait of a long poll. It is the largest value that the HTTP API allows for the parameter `wait`. */
-export const WAIT_MS_MAX = 30_000;
+export const MAX_LONG_POLL_MS = 30_000;
 
 /** The limits of the server side. */
 export interface SyncRouteOptions {
@@ -108,12 +112,12 @@ export interface SyncRouteOptions {
    * The maximum number of exchanges that the server handles at the same time. Each exchange may occupy 4 MiB for its
    * request and 4 MiB for its response. The default of 16 is an estimate.
    */
-  readonly exchangesMax: number;
+  readonly maxExchanges: number;
   /**
    * The maximum number of concurrent exchanges with one member. The default of 4 is an estimate. It is below
    * `maxExchanges`, so that one member cannot block all others.
    */
-  readonly exchangesPerMemberMax: number;
+  readonly maxExchangesPerMember: number;
   /**
    * The time allowed for the request body to arrive. The same time is allowed again for computing the response. The
    * default is 10,000 ms, which is longer than the requesting node waits for an exchange.
@@ -122,7 +126,7 @@ export interface SyncRouteOptions {
 }
 
 export const SYNC_ROUTE_DEFAULTS: SyncRouteOptions = {
-  exchangesMax: 16,
-  exchangesPerMemberMax: 4,
+  maxExchanges: 16,
+  maxExchangesPerMember: 4,
   timeLimitMs: 10_000,
 };

@@ -6,7 +6,7 @@
  * directions. An exchange is one request and response of anti-entropy, which repairs differences between the states of
  * two nodes. A multiaddr is libp2p's format for addresses.
  */
-import { ADDRESS_FORGET_MS } from '../../ports.ts';
+import { ADDRESS_EXPIRY_MS } from '../../ports.ts';
 import type { PrivateNetwork } from './private-network/private-network.ts';
 
 /** The options that depend on the deployment. */
@@ -39,13 +39,13 @@ export interface P2pTuning {
    * The delay between the first two dials of an address. Each failure multiplies the delay by 1.5. With the default of
    * 250 ms, the end of a network outage was measured to be noticed within 0.05 to 0.3 s.
    */
-  readonly redialMinMs: number;
+  readonly minRedialDelayMs: number;
   /**
    * The longest delay between two dials of an address. It bounds how long the end of a long network outage goes
    * unnoticed. The default is 1,000 ms, which is about the interval at which TCP repeats a SYN packet. Only the dials
    * that verify a connected member's claim to an address are less frequent (see peers/address-book.ts).
    */
-  readonly redialMaxMs: number;
+  readonly maxRedialDelayMs: number;
   /**
    * The times within which the remote process must respond to a dial, which takes two round trips. An address that has
    * never responded is tried with each value in turn. Any other address gets the smallest value that was sufficient
@@ -64,22 +64,22 @@ export interface P2pTuning {
    * The maximum number of concurrent dials. The default of 16 is an estimate. It is well above what five nodes with two
    * addresses each need, so that unresponsive members do not delay the dials to other members.
    */
-  readonly dialsMax: number;
+  readonly maxConcurrentDials: number;
   /**
    * A discovered address at which no member has responded is forgotten after this time, unless it is added again.
    * Addresses become obsolete because containers get new addresses. The default of 600,000 ms is an estimate.
    */
   readonly addressForgetMs: number;
   /** The maximum number of known addresses, including the bootstrap addresses. The default is 512. */
-  readonly addressesMax: number;
+  readonly maxAddresses: number;
   /**
    * The maximum number of addresses that are kept from the reports of one member. A further address replaces the oldest
    * address from that member. If the total limit is reached, the member that has reported the most addresses loses one.
    * The default of 32 is enough for two full responses to an address lookup.
    */
-  readonly addressesPerSourceMax: number;
+  readonly maxAddressesPerSource: number;
   /** The maximum number of addresses that are accepted when a peer announces where it listens. The default is 4. */
-  readonly addressesPerPeerMax: number;
+  readonly maxAddressesPerPeer: number;
   /**
    * The interval of gossipsub's heartbeat, in which it maintains its mesh of forwarding peers. The default is 1,000 ms.
    * With 200 ms, an idle node cost one seventh more.
@@ -93,9 +93,9 @@ export interface P2pTuning {
    * time. The default is 750 ms, because libp2p's identify protocol and opening a stream took 100 to 450 ms on an
    * overloaded machine. With an initial value of 3,000 ms, a link came up 3 s late in one of three restarts.
    */
-  readonly gossipTimeoutMinMs: number;
+  readonly minGossipTimeoutMs: number;
   /** The upper limit for doubling `minGossipTimeoutMs`. The default of 3,000 ms is enough for several handshakes. */
-  readonly gossipTimeoutMaxMs: number;
+  readonly maxGossipTimeoutMs: number;
   /**
    * The time allowed for opening a stream. The default is 3,000 ms, because an overloaded machine needed more than
    * 1,000 ms. Gossipsub opens its streams one after another, so an unresponsive peer delays the next peer by this time.
@@ -105,20 +105,20 @@ export interface P2pTuning {
    * If a connected peer dials again, its old connection counts as alive if data has arrived on that connection within
    * this time, or during the new handshake. The default of 1,000 ms covers a few heartbeats.
    */
-  readonly aliveMs: number;
+  readonly livenessWindowMs: number;
   /**
    * The number of bytes that may be queued for a slow gossip stream before further messages are dropped. The default is
    * 4 MiB. With a higher value more records are sent twice, because anti-entropy delivers them before the queue does.
    */
-  readonly gossipBufferBytesMax: number;
+  readonly maxGossipBufferBytes: number;
   /** The maximum number of concurrent inbound exchanges per peer. Further streams are reset. The default is 8. */
-  readonly exchangesPerPeerMax: number;
+  readonly maxExchangesPerPeer: number;
   /**
    * The time allowed for reading an inbound request, computing its response and sending it. The default is 10,000 ms.
    */
-  readonly exchangeLimitMs: number;
+  readonly inboundExchangeTimeoutMs: number;
   /** The maximum number of open connections. The default is 256. */
-  readonly connectionsMax: number;
+  readonly maxConnections: number;
   /** How long `stop` waits for connections to close gracefully before it aborts them. The default is 300 ms. */
   readonly closeTimeoutMs: number;
 }
@@ -127,24 +127,24 @@ export type P2pOptions = P2pSettings & P2pTuning;
 
 export const P2P_DEFAULTS: P2pTuning = {
   startTimeoutMs: 10_000,
-  redialMinMs: 250,
-  redialMaxMs: 1000,
+  minRedialDelayMs: 250,
+  maxRedialDelayMs: 1000,
   dialTimeoutsMs: [500, 1000, 500, 2000],
   handshakeTimeoutMs: 3000,
-  dialsMax: 16,
-  addressForgetMs: ADDRESS_FORGET_MS,
-  addressesMax: 512,
-  addressesPerSourceMax: 32,
-  addressesPerPeerMax: 4,
+  maxConcurrentDials: 16,
+  addressForgetMs: ADDRESS_EXPIRY_MS,
+  maxAddresses: 512,
+  maxAddressesPerSource: 32,
+  maxAddressesPerPeer: 4,
   gossipHeartbeatMs: 1000,
-  gossipTimeoutMinMs: 750,
-  gossipTimeoutMaxMs: 3000,
+  minGossipTimeoutMs: 750,
+  maxGossipTimeoutMs: 3000,
   streamTimeoutMs: 3000,
-  aliveMs: 1000,
-  gossipBufferBytesMax: 4 * 1_048_576,
-  exchangesPerPeerMax: 8,
-  exchangeLimitMs: 10_000,
-  connectionsMax: 256,
+  livenessWindowMs: 1000,
+  maxGossipBufferBytes: 4 * 1_048_576,
+  maxExchangesPerPeer: 8,
+  inboundExchangeTimeoutMs: 10_000,
+  maxConnections: 256,
   closeTimeoutMs: 300,
 };
 
@@ -152,13 +152,13 @@ export const P2P_DEFAULTS: P2pTuning = {
  * Gossip and exchanges show that a peer is alive, but such traffic is reported at most once per peer within this
  * interval. Heartbeats are always reported.
  */
-export const HEARD_EVERY_MS = 50;
+export const TRAFFIC_REPORT_INTERVAL_MS = 50;
 
 /** Failed handshakes from one host are reported at most once within this interval. */
-export const HANDSHAKE_FAILURE_EVERY_MS = 10_000;
+export const HANDSHAKE_FAILURE_REPORT_INTERVAL_MS = 10_000;
 
 /**
  * Only a limited number of inbound handshakes run at the same time. After this time, an unfinished handshake gives up
  * its slot so that the next handshake can begin. The value covers two round trips and the cryptography.
  */
-export const HANDSHAKE_TURN_MS = 500;
+export const HANDSHAKE_SLOT_TIMEOUT_MS = 500;

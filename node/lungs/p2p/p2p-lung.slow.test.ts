@@ -14,9 +14,9 @@ import {
   beaconOf,
 } from '../../test/contract/lung-kit.ts';
 import { SilentProxy } from '../../test/contract/lung-proxy.ts';
-import type { Clock, CountBytes, LungEvent } from '../../ports.ts';
+import type { Clock, TrafficCounter, LungEvent } from '../../ports.ts';
 import { P2pLung } from './p2p-lung.ts';
-import type { P2pModules } from './p2p-lung.ts';
+import type { P2pLungDependencies } from './p2p-lung.ts';
 import { P2pStartError } from '../../errors.ts';
 import type { P2pTuning, P2pSettings } from './options.ts';
 
@@ -37,11 +37,11 @@ interface Member extends Recorded {
 function member(
   seedByte: number,
   options: Partial<P2pSettings & P2pTuning> = {},
-  modules: Partial<P2pModules> = {},
+  modules: Partial<P2pLungDependencies> = {},
 ): Member {
   const identity = identityFrom(seedByte);
   const lung = new P2pLung(
-    { identity, logger: silentLogger, clock: realClock, rng: Math.random, ...modules },
+    { identity, logger: silentLogger, clock: realClock, random: Math.random, ...modules },
     { listen: [HERE], topic: 'test', clusterKey: KEY, bootstrap: [], ...options },
   );
   cleanups.push(() => lung.stop());
@@ -51,7 +51,7 @@ function member(
 async function started(
   seedByte: number,
   options: Partial<P2pSettings & P2pTuning> = {},
-  modules: Partial<P2pModules> = {},
+  modules: Partial<P2pLungDependencies> = {},
 ): Promise<Member> {
   const made = member(seedByte, options, modules);
   await made.start();
@@ -59,7 +59,7 @@ async function started(
 }
 
 function portOf(of: Member): number {
-  return Number(of.lung.listenMultiaddrs()[0]?.split('/')[4]);
+  return Number(of.lung.getListenMultiaddrs()[0]?.split('/')[4]);
 }
 
 async function proxyTo(of: Member): Promise<{ readonly proxy: SilentProxy; readonly address: string }> {
@@ -70,9 +70,9 @@ async function proxyTo(of: Member): Promise<{ readonly proxy: SilentProxy; reado
 
 /** Two members that can reach each other only through a proxy. */
 async function proxied(): Promise<{ readonly a: Member; readonly b: Member; readonly proxy: SilentProxy }> {
-  const b = await started(2, { addressesPerPeerMax: 0 });
+  const b = await started(2, { maxAddressesPerPeer: 0 });
   const { proxy, address } = await proxyTo(b);
-  const a = await started(1, { addressesPerPeerMax: 0, bootstrap: [address] });
+  const a = await started(1, { maxAddressesPerPeer: 0, bootstrap: [address] });
   await linked(a, b);
   return { a, b, proxy };
 }
@@ -89,7 +89,7 @@ async function gossipFlows(from: Member, to: Member): Promise<void> {
 describe('membership', () => {
   it('has the id of its identity', async () => {
     const a = await started(1);
-    expect(a.lung.listenMultiaddrs()).toEqual([
+    expect(a.lung.getListenMultiaddrs()).toEqual([
       expect.stringMatching(new RegExp(`^/ip4/127.0.0.1/tcp/\\d+/p2p/${a.id}$`)),
     ]);
   });
@@ -99,7 +99,7 @@ describe('membership', () => {
     const b = await started(2, {
       handshakeTimeoutMs: 300,
       clusterKey: new Uint8Array(32).fill(2),
-      bootstrap: a.lung.listenMultiaddrs(),
+      bootstrap: a.lung.getListenMultiaddrs(),
     });
     await until('a refused', () => a.all('refused').some((event) => event.what === 'peer'));
     await until('b was refused', () => b.all('refused').some((event) => event.what === 'peer'));
@@ -135,7 +135,7 @@ describe('membership', () => {
         socket.write(Buffer.alloc(24));
         socket.on('data', () => socket.bytesRead > 24 && socket.resetAndDestroy());
       },
-      /may have another cluster key/,
+      /may have a different cluster key/,
     ],
   ])('names the cluster key when the dialled side sends %s', async (_what, answer, reason) => {
     const server = net.createServer((socket) => answer(socket.on('error', () => undefined).resume()));
@@ -145,11 +145,11 @@ describe('membership', () => {
   });
 
   it('does not link to a peer of another topic', async () => {
-    const a = await started(1, { gossipTimeoutMinMs: 200 });
+    const a = await started(1, { minGossipTimeoutMs: 200 });
     const b = await started(2, {
       topic: 'other',
-      gossipTimeoutMinMs: 200,
-      bootstrap: a.lung.listenMultiaddrs(),
+      minGossipTimeoutMs: 200,
+      bootstrap: a.lung.getListenMultiaddrs(),
     });
     await until('connected for a while', () => {
       a.lung.perform({
@@ -182,7 +182,7 @@ describe('starting', () => {
     await expect(a.start()).rejects.toEqual(
       expect.objectContaining({ code: 'p2p_listen_failed', message: expect.stringContaining('EADDRINUSE') }),
     );
-    expect(a.lung.listenMultiaddrs()).toEqual([]);
+    expect(a.lung.getListenMultiaddrs()).toEqual([]);
   });
 
   it('fails when one of two ports is taken', async () => {
@@ -200,7 +200,7 @@ describe('starting', () => {
   it('fails with p2p_start_timeout when it takes too long', async () => {
     const hasty: Clock = {
       ...realClock,
-      after: (_ms, run) => {
+      setTimer: (_ms, run) => {
         queueMicrotask(run);
         return () => undefined;
       },
@@ -219,7 +219,7 @@ describe('starting', () => {
   it('fails with p2p_bad_key when the seed is not the identity’s', async () => {
     const identity = { ...identityFrom(1), id: identityFrom(2).id };
     const lung = new P2pLung(
-      { identity, logger: silentLogger, clock: realClock, rng: Math.random },
+      { identity, logger: silentLogger, clock: realClock, random: Math.random },
       { listen: [], topic: 'test', clusterKey: KEY, bootstrap: [] },
     );
     await expect(lung.start(() => undefined)).rejects.toEqual(
@@ -268,8 +268,8 @@ describe('starting', () => {
 describe('gossip', () => {
   it('is relayed by a node in the middle', async () => {
     const b = await started(2);
-    const a = await started(1, { bootstrap: b.lung.listenMultiaddrs() });
-    const c = await started(3, { bootstrap: b.lung.listenMultiaddrs() });
+    const a = await started(1, { bootstrap: b.lung.getListenMultiaddrs() });
+    const c = await started(3, { bootstrap: b.lung.getListenMultiaddrs() });
     await Promise.all([linked(a, b), linked(c, b)]);
     await gossipFlows(a, c);
     expect(c.all('gossip').every((event) => event.peer === b.id)).toBe(true);
@@ -293,10 +293,10 @@ describe('finding peers', () => {
     a.lung.addAddress(`/ip4/127.0.0.1/tcp/${portOf(a)}`);
     a.lung.addAddress(`/ip4/127.0.0.1/tcp/${portOf(b)}`);
     await linked(a, b);
-    await until('learned', () => a.lung.knownAddresses().length === 1);
-    expect(a.lung.knownAddresses()).toEqual([expect.objectContaining({ peer: b.id })]);
+    await until('learned', () => a.lung.listKnownAddresses().length === 1);
+    expect(a.lung.listKnownAddresses()).toEqual([expect.objectContaining({ peer: b.id })]);
     a.lung.addAddress(`/ip4/127.0.0.1/tcp/${portOf(a)}`);
-    expect(a.lung.knownAddresses().length).toBe(1);
+    expect(a.lung.listKnownAddresses().length).toBe(1);
     expect(a.all('refused')).toEqual([]);
   });
 
@@ -308,7 +308,7 @@ describe('finding peers', () => {
     await until('learned', () => {
       a.lung.perform({ type: 'beat', peer: b.id, beacon: beaconOf('a', 1) });
       b.lung.perform({ type: 'beat', peer: a.id, beacon: beaconOf('a', 1) });
-      return a.lung.knownAddresses().every((known) => known.peer === b.id);
+      return a.lung.listKnownAddresses().every((known) => known.peer === b.id);
     });
     await gossipFlows(b, a);
     expect(a.isLinked(b.id)).toBe(true);
@@ -327,7 +327,7 @@ describe('finding peers', () => {
 describe('a distant peer', () => {
   /** Two members with a delay of 80 ms in each direction. */
   async function far(dialTimeoutsMs: P2pTuning['dialTimeoutsMs']): Promise<readonly [Member, Member]> {
-    const b = await started(2, { addressesPerPeerMax: 0 });
+    const b = await started(2, { maxAddressesPerPeer: 0 });
     const way = net.createServer((near) => {
       const ends = net.connect(portOf(b), '127.0.0.1');
       for (const [from, to] of [
@@ -351,7 +351,7 @@ describe('a distant peer', () => {
         }),
     );
     const bootstrap = [`/ip4/127.0.0.1/tcp/${(way.address() as AddressInfo).port}`];
-    const a = await started(1, { addressesPerPeerMax: 0, bootstrap, redialMinMs: 50, dialTimeoutsMs });
+    const a = await started(1, { maxAddressesPerPeer: 0, bootstrap, minRedialDelayMs: 50, dialTimeoutsMs });
     return [a, b];
   }
 
@@ -364,23 +364,27 @@ describe('what members ask each other besides gossip', () => {
   it('includes where they answer HTTP, on the host from which they connect', async () => {
     const listen = { host: '0.0.0.0', port: 8123 };
     const a = await started(1);
-    const b = await started(2, { bootstrap: a.lung.listenMultiaddrs() }, { httpListen: () => listen });
+    const b = await started(
+      2,
+      { bootstrap: a.lung.getListenMultiaddrs() },
+      { getHttpListenAddress: () => listen },
+    );
     await linked(a, b);
-    expect(await a.lung.httpUrlsOf(b.id)).toEqual(['http://127.0.0.1:8123']);
-    expect(await b.lung.httpUrlsOf(a.id)).toEqual([]);
-    expect(await a.lung.httpUrlsOf(identityFrom(9).id)).toBeNull();
+    expect(await a.lung.fetchHttpUrls(b.id)).toEqual(['http://127.0.0.1:8123']);
+    expect(await b.lung.fetchHttpUrls(a.id)).toEqual([]);
+    expect(await a.lung.fetchHttpUrls(identityFrom(9).id)).toBeNull();
     await b.lung.stop();
-    expect(await a.lung.httpUrlsOf(b.id)).toBeNull();
-    expect(await b.lung.httpUrlsOf(a.id)).toBeNull();
+    expect(await a.lung.fetchHttpUrls(b.id)).toBeNull();
+    expect(await b.lung.fetchHttpUrls(a.id)).toBeNull();
   });
 
   it('is counted in bytes by purpose', async () => {
     const bytes = new Map<string, number>();
-    const onBytes: CountBytes = (direction, kind, n) => {
+    const onBytes: TrafficCounter = (direction, kind, n) => {
       bytes.set(`${direction} ${kind}`, (bytes.get(`${direction} ${kind}`) ?? 0) + n);
     };
     const a = await started(1, {}, { onBytes });
-    const b = await started(2, { bootstrap: a.lung.listenMultiaddrs() });
+    const b = await started(2, { bootstrap: a.lung.getListenMultiaddrs() });
     await linked(a, b);
     b.onAsked = () => new Uint8Array(300);
     a.lung.perform({
@@ -430,7 +434,7 @@ describe('a long answer over a slow line', () => {
 describe('healing', () => {
   it('relinks after a reset, and gossip flows both ways again', async () => {
     const a = await started(1);
-    const b = await started(2, { bootstrap: a.lung.listenMultiaddrs() });
+    const b = await started(2, { bootstrap: a.lung.getListenMultiaddrs() });
     await linked(a, b);
     a.lung.perform({ type: 'reset', peer: b.id });
     await until('a let go', () => a.all('link').length >= 2);
@@ -471,9 +475,9 @@ describe('healing', () => {
   it('keeps the link down while only small messages pass, and warns once', async () => {
     const warned: string[] = [];
     const warn = (message: string): number => warned.push(message);
-    const b = await started(2, { addressesPerPeerMax: 0 }, { logger: { ...silentLogger, warn } });
+    const b = await started(2, { maxAddressesPerPeer: 0 }, { logger: { ...silentLogger, warn } });
     const { proxy, address } = await proxyTo(b);
-    const a = await started(1, { addressesPerPeerMax: 0, bootstrap: [address] });
+    const a = await started(1, { maxAddressesPerPeer: 0, bootstrap: [address] });
     await linked(a, b);
     proxy.narrow(4_000);
     proxy.kill();
@@ -512,12 +516,12 @@ describe('healing', () => {
   });
 
   it('drops the gossip that piles up for a peer, and keeps the link', async () => {
-    const b = await started(2, { addressesPerPeerMax: 0 });
+    const b = await started(2, { maxAddressesPerPeer: 0 });
     const { address } = await proxyTo(b);
     const a = await started(1, {
-      addressesPerPeerMax: 0,
+      maxAddressesPerPeer: 0,
       bootstrap: [address],
-      gossipBufferBytesMax: 1_500_000,
+      maxGossipBufferBytes: 1_500_000,
     });
     await linked(a, b);
     // No window update can arrive within one turn.

@@ -17,64 +17,64 @@
  */
 import type {
   Clock,
-  CountBytes,
+  TrafficCounter,
   Identity,
   Logger,
   Lung,
   LungEffect,
   LungEvent,
   LungSink,
-  ToldMember,
+  MemberAddresses,
   TrafficKind,
 } from '../../ports.ts';
-import { MESSAGE_BYTES_MAX } from '../../ports.ts';
+import { MAX_GOSSIP_MESSAGE_BYTES } from '../../ports.ts';
 import { isNodeId, type NodeId } from '../../protocol/ids.ts';
 import { HandshakeLimiter } from './links/handshake-limiter.ts';
 import { AddressBook, type Address, type AddressOrigin } from './peers/address-book.ts';
 import { Heartbeats } from './streams/heartbeats.ts';
-import { dialOnce, type DialModules } from './peers/dial.ts';
+import { dialOnce, type DialDependencies } from './peers/dial.ts';
 import { Dialer } from './peers/dialer.ts';
 import { P2pStartError } from '../../errors.ts';
-import { reasonOf } from './libp2p/errors.ts';
-import { Exchanges, type Answer } from './streams/exchanges.ts';
-import { Gate } from './links/gate.ts';
+import { summarizeError } from './libp2p/errors.ts';
+import { Exchanges, type RespondCallback } from './streams/exchanges.ts';
+import { ConnectionGate } from './links/connection-gate.ts';
 import { Gossip } from './streams/gossip.ts';
-import { LastSeen } from './links/last-seen.ts';
+import { LastSeenTracker } from './links/last-seen-tracker.ts';
 import { Links } from './links/links.ts';
-import { atOnce, scaledMs, type Health } from '../overload.ts';
+import { scaleConcurrency, scaleDurationMs, type HealthMultiplierSource } from '../overload.ts';
 import type { P2pTuning, P2pOptions, P2pSettings } from './options.ts';
-import { HANDSHAKE_TURN_MS, P2P_DEFAULTS } from './options.ts';
-import { answerMtuProbes, logMtuFailures, probeMtu } from './links/mtu-probe.ts';
-import { dialableEndpoints, hostOf, parseAddress } from './peers/multiaddrs.ts';
-import { goesSecond } from './peers/dial-order.ts';
+import { HANDSHAKE_SLOT_TIMEOUT_MS, P2P_DEFAULTS } from './options.ts';
+import { serveMtuProbes, logMtuFailures, probeMtu } from './links/mtu-probe.ts';
+import { selectDialableEndpoints, getMultiaddrHost, parseAddress } from './peers/multiaddrs.ts';
+import { shouldDialSecond } from './peers/dial-order.ts';
 import { assembleStack, startStack } from './libp2p/stack.ts';
-import { HandshakeFailures } from './links/handshake-failures.ts';
-import { PeerExchange, type HttpListen } from './peers/peer-exchange.ts';
-import type { Connection, Stack } from './libp2p/types.ts';
+import { HandshakeFailureReporter } from './links/handshake-failure-reporter.ts';
+import { PeerExchange, type HttpListenAddress } from './peers/peer-exchange.ts';
+import type { Connection, Libp2pStack } from './libp2p/types.ts';
 import { ActiveView } from './peers/active-view.ts';
 
-export interface P2pModules {
+export interface P2pLungDependencies {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly clock: Clock;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. The default is always 1. */
-  readonly health?: Health;
+  readonly getHealthMultiplier?: HealthMultiplierSource;
   /** Returns a random number in [0, 1). */
-  readonly rng: () => number;
+  readonly random: () => number;
   /**
    * Counts payload bytes, without framing and encryption. A gossip message counts once per receiver when it is
    * published, and once when it first arrives. Relayed messages, duplicates and control messages are not counted.
    */
-  readonly onBytes?: CountBytes;
+  readonly onBytes?: TrafficCounter;
   /**
    * Returns the address of this node's HTTP server, which other members may request. If the function is omitted or
    * returns null, they get no address.
    */
-  readonly httpListen?: () => HttpListen | null;
+  readonly getHttpListenAddress?: () => HttpListenAddress | null;
   /** Returns the members that this node knows, which other members may request. By default the list is empty. */
-  readonly listMembers?: () => readonly ToldMember[];
+  readonly listMembers?: () => readonly MemberAddresses[];
   /** Returns whether the cluster's operator has revoked a peer or has never admitted it. The default is false. */
-  readonly isOutsider?: (peer: NodeId) => boolean;
+  readonly isNonMember?: (peer: NodeId) => boolean;
   /**
    * Returns whether this node has the list of members. Without the list it cannot recognize non-members, and so
    * forwards no gossip. The default is true.
@@ -84,7 +84,7 @@ export interface P2pModules {
    * Called when a member enters the active view, which is the set of members that this node dials. The callee can then
    * look up the member's address.
    */
-  readonly onWanted?: (peer: NodeId) => void;
+  readonly onPeerAddedToView?: (peer: NodeId) => void;
 }
 
 const LOG_TAG = 'LATTICE_P2P';
@@ -101,7 +101,7 @@ type SendRequestEffect = Extract<LungEffect, { type: 'send-request' }>;
 
 /** The components that exist only while the lung is running. */
 interface Components {
-  readonly stack: Stack;
+  readonly stack: Libp2pStack;
   readonly gossip: Gossip;
   readonly links: Links;
   readonly heartbeats: Heartbeats;
@@ -114,14 +114,14 @@ interface Components {
 export class P2pLung implements Lung {
   readonly name = 'p2p';
 
-  readonly #dependencies: P2pModules;
-  readonly #getHealthMultiplier: Health;
+  readonly #dependencies: P2pLungDependencies;
+  readonly #getHealthMultiplier: HealthMultiplierSource;
   readonly #options: P2pOptions;
   readonly #addressBook: AddressBook;
   readonly #activeView: ActiveView;
-  readonly #connectionGate: Gate;
-  readonly #lastSeenTracker: LastSeen;
-  readonly #handshakeFailureReporter: HandshakeFailures;
+  readonly #connectionGate: ConnectionGate;
+  readonly #lastSeenTracker: LastSeenTracker;
+  readonly #handshakeFailureReporter: HandshakeFailureReporter;
   readonly #handshakeLimiter: HandshakeLimiter;
   /** Aborts when the lung stops or fails to start. */
   readonly #stopController = new AbortController();
@@ -136,36 +136,41 @@ export class P2pLung implements Lung {
   #startSettled: Promise<void> | null = null;
   #stopPromise: Promise<void> | null = null;
 
-  constructor(dependencies: P2pModules, options: P2pSettings & Partial<P2pTuning>) {
-    const { identity, clock, rng, onWanted = () => undefined } = dependencies;
+  constructor(dependencies: P2pLungDependencies, options: P2pSettings & Partial<P2pTuning>) {
+    const { identity, clock, random, onPeerAddedToView = () => undefined } = dependencies;
     this.#dependencies = dependencies;
-    this.#getHealthMultiplier = dependencies.health ?? (() => 1);
+    this.#getHealthMultiplier = dependencies.getHealthMultiplier ?? (() => 1);
     this.#options = { ...P2P_DEFAULTS, ...options };
 
     const emit = (event: LungEvent): void => this.#emit(event);
-    this.#handshakeFailureReporter = new HandshakeFailures(clock, emit);
-    this.#lastSeenTracker = new LastSeen({
+    this.#handshakeFailureReporter = new HandshakeFailureReporter(clock, emit);
+    this.#lastSeenTracker = new LastSeenTracker({
       clock,
       emit,
-      isLink: (peer) => this.#links?.isUp(peer) ?? false,
+      isLinked: (peer) => this.#links?.isUp(peer) ?? false,
       isConnected: (peer) => this.#links?.isConnected(peer) ?? false,
     });
 
-    this.#activeView = new ActiveView({ clock, health: this.#getHealthMultiplier, onWanted });
+    this.#activeView = new ActiveView({
+      clock,
+      getHealthMultiplier: this.#getHealthMultiplier,
+      onPeerAdded: onPeerAddedToView,
+    });
     this.#addressBook = new AddressBook(
       identity.id,
-      rng,
+      random,
       this.#options,
-      (endpoint) => goesSecond(this.#listOwnEndpoints(), endpoint),
+      (endpoint) => shouldDialSecond(this.#listOwnEndpoints(), endpoint),
       (peer) => this.#activeView.has(peer),
     );
     for (const address of this.#options.bootstrap) this.#addToAddressBook(address, 'configured');
 
     this.#handshakeLimiter = new HandshakeLimiter({
       clock,
-      atOnce: () => atOnce(this.#options.dialsMax, this.#getHealthMultiplier()),
-      turnMs: () => scaledMs(HANDSHAKE_TURN_MS, this.#getHealthMultiplier()),
-      silentMax: this.#options.connectionsMax,
+      getMaxConcurrency: () =>
+        scaleConcurrency(this.#options.maxConcurrentDials, this.#getHealthMultiplier()),
+      getSlotTimeoutMs: () => scaleDurationMs(HANDSHAKE_SLOT_TIMEOUT_MS, this.#getHealthMultiplier()),
+      maxSilentConnections: this.#options.maxConnections,
     });
     this.#connectionGate = this.#createConnectionGate();
   }
@@ -185,7 +190,7 @@ export class P2pLung implements Lung {
 
     const { startTimeoutMs } = this.#options;
     const { promise: timeout, reject: rejectTimeout } = Promise.withResolvers<never>();
-    const cancelTimer = this.#dependencies.clock.after(startTimeoutMs, () => {
+    const cancelTimer = this.#dependencies.clock.setTimer(startTimeoutMs, () => {
       rejectTimeout(new P2pStartError('p2p_start_timeout', `not started within ${startTimeoutMs} ms`));
     });
 
@@ -197,7 +202,7 @@ export class P2pLung implements Lung {
       startup.catch(ignoreOutcome);
 
       if (error instanceof P2pStartError) throw error;
-      throw new P2pStartError('p2p_start_failed', reasonOf(error), error);
+      throw new P2pStartError('p2p_start_failed', summarizeError(error), error);
     } finally {
       cancelTimer();
     }
@@ -217,7 +222,7 @@ export class P2pLung implements Lung {
         this.#components?.gossip.acknowledge(effect.peer, effect.bytes);
         return;
       case 'beat':
-        this.#components?.heartbeats.beat(effect.peer, effect.beacon);
+        this.#components?.heartbeats.send(effect.peer, effect.beacon);
         return;
       case 'send-request':
         this.#sendRequest(effect);
@@ -251,10 +256,10 @@ export class P2pLung implements Lung {
    * Returns the addresses on which this node listens. Each address ends with this node's id, so that other nodes can
    * dial it. The list is empty while the lung is not running.
    */
-  listenMultiaddrs(): readonly string[] {
+  getListenMultiaddrs(): readonly string[] {
     if (this.#components === null) return [];
 
-    const nowMs = this.#dependencies.clock.monotonicMs();
+    const nowMs = this.#dependencies.clock.getMonotonicMs();
     const cache = this.#listenAddressCache;
     if (cache !== null && nowMs - cache.readAtMs < LISTEN_ADDRESS_CACHE_MS) return cache.addresses;
 
@@ -269,8 +274,8 @@ export class P2pLung implements Lung {
    * @returns A list with the URL, an empty list if the member has no URL that this node can use, or null if the member
    *   did not respond.
    */
-  async httpUrlsOf(peer: NodeId): Promise<readonly string[] | null> {
-    const urls = await this.#components?.peerExchange.httpUrlsOf(peer);
+  async fetchHttpUrls(peer: NodeId): Promise<readonly string[] | null> {
+    const urls = await this.#components?.peerExchange.fetchHttpUrls(peer);
     return urls ?? null;
   }
 
@@ -279,8 +284,8 @@ export class P2pLung implements Lung {
    *
    * @returns The members that can be reached from this node, or null if the peer did not respond.
    */
-  async membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    const members = await this.#components?.peerExchange.membersOf(peer);
+  async fetchMembers(peer: NodeId): Promise<readonly MemberAddresses[] | null> {
+    const members = await this.#components?.peerExchange.fetchMembers(peer);
     return members ?? null;
   }
 
@@ -290,34 +295,34 @@ export class P2pLung implements Lung {
    *
    * @param peer The member that has become reachable, or null to redial all members.
    */
-  healed(peer: NodeId | null): void {
+  handleNetworkRecovery(peer: NodeId | null): void {
     this.#expediteDials(peer);
     // The peer has probably noticed the recovery too, and only one of the two nodes should dial.
-    if (peer !== null) this.#addressBook.yieldTo(peer, this.#dependencies.clock.monotonicMs());
-    this.#components?.dialer.healed();
+    if (peer !== null) this.#addressBook.yieldTo(peer, this.#dependencies.clock.getMonotonicMs());
+    this.#components?.dialer.handleNetworkRecovery();
   }
 
   /** Returns the addresses that are known for a member. */
-  addressesOf(peer: NodeId): readonly string[] {
-    return this.#addressBook.addressesOf(peer);
+  listPeerAddresses(peer: NodeId): readonly string[] {
+    return this.#addressBook.listPeerAddresses(peer);
   }
 
   /** Returns the addresses at which a member has responded or which it has announced itself, without the peer id. */
-  ownEndpointsOf(peer: NodeId): readonly string[] {
-    return this.#addressBook.ownEndpointsOf(peer);
+  listSelfReportedEndpoints(peer: NodeId): readonly string[] {
+    return this.#addressBook.listSelfReportedEndpoints(peer);
   }
 
   /** Returns the peers that this node's gossip reaches directly, whether or not they are in gossipsub's mesh. */
-  meshPeers(): readonly NodeId[] {
-    return this.#components?.gossip.peers() ?? [];
+  listGossipPeers(): readonly NodeId[] {
+    return this.#components?.gossip.listSubscribers() ?? [];
   }
 
   /** Returns whether the member is in the active view, which is the set of members that this node dials. */
-  wants(peer: NodeId): boolean {
+  isInActiveView(peer: NodeId): boolean {
     return this.#activeView.has(peer);
   }
 
-  knownAddresses(): readonly Address[] {
+  listKnownAddresses(): readonly Address[] {
     return this.#addressBook.list();
   }
 
@@ -328,8 +333,8 @@ export class P2pLung implements Lung {
       {
         identity,
         clock,
-        gater: this.#connectionGate.hooks(),
-        handshakes: this.#handshakeLimiter,
+        gater: this.#connectionGate.createHooks(),
+        handshakeLimiter: this.#handshakeLimiter,
         onRefusedMessage: (peer, reason) => this.#reportRefusedMessage(peer, reason),
       },
       this.#options,
@@ -350,7 +355,7 @@ export class P2pLung implements Lung {
     await heartbeats.start();
     await exchanges.start();
     await peerExchange.start();
-    await answerMtuProbes(stack);
+    await serveMtuProbes(stack);
     links.start();
 
     try {
@@ -365,35 +370,35 @@ export class P2pLung implements Lung {
     gossip.subscribe();
     this.#components = { stack, gossip, links, heartbeats, exchanges, peerExchange, dialer };
     dialer.start();
-    this.#activeView.start({ stack, links, book: this.#addressBook, dialer });
-    logger.info('listening for P2P connections', { tag: LOG_TAG, addresses: this.listenMultiaddrs() });
+    this.#activeView.start({ stack, links, addressBook: this.#addressBook, dialer });
+    logger.info('listening for P2P connections', { tag: LOG_TAG, addresses: this.getListenMultiaddrs() });
   }
 
-  #createConnectionGate(): Gate {
+  #createConnectionGate(): ConnectionGate {
     const { identity, clock } = this.#dependencies;
-    return new Gate(
+    return new ConnectionGate(
       {
-        own: identity.id,
+        ownId: identity.id,
         clock,
-        lastHeardMs: (peer) => this.#lastSeenTracker.lastHeardMs(peer),
-        onOccupied: (address, peer) => this.#components?.dialer.occupied(address, peer),
+        getLastSeenMs: (peer) => this.#lastSeenTracker.getLastSeenMs(peer),
+        onAlreadyConnected: (address, peer) => this.#components?.dialer.handleAlreadyConnected(address, peer),
         onAccepted: (connection) => {
-          const remoteHost = hostOf(connection.remoteAddr.toString());
+          const remoteHost = getMultiaddrHost(connection.remoteAddr.toString());
           this.#handshakeLimiter.accept(connection, remoteHost);
         },
-        onHandshakeEnded: (connection) => this.#handshakeLimiter.leave(connection),
-        onHandshakeFailure: (address, reason) => this.#handshakeFailureReporter.seen(address, reason),
-        isOutsider: (peer) => this.#dependencies.isOutsider?.(peer) ?? false,
+        onHandshakeEnded: (connection) => this.#handshakeLimiter.releaseSlot(connection),
+        onHandshakeFailure: (address, reason) => this.#handshakeFailureReporter.report(address, reason),
+        isNonMember: (peer) => this.#dependencies.isNonMember?.(peer) ?? false,
       },
       {
-        raceMs: this.#options.dialTimeoutsMs[0] * 2,
-        aliveMs: this.#options.aliveMs,
-        stretched: (durationMs) => scaledMs(durationMs, this.#getHealthMultiplier()),
+        simultaneousDialWindowMs: this.#options.dialTimeoutsMs[0] * 2,
+        aliveMs: this.#options.livenessWindowMs,
+        scaleDuration: (durationMs) => scaleDurationMs(durationMs, this.#getHealthMultiplier()),
       },
     );
   }
 
-  #createLinks(stack: Stack): Links {
+  #createLinks(stack: Libp2pStack): Links {
     const { clock, logger } = this.#dependencies;
     return new Links(
       {
@@ -401,11 +406,11 @@ export class P2pLung implements Lung {
         clock,
         onUp: (peer, address) => this.#handleLinkUp(peer, address),
         onDown: (peer, reason) => this.#emit({ type: 'link', peer, state: 'down', reason }),
-        onGone: (peer) => this.#handleDisconnect(peer),
+        onDisconnected: (peer) => this.#handleDisconnect(peer),
         probeMtu,
         onMtuFailures: (peer, failureCount) => logMtuFailures(logger, peer, failureCount),
-        health: this.#getHealthMultiplier,
-        isOutsider: (peer) => this.#dependencies.isOutsider?.(peer) ?? false,
+        getHealthMultiplier: this.#getHealthMultiplier,
+        isNonMember: (peer) => this.#dependencies.isNonMember?.(peer) ?? false,
       },
       this.#options,
     );
@@ -418,7 +423,7 @@ export class P2pLung implements Lung {
    *   gossip from other members, so this node need not forward any gossip to it.
    */
   #createHeartbeats(
-    stack: Stack,
+    stack: Libp2pStack,
     links: Links,
     setPeerLazy: (peer: NodeId, isLazy: boolean) => void,
   ): Heartbeats {
@@ -426,11 +431,11 @@ export class P2pLung implements Lung {
       {
         stack,
         clock: this.#dependencies.clock,
-        connectionTo: (peer) => links.connectionTo(peer),
+        findConnection: (peer) => links.findConnection(peer),
         onBytes: (direction, byteCount) => this.#countBytes(direction, 'beat', byteCount),
-        onHeard: (peer, rttMs, beacon) => {
+        onHeartbeat: (peer, rttMs, beacon) => {
           setPeerLazy(peer, beacon.isLazy ?? false);
-          this.#lastSeenTracker.heartbeat(peer, rttMs, beacon);
+          this.#lastSeenTracker.recordHeartbeat(peer, rttMs, beacon);
         },
         onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
       },
@@ -438,77 +443,77 @@ export class P2pLung implements Lung {
     );
   }
 
-  #createExchanges(stack: Stack, links: Links): Exchanges {
+  #createExchanges(stack: Libp2pStack, links: Links): Exchanges {
     return new Exchanges(
       {
         stack,
         clock: this.#dependencies.clock,
-        connectionTo: (peer) => links.connectionTo(peer),
-        onAsked: (peer, bytes, respond, isAwaited) => {
+        findConnection: (peer) => links.findConnection(peer),
+        onRequest: (peer, bytes, respond, isAwaited) => {
           this.#recordInboundMessage(peer, 'exchange', bytes);
           this.#emitRequest(peer, bytes, respond, isAwaited);
         },
-        onAnswered: (peer, exchangeId, bytes, rttMs) => {
+        onResponse: (peer, exchangeId, bytes, rttMs) => {
           this.#recordInboundMessage(peer, 'exchange', bytes);
           this.#emit({ type: 'response-received', peer, exchange: exchangeId, bytes, rttMs });
         },
-        onUnanswered: (peer, exchangeId, reason) =>
+        onRequestFailed: (peer, exchangeId, reason) =>
           this.#emit({ type: 'request-failed', peer, exchange: exchangeId, reason }),
         onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
-        onProgress: (peer) => this.#lastSeenTracker.traffic(peer),
+        onProgress: (peer) => this.#lastSeenTracker.recordTraffic(peer),
       },
       this.#options,
     );
   }
 
-  #createPeerExchange(stack: Stack, links: Links): PeerExchange {
-    const { httpListen = () => null, listMembers = () => [] } = this.#dependencies;
+  #createPeerExchange(stack: Libp2pStack, links: Links): PeerExchange {
+    const { getHttpListenAddress = () => null, listMembers = () => [] } = this.#dependencies;
     return new PeerExchange(
-      { stack, connectionTo: (peer) => links.connectionTo(peer), members: listMembers, httpListen },
+      { stack, findConnection: (peer) => links.findConnection(peer), listMembers, getHttpListenAddress },
       this.#options,
     );
   }
 
-  #createDialer(stack: Stack, links: Links, heartbeats: Heartbeats): Dialer {
+  #createDialer(stack: Libp2pStack, links: Links, heartbeats: Heartbeats): Dialer {
     const { clock, logger } = this.#dependencies;
-    const dialDependencies: DialModules = {
+    const dialDependencies: DialDependencies = {
       stack,
       clock,
-      stop: this.#stopController.signal,
-      onHandshake: ({ peer }) => heartbeats.repeat(peer),
+      stopSignal: this.#stopController.signal,
+      onHandshake: ({ peer }) => heartbeats.resendLatest(peer),
       handshakeFailures: this.#handshakeFailureReporter,
-      health: this.#getHealthMultiplier,
+      getHealthMultiplier: this.#getHealthMultiplier,
     };
     return new Dialer(
       {
         clock,
         logger,
-        book: this.#addressBook,
+        addressBook: this.#addressBook,
         dial: (...dialArguments) => dialOnce(dialDependencies, this.#options, ...dialArguments),
-        connected: (peer) => links.isConnected(peer),
-        becoming: () => links.becoming + this.#handshakeLimiter.underWay,
-        links: () => links.upCount,
-        health: this.#getHealthMultiplier,
+        isConnected: (peer) => links.isConnected(peer),
+        countPendingConnections: () => links.pendingCount + this.#handshakeLimiter.runningCount,
+        countLinks: () => links.upCount,
+        getHealthMultiplier: this.#getHealthMultiplier,
       },
       this.#options,
     );
   }
 
-  #createGossip(stack: Stack, links: Links): Gossip {
+  #createGossip(stack: Libp2pStack, links: Links): Gossip {
     return new Gossip(
       {
         stack,
         logger: this.#dependencies.logger,
-        connectionTo: (peer) => links.connectionTo(peer),
+        findConnection: (peer) => links.findConnection(peer),
         onRefused: (peer, reason) => this.#reportRefusedMessage(peer, reason),
         onAcknowledged: (peer, bytes) => this.#emit({ type: 'acknowledged', peer, bytes }),
         onMessage: (peer, bytes) => {
           this.#recordInboundMessage(peer, 'gossip', bytes);
           this.#emit({ type: 'gossip', peer, bytes });
         },
-        mayForward: () => this.#dependencies.hasMemberList?.() ?? true,
+        canForward: () => this.#dependencies.hasMemberList?.() ?? true,
         // Null stands for an unknown node, which is in the view only if the view is unbounded.
-        isBounded: () => !this.#activeView.has(null),
+        hasBoundedView: () => !this.#activeView.has(null),
         onSent: (byteCount) => this.#countBytes('out', 'gossip', byteCount),
       },
       this.#options,
@@ -517,14 +522,14 @@ export class P2pLung implements Lung {
 
   /** Returns the addresses on which this node listens, without the peer id at their end. */
   #listOwnEndpoints(): readonly string[] {
-    const endpoints = this.listenMultiaddrs().map((address) => parseAddress(address)?.endpoint);
+    const endpoints = this.getListenMultiaddrs().map((address) => parseAddress(address)?.endpoint);
     return endpoints.filter((endpoint) => endpoint !== undefined);
   }
 
   /** Adds an address, and logs a warning if it is unusable, unless the address was reported by a third member. */
   #addToAddressBook(address: string, origin: AddressOrigin, source: NodeId | null = null): void {
     const { clock, logger } = this.#dependencies;
-    const outcome = this.#addressBook.add(address, origin, clock.monotonicMs(), source);
+    const outcome = this.#addressBook.add(address, origin, clock.getMonotonicMs(), source);
 
     const isRejected = outcome === 'malformed' || outcome === 'full';
     const isReportedByPeer = origin === 'told';
@@ -539,25 +544,33 @@ export class P2pLung implements Lung {
   }
 
   /** Records the listen addresses that each peer announces through libp2p's identify protocol when it connects. */
-  #listenForAddressAnnouncements(stack: Stack): void {
+  #listenForAddressAnnouncements(stack: Libp2pStack): void {
     stack.addEventListener('peer:identify', (event) => {
       const { peerId, listenAddrs, connection } = event.detail;
       const peer = peerId.toString();
       if (!isNodeId(peer)) return;
 
       const remoteAddress = connection.remoteAddr.toString();
-      const endpoints = dialableEndpoints(listenAddrs, remoteAddress, this.#options.addressesPerPeerMax);
-      this.#addressBook.announced(peer, endpoints, this.#dependencies.clock.monotonicMs());
+      const endpoints = selectDialableEndpoints(
+        listenAddrs,
+        remoteAddress,
+        this.#options.maxAddressesPerPeer,
+      );
+      this.#addressBook.recordAnnouncement(peer, endpoints, this.#dependencies.clock.getMonotonicMs());
     });
   }
 
   /** Brings forward the next dials to a peer, or to all peers if `peer` is null. */
   #expediteDials(peer: NodeId | null): void {
-    this.#addressBook.hurry(peer, this.#dependencies.clock.monotonicMs(), this.#getHealthMultiplier());
+    this.#addressBook.expediteDials(
+      peer,
+      this.#dependencies.clock.getMonotonicMs(),
+      this.#getHealthMultiplier(),
+    );
   }
 
   #publish(bytes: Uint8Array): void {
-    if (bytes.length > MESSAGE_BYTES_MAX) {
+    if (bytes.length > MAX_GOSSIP_MESSAGE_BYTES) {
       const reason = `publish of ${bytes.length} bytes is too large`;
       this.#emitLater({ type: 'refused', peer: null, what: 'message', reason });
       return;
@@ -574,9 +587,9 @@ export class P2pLung implements Lung {
     }
 
     this.#countBytes('out', 'exchange', effect.bytes.length);
-    const timeoutMs = scaledMs(effect.timeoutMs, this.#getHealthMultiplier());
+    const timeoutMs = scaleDurationMs(effect.timeoutMs, this.#getHealthMultiplier());
     // The outcome arrives through the callbacks in `#createExchanges`.
-    void components.exchanges.ask({ ...effect, timeoutMs });
+    void components.exchanges.sendRequest({ ...effect, timeoutMs });
   }
 
   /** Aborts the connection to a peer, and dials the peer again soon. */
@@ -587,23 +600,28 @@ export class P2pLung implements Lung {
   }
 
   /** Emits the event for a peer's request. If the event's handler responds twice, only the first response is sent. */
-  #emitRequest(peer: NodeId, bytes: Uint8Array, respond: Answer, isAwaited: () => boolean): void {
+  #emitRequest(
+    peer: NodeId,
+    bytes: Uint8Array,
+    respond: RespondCallback,
+    isRequesterWaiting: () => boolean,
+  ): void {
     let hasResponded = false;
-    const respondOnce: Answer = (responseBytes, onSent) => {
+    const respondOnce: RespondCallback = (responseBytes, onSent) => {
       if (hasResponded) return;
       hasResponded = true;
 
       this.#countBytes('out', 'exchange', responseBytes?.length ?? 0);
       respond(responseBytes, onSent);
     };
-    this.#emit({ type: 'request-received', peer, bytes, isAwaited, answer: respondOnce });
+    this.#emit({ type: 'request-received', peer, bytes, isRequesterWaiting, respond: respondOnce });
   }
 
   #handleLinkUp(peer: NodeId, address: string): void {
     this.#emit({ type: 'link', peer, state: 'up', address });
-    this.#lastSeenTracker.linked(peer);
+    this.#lastSeenTracker.handleLinkUp(peer);
     // A new link suggests that a network outage has ended, so all other members are dialled again soon.
-    this.healed(null);
+    this.handleNetworkRecovery(null);
   }
 
   /** Discards the state of a peer whose connection has closed, and dials the peer again soon. */
@@ -619,7 +637,7 @@ export class P2pLung implements Lung {
   /** Counts the bytes of a received message, and records the message as a sign of life of its sender. */
   #recordInboundMessage(peer: NodeId, trafficKind: TrafficKind, bytes: Uint8Array): void {
     this.#countBytes('in', trafficKind, bytes.length);
-    this.#lastSeenTracker.traffic(peer);
+    this.#lastSeenTracker.recordTraffic(peer);
   }
 
   #reportRefusedMessage(peer: string, reason: string): void {

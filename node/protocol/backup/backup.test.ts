@@ -37,7 +37,7 @@ it('believes no file whose checksum is right, if the root or a record was signed
   if (record === undefined) throw new Error('no record');
   const writer = new BackupWriter();
   const forged = { ...record, bytes: Uint8Array.from(record.bytes).fill(7, -8) };
-  const file = Buffer.concat([writer.begin(), writer.records([forged])]);
+  const file = Buffer.concat([writer.begin(), writer.encodeRecords([forged])]);
   expect(() => readBackup(file)).toThrow('wrong signature');
 });
 

@@ -9,8 +9,13 @@
 import { CodecError } from '../codec.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { MerkleTrie } from '../state/memory/merkle-trie.ts';
-import { pathOf } from '../state/merkle.ts';
-import { signedOf, verifySigned, type Signed, type SignedRecord } from '../state/record.ts';
+import { computeKeyPath } from '../state/merkle.ts';
+import {
+  getSignedStatement,
+  verifySignedStatement,
+  type SignedStatement,
+  type SignedRecord,
+} from '../state/record.ts';
 import type { StateNote } from '../state/proof/state-note.ts';
 import type { BackupPart } from './format.ts';
 
@@ -19,10 +24,10 @@ export class BackupContent {
   /** Holds the ids of the current records of each key. The trie addresses a key by its path, a hash of the key. */
   readonly #trie = new MerkleTrie();
   /** The signature that was verified last. Records that were signed together share it, so it is verified only once. */
-  #lastVerifiedSignature: Signed | null = null;
+  #lastVerifiedSignature: SignedStatement | null = null;
   #note: StateNote | null = null;
   /** The keys for which a record is missing from the backup, because the node could not read that record. */
-  readonly omitted: string[] = [];
+  readonly omittedKeys: string[] = [];
 
   /** @throws CodecError if a signature or the root is wrong, or if the part refers to records outside this backup. */
   add(part: BackupPart): void {
@@ -35,13 +40,13 @@ export class BackupContent {
         for (const record of part.records) this.#addRecord(record);
         return;
       case 'omitted':
-        for (const key of part.keys) this.omitted.push(key);
+        for (const key of part.keys) this.omittedKeys.push(key);
         return;
       case 'held':
         throw new CodecError('this is only the rest of an interrupted backup');
       case 'end': {
         this.#note = part.note;
-        const root = this.#trie.root();
+        const root = this.#trie.getRoot();
         if (root !== part.note.root) {
           throw new CodecError(`the records have the root ${root}, but ${part.note.root} was signed`);
         }
@@ -61,7 +66,7 @@ export class BackupContent {
 
   /** The Merkle root of the current records, after the parts that have been added so far. */
   get root(): Digest {
-    return this.#trie.root();
+    return this.#trie.getRoot();
   }
 
   /** The number of keys that have records. This includes deleted keys and the cluster's internal keys. */
@@ -70,8 +75,8 @@ export class BackupContent {
   }
 
   /** Returns the number of current records of this key. */
-  countOf(key: string): number {
-    return this.#trie.ids(pathOf(key), Infinity).length;
+  countRecords(key: string): number {
+    return this.#trie.listRecordIds(computeKeyPath(key), Infinity).length;
   }
 
   /**
@@ -79,8 +84,8 @@ export class BackupContent {
    * record, so the caller can skip the duplicates that a backup file may contain.
    */
   remove({ key, id }: SignedRecord): boolean {
-    const path = pathOf(key);
-    const ids = this.#trie.ids(path, Infinity);
+    const path = computeKeyPath(key);
+    const ids = this.#trie.listRecordIds(path, Infinity);
     if (!ids.includes(id)) return false;
 
     const remainingIds = ids.filter((otherId) => otherId !== id);
@@ -89,14 +94,14 @@ export class BackupContent {
   }
 
   #addRecord(record: SignedRecord): void {
-    const signature = signedOf(record);
-    const isValid = signature === this.#lastVerifiedSignature || verifySigned(signature);
+    const signature = getSignedStatement(record);
+    const isValid = signature === this.#lastVerifiedSignature || verifySignedStatement(signature);
     if (!isValid)
       throw new CodecError(`a record of the key ${JSON.stringify(record.key)} has a wrong signature`);
     this.#lastVerifiedSignature = signature;
 
-    const path = pathOf(record.key);
-    const ids: readonly RecordId[] = this.#trie.ids(path, Infinity);
+    const path = computeKeyPath(record.key);
+    const ids: readonly RecordId[] = this.#trie.listRecordIds(path, Infinity);
     if (!ids.includes(record.id)) this.#trie.set(path, [...ids, record.id]);
   }
 }

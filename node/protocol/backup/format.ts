@@ -24,22 +24,22 @@ const FORMAT = 'aethel/backup/v2';
 const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
 
 /** The value of the first byte of each kind of part. The comment at the top of this file describes the kinds. */
-export const KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
+export const PART_KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
 
 /** The offset of the u32 length within a part. The length follows the u8 kind. */
 export const PART_LENGTH_OFFSET = 1;
 /** The size of a part's kind and length together. */
-export const HEAD_BYTES = PART_LENGTH_OFFSET + 4;
+export const PART_HEADER_BYTES = PART_LENGTH_OFFSET + 4;
 const DIGEST_BYTES = 32;
 
 /** The size limit of a part's body (8 MiB). A reader holds one part in memory. Writers stay far below the limit. */
-export const PART_BYTES_MAX = 8_388_608;
+export const MAX_PART_BYTES = 8_388_608;
 
 /** For each author, the sequence number up to which a reader already has the records from an interrupted backup. */
-export type Held = ReadonlyMap<NodeId, number>;
+export type ResumePosition = ReadonlyMap<NodeId, number>;
 
 /** The number of authors in a `ResumePosition` is limited because they are sent in a URL, at 70 bytes each. */
-export const HELD_AUTHORS_MAX = 64;
+export const MAX_RESUME_AUTHORS = 64;
 
 /** A decoded part of a backup. The comment at the top of this file describes the types. */
 export type BackupPart =
@@ -62,23 +62,23 @@ export class BackupWriter {
   }
 
   /** Encodes an `anew` part, which supersedes the earlier records of the keys with these paths (in hex). */
-  anew(paths: readonly string[]): Uint8Array {
-    return this.#encodePart(KIND.anew, Buffer.from(paths.join(''), 'hex'));
+  encodeSupersededKeys(paths: readonly string[]): Uint8Array {
+    return this.#encodePart(PART_KIND.anew, Buffer.from(paths.join(''), 'hex'));
   }
 
-  records(records: readonly SignedRecord[]): Uint8Array {
-    const writer = new ByteWriter(PART_BYTES_MAX);
+  encodeRecords(records: readonly SignedRecord[]): Uint8Array {
+    const writer = new ByteWriter(MAX_PART_BYTES);
     writeRecords(writer, records);
-    return this.#encodePart(KIND.records, writer.finish());
+    return this.#encodePart(PART_KIND.records, writer.finish());
   }
 
   /** Encodes a `held` part, which stands in for records that the reader already has. */
-  held(ids: readonly RecordId[]): Uint8Array {
-    return this.#encodePart(KIND.held, Buffer.from(ids.join(''), 'hex'));
+  encodeReceivedIds(ids: readonly RecordId[]): Uint8Array {
+    return this.#encodePart(PART_KIND.held, Buffer.from(ids.join(''), 'hex'));
   }
 
-  omitted(keys: readonly string[]): Uint8Array {
-    return this.#encodePart(KIND.omitted, Buffer.from(JSON.stringify(keys)));
+  encodeOmittedKeys(keys: readonly string[]): Uint8Array {
+    return this.#encodePart(PART_KIND.omitted, Buffer.from(JSON.stringify(keys)));
   }
 
   /**
@@ -87,15 +87,15 @@ export class BackupWriter {
    * @param note The signed note, as `writeStateNote` returns it.
    */
   end(note: string): Uint8Array {
-    const endPart = this.#encodePart(KIND.end, Buffer.from(note));
+    const endPart = this.#encodePart(PART_KIND.end, Buffer.from(note));
     return Buffer.concat([endPart, this.#checksum.digest()]);
   }
 
   #encodePart(kind: number, body: Uint8Array): Uint8Array {
-    const part = Buffer.allocUnsafe(HEAD_BYTES + body.length);
+    const part = Buffer.allocUnsafe(PART_HEADER_BYTES + body.length);
     part.writeUInt8(kind);
     part.writeUInt32BE(body.length, PART_LENGTH_OFFSET);
-    part.set(body, HEAD_BYTES);
+    part.set(body, PART_HEADER_BYTES);
 
     this.#checksum.update(part);
     return part;
@@ -127,17 +127,17 @@ export class BackupReader {
       this.#hasReadMagic = true;
     }
 
-    while (!this.#hasReadEndPart && this.#unreadBytes.length >= HEAD_BYTES) {
+    while (!this.#hasReadEndPart && this.#unreadBytes.length >= PART_HEADER_BYTES) {
       const bodyLength = this.#unreadBytes.readUInt32BE(PART_LENGTH_OFFSET);
-      if (bodyLength > PART_BYTES_MAX) {
-        throw new CodecError(`part of ${bodyLength} bytes, at most ${PART_BYTES_MAX}`);
+      if (bodyLength > MAX_PART_BYTES) {
+        throw new CodecError(`part of ${bodyLength} bytes, at most ${MAX_PART_BYTES}`);
       }
-      if (this.#unreadBytes.length < HEAD_BYTES + bodyLength) return;
+      if (this.#unreadBytes.length < PART_HEADER_BYTES + bodyLength) return;
 
-      const part = this.#consume(HEAD_BYTES + bodyLength);
+      const part = this.#consume(PART_HEADER_BYTES + bodyLength);
       const kind = part[0] ?? 0;
-      this.#hasReadEndPart = kind === KIND.end;
-      yield decodePart(kind, part.subarray(HEAD_BYTES));
+      this.#hasReadEndPart = kind === PART_KIND.end;
+      yield decodePart(kind, part.subarray(PART_HEADER_BYTES));
     }
   }
 
@@ -165,19 +165,19 @@ export class BackupReader {
 /** @throws CodecError if the kind is unknown, or if the body is not valid for that kind. */
 export function decodePart(kind: number, body: Buffer): BackupPart {
   switch (kind) {
-    case KIND.anew:
+    case PART_KIND.anew:
       return { type: 'anew', paths: decodeDigests(body) };
-    case KIND.held:
+    case PART_KIND.held:
       return { type: 'held', ids: decodeDigests(body) as RecordId[] };
-    case KIND.omitted:
+    case PART_KIND.omitted:
       return { type: 'omitted', keys: decodeKeys(body) };
-    case KIND.records: {
+    case PART_KIND.records: {
       const reader = new ByteReader(body);
-      const records = readRecords(reader, PART_BYTES_MAX);
-      reader.end();
+      const records = readRecords(reader, MAX_PART_BYTES);
+      reader.expectEnd();
       return { type: 'records', records };
     }
-    case KIND.end: {
+    case PART_KIND.end: {
       const text = body.toString('utf8');
       return { type: 'end', note: readStateNote(text), text };
     }

@@ -8,12 +8,12 @@
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { mayBeginGroup, readRecordGroup } from '../record-list.ts';
-import { signedOf, verifySigned, type SignedRecord } from '../state/record.ts';
+import { getSignedStatement, verifySignedStatement, type SignedRecord } from '../state/record.ts';
 import {
   decodePart,
-  HEAD_BYTES,
-  KIND,
-  PART_BYTES_MAX,
+  PART_HEADER_BYTES,
+  PART_KIND,
+  MAX_PART_BYTES,
   PART_LENGTH_OFFSET,
   type BackupPart,
 } from './format.ts';
@@ -22,7 +22,7 @@ import {
  * A scan reads up to this many bytes beyond its end offset, because it accepts an `anew` part only together with the
  * records that follow that part.
  */
-export const SCAN_LOOKAHEAD_BYTES = PART_BYTES_MAX;
+export const SCAN_LOOKAHEAD_BYTES = MAX_PART_BYTES;
 
 /** The node's signed note at the end of a backup begins with this text, and is only a few lines long. */
 const NOTE_PREFIX = Buffer.from('aethel/note/');
@@ -66,10 +66,10 @@ function findGroup(bytes: Buffer, offset: number): GroupMatch | null {
   if (!mayBeginGroup(bytes, offset)) return null;
 
   const reader = new ByteReader(bytes.subarray(offset));
-  const records = tryDecode(() => readRecordGroup(reader, PART_BYTES_MAX));
+  const records = tryDecode(() => readRecordGroup(reader, MAX_PART_BYTES));
   if (records === null || !hasOnlyValidSignatures(records)) return null;
 
-  return { records, endOffset: bytes.length - reader.remaining };
+  return { records, endOffset: bytes.length - reader.remainingBytes };
 }
 
 /**
@@ -77,11 +77,11 @@ function findGroup(bytes: Buffer, offset: number): GroupMatch | null {
  * records of some keys. It is therefore accepted only if the next part, which has their replacements, is intact too.
  */
 function findAnewPart(bytes: Buffer, offset: number): BackupPart | null {
-  const body = findPartBody(bytes, offset, KIND.anew);
+  const body = findPartBody(bytes, offset, PART_KIND.anew);
   if (body === null) return null;
 
-  const nextOffset = offset + HEAD_BYTES + body.length;
-  const nextKind = bytes[nextOffset] === KIND.end ? KIND.end : KIND.records;
+  const nextOffset = offset + PART_HEADER_BYTES + body.length;
+  const nextKind = bytes[nextOffset] === PART_KIND.end ? PART_KIND.end : PART_KIND.records;
   const nextBody = findPartBody(bytes, nextOffset, nextKind);
   if (nextBody === null) return null;
 
@@ -89,7 +89,7 @@ function findAnewPart(bytes: Buffer, offset: number): BackupPart | null {
   if (nextPart === null) return null;
   if (nextPart.type === 'records' && !hasOnlyValidSignatures(nextPart.records)) return null;
 
-  return tryDecode(() => decodePart(KIND.anew, body));
+  return tryDecode(() => decodePart(PART_KIND.anew, body));
 }
 
 /** Returns the signed note that begins at this offset as an `end` part, or null if there is no valid note. */
@@ -103,12 +103,12 @@ function findNote(bytes: Buffer, offset: number): BackupPart | null {
   const text = bytes.subarray(offset, offset + MAX_NOTE_BYTES);
   const signatureLineOffset = text.indexOf('\n\n') + 2;
   const noteLength = text.indexOf('\n', signatureLineOffset) + 1;
-  return tryDecode(() => decodePart(KIND.end, text.subarray(0, noteLength)));
+  return tryDecode(() => decodePart(PART_KIND.end, text.subarray(0, noteLength)));
 }
 
 /** Returns the body of the part at this offset, or null if the part has another kind or is cut off. */
 function findPartBody(bytes: Buffer, offset: number, kind: number): Buffer | null {
-  const bodyOffset = offset + HEAD_BYTES;
+  const bodyOffset = offset + PART_HEADER_BYTES;
   if (bytes[offset] !== kind || bodyOffset > bytes.length) return null;
 
   const bodyEnd = bodyOffset + bytes.readUInt32BE(offset + PART_LENGTH_OFFSET);
@@ -117,8 +117,8 @@ function findPartBody(bytes: Buffer, offset: number, kind: number): Buffer | nul
 }
 
 function hasOnlyValidSignatures(records: readonly SignedRecord[]): boolean {
-  const distinctSignatures = new Set(records.map(signedOf));
-  return [...distinctSignatures].every(verifySigned);
+  const distinctSignatures = new Set(records.map(getSignedStatement));
+  return [...distinctSignatures].every(verifySignedStatement);
 }
 
 /** Returns the result of `decode`, or null if it throws a `CodecError`. */

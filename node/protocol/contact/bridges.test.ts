@@ -1,14 +1,14 @@
 import fc from 'fast-check';
-import { nodeIdOf, type NodeId } from '../ids.ts';
-import { zonedNeighboursOf, type Zoned } from './bridges.ts';
-import { BRIDGES, EVERYBODY_MAX } from './options.ts';
-import { neighboursOf, placesOf } from './neighbours.ts';
+import { toNodeId, type NodeId } from '../ids.ts';
+import { selectZoneAwareNeighbours, type ZonedRingParticipant } from './bridges.ts';
+import { BRIDGES_PER_ZONE_PAIR, MAX_PEERS_FOR_FULL_MONITORING } from './options.ts';
+import { selectRingNeighbours, computeRingPositions } from './neighbours.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';
 
 const RUNS = { numRuns: volume(10, 100) };
-const ALL = Array.from({ length: 60 }, (_, i) => nodeIdOf(new Uint8Array(32).fill(i + 1))).map((id) => ({
+const ALL = Array.from({ length: 60 }, (_, i) => toNodeId(new Uint8Array(32).fill(i + 1))).map((id) => ({
   id,
-  places: placesOf(id),
+  ringPositions: computeRingPositions(id),
 }));
 /** From one zone for all to one for nearly each. */
 const names = fc
@@ -40,7 +40,7 @@ it('is mutual and bounded where all have a zone', () => {
       const forth = pairs.map(([a, b]) => `${a.id} ${b.id}`);
       expect(pairs.map(([a, b]) => `${b.id} ${a.id}`).sort()).toEqual(forth.sort());
       const most = Math.max(...members.map((member) => pairs.filter(([a]) => a === member).length));
-      expect(most).toBeLessThanOrEqual(EVERYBODY_MAX * (1 + BRIDGES));
+      expect(most).toBeLessThanOrEqual(MAX_PEERS_FOR_FULL_MONITORING * (1 + BRIDGES_PER_ZONE_PAIR));
     }),
     RUNS,
   );
@@ -49,8 +49,8 @@ it('is mutual and bounded where all have a zone', () => {
 it('puts two pairs between two zones, with four different ends', () => {
   const members = membersIn(ALL.map((_, i) => `zone-${i % 2}`));
   const across = pairsOf(members).filter(([a, b]) => a.zone !== b.zone);
-  expect(across).toHaveLength(2 * BRIDGES);
-  expect(new Set(across.map(([a]) => a)).size).toBe(2 * BRIDGES);
+  expect(across).toHaveLength(2 * BRIDGES_PER_ZONE_PAIR);
+  expect(new Set(across.map(([a]) => a)).size).toBe(2 * BRIDGES_PER_ZONE_PAIR);
 });
 
 it.each([
@@ -60,18 +60,20 @@ it.each([
 ])('leaves the choice to the rings for a node %s', (_, zones) => {
   const [self, ...others] = membersIn(zones);
   if (self === undefined) throw new Error('no members');
-  expect(zonedNeighboursOf(self, others)).toEqual(neighboursOf(self.places, others));
+  expect(selectZoneAwareNeighbours(self, others)).toEqual(selectRingNeighbours(self.ringPositions, others));
 });
 
-function membersIn(zones: readonly (string | null)[]): readonly Zoned[] {
+function membersIn(zones: readonly (string | null)[]): readonly ZonedRingParticipant[] {
   return ALL.slice(0, zones.length).map((placed, i) => ({ ...placed, zone: zones[i] ?? null }));
 }
 
 /** Who watches whom. */
-function pairsOf(members: readonly Zoned[]): readonly (readonly [Zoned, Zoned])[] {
+function pairsOf(
+  members: readonly ZonedRingParticipant[],
+): readonly (readonly [ZonedRingParticipant, ZonedRingParticipant])[] {
   return members.flatMap((self) => {
     const others = members.filter((other) => other !== self);
-    const chosen: ReadonlySet<NodeId> = zonedNeighboursOf(self, others);
+    const chosen: ReadonlySet<NodeId> = selectZoneAwareNeighbours(self, others);
     return others.filter(({ id }) => chosen.has(id)).map((other) => [self, other] as const);
   });
 }

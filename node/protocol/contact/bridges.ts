@@ -10,10 +10,10 @@
  * select the same bridges. The members that have no zone are treated as one additional zone.
  */
 import type { NodeId } from '../ids.ts';
-import { BRIDGES, EVERYBODY_MAX } from './options.ts';
-import { neighboursOf, placesOf, type Placed } from './neighbours.ts';
+import { BRIDGES_PER_ZONE_PAIR, MAX_PEERS_FOR_FULL_MONITORING } from './options.ts';
+import { selectRingNeighbours, computeRingPositions, type RingParticipant } from './neighbours.ts';
 
-export interface Zoned extends Placed {
+export interface ZonedRingParticipant extends RingParticipant {
   /** The member's zone, or null if it has none. */
   readonly zone: string | null;
 }
@@ -27,17 +27,21 @@ const NO_ZONE = '';
  *
  * @param candidates The possible neighbours, without the node itself.
  */
-export function zonedNeighboursOf(self: Zoned, candidates: readonly Zoned[]): ReadonlySet<NodeId> {
+export function selectZoneAwareNeighbours(
+  self: ZonedRingParticipant,
+  candidates: readonly ZonedRingParticipant[],
+): ReadonlySet<NodeId> {
   const ownZone = self.zone;
-  if (ownZone === null || candidates.length <= EVERYBODY_MAX) return neighboursOf(self.places, candidates);
+  if (ownZone === null || candidates.length <= MAX_PEERS_FOR_FULL_MONITORING)
+    return selectRingNeighbours(self.ringPositions, candidates);
 
   const candidatesByZone = Map.groupBy(candidates, ({ zone }) => zone ?? NO_ZONE);
   const sameZoneCandidates = candidatesByZone.get(ownZone) ?? [];
-  const neighbours = new Set(neighboursOf(self.places, sameZoneCandidates));
+  const neighbours = new Set(selectRingNeighbours(self.ringPositions, sameZoneCandidates));
 
   const otherZoneNames = [...candidatesByZone.keys()].filter((zone) => zone !== ownZone);
-  const otherZones = otherZoneNames.map((zone) => ({ id: zone, places: placesOf(zone) }));
-  const adjacentZones = neighboursOf(placesOf(ownZone), otherZones);
+  const otherZones = otherZoneNames.map((zone) => ({ id: zone, ringPositions: computeRingPositions(zone) }));
+  const adjacentZones = selectRingNeighbours(computeRingPositions(ownZone), otherZones);
 
   for (const adjacentZone of adjacentZones) {
     const pairHash = hashZonePair(ownZone, adjacentZone);
@@ -55,7 +59,7 @@ export function zonedNeighboursOf(self: Zoned, candidates: readonly Zoned[]): Re
 /** Computes a 32-bit hash of two zone names that does not depend on their order. */
 function hashZonePair(firstZone: string, secondZone: string): number {
   const pairName = [firstZone, secondZone].sort().join(' ');
-  return placesOf(pairName)[0] ?? 0;
+  return computeRingPositions(pairName)[0] ?? 0;
 }
 
 /**
@@ -65,9 +69,12 @@ function hashZonePair(firstZone: string, secondZone: string): number {
  * @param pairHash The hash of the two connected zones. The members whose first ring position is closest to it by XOR
  *   distance are selected, so that different pairs of zones use different members.
  */
-function selectBridgeEnds(zoneMembers: readonly Placed[], pairHash: number): readonly (NodeId | undefined)[] {
-  const computeDistance = (member: Placed): number => {
-    const position = member.places[0] ?? 0;
+function selectBridgeEnds(
+  zoneMembers: readonly RingParticipant[],
+  pairHash: number,
+): readonly (NodeId | undefined)[] {
+  const computeDistance = (member: RingParticipant): number => {
+    const position = member.ringPositions[0] ?? 0;
     return (position ^ pairHash) >>> 0;
   };
   const nearestFirst = zoneMembers.toSorted((a, b) => {
@@ -77,7 +84,7 @@ function selectBridgeEnds(zoneMembers: readonly Placed[], pairHash: number): rea
   });
 
   return Array.from(
-    { length: BRIDGES },
+    { length: BRIDGES_PER_ZONE_PAIR },
     (_, bridgeIndex) => nearestFirst[bridgeIndex % nearestFirst.length]?.id,
   );
 }

@@ -23,40 +23,40 @@ import type { Beacon, Input } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { Cadence } from './cadence.ts';
-import { FailureDetector, type LinkHealth, type Transition } from './detector.ts';
+import { TimerScheduler } from './timer-scheduler.ts';
+import { FailureDetector, type LinkHealth, type HealthTransition } from './detector.ts';
 import type { ContactOptions, DetectorOptions } from './options.ts';
-import { Peers } from './peers.ts';
-import { Members, type MembersOptions } from './members.ts';
-import { Polls } from './polls.ts';
-import { Reachability, type ReachModules } from './reach.ts';
-import { PartialView, type ViewModules } from './view.ts';
+import { PeerTable } from './peers.ts';
+import { MemberTable, type MemberTableOptions } from './members.ts';
+import { PollScheduler } from './polls.ts';
+import { Reachability, type ReachabilityDependencies } from './reachability.ts';
+import { PartialView, type PartialViewDependencies } from './view.ts';
 import { NeighbourSelector } from './neighbour-selector.ts';
 
 /** The callbacks by which the other modules of the core react to changes of the peers. */
 export interface ContactListeners {
-  met(id: NodeId): void;
-  forgot(id: NodeId): void;
-  changed(transition: Transition): void;
+  onPeerAdded(id: NodeId): void;
+  onPeerForgotten(id: NodeId): void;
+  onHealthChanged(transition: HealthTransition): void;
   /** This is called when HTTP is not needed to deliver data to the peer, usually because gossip reaches it again. */
-  unassisted(id: NodeId): void;
+  onHttpNotNeeded(id: NodeId): void;
   /** This is called when an anti-entropy session (a comparison and repair of states) with the peer may be due. */
-  consider(id: NodeId): void;
+  onSessionMayBeDue(id: NodeId): void;
 }
 
-export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSuspected'> {
+export interface ContactDependencies extends Pick<PartialViewDependencies, 'isNonMember' | 'isSuspected'> {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
-  readonly mode: ReachModules['mode'];
+  readonly getModeState: ReachabilityDependencies['getModeState'];
   /** Returns the Merkle root of this node's state. */
-  readonly root: () => Digest;
+  readonly getRoot: () => Digest;
   /** Returns the zone (site or rack) of a node, or null if none is known. */
-  readonly zoneOf: (id: NodeId) => string | null;
+  readonly findZone: (id: NodeId) => string | null;
   /** Returns whether new records have recently arrived without polling, by gossip or by a direct push. */
-  readonly isFed: () => boolean;
+  readonly isReceivingRecordsWithoutPolling: () => boolean;
   /** Returns the summary of this node's state for the beacon, which is the content of a heartbeat to this peer. */
-  readonly beaconFor: (
+  readonly createStateSummary: (
     id: NodeId,
   ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
   readonly listeners: ContactListeners;
@@ -66,35 +66,35 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
 type TaggedInput<T extends Input['type']> = Input & { readonly type: T };
 
 /** Processes the inputs from the lungs, and runs the failure detector, the heartbeats and the polls. */
-export class Contact {
-  readonly members: Members;
-  readonly reach: Reachability;
-  readonly cadence: Cadence;
+export class ContactManager {
+  readonly members: MemberTable;
+  readonly reachability: Reachability;
+  readonly timerScheduler: TimerScheduler;
   readonly view: PartialView;
-  readonly #dependencies: ContactModules;
+  readonly #dependencies: ContactDependencies;
   readonly #options: ContactOptions;
-  readonly #peers = new Peers();
+  readonly #peers = new PeerTable();
   readonly #detector: FailureDetector;
   readonly #neighbourSelector: NeighbourSelector;
-  readonly #polls: Polls;
+  readonly #polls: PollScheduler;
 
   constructor(
-    dependencies: ContactModules,
-    options: ContactOptions & MembersOptions,
+    dependencies: ContactDependencies,
+    options: ContactOptions & MemberTableOptions,
     detectorOptions: DetectorOptions,
   ) {
-    const { step, self, rng, mode, root, zoneOf } = dependencies;
+    const { step, self, rng, getModeState, getRoot, findZone } = dependencies;
     const peers = this.#peers;
 
     const detector = new FailureDetector(peers, step.health, { ...options, ...detectorOptions });
-    const members = new Members(options);
-    const reach = new Reachability({ step, peers, detector, mode });
+    const members = new MemberTable(options);
+    const reachability = new Reachability({ step, peers, detector, getModeState });
     const view = new PartialView(
-      { ...dependencies, members, reach, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
+      { ...dependencies, members, reachability, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
       options,
     );
     const neighbourSelector = new NeighbourSelector(
-      { self, step, peers, detector, view, zoneOf, root },
+      { self, step, peers, detector, view, findZone, getRoot },
       options,
     );
 
@@ -102,70 +102,75 @@ export class Contact {
     this.#options = options;
     this.#detector = detector;
     this.#neighbourSelector = neighbourSelector;
-    this.reach = reach;
+    this.reachability = reachability;
     this.view = view;
     this.members = members;
-    this.cadence = new Cadence(
-      { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
+    this.timerScheduler = new TimerScheduler(
+      {
+        step,
+        getModeState,
+        getTimeUntilNextTimeoutMs: () => detector.timeUntilNextTimeoutMs,
+        isLargeCluster: () => view.activeMembers !== null,
+      },
       options,
     );
-    this.#polls = new Polls(
+    this.#polls = new PollScheduler(
       {
         step,
         rng,
         peers,
         detector,
-        watch: neighbourSelector,
-        reach,
-        root,
-        delayMs: () => this.#getExtraLongPollPauseMs(),
+        neighbourSelector,
+        reachability,
+        getRoot,
+        getExtraLongPollPauseMs: () => this.#getExtraLongPollPauseMs(),
       },
       options,
     );
   }
 
   /** Lists the peers that this node is in contact with, in the order of first contact. */
-  ids(): Iterable<NodeId> {
-    return this.#peers.ids();
+  listPeerIds(): Iterable<NodeId> {
+    return this.#peers.listIds();
   }
 
-  health(id: NodeId, lung: LungName): LinkHealth {
-    return this.#detector.health(id, lung);
+  getLinkHealth(id: NodeId, lung: LungName): LinkHealth {
+    return this.#detector.getLinkHealth(id, lung);
   }
 
   /** Lists the health of each peer on both lungs, in the order of first contact. */
-  report(): readonly { readonly id: NodeId; readonly p2p: LinkHealth; readonly http: LinkHealth }[] {
-    return Array.from(this.ids(), (id) => ({
+  listPeerHealth(): readonly { readonly id: NodeId; readonly p2p: LinkHealth; readonly http: LinkHealth }[] {
+    return Array.from(this.listPeerIds(), (id) => ({
       id,
-      p2p: this.health(id, 'p2p'),
-      http: this.health(id, 'http'),
+      p2p: this.getLinkHealth(id, 'p2p'),
+      http: this.getLinkHealth(id, 'http'),
     }));
   }
 
   isNeighbour(id: NodeId): boolean {
-    return this.#detector.isWatched(id);
+    return this.#detector.isNeighbour(id);
   }
 
   /** Counts the peers from which messages have recently arrived over each lung. The counts may be capped at 2. */
-  reached(): { readonly p2pReached: number; readonly httpReached: number } {
+  countReachedPeers(): { readonly p2pReachedCount: number; readonly httpReachedCount: number } {
     // mutation point: p2p-evidence
-    const p2pReached = this.#detector.reached('p2p');
-    const httpReached = this.#detector.reached('http');
-    return { p2pReached, httpReached };
+    const p2pReachedCount = this.#detector.countReachedPeers('p2p');
+    const httpReachedCount = this.#detector.countReachedPeers('http');
+    return { p2pReachedCount, httpReachedCount };
   }
 
   /** Advances the clocks that measure silence. This must be called once at the start of every step of the core. */
-  advance(): void {
+  beginStep(): void {
     const { now, health } = this.#dependencies.step;
-    health.advance(now, this.cadence.dueAt);
-    this.members.advance(now);
+    health.advance(now, this.timerScheduler.nextTimerDueAt);
+    this.members.advanceRunningTime(now);
   }
 
   /** Adds a peer that has made contact, and marks it as seen in the member table. A known peer is left unchanged. */
-  meet(id: NodeId): void {
+  registerPeer(id: NodeId): void {
     if (this.#peers.has(id)) return;
 
-    this.members.heard(id, this.#dependencies.step.wallMs);
+    this.members.markSeen(id, this.#dependencies.step.wallMs);
     this.#addPeer(id);
   }
 
@@ -173,11 +178,11 @@ export class Contact {
    * Starts or extends a temporary contact with a member of a large cluster. This does not count as evidence that the
    * member is alive.
    */
-  invite(id: NodeId): void {
+  openTemporaryContact(id: NodeId): void {
     if (this.#peers.has(id)) {
       // Updating the peer's entry only postpones the moment at which the peer is forgotten.
-      this.#peers.heard(id, this.#dependencies.step.now);
-    } else if (!this.#dependencies.isOutsider(id)) {
+      this.#peers.markSeen(id, this.#dependencies.step.now);
+    } else if (!this.#dependencies.isNonMember(id)) {
       this.#addPeer(id);
     }
   }
@@ -186,60 +191,60 @@ export class Contact {
    * Returns whether this is a passive member that is presumed to be up, because nobody has reported it as down. A node
    * that reaches no peer at all presumes nothing.
    */
-  presumes(id: NodeId): boolean {
+  isPresumedUp(id: NodeId): boolean {
     if (!this.view.isPassive(id)) return false;
-    if (this.#dependencies.mode().mode === 'NONE') return false;
+    if (this.#dependencies.getModeState().mode === 'NONE') return false;
     return !this.view.isDown(id);
   }
 
   /** Returns whether this node is in contact with the peer, and has not forgotten it because of a long silence. */
-  knows(id: NodeId): boolean {
+  hasPeer(id: NodeId): boolean {
     return this.#peers.has(id);
   }
 
   /** Handles a new link, which is a connection for P2P and a known URL for HTTP. */
-  linkUp({ peer: id, lung }: TaggedInput<'link'>): void {
+  handleLinkUp({ peer: id, lung }: TaggedInput<'link'>): void {
     const { self, step } = this.#dependencies;
     if (id === self) return;
-    if (this.view.isOutgrown) this.#applyActiveView();
+    if (this.view.hasOutgrownFullMesh) this.#applyActiveView();
 
     // Learning the URL of a passive member does not start a contact with that member.
     const isUrlOfPassiveMember = lung === 'http' && this.view.isPassive(id) && !this.#peers.has(id);
-    if (isUrlOfPassiveMember) this.members.heard(id, step.wallMs);
-    else this.meet(id);
+    if (isUrlOfPassiveMember) this.members.markSeen(id, step.wallMs);
+    else this.registerPeer(id);
 
-    if (lung === 'http') this.view.setUrl(id, true);
+    if (lung === 'http') this.view.setUrlKnown(id, true);
     else this.view.invalidate();
 
     if (!this.#peers.has(id) || this.#peers.isUp(id, lung)) return;
     // mutation point: link-opened
-    this.#peers.up(id, lung, step.now);
+    this.#peers.markLinkUp(id, lung, step.now);
     this.#neighbourSelector.invalidate();
-    this.cadence.requestTick();
+    this.timerScheduler.requestTick();
 
     if (lung === 'p2p') {
       this.#sendHeartbeat(id);
     } else {
-      this.#detector.setEager(id, this.reach.isAssisted(id));
-      this.#polls.poll(id);
+      this.#detector.setServedByHttp(id, this.reachability.isServedByHttp(id));
+      this.#polls.sendPoll(id);
     }
   }
 
-  linkDown({ peer: id, lung, reason }: TaggedInput<'link'>): void {
-    if (lung === 'http') this.view.setUrl(id, false);
+  handleLinkDown({ peer: id, lung, reason }: TaggedInput<'link'>): void {
+    if (lung === 'http') this.view.setUrlKnown(id, false);
     else this.view.invalidate();
 
     if (!this.#peers.has(id)) return;
-    this.#peers.down(id, lung);
+    this.#peers.markLinkDown(id, lung);
     this.#markLinkDead(id, lung, reason);
   }
 
-  silent({ peer: id, lung, reason }: TaggedInput<'silent'>): void {
+  handlePollFailure({ peer: id, lung, reason }: TaggedInput<'silent'>): void {
     if (!this.#peers.has(id)) return;
 
-    const transition = this.#detector.failed(id, lung, reason);
+    const transition = this.#detector.recordPollFailure(id, lung, reason);
     this.#applyHealthTransition(transition);
-    if (lung === 'http') this.#polls.ended(id);
+    if (lung === 'http') this.#polls.handlePollEnded(id);
   }
 
   /**
@@ -247,53 +252,54 @@ export class Contact {
    *
    * @param rttMs The round-trip time, or null if none was measured.
    */
-  heard(id: NodeId, lung: LungName, rttMs: number | null = null): void {
+  markSeen(id: NodeId, lung: LungName, rttMs: number | null = null): void {
     const { now, wallMs } = this.#dependencies.step;
-    this.meet(id);
-    this.#peers.heard(id, now);
-    this.members.heard(id, wallMs);
+    this.registerPeer(id);
+    this.#peers.markSeen(id, now);
+    this.members.markSeen(id, wallMs);
 
     // A P2P message may arrive before its link is reported as up, or after the link was closed. Such a message does not
     // prove that the lung can carry data.
     if (lung === 'p2p' && !this.#peers.isUp(id, 'p2p')) return;
 
-    const transition = this.#detector.heard(id, lung, now, rttMs);
+    const transition = this.#detector.recordMessage(id, lung, now, rttMs);
     this.#applyHealthTransition(transition);
-    if (lung === 'http') this.#polls.heard(id);
+    if (lung === 'http') this.#polls.handleHttpMessage(id);
   }
 
   /** Handles the beacon (the peer's summary of its state) from a heartbeat or from the response to a poll. */
-  onPace(id: NodeId, lung: LungName, beacon: Beacon): void {
-    this.#neighbourSelector.onRoot(id, beacon.root);
-    if (beacon.isWatching) this.#neighbourSelector.answerTo(id);
+  handleBeacon(id: NodeId, lung: LungName, beacon: Beacon): void {
+    this.#neighbourSelector.handleReportedRoot(id, beacon.root);
+    if (beacon.isWatching) this.#neighbourSelector.monitorInReturn(id);
 
-    if (lung === 'p2p') this.#detector.setResting(id, beacon.isResting);
-    else this.#polls.ended(id);
+    if (lung === 'p2p') this.#detector.setIdle(id, beacon.isResting);
+    else this.#polls.handlePollEnded(id);
   }
 
   /** Causes the active view and the neighbours to be chosen again, because a member's zone has changed. */
-  zoneChanged(): void {
+  handleZoneChange(): void {
     this.view.invalidate();
     this.#neighbourSelector.invalidate();
   }
 
   /** Monitors the peer closely for a while, if a request to it failed over P2P or the peer is in another zone. */
-  doubt(id: NodeId, lung: LungName): void {
-    if (lung === 'p2p' || this.#neighbourSelector.isFar(id)) this.#neighbourSelector.doubt(id);
+  handleRequestFailure(id: NodeId, lung: LungName): void {
+    if (lung === 'p2p' || this.#neighbourSelector.isInOtherZone(id))
+      this.#neighbourSelector.monitorTemporarily(id);
   }
 
   /** Polls the peer. This is called when the peer's poll timer fires. */
-  poll(id: NodeId): void {
-    this.#polls.poll(id);
+  sendPoll(id: NodeId): void {
+    this.#polls.sendPoll(id);
   }
 
   /** Sends a heartbeat to every neighbour, and to the next non-neighbour in the rotation. */
-  beatAll(): void {
-    for (const id of this.#peers.ids()) {
-      if (this.#detector.isWatched(id)) this.#sendHeartbeat(id);
+  sendHeartbeats(): void {
+    for (const id of this.#peers.listIds()) {
+      if (this.#detector.isNeighbour(id)) this.#sendHeartbeat(id);
     }
 
-    const nonNeighbour = this.#neighbourSelector.nextNonNeighbour();
+    const nonNeighbour = this.#neighbourSelector.pickNextNonNeighbour();
     if (nonNeighbour !== null) this.#sendHeartbeat(nonNeighbour);
   }
 
@@ -301,19 +307,19 @@ export class Contact {
    * Wakes the node from idleness if records have changed or a tick was requested. Waking schedules a tick soon, and
    * returns the heartbeats to their normal interval. This must be called at the end of every step of the core.
    */
-  respond(hasRecordChanges: boolean): void {
-    const { isTickRequested } = this.cadence;
+  endStep(hasRecordChanges: boolean): void {
+    const { isTickRequested } = this.timerScheduler;
     if (!hasRecordChanges && !isTickRequested) return;
 
     // In a cluster with more peers than neighbours, changed records alone do not shorten the heartbeat interval.
     // Otherwise each member's writes would speed up the heartbeats of all other members.
     if (!isTickRequested && this.#hasNonNeighbours) {
-      this.cadence.lookSoon();
+      this.timerScheduler.scheduleTickSoon();
       return;
     }
 
-    const hasIntervalChanged = this.cadence.wake();
-    if (hasIntervalChanged) this.beatAll();
+    const hasIntervalChanged = this.timerScheduler.wakeUp();
+    if (hasIntervalChanged) this.sendHeartbeats();
   }
 
   /**
@@ -322,8 +328,8 @@ export class Contact {
    * which comes at the longer interval.
    */
   onDifferentRoot(divergenceMs: number): void {
-    const isExpectedDivergence = this.#hasNonNeighbours && divergenceMs <= 2 * this.#options.restBeatMs;
-    if (!isExpectedDivergence) this.cadence.requestTick();
+    const isExpectedDivergence = this.#hasNonNeighbours && divergenceMs <= 2 * this.#options.idleHeartbeatMs;
+    if (!isExpectedDivergence) this.timerScheduler.requestTick();
   }
 
   /**
@@ -331,32 +337,37 @@ export class Contact {
    * every peer is a neighbour, if no records have recently arrived without polling, or if the author is unreachable.
    */
   dependsOnPolls(author: NodeId): boolean {
-    return this.#hasNonNeighbours || !this.#dependencies.isFed() || !this.reach.mayAnswer(author);
+    return (
+      this.#hasNonNeighbours ||
+      !this.#dependencies.isReceivingRecordsWithoutPolling() ||
+      !this.reachability.isExpectedToRespond(author)
+    );
   }
 
   /** If the node is idle, sends the keep-alive polls that are due soon, so that they need no wake-up of their own. */
-  pollTogether(): void {
-    if (this.cadence.isResting) this.#polls.pollTogether(this.cadence.beatMs);
+  sendUpcomingKeepAlivePolls(): void {
+    if (this.timerScheduler.isIdle)
+      this.#polls.sendUpcomingKeepAlivePolls(this.timerScheduler.heartbeatIntervalMs);
   }
 
   /** Updates the active view and the neighbours, and then checks all peers for timeouts. This runs in every tick. */
-  sweep(): void {
+  checkPeerHealth(): void {
     this.#applyActiveView();
 
-    const changedPeers = this.#neighbourSelector.look();
+    const changedPeers = this.#neighbourSelector.updateNeighbours();
     for (const id of changedPeers) {
-      if (this.#detector.isWatched(id)) this.#sendHeartbeat(id);
+      if (this.#detector.isNeighbour(id)) this.#sendHeartbeat(id);
       this.#updateServingLung(id);
     }
 
     // Each non-neighbour has one turn per round of the rotation, so it may be silent for longer than a neighbour.
-    const { nonNeighbourTurns, restBeatMs } = this.#options;
+    const { maxMissedTurns, idleHeartbeatMs } = this.#options;
     this.#detector.setNonNeighbourGrace({
-      p2p: nonNeighbourTurns * this.#neighbourSelector.nonNeighbourCount * restBeatMs,
-      http: nonNeighbourTurns * this.#polls.nonNeighbourPollMs,
+      p2p: maxMissedTurns * this.#neighbourSelector.nonNeighbourCount * idleHeartbeatMs,
+      http: maxMissedTurns * this.#polls.nonNeighbourPollIntervalMs,
     });
 
-    for (const transition of this.#detector.sweep()) this.#applyHealthTransition(transition);
+    for (const transition of this.#detector.checkTimeouts()) this.#applyHealthTransition(transition);
   }
 
   /**
@@ -365,20 +376,22 @@ export class Contact {
    *
    * @returns False if the peer was forgotten.
    */
-  lookAt(id: NodeId): boolean {
+  maintainPeer(id: NodeId): boolean {
     const { step } = this.#dependencies;
-    if (this.#detector.isMute(id, step.now)) this.#resetP2pLink(id);
-    this.#polls.replaceLost(id);
+    if (this.#detector.isConnectedButSilent(id, step.now)) this.#resetP2pLink(id);
+    this.#polls.resendIfLost(id);
 
     // A lung reports each link only once, so a peer that still has a link must not be forgotten. The HTTP link of a
     // temporary contact is an exception, because the view remembers that the URL is known.
-    const isTemporaryContact = this.#neighbourSelector.isGuest(id);
+    const isTemporaryContact = this.#neighbourSelector.isTemporaryContact(id);
     const hasLinkToKeep =
       this.#peers.isUp(id, 'p2p') || (!isTemporaryContact && this.#peers.isUp(id, 'http'));
     if (hasLinkToKeep) return true;
 
-    const maxSilentMs = isTemporaryContact ? step.scaledMs(this.#options.guestMs) : this.#options.forgetMs;
-    if (this.#peers.silentMs(id, step.now) <= maxSilentMs) return true;
+    const maxSilentMs = isTemporaryContact
+      ? step.scaleByLoad(this.#options.temporaryContactTimeoutMs)
+      : this.#options.forgetMs;
+    if (this.#peers.getSilentMs(id, step.now) <= maxSilentMs) return true;
 
     this.#forgetPeer(id);
     return false;
@@ -388,22 +401,22 @@ export class Contact {
    * Marks the P2P links of all non-neighbours as dead. This is called when P2P reaches no neighbour any more, which
    * suggests that this node's own P2P lung is cut off.
    */
-  giveUpNonNeighbours(reason: string): void {
-    for (const id of this.#peers.ids()) {
-      const isLinkedNonNeighbour = !this.#detector.isWatched(id) && this.#peers.isUp(id, 'p2p');
+  markNonNeighboursDead(reason: string): void {
+    for (const id of this.#peers.listIds()) {
+      const isLinkedNonNeighbour = !this.#detector.isNeighbour(id) && this.#peers.isUp(id, 'p2p');
       if (isLinkedNonNeighbour) this.#markLinkDead(id, 'p2p', reason);
     }
   }
 
   /** Decides again which lung serves each peer. This is called when the mode (the lung that carries data) changes. */
-  serveAll(): void {
-    for (const id of this.#peers.ids()) this.#updateServingLung(id);
+  updateServingLungs(): void {
+    for (const id of this.#peers.listIds()) this.#updateServingLung(id);
   }
 
   /** Polls every peer that has no poll in flight now, even if gossip reaches the peer and no poll is due. */
   pollAll(): void {
-    for (const id of this.#peers.ids()) {
-      if (!this.#polls.isUnderWay(id)) this.#polls.poll(id, { allowLongPoll: false });
+    for (const id of this.#peers.listIds()) {
+      if (!this.#polls.isPollInFlight(id)) this.#polls.sendPoll(id, { allowLongPoll: false });
     }
   }
 
@@ -414,65 +427,65 @@ export class Contact {
    */
   expel(id: NodeId): boolean {
     const hadHttpLink = this.#peers.isUp(id, 'http');
-    this.#peers.down(id, 'http');
-    this.view.setUrl(id, false);
+    this.#peers.markLinkDown(id, 'http');
+    this.view.setUrlKnown(id, false);
 
     for (const lung of ['p2p', 'http'] as const) this.#markLinkDead(id, lung, 'not_admitted');
 
     if (this.#peers.isUp(id, 'p2p')) this.#resetP2pLink(id);
-    if (hadHttpLink) this.#dependencies.step.output({ type: 'reset', peer: id, lung: 'http' });
+    if (hadHttpLink) this.#dependencies.step.addEffect({ type: 'reset', peer: id, lung: 'http' });
 
     this.#forgetPeer(id);
     return hadHttpLink;
   }
 
   get #hasNonNeighbours(): boolean {
-    return this.#neighbourSelector.nonNeighbourCount > 0 || this.view.active !== null;
+    return this.#neighbourSelector.nonNeighbourCount > 0 || this.view.activeMembers !== null;
   }
 
   /** Long polls may be less frequent while the new records of all peers arrive without polling. */
   #getExtraLongPollPauseMs(): number {
-    const isPollingNeeded = [...this.#peers.ids()].some((id) => this.dependsOnPolls(id));
-    return isPollingNeeded ? 0 : this.#options.pushedDelayMs;
+    const isPollingNeeded = [...this.#peers.listIds()].some((id) => this.dependsOnPolls(id));
+    return isPollingNeeded ? 0 : this.#options.extraLongPollPauseMs;
   }
 
   /** Updates the active view, reports a change to the P2P lung, and makes contact with the members of the view. */
   #applyActiveView(): void {
     const { view } = this;
-    const hasViewChanged = view.look();
+    const hasViewChanged = view.update();
     if (hasViewChanged) {
-      const activePeers = view.active === null ? null : [...view.active];
-      this.#dependencies.step.output({ type: 'view', peers: activePeers });
+      const activePeers = view.activeMembers === null ? null : [...view.activeMembers];
+      this.#dependencies.step.addEffect({ type: 'view', peers: activePeers });
       this.#neighbourSelector.invalidate();
     }
 
-    if (view.active !== null) {
-      for (const id of view.active) this.#contactIfUnknown(id);
+    if (view.activeMembers !== null) {
+      for (const id of view.activeMembers) this.#contactIfUnknown(id);
     } else if (hasViewChanged) {
       // The cluster has become small again, so this node needs contact with all members.
-      for (const id of view.urls) this.#contactIfUnknown(id);
+      for (const id of view.membersWithUrl) this.#contactIfUnknown(id);
     }
 
-    const spotCheckTarget = view.nextVisit();
+    const spotCheckTarget = view.pickSpotCheckTarget();
     if (spotCheckTarget !== null) this.#contactIfUnknown(spotCheckTarget);
   }
 
   #contactIfUnknown(id: NodeId): void {
     if (this.#peers.has(id)) return;
 
-    this.invite(id);
-    this.#polls.poll(id);
+    this.openTemporaryContact(id);
+    this.#polls.sendPoll(id);
   }
 
   #addPeer(id: NodeId): void {
     const { step, listeners } = this.#dependencies;
-    this.#peers.meet(id, step.now);
-    if (this.view.urls.has(id)) this.#peers.up(id, 'http', step.now);
-    this.#neighbourSelector.meet(id);
-    listeners.met(id);
-    this.#detector.setEager(id, this.reach.isAssisted(id));
+    this.#peers.add(id, step.now);
+    if (this.view.membersWithUrl.has(id)) this.#peers.markLinkUp(id, 'http', step.now);
+    this.#neighbourSelector.addPeer(id);
+    listeners.onPeerAdded(id);
+    this.#detector.setServedByHttp(id, this.reachability.isServedByHttp(id));
 
-    const peerToEvict = this.#peers.surplus;
+    const peerToEvict = this.#peers.peerToEvict;
     if (peerToEvict !== null) this.#forgetPeer(peerToEvict);
   }
 
@@ -480,26 +493,26 @@ export class Contact {
     // The detector also removes the peer from the peer table.
     this.#detector.forget(id);
     this.#neighbourSelector.invalidate();
-    this.#polls.forget(id);
-    this.#dependencies.listeners.forgot(id);
+    this.#polls.cancelNextPoll(id);
+    this.#dependencies.listeners.onPeerForgotten(id);
   }
 
   #markLinkDead(id: NodeId, lung: LungName, reason: string): void {
-    const transition = this.#detector.lost(id, lung, reason);
+    const transition = this.#detector.recordLinkLost(id, lung, reason);
     this.#applyHealthTransition(transition);
   }
 
   /** Applies all consequences of a change of a peer's health. A transition of null means that nothing has changed. */
-  #applyHealthTransition(transition: Transition | null): void {
+  #applyHealthTransition(transition: HealthTransition | null): void {
     if (transition === null) return;
     const { peer: id, lung, to } = transition;
     const { step, listeners } = this.#dependencies;
 
-    const isTemporaryContact = this.#neighbourSelector.isGuest(id);
+    const isTemporaryContact = this.#neighbourSelector.isTemporaryContact(id);
     if (!isTemporaryContact) {
       step.emit({ type: 'peer', ...transition });
       this.#neighbourSelector.invalidate();
-      this.cadence.requestTick();
+      this.timerScheduler.requestTick();
     }
 
     if (lung === 'p2p' && to === 'dead') {
@@ -507,49 +520,50 @@ export class Contact {
 
       // A peer in another zone may have been polled minutes ago. It is monitored closely now, because a write that
       // requires several zones must know whether the peer's zone is still reachable.
-      if (!isTemporaryContact && this.#neighbourSelector.isFar(id)) this.#neighbourSelector.doubt(id);
+      if (!isTemporaryContact && this.#neighbourSelector.isInOtherZone(id))
+        this.#neighbourSelector.monitorTemporarily(id);
     }
 
-    listeners.changed(transition);
+    listeners.onHealthChanged(transition);
     if (lung === 'p2p') this.#updateServingLung(id);
-    else listeners.consider(id);
+    else listeners.onSessionMayBeDue(id);
   }
 
   /** Checks whether HTTP must carry this peer's data, and adjusts the peer's polls accordingly. */
   #updateServingLung(id: NodeId): void {
     const { listeners } = this.#dependencies;
-    const isServedByHttp = this.reach.isAssisted(id);
-    this.#detector.setEager(id, isServedByHttp);
-    if (!isServedByHttp) listeners.unassisted(id);
+    const isServedByHttp = this.reachability.isServedByHttp(id);
+    this.#detector.setServedByHttp(id, isServedByHttp);
+    if (!isServedByHttp) listeners.onHttpNotNeeded(id);
 
-    const needsNewPoll = this.#peers.isUp(id, 'http') && !this.#polls.isUnderWay(id);
+    const needsNewPoll = this.#peers.isUp(id, 'http') && !this.#polls.isPollInFlight(id);
     if (needsNewPoll) {
       // The first poll is not a long poll, because this node must quickly learn whether the peer responds at all.
-      if (isServedByHttp) this.#polls.poll(id, { allowLongPoll: false });
-      else this.#polls.plan(id);
+      if (isServedByHttp) this.#polls.sendPoll(id, { allowLongPoll: false });
+      else this.#polls.scheduleNextPoll(id);
     }
 
-    listeners.consider(id);
+    listeners.onSessionMayBeDue(id);
   }
 
   #sendHeartbeat(id: NodeId): void {
     if (!this.#peers.isUp(id, 'p2p')) return;
-    const { step, beaconFor } = this.#dependencies;
+    const { step, createStateSummary } = this.#dependencies;
 
     const baseBeacon = {
-      ...beaconFor(id),
+      ...createStateSummary(id),
       wallMs: step.wallMs,
-      isResting: this.cadence.isSlow,
-      isWatching: this.#neighbourSelector.isWatching(id),
+      isResting: this.timerScheduler.hasLongHeartbeatInterval,
+      isWatching: this.#neighbourSelector.wantsHeartbeatsFrom(id),
     };
     // The flag `isLazy` means that the peer need not forward gossip to this node.
-    const beacon = this.view.isLazyWith(id) ? { ...baseBeacon, isLazy: true } : baseBeacon;
-    step.output({ type: 'beat', peer: id, beacon });
+    const beacon = this.view.declinesGossipFrom(id) ? { ...baseBeacon, isLazy: true } : baseBeacon;
+    step.addEffect({ type: 'beat', peer: id, beacon });
   }
 
   #resetP2pLink(id: NodeId): void {
-    this.#peers.down(id, 'p2p');
+    this.#peers.markLinkDown(id, 'p2p');
     this.view.invalidate();
-    this.#dependencies.step.output({ type: 'reset', peer: id, lung: 'p2p' });
+    this.#dependencies.step.addEffect({ type: 'reset', peer: id, lung: 'p2p' });
   }
 }

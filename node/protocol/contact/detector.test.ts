@@ -1,19 +1,19 @@
 import type { NodeId } from '../ids.ts';
 import { LocalHealth } from '../local-health.ts';
 import { FailureDetector } from './detector.ts';
-import { Peers } from './peers.ts';
+import { PeerTable } from './peers.ts';
 
 const PEER = 'peer' as NodeId;
 const OPTIONS = {
   suspicionMs: 1_000,
   suspectMs: 600,
-  restingSuspectMs: 700,
-  httpFreshMs: 3_000,
-  httpWarmMs: 25_000,
+  idleSuspectMs: 700,
+  httpSuspectMs: 3_000,
+  httpDeadMs: 25_000,
   beatMs: 250,
-  restBeatMs: 500,
-  overdueBeats: 1.5,
-  muteBeats: 8,
+  idleHeartbeatMs: 500,
+  overdueAfterHeartbeats: 1.5,
+  resetSilentLinkAfterHeartbeats: 8,
 };
 
 let local: LocalHealth;
@@ -24,9 +24,9 @@ beforeEach(() => {
 describe('the detector over P2P', () => {
   it('knows nothing of a peer that was never heard', () => {
     const detector = newDetector();
-    expect(detector.health(PEER, 'p2p').state).toBe('unknown');
-    expect(detector.reached('p2p')).toBe(0);
-    expect(detector.sweep()).toEqual([]);
+    expect(detector.getLinkHealth(PEER, 'p2p').state).toBe('unknown');
+    expect(detector.countReachedPeers('p2p')).toBe(0);
+    expect(detector.checkTimeouts()).toEqual([]);
   });
 
   it('suspects after 600 ms of silence, and gives up after 1000 ms', () => {
@@ -36,49 +36,49 @@ describe('the detector over P2P', () => {
       { at: 600, to: 'suspect' },
       { at: 1_000, to: 'dead' },
     ]);
-    expect(detector.reached('p2p')).toBe(0);
+    expect(detector.countReachedPeers('p2p')).toBe(0);
   });
 
   it('calls a heartbeat overdue after one and a half of its intervals', () => {
     const detector = heardAt(0);
-    expect([375, 376].map((now) => detector.isOverdue(PEER, now))).toEqual([false, true]);
-    detector.setResting(PEER, true);
-    expect([750, 751].map((now) => detector.isOverdue(PEER, now))).toEqual([false, true]);
+    expect([375, 376].map((now) => detector.isHeartbeatOverdue(PEER, now))).toEqual([false, true]);
+    detector.setIdle(PEER, true);
+    expect([750, 751].map((now) => detector.isHeartbeatOverdue(PEER, now))).toEqual([false, true]);
   });
 
   it('calls a connection mute that carries nothing for eight heartbeats', () => {
-    const peers = new Peers();
-    peers.meet(PEER, 0);
-    peers.up(PEER, 'p2p', 0);
+    const peers = new PeerTable();
+    peers.add(PEER, 0);
+    peers.markLinkUp(PEER, 'p2p', 0);
     const detector = new FailureDetector(peers, local, OPTIONS);
-    expect([2_000, 2_001].map((now) => detector.isMute(PEER, now))).toEqual([false, true]);
+    expect([2_000, 2_001].map((now) => detector.isConnectedButSilent(PEER, now))).toEqual([false, true]);
     local.advance(2_001, 1_901);
-    expect(detector.isMute(PEER, 2_001)).toBe(false);
-    detector.heard(PEER, 'p2p', 2_001, null);
-    expect(detector.isMute(PEER, 9_000)).toBe(false);
+    expect(detector.isConnectedButSilent(PEER, 2_001)).toBe(false);
+    detector.recordMessage(PEER, 'p2p', 2_001, null);
+    expect(detector.isConnectedButSilent(PEER, 9_000)).toBe(false);
   });
 
   it('counts a suspect as reached, and any word clears the suspicion', () => {
     const detector = heardAt(0);
     silence(detector, 0, 700, 100);
-    expect(detector.reached('p2p')).toBe(1);
-    expect(detector.heard(PEER, 'p2p', 750, 2)).toMatchObject({ from: 'suspect', to: 'alive' });
+    expect(detector.countReachedPeers('p2p')).toBe(1);
+    expect(detector.recordMessage(PEER, 'p2p', 750, 2)).toMatchObject({ from: 'suspect', to: 'alive' });
   });
 
   it('counts a member that was forgotten no more, and again once it is heard', () => {
-    const peers = new Peers();
-    for (const id of [PEER, 'other' as NodeId]) peers.meet(id, 0);
+    const peers = new PeerTable();
+    for (const id of [PEER, 'other' as NodeId]) peers.add(id, 0);
     const detector = new FailureDetector(peers, local, OPTIONS);
-    detector.heard(PEER, 'p2p', 0, 1);
-    detector.heard('other' as NodeId, 'p2p', 0, 1);
-    detector.heard(PEER, 'http', 0, 1);
+    detector.recordMessage(PEER, 'p2p', 0, 1);
+    detector.recordMessage('other' as NodeId, 'p2p', 0, 1);
+    detector.recordMessage(PEER, 'http', 0, 1);
     detector.forget(PEER);
-    expect([detector.reached('p2p'), detector.reached('http')]).toEqual([1, 0]);
+    expect([detector.countReachedPeers('p2p'), detector.countReachedPeers('http')]).toEqual([1, 0]);
     detector.forget(PEER);
-    peers.meet(PEER, 10);
-    detector.heard(PEER, 'p2p', 10, 1);
-    detector.heard(PEER, 'p2p', 20, 1);
-    expect(detector.reached('p2p')).toBe(2);
+    peers.add(PEER, 10);
+    detector.recordMessage(PEER, 'p2p', 10, 1);
+    detector.recordMessage(PEER, 'p2p', 20, 1);
+    expect(detector.countReachedPeers('p2p')).toBe(2);
   });
 
   it.each([
@@ -88,7 +88,7 @@ describe('the detector over P2P', () => {
     const detector = heardAt(0);
     const seen = [400, 800, 1_200, 1_600, 2_000].flatMap((at) => {
       local.advance(at, at - lateMs);
-      return detector.sweep().map(({ to }) => [to, at]);
+      return detector.checkTimeouts().map(({ to }) => [to, at]);
     });
     expect(Object.fromEntries(seen)).toEqual({ suspect: suspectAt, dead: deadAt });
   });
@@ -96,15 +96,19 @@ describe('the detector over P2P', () => {
   it('does not accuse a peer of our own stall, but notices its silence afterwards', () => {
     const detector = heardAt(0);
     local.advance(60_000, 100);
-    expect(detector.sweep()).toEqual([]);
+    expect(detector.checkTimeouts()).toEqual([]);
     expect(silence(detector, 60_000, 61_000, 100)).toEqual([]);
     expect(silence(detector, 61_000, 65_000, 100).map(({ to }) => to)).toEqual(['suspect', 'dead']);
   });
 
   it('takes a closed connection for certain at once', () => {
     const detector = heardAt(0);
-    expect(detector.lost(PEER, 'p2p', 'reset')).toMatchObject({ from: 'alive', to: 'dead', reason: 'reset' });
-    expect(detector.lost(PEER, 'p2p', 'reset')).toBeNull();
+    expect(detector.recordLinkLost(PEER, 'p2p', 'reset')).toMatchObject({
+      from: 'alive',
+      to: 'dead',
+      reason: 'reset',
+    });
+    expect(detector.recordLinkLost(PEER, 'p2p', 'reset')).toBeNull();
   });
 });
 
@@ -112,98 +116,98 @@ describe('the detector over HTTP', () => {
   it('keeps warm evidence for 25 s, and asks for fresh evidence where gossip does not reach', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.heard(PEER, 'http', 0, null);
+    detector.recordMessage(PEER, 'http', 0, null);
     expect(silence(detector, 0, 10_000, 100)).toEqual([]);
-    detector.setEager(PEER, true);
-    expect(detector.sweep()).toMatchObject([{ lung: 'http', to: 'suspect' }]);
-    expect(detector.reached('http')).toBe(0);
+    detector.setServedByHttp(PEER, true);
+    expect(detector.checkTimeouts()).toMatchObject([{ lung: 'http', to: 'suspect' }]);
+    expect(detector.countReachedPeers('http')).toBe(0);
     expect(silence(detector, 10_000, 25_100, 100)).toMatchObject([{ to: 'dead' }]);
   });
 
   it('doubts a member that gossip does not reach as soon as a question has stayed without a word', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.heard(PEER, 'http', 0, 10);
-    detector.setEager(PEER, true);
-    detector.asked(PEER, 0);
+    detector.recordMessage(PEER, 'http', 0, 10);
+    detector.setServedByHttp(PEER, true);
+    detector.recordPollSent(PEER, 0);
     expect(silence(detector, 0, 300, 100)).toEqual([]);
-    expect(detector.heard(PEER, 'http', 300, null)).toBeNull();
+    expect(detector.recordMessage(PEER, 'http', 300, null)).toBeNull();
     expect(silence(detector, 300, 1_000, 100)).toEqual([]);
-    detector.asked(PEER, 1_000);
+    detector.recordPollSent(PEER, 1_000);
     expect(silence(detector, 1_000, 3_000, 100)).toMatchObject([{ at: 2_400, to: 'suspect' }]);
-    expect(detector.reached('http')).toBe(0);
+    expect(detector.countReachedPeers('http')).toBe(0);
   });
 
   it('counts from the oldest question without a word, and gives a far member three round trips', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.heard(PEER, 'http', 0, 300);
-    detector.setEager(PEER, true);
-    detector.asked(PEER, 0);
+    detector.recordMessage(PEER, 'http', 0, 300);
+    detector.setServedByHttp(PEER, true);
+    detector.recordPollSent(PEER, 0);
     local.advance(100, 100);
-    detector.asked(PEER, 1_000);
+    detector.recordPollSent(PEER, 1_000);
     expect(silence(detector, 100, 2_000, 100)).toMatchObject([{ at: 900, to: 'suspect' }]);
   });
 
   it('gives a near member no more time because one answer took long', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.heard(PEER, 'http', 0, 4);
-    detector.heard(PEER, 'http', 0, 700);
-    expect(detector.health(PEER, 'http').rttMs).toBe(700);
-    detector.setEager(PEER, true);
-    detector.asked(PEER, 0);
+    detector.recordMessage(PEER, 'http', 0, 4);
+    detector.recordMessage(PEER, 'http', 0, 700);
+    expect(detector.getLinkHealth(PEER, 'http').rttMs).toBe(700);
+    detector.setServedByHttp(PEER, true);
+    detector.recordPollSent(PEER, 0);
     expect(silence(detector, 0, 2_000, 100)).toMatchObject([{ at: 400, to: 'suspect' }]);
   });
 
   it('asks no more of one that is only kept warm', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.heard(PEER, 'http', 0, null);
-    detector.asked(PEER, 0);
+    detector.recordMessage(PEER, 'http', 0, null);
+    detector.recordPollSent(PEER, 0);
     expect(silence(detector, 0, 2_000, 100)).toEqual([]);
   });
 
   it('counts a new neighbour that gossip has not reached only if it was heard of late', () => {
     const detector = newDetector();
     local.advance(0, 0);
-    detector.setWatched(PEER, false);
+    detector.setNeighbour(PEER, false);
     detector.setNonNeighbourGrace({ p2p: 60_000, http: 60_000 });
-    detector.heard(PEER, 'p2p', 0, null);
-    detector.heard(PEER, 'http', 0, null);
+    detector.recordMessage(PEER, 'p2p', 0, null);
+    detector.recordMessage(PEER, 'http', 0, null);
     silence(detector, 0, 12_000, 100);
-    detector.setWatched(PEER, true);
-    expect(detector.health(PEER, 'p2p').state).toBe('alive');
-    expect(detector.reached('p2p')).toBe(0);
-    expect(detector.reached('http')).toBe(0);
-    detector.heard(PEER, 'http', 12_000, null);
-    expect(detector.reached('http')).toBe(1);
-    detector.heard(PEER, 'p2p', 12_000, null);
+    detector.setNeighbour(PEER, true);
+    expect(detector.getLinkHealth(PEER, 'p2p').state).toBe('alive');
+    expect(detector.countReachedPeers('p2p')).toBe(0);
+    expect(detector.countReachedPeers('http')).toBe(0);
+    detector.recordMessage(PEER, 'http', 12_000, null);
+    expect(detector.countReachedPeers('http')).toBe(1);
+    detector.recordMessage(PEER, 'p2p', 12_000, null);
     silence(detector, 12_000, 12_500, 100);
-    expect([detector.reached('p2p'), detector.reached('http')]).toEqual([1, 1]);
+    expect([detector.countReachedPeers('p2p'), detector.countReachedPeers('http')]).toEqual([1, 1]);
   });
 
   it('forgives one failed poll, not two', () => {
     const detector = newDetector();
-    detector.heard(PEER, 'http', 0, null);
-    expect(detector.failed(PEER, 'http', 'timeout')).toBeNull();
-    expect(detector.reached('http')).toBe(1);
-    expect(detector.failed(PEER, 'http', 'timeout')).toMatchObject({ from: 'alive', to: 'dead' });
-    expect(detector.heard(PEER, 'http', 10, null)).toMatchObject({ to: 'alive' });
-    expect(detector.failed(PEER, 'http', 'timeout')).toBeNull();
+    detector.recordMessage(PEER, 'http', 0, null);
+    expect(detector.recordPollFailure(PEER, 'http', 'timeout')).toBeNull();
+    expect(detector.countReachedPeers('http')).toBe(1);
+    expect(detector.recordPollFailure(PEER, 'http', 'timeout')).toMatchObject({ from: 'alive', to: 'dead' });
+    expect(detector.recordMessage(PEER, 'http', 10, null)).toMatchObject({ to: 'alive' });
+    expect(detector.recordPollFailure(PEER, 'http', 'timeout')).toBeNull();
   });
 });
 
 function newDetector(): FailureDetector {
-  const peers = new Peers();
-  peers.meet(PEER, 0);
+  const peers = new PeerTable();
+  peers.add(PEER, 0);
   return new FailureDetector(peers, local, OPTIONS);
 }
 
 function heardAt(now: number): FailureDetector {
   const detector = newDetector();
   local.advance(now, now);
-  detector.heard(PEER, 'p2p', now, null);
+  detector.recordMessage(PEER, 'p2p', now, null);
   return detector;
 }
 
@@ -212,7 +216,7 @@ function silence(detector: FailureDetector, from: number, to: number, step: numb
   const seen: { at: number; to: string }[] = [];
   for (let now = from + step; now <= to; now += step) {
     local.advance(now, now);
-    for (const transition of detector.sweep()) seen.push({ at: now, ...transition });
+    for (const transition of detector.checkTimeouts()) seen.push({ at: now, ...transition });
   }
   return seen;
 }

@@ -21,16 +21,16 @@ import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { LocalHealth } from '../local-health.ts';
 import {
-  FAILURES_TO_DEAD,
-  ROUND_TRIPS_FOR_AN_ANSWER,
-  ROUND_TRIPS_KEPT,
+  POLL_FAILURES_UNTIL_DEAD,
+  RESPONSE_TIMEOUT_RTT_FACTOR,
+  RTT_HISTORY_LENGTH,
   type ContactOptions,
   type DetectorOptions,
 } from './options.ts';
-import type { Link, Peer, Peers } from './peers.ts';
+import type { PeerLink, Peer, PeerTable } from './peers.ts';
 
 /** A change of a peer's health on one lung. */
-export interface Transition {
+export interface HealthTransition {
   readonly peer: NodeId;
   readonly lung: LungName;
   readonly from: LinkState;
@@ -42,7 +42,7 @@ export interface Transition {
 export interface LinkHealth {
   readonly state: LinkState;
   /** When the last message arrived, in ms on the monotonic clock, or null if no message has ever arrived. */
-  readonly heardAt: number | null;
+  readonly lastSeenAt: number | null;
   /** The latest round-trip time, or null if none has been measured. */
   readonly rttMs: number | null;
 }
@@ -55,10 +55,13 @@ export interface NonNeighbourGrace {
 
 /** The detector's own options, together with the options that describe the expected heartbeats. */
 type FailureDetectorOptions = DetectorOptions &
-  Pick<ContactOptions, 'beatMs' | 'restBeatMs' | 'overdueBeats' | 'muteBeats'>;
+  Pick<
+    ContactOptions,
+    'beatMs' | 'idleHeartbeatMs' | 'overdueAfterHeartbeats' | 'resetSilentLinkAfterHeartbeats'
+  >;
 
 const LUNGS = ['p2p', 'http'] as const;
-const UNKNOWN_HEALTH: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
+const UNKNOWN_HEALTH: LinkHealth = { state: 'unknown', lastSeenAt: null, rttMs: null };
 
 /** Callers only need to know whether a lung reaches no peer, one peer or several peers. */
 const MAX_REACHED_COUNT = 2;
@@ -69,7 +72,7 @@ const MAX_REACHED_COUNT = 2;
  */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
-  readonly #peers: Peers;
+  readonly #peers: PeerTable;
   readonly #localHealth: LocalHealth;
   /** For each lung, the number of peers for which `countsAsReached` is true. */
   readonly #reachedCounts: Record<LungName, number> = { p2p: 0, http: 0 };
@@ -79,7 +82,7 @@ export class FailureDetector {
   #nonNeighbourGraceMs: NonNeighbourGrace = { p2p: 0, http: 0 };
 
   /** @param peers The table of peers. Events about a peer that is not in this table are ignored. */
-  constructor(peers: Peers, localHealth: LocalHealth, options: FailureDetectorOptions) {
+  constructor(peers: PeerTable, localHealth: LocalHealth, options: FailureDetectorOptions) {
     this.#localHealth = localHealth;
     this.#peers = peers;
     // mutation point: suspicion-time
@@ -91,19 +94,19 @@ export class FailureDetector {
    *
    * @param rttMs The round-trip time, or null if none was measured.
    */
-  heard(id: NodeId, lung: LungName, now: number, rttMs: number | null): Transition | null {
+  recordMessage(id: NodeId, lung: LungName, now: number, rttMs: number | null): HealthTransition | null {
     const peer = this.#peers.get(id);
     if (peer === undefined) return null;
 
     const link = this.#getOrCreateLink(peer, lung);
-    link.heardAt = now;
-    link.heardScaledMs = this.#localHealth.scaledNow;
-    link.failures = 0;
-    link.dueScaledMs = null;
+    link.lastSeenAt = now;
+    link.lastSeenScaledMs = this.#localHealth.scaledNow;
+    link.failedPollCount = 0;
+    link.responseDeadlineScaledMs = null;
 
     if (rttMs !== null) {
       link.rttMs = rttMs;
-      if (lung === 'http') link.recentRttMs = [...link.recentRttMs, rttMs].slice(-ROUND_TRIPS_KEPT);
+      if (lung === 'http') link.recentRttsMs = [...link.recentRttsMs, rttMs].slice(-RTT_HISTORY_LENGTH);
     }
 
     return this.#setState(peer, lung, link, 'alive', 'heard');
@@ -116,7 +119,7 @@ export class FailureDetector {
    *
    * @param longPollWaitMs How long the peer is allowed to delay its response.
    */
-  asked(id: NodeId, longPollWaitMs: number): void {
+  recordPollSent(id: NodeId, longPollWaitMs: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const link = this.#getOrCreateLink(peer, 'http');
@@ -127,30 +130,30 @@ export class FailureDetector {
 
     // A distant peer gets a multiple of its round-trip time, if that is longer. The shortest recent round trip is used,
     // because a longer round trip may have waited for a disk or for a lost packet.
-    const shortestRttMs = link.recentRttMs.length === 0 ? 0 : Math.min(...link.recentRttMs);
-    const timeoutMs = Math.max(minTimeoutMs, ROUND_TRIPS_FOR_AN_ANSWER * shortestRttMs);
+    const shortestRttMs = link.recentRttsMs.length === 0 ? 0 : Math.min(...link.recentRttsMs);
+    const timeoutMs = Math.max(minTimeoutMs, RESPONSE_TIMEOUT_RTT_FACTOR * shortestRttMs);
 
-    link.dueScaledMs ??= this.#localHealth.scaledNow + longPollWaitMs + timeoutMs;
+    link.responseDeadlineScaledMs ??= this.#localHealth.scaledNow + longPollWaitMs + timeoutMs;
   }
 
   /** Records a failed poll. A single failure proves little, but two consecutive failures make the link dead. */
-  failed(id: NodeId, lung: LungName, reason: string): Transition | null {
+  recordPollFailure(id: NodeId, lung: LungName, reason: string): HealthTransition | null {
     const peer = this.#peers.get(id);
     if (peer === undefined) return null;
 
     const link = this.#getOrCreateLink(peer, lung);
-    link.failures += 1;
-    if (link.failures < FAILURES_TO_DEAD) return null;
+    link.failedPollCount += 1;
+    if (link.failedPollCount < POLL_FAILURES_UNTIL_DEAD) return null;
     return this.#setState(peer, lung, link, 'dead', reason);
   }
 
   /** Returns the number of polls that have failed since the last message from this peer on this lung. */
-  failures(id: NodeId, lung: LungName): number {
-    return this.#peers.get(id)?.links[lung]?.failures ?? 0;
+  getFailureCount(id: NodeId, lung: LungName): number {
+    return this.#peers.get(id)?.links[lung]?.failedPollCount ?? 0;
   }
 
   /** Marks the link as dead, for example because its connection was closed, reset or aborted. */
-  lost(id: NodeId, lung: LungName, reason: string): Transition | null {
+  recordLinkLost(id: NodeId, lung: LungName, reason: string): HealthTransition | null {
     const peer = this.#peers.get(id);
     if (peer === undefined) return null;
 
@@ -164,34 +167,34 @@ export class FailureDetector {
    *
    * @returns All transitions. Those of P2P come first, and the transitions of each lung begin with the oldest link.
    */
-  sweep(): readonly Transition[] {
+  checkTimeouts(): readonly HealthTransition[] {
     return LUNGS.flatMap((lung) => this.#checkLungTimeouts(lung));
   }
 
   /** The real time until the next link becomes suspect or dead if no more messages arrive. It may be Infinity. */
-  get nextDoubtMs(): number {
+  get timeUntilNextTimeoutMs(): number {
     let shortestScaledMs = Infinity;
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#peers.listPeers()) {
       for (const lung of LUNGS) {
         const link = peer.links[lung];
         if (link === null || !isAliveOrSuspect(link)) continue;
         shortestScaledMs = Math.min(shortestScaledMs, this.#getScaledMsUntilTimeout(peer, lung, link));
       }
     }
-    return shortestScaledMs * this.#localHealth.dilation;
+    return shortestScaledMs * this.#localHealth.slowdownFactor;
   }
 
   /** Sets whether HTTP carries this peer's data. If it does, the peer's HTTP link has a short timeout. */
-  setEager(id: NodeId, isServedByHttp: boolean): void {
+  setServedByHttp(id: NodeId, isServedByHttp: boolean): void {
     const peer = this.#peers.get(id);
-    if (peer !== undefined) peer.isEager = isServedByHttp;
+    if (peer !== undefined) peer.isServedByHttp = isServedByHttp;
   }
 
   /** Sets whether this peer is a neighbour. The silence of a new neighbour is measured from now on. */
-  setWatched(id: NodeId, isNeighbour: boolean): void {
+  setNeighbour(id: NodeId, isNeighbour: boolean): void {
     const peer = this.#peers.get(id);
-    if (peer === undefined || peer.isWatched === isNeighbour) return;
-    peer.isWatched = isNeighbour;
+    if (peer === undefined || peer.isNeighbour === isNeighbour) return;
+    peer.isNeighbour = isNeighbour;
 
     if (!isNeighbour) {
       this.#hasHadNonNeighbours = true;
@@ -199,19 +202,19 @@ export class FailureDetector {
     }
 
     for (const link of Object.values(peer.links)) {
-      if (link !== null) link.judgedFromMs = this.#localHealth.scaledNow;
+      if (link !== null) link.neighbourSinceScaledMs = this.#localHealth.scaledNow;
     }
   }
 
   /** Returns whether this peer is a neighbour. Every peer is a neighbour until `setNeighbour` changes that. */
-  isWatched(id: NodeId): boolean {
-    return this.#peers.get(id)?.isWatched ?? true;
+  isNeighbour(id: NodeId): boolean {
+    return this.#peers.get(id)?.isNeighbour ?? true;
   }
 
   /** Sets whether this peer has reported that it sends heartbeats at the longer interval of an idle node. */
-  setResting(id: NodeId, isIdle: boolean): void {
+  setIdle(id: NodeId, isIdle: boolean): void {
     const peer = this.#peers.get(id);
-    if (peer !== undefined) peer.isResting = isIdle;
+    if (peer !== undefined) peer.isIdle = isIdle;
   }
 
   setNonNeighbourGrace(graceMs: NonNeighbourGrace): void {
@@ -221,51 +224,51 @@ export class FailureDetector {
   /** Stops counting this peer as reached, and deletes its entry from the peer table. */
   forget(id: NodeId): void {
     for (const lung of LUNGS) {
-      const { state } = this.health(id, lung);
+      const { state } = this.getLinkHealth(id, lung);
       if (countsAsReached(lung, state)) this.#reachedCounts[lung] -= 1;
     }
-    this.#peers.forget(id);
+    this.#peers.remove(id);
   }
 
-  health(id: NodeId, lung: LungName): LinkHealth {
+  getLinkHealth(id: NodeId, lung: LungName): LinkHealth {
     return this.#peers.get(id)?.links[lung] ?? UNKNOWN_HEALTH;
   }
 
   /** Returns whether this peer is alive or suspect on either lung. */
-  isHeard(id: NodeId): boolean {
-    return LUNGS.some((lung) => isAliveOrSuspect(this.health(id, lung)));
+  wasSeenRecently(id: NodeId): boolean {
+    return LUNGS.some((lung) => isAliveOrSuspect(this.getLinkHealth(id, lung)));
   }
 
   /** Returns whether this peer is a neighbour whose heartbeat is late. The peer need not be suspect yet. */
-  isOverdue(id: NodeId, now: number): boolean {
-    if (!this.isWatched(id)) return false;
+  isHeartbeatOverdue(id: NodeId, now: number): boolean {
+    if (!this.isNeighbour(id)) return false;
 
-    const { heardAt } = this.health(id, 'p2p');
-    if (heardAt === null) return true;
+    const { lastSeenAt } = this.getLinkHealth(id, 'p2p');
+    if (lastSeenAt === null) return true;
 
-    const { overdueBeats, restBeatMs, beatMs } = this.#options;
-    const isPeerIdle = this.#peers.get(id)?.isResting === true;
-    const heartbeatIntervalMs = isPeerIdle ? restBeatMs : beatMs;
-    return now - heardAt > overdueBeats * heartbeatIntervalMs;
+    const { overdueAfterHeartbeats, idleHeartbeatMs, beatMs } = this.#options;
+    const isPeerIdle = this.#peers.get(id)?.isIdle === true;
+    const heartbeatIntervalMs = isPeerIdle ? idleHeartbeatMs : beatMs;
+    return now - lastSeenAt > overdueAfterHeartbeats * heartbeatIntervalMs;
   }
 
   /** Returns whether this peer is a neighbour whose P2P connection has been open for too long without any message. */
-  isMute(id: NodeId, now: number): boolean {
-    if (!this.#peers.isUp(id, 'p2p') || !this.isWatched(id)) return false;
-    if (isAliveOrSuspect(this.health(id, 'p2p'))) return false;
+  isConnectedButSilent(id: NodeId, now: number): boolean {
+    if (!this.#peers.isUp(id, 'p2p') || !this.isNeighbour(id)) return false;
+    if (isAliveOrSuspect(this.getLinkHealth(id, 'p2p'))) return false;
 
-    const { muteBeats, beatMs } = this.#options;
-    const maxSilentMs = muteBeats * beatMs * this.#localHealth.multiplier;
-    return this.#peers.p2pAgeMs(id, now) > maxSilentMs;
+    const { resetSilentLinkAfterHeartbeats, beatMs } = this.#options;
+    const maxSilentMs = resetSilentLinkAfterHeartbeats * beatMs * this.#localHealth.multiplier;
+    return this.#peers.getP2pLinkAgeMs(id, now) > maxSilentMs;
   }
 
   /** Counts the peers from which messages have recently arrived over this lung. The result may be capped at 2. */
-  reached(lung: LungName): number {
+  countReachedPeers(lung: LungName): number {
     // This method runs after every step. In the usual case, in which all peers are neighbours, it only reads a counter.
     if (!this.#hasHadNonNeighbours) return this.#reachedCounts[lung];
 
     let reachedCount = 0;
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#peers.listPeers()) {
       if (this.#isRecentlyReached(peer, lung)) reachedCount += 1;
       if (reachedCount === MAX_REACHED_COUNT) break;
     }
@@ -280,27 +283,27 @@ export class FailureDetector {
     const link = peer.links[lung];
     if (link === null || !countsAsReached(lung, link.state)) return false;
 
-    const silentMs = this.#localHealth.scaledNow - link.heardScaledMs;
+    const silentMs = this.#localHealth.scaledNow - link.lastSeenScaledMs;
     switch (lung) {
       case 'p2p': {
-        const hasAlwaysBeenNeighbour = peer.isWatched && link.judgedFromMs === 0;
+        const hasAlwaysBeenNeighbour = peer.isNeighbour && link.neighbourSinceScaledMs === 0;
         return hasAlwaysBeenNeighbour || silentMs < this.#options.suspicionMs;
       }
       case 'http': {
-        if (!peer.isWatched) return false;
+        if (!peer.isNeighbour) return false;
 
         // The long limit applies only while P2P reaches the peer. A new neighbour that P2P has not reached yet
         // therefore needs a recent HTTP message.
-        const getsOnlyKeepAlivePolls = this.#isRecentlyReached(peer, 'p2p') && !peer.isEager;
-        const maxSilentMs = getsOnlyKeepAlivePolls ? this.#options.httpWarmMs : this.#options.httpFreshMs;
+        const getsOnlyKeepAlivePolls = this.#isRecentlyReached(peer, 'p2p') && !peer.isServedByHttp;
+        const maxSilentMs = getsOnlyKeepAlivePolls ? this.#options.httpDeadMs : this.#options.httpSuspectMs;
         return silentMs < maxSilentMs;
       }
     }
   }
 
-  #checkLungTimeouts(lung: LungName): readonly Transition[] {
-    const changes: { readonly link: Link; readonly transition: Transition }[] = [];
-    for (const peer of this.#peers.all()) {
+  #checkLungTimeouts(lung: LungName): readonly HealthTransition[] {
+    const changes: { readonly link: PeerLink; readonly transition: HealthTransition }[] = [];
+    for (const peer of this.#peers.listPeers()) {
       const link = peer.links[lung];
       if (link === null || !isAliveOrSuspect(link)) continue;
 
@@ -312,35 +315,35 @@ export class FailureDetector {
       if (transition !== null) changes.push({ link, transition });
     }
 
-    changes.sort((a, b) => a.link.number - b.link.number);
+    changes.sort((a, b) => a.link.creationIndex - b.link.creationIndex);
     return changes.map(({ transition }) => transition);
   }
 
-  #computeStateAfterSilence(peer: Peer, lung: LungName, link: Link, silentMs: number): LinkState {
-    const graceMs = peer.isWatched ? 0 : this.#nonNeighbourGraceMs[lung];
+  #computeStateAfterSilence(peer: Peer, lung: LungName, link: PeerLink, silentMs: number): LinkState {
+    const graceMs = peer.isNeighbour ? 0 : this.#nonNeighbourGraceMs[lung];
     switch (lung) {
       case 'p2p':
         if (silentMs >= this.#options.suspicionMs + graceMs) return 'dead';
         if (silentMs >= this.#getP2pSuspectMs(peer) + graceMs) return 'suspect';
         return 'alive';
       case 'http':
-        if (silentMs >= this.#options.httpWarmMs + graceMs) return 'dead';
-        if (peer.isEager && this.#isHttpResponseOverdue(link, silentMs)) return 'suspect';
+        if (silentMs >= this.#options.httpDeadMs + graceMs) return 'dead';
+        if (peer.isServedByHttp && this.#isHttpResponseOverdue(link, silentMs)) return 'suspect';
         return link.state;
     }
   }
 
   /** Returns the silence after which this peer's P2P link is suspect. */
   #getP2pSuspectMs(peer: Peer): number {
-    return peer.isResting ? this.#options.restingSuspectMs : this.#options.suspectMs;
+    return peer.isIdle ? this.#options.idleSuspectMs : this.#options.suspectMs;
   }
 
   /**
    * Returns the time on the scaled clock until silence makes this link suspect or dead. The result is Infinity if no
    * message is expected soon, as for non-neighbours and for HTTP links that get only keep-alive polls.
    */
-  #getScaledMsUntilTimeout(peer: Peer, lung: LungName, link: Link): number {
-    if (!peer.isWatched) return Infinity;
+  #getScaledMsUntilTimeout(peer: Peer, lung: LungName, link: PeerLink): number {
+    if (!peer.isNeighbour) return Infinity;
 
     if (lung === 'p2p') {
       const silentMs = this.#getSilentMs(link);
@@ -349,42 +352,51 @@ export class FailureDetector {
       return nextLimitMs - silentMs;
     }
 
-    if (!peer.isEager || link.state !== 'alive' || link.dueScaledMs === null) return Infinity;
-    return link.dueScaledMs - this.#localHealth.scaledNow;
+    if (!peer.isServedByHttp || link.state !== 'alive' || link.responseDeadlineScaledMs === null)
+      return Infinity;
+    return link.responseDeadlineScaledMs - this.#localHealth.scaledNow;
   }
 
   /** Returns the time on the scaled clock since the last message, or since the peer became a neighbour if later. */
-  #getSilentMs(link: Link): number {
-    return this.#localHealth.scaledNow - Math.max(link.heardScaledMs, link.judgedFromMs);
+  #getSilentMs(link: PeerLink): number {
+    return this.#localHealth.scaledNow - Math.max(link.lastSeenScaledMs, link.neighbourSinceScaledMs);
   }
 
   /** Returns whether a poll has missed its deadline, or the silence is longer than long polls can explain. */
-  #isHttpResponseOverdue(link: Link, silentMs: number): boolean {
-    if (silentMs >= this.#options.httpFreshMs) return true;
-    return link.dueScaledMs !== null && this.#localHealth.scaledNow >= link.dueScaledMs;
+  #isHttpResponseOverdue(link: PeerLink, silentMs: number): boolean {
+    if (silentMs >= this.#options.httpSuspectMs) return true;
+    return (
+      link.responseDeadlineScaledMs !== null && this.#localHealth.scaledNow >= link.responseDeadlineScaledMs
+    );
   }
 
-  #getOrCreateLink(peer: Peer, lung: LungName): Link {
+  #getOrCreateLink(peer: Peer, lung: LungName): PeerLink {
     const existingLink = peer.links[lung];
     if (existingLink !== null) return existingLink;
 
-    const link: Link = {
-      number: this.#createdLinkCount,
+    const link: PeerLink = {
+      creationIndex: this.#createdLinkCount,
       state: 'unknown',
-      heardAt: null,
-      heardScaledMs: this.#localHealth.scaledNow,
+      lastSeenAt: null,
+      lastSeenScaledMs: this.#localHealth.scaledNow,
       rttMs: null,
-      recentRttMs: [],
-      dueScaledMs: null,
-      failures: 0,
-      judgedFromMs: 0,
+      recentRttsMs: [],
+      responseDeadlineScaledMs: null,
+      failedPollCount: 0,
+      neighbourSinceScaledMs: 0,
     };
     this.#createdLinkCount += 1;
     peer.links[lung] = link;
     return link;
   }
 
-  #setState(peer: Peer, lung: LungName, link: Link, newState: LinkState, reason: string): Transition | null {
+  #setState(
+    peer: Peer,
+    lung: LungName,
+    link: PeerLink,
+    newState: LinkState,
+    reason: string,
+  ): HealthTransition | null {
     const oldState = link.state;
     if (oldState === newState) return null;
     link.state = newState;

@@ -12,10 +12,15 @@
  * minority act as a majority (ADR 28).
  */
 import { always, sometimes } from '../assertions.ts';
-import type { Counting, CountingReason } from '../events.ts';
+import type { MemberCountChange, MemberCountReason } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
-import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, PERSIST_EVERY_MS, SWEEP_EVERY_MS } from './options.ts';
+import {
+  MAX_RUNNING_TIME_PER_STEP_MS,
+  MAX_KNOWN_MEMBERS,
+  SILENCE_PERSIST_INTERVAL_MS,
+  SILENCE_CHECK_INTERVAL_MS,
+} from './options.ts';
 
 /** A member in the form in which it is stored. */
 export interface KnownMember {
@@ -26,10 +31,10 @@ export interface KnownMember {
    * When the member was last seen, in ms since the epoch by this node's clock. No timeout depends on this time. It is 0
    * if this node has never seen the member.
    */
-  readonly heardAtMs: number;
+  readonly lastSeenAtMs: number;
 }
 
-export interface MembersOptions {
+export interface MemberTableOptions {
   /** A member that has been silent for longer than this does not count towards quorums. */
   readonly absenceMs: number;
   /** Replaces `absenceMs` for a member that has announced its shutdown. */
@@ -55,8 +60,8 @@ interface MemberEntry {
 }
 
 /** The durable list of members, which excludes this node itself. */
-export class Members {
-  readonly #options: MembersOptions;
+export class MemberTable {
+  readonly #options: MemberTableOptions;
   readonly #entries = new Map<NodeId, MemberEntry>();
   #countedMemberCount = 0;
   /** The members that have announced their shutdown. Only the keys of the map are used. */
@@ -72,24 +77,24 @@ export class Members {
   #lastPersistCheckRunningMs = 0;
 
   #needsPersisting = false;
-  #pendingCountChanges: Counting[] = [];
+  #pendingCountChanges: MemberCountChange[] = [];
   #version = 0;
   /** Increases whenever the stored lengths of silence need to be updated. */
   #silenceVersion = 0;
 
-  constructor(options: MembersOptions) {
+  constructor(options: MemberTableOptions) {
     this.#options = options;
   }
 
   /** Restores the stored members. This must be called once, before the first step. */
   load(storedMembers: Iterable<KnownMember>): void {
-    for (const { id, silentMs, heardAtMs } of storedMembers) {
+    for (const { id, silentMs, lastSeenAtMs } of storedMembers) {
       if (this.#entries.has(id)) continue;
 
       const isCounted = silentMs <= this.#options.absenceMs;
       this.#entries.set(id, {
         lastSeenRunningMs: -silentMs,
-        lastSeenWallMs: heardAtMs,
+        lastSeenWallMs: lastSeenAtMs,
         isCounted,
         storedSilentMs: silentMs,
       });
@@ -98,14 +103,14 @@ export class Members {
   }
 
   /** Advances the running time. This must be called at the start of every step of the core. */
-  advance(monotonicMs: number): void {
+  advanceRunningTime(monotonicMs: number): void {
     const elapsedMs = monotonicMs - (this.#lastAdvancedAt ?? monotonicMs);
-    this.#runningMs += Math.min(Math.max(0, elapsedMs), AWAKE_STEP_MAX_MS);
+    this.#runningMs += Math.min(Math.max(0, elapsedMs), MAX_RUNNING_TIME_PER_STEP_MS);
     this.#lastAdvancedAt = monotonicMs;
   }
 
   /** Records that a message from this node has arrived. An unknown node becomes a member only if admission is open. */
-  heard(id: NodeId, wallMs: number): void {
+  markSeen(id: NodeId, wallMs: number): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) {
       if (this.#options.admission === 'open') this.#addMember(id, wallMs);
@@ -124,9 +129,9 @@ export class Members {
   }
 
   /** Ends the member's silence, because a new record that the member signed has arrived through other nodes. */
-  revive(id: NodeId): void {
+  markSeenIndirectly(id: NodeId): void {
     const entry = this.#entries.get(id);
-    if (entry !== undefined) this.heard(id, entry.lastSeenWallMs);
+    if (entry !== undefined) this.markSeen(id, entry.lastSeenWallMs);
   }
 
   /** Adds a node to the member list. The node counts from now on, even if this node has never seen it. */
@@ -149,7 +154,7 @@ export class Members {
   }
 
   /** Returns whether the member currently counts towards quorums. */
-  counts(id: NodeId): boolean {
+  isCounted(id: NodeId): boolean {
     return this.#entries.get(id)?.isCounted ?? false;
   }
 
@@ -182,10 +187,13 @@ export class Members {
    * @param isPresumedUp Returns true for a member that this node does not monitor itself, and that no other member has
    *   reported as down. Such a member is not considered silent.
    */
-  sweep(hasSeenMajority = false, isPresumedUp: (id: NodeId) => boolean = () => false): void {
+  checkSilentMembers(hasSeenMajority = false, isPresumedUp: (id: NodeId) => boolean = () => false): void {
     this.#hasSeenMajority = hasSeenMajority;
 
-    const checkIntervalMs = Math.min(SWEEP_EVERY_MS, this.#options.absenceMs / MIN_CHECKS_PER_ABSENCE_PERIOD);
+    const checkIntervalMs = Math.min(
+      SILENCE_CHECK_INTERVAL_MS,
+      this.#options.absenceMs / MIN_CHECKS_PER_ABSENCE_PERIOD,
+    );
     if (this.#runningMs - this.#lastCheckRunningMs < checkIntervalMs) return;
     this.#lastCheckRunningMs = this.#runningMs;
 
@@ -201,14 +209,14 @@ export class Members {
   }
 
   /** Returns whether there are changes that must be stored before anyone learns of them, and resets that flag. */
-  drainDue(): boolean {
+  drainNeedsPersisting(): boolean {
     const needsPersisting = this.#needsPersisting;
     this.#needsPersisting = false;
     return needsPersisting;
   }
 
   /** Returns the members that have started or stopped counting since the previous call. */
-  drainChanges(): readonly Counting[] {
+  drainChanges(): readonly MemberCountChange[] {
     const changes = this.#pendingCountChanges;
     if (changes.length > 0) this.#pendingCountChanges = [];
     return changes;
@@ -220,12 +228,12 @@ export class Members {
   }
 
   /** The number of members that count towards quorums. */
-  get counting(): number {
+  get countedMemberCount(): number {
     return this.#countedMemberCount;
   }
 
-  getCountingIds(): readonly NodeId[] {
-    return [...this.#entries.keys()].filter((id) => this.counts(id));
+  listCountedIds(): readonly NodeId[] {
+    return [...this.#entries.keys()].filter((id) => this.isCounted(id));
   }
 
   /** Returns whether the predicate is true for all known members. */
@@ -237,34 +245,39 @@ export class Members {
   }
 
   /** Yields all known members, in the order in which they were added. */
-  *known(): Iterable<KnownMember & { readonly counts: boolean }> {
+  *listKnownMembers(): Iterable<KnownMember & { readonly counts: boolean }> {
     for (const [id, entry] of this.#entries) {
       const silentMs = Math.round(this.#getSilentMs(entry));
-      yield { id, silentMs, heardAtMs: entry.lastSeenWallMs, counts: entry.isCounted };
+      yield { id, silentMs, lastSeenAtMs: entry.lastSeenWallMs, counts: entry.isCounted };
     }
   }
 
   /** Returns the data for the store. It need not be written again as long as its version number stays the same. */
-  kept(): { readonly members: readonly KnownMember[]; readonly membersEdition: number } {
-    return { members: [...this.known()], membersEdition: this.#version + this.#silenceVersion };
+  getStorableState(): { readonly members: readonly KnownMember[]; readonly membersRevision: number } {
+    return { members: [...this.listKnownMembers()], membersRevision: this.#version + this.#silenceVersion };
   }
 
   /** Lists the members that are currently silent, starting with the member that has been silent longest. */
-  absent(wasSeenRecently: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
+  listAbsentMembers(wasSeenRecently: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
     const absentMembers: AbsentMember[] = [];
-    for (const { id, silentMs, heardAtMs, counts } of this.known()) {
+    for (const { id, silentMs, lastSeenAtMs, counts } of this.listKnownMembers()) {
       if (wasSeenRecently(id)) continue;
 
       const isKnownToBeStopped = this.#hasSeenMajority && this.#stoppedMembers.has(id);
       const maxSilentMs = isKnownToBeStopped ? this.#options.stoppedMs : this.#options.absenceMs;
       const countsUntilMs = counts ? wallMs + Math.max(0, maxSilentMs - silentMs) : null;
-      absentMembers.push({ id, silentMs, heardAtMs: heardAtMs === 0 ? null : heardAtMs, countsUntilMs });
+      absentMembers.push({
+        id,
+        silentMs,
+        lastSeenAtMs: lastSeenAtMs === 0 ? null : lastSeenAtMs,
+        countsUntilMs,
+      });
     }
     return absentMembers.sort((a, b) => b.silentMs - a.silentMs);
   }
 
   /** Yields the members that have been silent for at most `graceMs`. The collection of tombstones waits for them. */
-  *graced(): Iterable<NodeId> {
+  *listMembersInGracePeriod(): Iterable<NodeId> {
     for (const [id, entry] of this.#entries) {
       if (this.#getSilentMs(entry) <= this.#options.graceMs) yield id;
     }
@@ -289,7 +302,7 @@ export class Members {
   }
 
   #addMember(id: NodeId, lastSeenWallMs: number): void {
-    if (this.#entries.size >= MEMBERS_MAX) {
+    if (this.#entries.size >= MAX_KNOWN_MEMBERS) {
       const hasMadeRoom = this.#evictLongestSilent();
       if (!hasMadeRoom) return;
     }
@@ -308,7 +321,7 @@ export class Members {
   #evictLongestSilent(): boolean {
     let idToEvict: NodeId | null = null;
     let longestSilentMs = -1;
-    for (const { id, silentMs, counts } of this.known()) {
+    for (const { id, silentMs, counts } of this.listKnownMembers()) {
       if (!counts && silentMs > longestSilentMs) {
         idToEvict = id;
         longestSilentMs = silentMs;
@@ -320,7 +333,7 @@ export class Members {
   }
 
   /** Starts counting the member if the reason is `met`, and stops counting it for any other reason (see events.ts). */
-  #changeCounting(id: NodeId, entry: MemberEntry, reason: CountingReason): void {
+  #changeCounting(id: NodeId, entry: MemberEntry, reason: MemberCountReason): void {
     const isNowCounted = reason === 'met';
     always(entry.isCounted !== isNowCounted, 'a member is counted once');
     always(
@@ -352,7 +365,7 @@ export class Members {
   }
 
   get #persistIntervalMs(): number {
-    return Math.min(PERSIST_EVERY_MS, this.#options.absenceMs / MIN_PERSISTS_PER_ABSENCE_PERIOD);
+    return Math.min(SILENCE_PERSIST_INTERVAL_MS, this.#options.absenceMs / MIN_PERSISTS_PER_ABSENCE_PERIOD);
   }
 
   /** Periodically has the members' silence written to the store, so that a restart does not reset it to zero. */

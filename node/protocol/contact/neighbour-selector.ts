@@ -16,31 +16,31 @@
  */
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { zonedNeighboursOf } from './bridges.ts';
+import { selectZoneAwareNeighbours } from './bridges.ts';
 import type { FailureDetector } from './detector.ts';
-import { EVERYBODY_MAX, type ContactOptions } from './options.ts';
-import type { Peer, Peers } from './peers.ts';
-import { placesOf, type Places } from './neighbours.ts';
+import { MAX_PEERS_FOR_FULL_MONITORING, type ContactOptions } from './options.ts';
+import type { Peer, PeerTable } from './peers.ts';
+import { computeRingPositions, type RingPositions } from './neighbours.ts';
 import type { PartialView } from './view.ts';
 
-export interface NeighbourSelectorModules {
+export interface NeighbourSelectorDependencies {
   readonly self: NodeId;
   readonly step: Step;
-  readonly peers: Peers;
+  readonly peers: PeerTable;
   /** The detector stores which peers are neighbours, because its timeouts depend on that. */
   readonly detector: FailureDetector;
-  readonly view: Pick<PartialView, 'active' | 'isPassive'>;
+  readonly view: Pick<PartialView, 'activeMembers' | 'isPassive'>;
   /** Returns the zone of a node, or null if none is known. */
-  readonly zoneOf: (id: NodeId) => string | null;
+  readonly findZone: (id: NodeId) => string | null;
   /** Returns the Merkle root of this node's state. */
-  readonly root: () => Digest;
+  readonly getRoot: () => Digest;
 }
 
 /** Selects the peers that get every heartbeat, and rotates through the other peers. */
 export class NeighbourSelector {
-  readonly #dependencies: NeighbourSelectorModules;
+  readonly #dependencies: NeighbourSelectorDependencies;
   readonly #options: ContactOptions;
-  readonly #ownRingPositions: Places;
+  readonly #ownRingPositions: RingPositions;
   /** Whether the regular neighbours must be selected again. */
   #isSelectionStale = true;
   #nonNeighbours: readonly NodeId[] = [];
@@ -48,20 +48,20 @@ export class NeighbourSelector {
   #rotationIndex = 0;
   #lastSpotCheckAt = -Infinity;
 
-  constructor(dependencies: NeighbourSelectorModules, options: ContactOptions) {
+  constructor(dependencies: NeighbourSelectorDependencies, options: ContactOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
-    this.#ownRingPositions = placesOf(dependencies.self);
+    this.#ownRingPositions = computeRingPositions(dependencies.self);
   }
 
   /** Treats a new peer as a neighbour until the next selection, unless it is a passive member. */
-  meet(id: NodeId): void {
+  addPeer(id: NodeId): void {
     const { peers, view, detector } = this.#dependencies;
     const peer = peers.get(id);
     if (peer === undefined) return;
 
-    peer.isChosen = !view.isPassive(id);
-    detector.setWatched(id, peer.isChosen);
+    peer.isRegularNeighbour = !view.isPassive(id);
+    detector.setNeighbour(id, peer.isRegularNeighbour);
     this.#isSelectionStale = true;
   }
 
@@ -71,56 +71,56 @@ export class NeighbourSelector {
   }
 
   /** Makes the peer a neighbour for a while, for example because its health is uncertain. */
-  doubt(id: NodeId): void {
+  monitorTemporarily(id: NodeId): void {
     const { peers, step } = this.#dependencies;
     const peer = peers.get(id);
     if (peer === undefined) return;
 
-    const { doubtBeats, beatMs } = this.#options;
-    peer.doubtedUntil = step.now + doubtBeats * beatMs;
+    const { temporaryMonitoringHeartbeats, beatMs } = this.#options;
+    peer.monitoredUntil = step.now + temporaryMonitoringHeartbeats * beatMs;
   }
 
   /** Makes the peer a neighbour for a while, because the peer has reported that it monitors this node. */
-  answerTo(id: NodeId): void {
+  monitorInReturn(id: NodeId): void {
     const { peers, step } = this.#dependencies;
     const peer = peers.get(id);
     if (peer === undefined) return;
 
-    const { watchingBeats, restBeatMs } = this.#options;
-    peer.watchesUntil = step.now + watchingBeats * restBeatMs;
+    const { mutualMonitoringHeartbeats, idleHeartbeatMs } = this.#options;
+    peer.monitorsThisNodeUntil = step.now + mutualMonitoringHeartbeats * idleHeartbeatMs;
   }
 
   /** Decides from the Merkle root that the peer has reported whether the peer needs a spot check. */
-  onRoot(id: NodeId, peerRoot: Digest): void {
-    const { peers, view, root } = this.#dependencies;
+  handleReportedRoot(id: NodeId, peerRoot: Digest): void {
+    const { peers, view, getRoot } = this.#dependencies;
     const peer = peers.get(id);
     if (peer === undefined) return;
 
-    const isEligibleForSpotCheck = this.isFar(id) || view.isPassive(id);
-    peer.isFarAndUnlike = isEligibleForSpotCheck && peerRoot !== root();
+    const isEligibleForSpotCheck = this.isInOtherZone(id) || view.isPassive(id);
+    peer.needsSpotCheck = isEligibleForSpotCheck && peerRoot !== getRoot();
   }
 
   /** Returns whether the peer is a passive member that is only briefly in contact, and whose health is not tracked. */
-  isGuest(id: NodeId): boolean {
+  isTemporaryContact(id: NodeId): boolean {
     const { view, detector } = this.#dependencies;
-    return view.isPassive(id) && !detector.isWatched(id);
+    return view.isPassive(id) && !detector.isNeighbour(id);
   }
 
   /** Returns whether this node has a zone, and the given member is not in that zone. */
-  isFar(id: NodeId): boolean {
-    const { self, zoneOf } = this.#dependencies;
-    const ownZone = zoneOf(self);
-    return ownZone !== null && zoneOf(id) !== ownZone;
+  isInOtherZone(id: NodeId): boolean {
+    const { self, findZone } = this.#dependencies;
+    const ownZone = findZone(self);
+    return ownZone !== null && findZone(id) !== ownZone;
   }
 
   /**
    * Returns whether this node wants to get each of the peer's heartbeats. This is false if the peer is a neighbour only
    * because the peer monitors this node.
    */
-  isWatching(id: NodeId): boolean {
+  wantsHeartbeatsFrom(id: NodeId): boolean {
     const { peers, step } = this.#dependencies;
     const peer = peers.get(id);
-    return peer !== undefined && (peer.isChosen || step.now < peer.doubtedUntil);
+    return peer !== undefined && (peer.isRegularNeighbour || step.now < peer.monitoredUntil);
   }
 
   /**
@@ -128,26 +128,26 @@ export class NeighbourSelector {
    *
    * @returns The peers that have become neighbours or have stopped being neighbours.
    */
-  look(): readonly NodeId[] {
+  updateNeighbours(): readonly NodeId[] {
     const { peers, detector, step, view } = this.#dependencies;
-    const isEveryPeerNeighbour = view.active === null && peers.size <= EVERYBODY_MAX;
+    const isEveryPeerNeighbour = view.activeMembers === null && peers.size <= MAX_PEERS_FOR_FULL_MONITORING;
     if (isEveryPeerNeighbour && !this.#isSelectionStale) return [];
 
     if (this.#isSelectionStale) this.#selectRegularNeighbours();
     this.#startSpotCheckIfDue();
 
     const changedPeers: NodeId[] = [];
-    for (const peer of peers.all()) {
-      const isTemporaryNeighbour = step.now < peer.watchesUntil || step.now < peer.doubtedUntil;
-      const shouldBeNeighbour = peer.isChosen || isTemporaryNeighbour;
-      if (shouldBeNeighbour === detector.isWatched(peer.id)) continue;
+    for (const peer of peers.listPeers()) {
+      const isTemporaryNeighbour = step.now < peer.monitorsThisNodeUntil || step.now < peer.monitoredUntil;
+      const shouldBeNeighbour = peer.isRegularNeighbour || isTemporaryNeighbour;
+      if (shouldBeNeighbour === detector.isNeighbour(peer.id)) continue;
 
-      detector.setWatched(peer.id, shouldBeNeighbour);
+      detector.setNeighbour(peer.id, shouldBeNeighbour);
       changedPeers.push(peer.id);
     }
 
     if (this.#isSelectionStale || changedPeers.length > 0) {
-      this.#nonNeighbours = [...peers.ids()].filter((id) => !detector.isWatched(id));
+      this.#nonNeighbours = [...peers.listIds()].filter((id) => !detector.isNeighbour(id));
     }
     this.#isSelectionStale = false;
     return changedPeers;
@@ -158,7 +158,7 @@ export class NeighbourSelector {
   }
 
   /** Advances the rotation to the next non-neighbour that has a P2P link. Returns that peer, or null if none has. */
-  nextNonNeighbour(): NodeId | null {
+  pickNextNonNeighbour(): NodeId | null {
     const candidateCount = this.#nonNeighbours.length;
     for (let attempt = 0; attempt < candidateCount; attempt += 1) {
       this.#rotationIndex = (this.#rotationIndex + 1) % candidateCount;
@@ -169,46 +169,50 @@ export class NeighbourSelector {
   }
 
   #startSpotCheckIfDue(): void {
-    const { self, zoneOf, step, view } = this.#dependencies;
-    const usesSpotChecks = zoneOf(self) !== null || view.active !== null;
+    const { self, findZone, step, view } = this.#dependencies;
+    const usesSpotChecks = findZone(self) !== null || view.activeMembers !== null;
     if (!usesSpotChecks) return;
-    if (step.now - this.#lastSpotCheckAt < this.#options.visitEveryMs) return;
+    if (step.now - this.#lastSpotCheckAt < this.#options.spotCheckIntervalMs) return;
 
     const target = this.#findSpotCheckTarget();
     if (target === null) return;
 
     this.#lastSpotCheckAt = step.now;
-    target.visitedAt = step.now;
-    target.isFarAndUnlike = false;
-    this.doubt(target.id);
+    target.lastSpotCheckAt = step.now;
+    target.needsSpotCheck = false;
+    this.monitorTemporarily(target.id);
   }
 
   /** Prefers the peer whose last spot check is oldest, so that a malicious member cannot attract all spot checks. */
   #findSpotCheckTarget(): Peer | null {
     let target: Peer | null = null;
-    for (const peer of this.#dependencies.peers.all()) {
-      const isCandidate = peer.isFarAndUnlike && !peer.isChosen && this.#hasUsableLink(peer.id);
+    for (const peer of this.#dependencies.peers.listPeers()) {
+      const isCandidate = peer.needsSpotCheck && !peer.isRegularNeighbour && this.#hasUsableLink(peer.id);
       if (!isCandidate) continue;
-      if (target === null || peer.visitedAt < target.visitedAt) target = peer;
+      if (target === null || peer.lastSpotCheckAt < target.lastSpotCheckAt) target = peer;
     }
     return target;
   }
 
   #selectRegularNeighbours(): void {
     const { peers, view } = this.#dependencies;
-    const allPeers = [...peers.all()];
-    const selectedIds = view.active ?? this.#selectFromRings(allPeers);
-    for (const peer of allPeers) peer.isChosen = selectedIds.has(peer.id);
+    const allPeers = [...peers.listPeers()];
+    const selectedIds = view.activeMembers ?? this.#selectFromRings(allPeers);
+    for (const peer of allPeers) peer.isRegularNeighbour = selectedIds.has(peer.id);
   }
 
   #selectFromRings(allPeers: readonly Peer[]): ReadonlySet<NodeId> {
-    const { self, zoneOf } = this.#dependencies;
-    const thisNode = { id: self, places: this.#ownRingPositions, zone: zoneOf(self) };
-    const candidates = allPeers.map((peer) => ({ id: peer.id, places: peer.places, zone: zoneOf(peer.id) }));
+    const { self, findZone } = this.#dependencies;
+    const thisNode = { id: self, ringPositions: this.#ownRingPositions, zone: findZone(self) };
+    const candidates = allPeers.map((peer) => ({
+      id: peer.id,
+      ringPositions: peer.ringPositions,
+      zone: findZone(peer.id),
+    }));
     const reachableCandidates = candidates.filter((candidate) => this.#hasUsableLink(candidate.id));
 
-    const neighboursAmongAll = zonedNeighboursOf(thisNode, candidates);
-    const neighboursAmongReachable = zonedNeighboursOf(thisNode, reachableCandidates);
+    const neighboursAmongAll = selectZoneAwareNeighbours(thisNode, candidates);
+    const neighboursAmongReachable = selectZoneAwareNeighbours(thisNode, reachableCandidates);
     return new Set([...neighboursAmongAll, ...neighboursAmongReachable]);
   }
 
@@ -216,7 +220,7 @@ export class NeighbourSelector {
   #hasUsableLink(id: NodeId): boolean {
     const { peers, detector } = this.#dependencies;
     return (['p2p', 'http'] as const).some(
-      (lung) => peers.isUp(id, lung) && detector.health(id, lung).state !== 'dead',
+      (lung) => peers.isUp(id, lung) && detector.getLinkHealth(id, lung).state !== 'dead',
     );
   }
 }

@@ -1,10 +1,15 @@
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX } from './options.ts';
-import { NEIGHBOURS_MAX, neighboursOf, placesOf, type Placed } from './neighbours.ts';
+import { MAX_PEERS_FOR_FULL_MONITORING } from './options.ts';
+import {
+  MAX_RING_NEIGHBOURS,
+  selectRingNeighbours,
+  computeRingPositions,
+  type RingParticipant,
+} from './neighbours.ts';
 
 describe('neighbours', () => {
   it('are all others in a small cluster', () => {
-    for (const members of [2, 5, EVERYBODY_MAX + 1]) {
+    for (const members of [2, 5, MAX_PEERS_FOR_FULL_MONITORING + 1]) {
       for (const watched of graphOf(members).values()) expect(watched.size).toBe(members - 1);
     }
   });
@@ -12,8 +17,8 @@ describe('neighbours', () => {
   it.each([10, 30, 300])('of %i members: at most six each, mutual, and few hops to everyone', (members) => {
     const graph = graphOf(members);
     for (const [id, watched] of graph) {
-      expect(watched.size).toBeLessThanOrEqual(NEIGHBOURS_MAX);
-      expect(watched.size).toBeGreaterThanOrEqual(NEIGHBOURS_MAX / 2);
+      expect(watched.size).toBeLessThanOrEqual(MAX_RING_NEIGHBOURS);
+      expect(watched.size).toBeGreaterThanOrEqual(MAX_RING_NEIGHBOURS / 2);
       expect(watched.has(id)).toBe(false);
       for (const other of watched) expect(graph.get(other)?.has(id)).toBe(true);
     }
@@ -26,7 +31,7 @@ describe('neighbours', () => {
     const changed = [...after].filter(([id, watched]) =>
       [...watched].some((other) => before.get(id)?.has(other) !== true),
     );
-    expect(changed.length).toBeLessThanOrEqual(NEIGHBOURS_MAX);
+    expect(changed.length).toBeLessThanOrEqual(MAX_RING_NEIGHBOURS);
   });
 
   it('keep a half that is cut off connected, and many of them are in the other half', () => {
@@ -42,15 +47,15 @@ describe('neighbours', () => {
 type Graph = ReadonlyMap<NodeId, ReadonlySet<NodeId>>;
 
 function graphOf(members: number): Graph {
-  const placed: readonly Placed[] = Array.from({ length: members }, (_, i) => {
+  const placed: readonly RingParticipant[] = Array.from({ length: members }, (_, i) => {
     const id = `12D3KooW${i}` as NodeId;
-    return { id, places: placesOf(id) };
+    return { id, ringPositions: computeRingPositions(id) };
   });
   return new Map(
-    placed.map(({ id, places }) => [
+    placed.map(({ id, ringPositions }) => [
       id,
-      neighboursOf(
-        places,
+      selectRingNeighbours(
+        ringPositions,
         placed.filter((other) => other.id !== id),
       ),
     ]),

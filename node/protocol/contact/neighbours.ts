@@ -14,10 +14,10 @@
  * @see Suresh et al.: Stable and Consistent Membership at Scale with Rapid, USENIX ATC 2018, section 4.1
  */
 import type { NodeId } from '../ids.ts';
-import { EVERYBODY_MAX, RINGS } from './options.ts';
+import { MAX_PEERS_FOR_FULL_MONITORING, RING_COUNT } from './options.ts';
 
 /** The maximum number of neighbours that the rings select in a larger cluster. */
-export const NEIGHBOURS_MAX = 2 * RINGS;
+export const MAX_RING_NEIGHBOURS = 2 * RING_COUNT;
 
 /** The number of positions on a ring. */
 const RING_SIZE = 2 ** 32;
@@ -30,17 +30,17 @@ const FNV_OFFSET_BASIS = 0x811c_9dc5;
 const FNV_PRIME = 0x0100_0193;
 
 /** A position on each ring. Each position is an integer from 0 to 2^32-1. */
-export type Places = readonly number[];
+export type RingPositions = readonly number[];
 
 /** Something that has positions on the rings. This is a member, or a whole zone in bridges.ts. */
-export interface Placed<Id extends string = NodeId> {
+export interface RingParticipant<Id extends string = NodeId> {
   readonly id: Id;
-  readonly places: Places;
+  readonly ringPositions: RingPositions;
 }
 
 /** Computes the ring positions of a member or zone from its id. */
-export function placesOf(id: string): Places {
-  return Array.from({ length: RINGS }, (_, ringIndex) => hashToRingPosition(id, ringIndex));
+export function computeRingPositions(id: string): RingPositions {
+  return Array.from({ length: RING_COUNT }, (_, ringIndex) => hashToRingPosition(id, ringIndex));
 }
 
 /**
@@ -48,11 +48,11 @@ export function placesOf(id: string): Places {
  *
  * @param candidates The possible neighbours, without the node itself.
  */
-export function neighboursOf<Id extends string>(
-  ownPositions: Places,
-  candidates: readonly Placed<Id>[],
+export function selectRingNeighbours<Id extends string>(
+  ownPositions: RingPositions,
+  candidates: readonly RingParticipant<Id>[],
 ): ReadonlySet<Id> {
-  if (candidates.length <= EVERYBODY_MAX) return new Set(candidates.map(({ id }) => id));
+  if (candidates.length <= MAX_PEERS_FOR_FULL_MONITORING) return new Set(candidates.map(({ id }) => id));
 
   const neighbours = new Set<Id>();
   for (const [ringIndex, ownPosition] of ownPositions.entries()) {
@@ -67,14 +67,18 @@ export function neighboursOf<Id extends string>(
  *
  * @param candidates The other members. The list must not be empty.
  */
-export function behind(ownPositions: Places, candidates: readonly Placed[], ringIndex: number): NodeId {
+export function getRingPredecessor(
+  ownPositions: RingPositions,
+  candidates: readonly RingParticipant[],
+  ringIndex: number,
+): NodeId {
   const ownPosition = ownPositions[ringIndex] ?? 0;
   return getNearest(candidates, ringIndex, ownPosition, BACKWARD);
 }
 
 /** Returns the first candidate that a walk around the ring reaches. In a tie, the smaller id wins. */
 function getNearest<Id extends string>(
-  candidates: readonly Placed<Id>[],
+  candidates: readonly RingParticipant<Id>[],
   ringIndex: number,
   startPosition: number,
   direction: Direction,
@@ -84,8 +88,8 @@ function getNearest<Id extends string>(
 
   let nearestId = firstCandidate.id;
   let nearestDistance = RING_SIZE;
-  for (const { id, places } of candidates) {
-    const position = places[ringIndex] ?? 0;
+  for (const { id, ringPositions } of candidates) {
+    const position = ringPositions[ringIndex] ?? 0;
     const distance = (direction * (position - startPosition) + RING_SIZE) % RING_SIZE;
 
     const isNearer = distance < nearestDistance || (distance === nearestDistance && id < nearestId);

@@ -24,7 +24,7 @@ export interface ContactOptions {
    * The delay of the first tick after an idle period. One tick then handles all events that occur within this delay.
    * The default of 10 ms is an estimate.
    */
-  readonly wakeMs: number;
+  readonly wakeUpTickDelayMs: number;
   /**
    * The heartbeat interval of a P2P link. With the default of 250 ms and a `suspicionMs` of 1000, a link that silently
    * drops all packets was measured to be detected in 1.01 to 1.05 seconds.
@@ -35,96 +35,96 @@ export interface ContactOptions {
    * processor time, which is most of the cost of an idle node. Two intervals must fit into `suspicionMs`, because
    * otherwise one late heartbeat would make the link count as dead.
    */
-  readonly restBeatMs: number;
+  readonly idleHeartbeatMs: number;
   /**
    * A node becomes idle after this long without activity. The default of 5000 ms is an estimate. Raising it keeps the
    * frequent heartbeats, and their cost, for longer.
    */
-  readonly restAfterMs: number;
+  readonly idleAfterMs: number;
   /**
    * An idle node sends its heartbeat early, to align it with a peer's heartbeat, if at most this fraction of its
    * interval remains. The default is 0.6. The value must exceed 0.5, or two nodes could keep alternating without ever
    * aligning.
    */
-  readonly joinShare: number;
+  readonly maxAlignmentFraction: number;
   /**
    * A node aligns its heartbeats only with peers whose round-trip time is at most this long. The default of 20 ms is a
    * tenth of the shortest heartbeat interval that alignment can produce.
    */
-  readonly joinRoundTripMs: number;
+  readonly maxAlignmentRttMs: number;
   /**
    * The interval of keep-alive polls between two peers, which take turns in polling each other. The default is 10000
    * ms, with a jitter of ±10 %.
    */
-  readonly warmPollMs: number;
+  readonly keepAlivePollMs: number;
   /**
    * The number of polls of neighbours for each poll of a non-neighbour. The default is 4. A poll and its response cost
    * an idle node 2 to 4 ms, and no data transfer depends on the HTTP health of a non-neighbour. Raising the value makes
    * the reported status of non-neighbours less current.
    */
-  readonly nonNeighbourPollShare: number;
+  readonly neighbourPollRatio: number;
   /**
    * The longest time for which a peer may delay its response to a long poll. The default of 1000 ms yields a sign of
    * life every second.
    */
-  readonly eagerWaitMs: number;
+  readonly longPollWaitMs: number;
   /**
    * The minimum pause between two long polls of one peer. The default of 50 ms is an estimate. Raising it delays
    * records that travel over HTTP.
    */
-  readonly eagerGapMs: number;
+  readonly longPollPauseMs: number;
   /**
    * This is added to the pause between long polls while the authors of new records send them to this node directly, so
    * that polls only have to find lost records. The default is 450 ms, which is below `longPollWaitMs`. Raising it
    * delays lost records.
    */
-  readonly pushedDelayMs: number;
+  readonly extraLongPollPauseMs: number;
   /**
    * The delay after the first failed poll. It doubles with each further failure, and has a jitter of ±20 %. The default
    * is 250 ms.
    */
-  readonly retryMinMs: number;
+  readonly minPollRetryDelayMs: number;
   /**
    * The limit of that doubling. The default is 1000 ms, because a node must notice a recovered link within 2 seconds.
    */
-  readonly retryMaxMs: number;
+  readonly maxPollRetryDelayMs: number;
   /**
    * A poll is presumed lost if it has neither succeeded nor failed after `longPollWaitMs` plus this time. The default
    * of 10000 ms exceeds the request timeout of every lung.
    */
-  readonly pollLostMs: number;
+  readonly lostPollTimeoutMs: number;
   /**
    * After a silence of this many heartbeat intervals, requests to the peer prefer HTTP. The default of 1.5 is an
    * estimate, and means that the next heartbeat is late by half an interval.
    */
-  readonly overdueBeats: number;
+  readonly overdueAfterHeartbeats: number;
   /**
    * A new P2P link is reset if it carries no message for this many heartbeat intervals. The default is 8, or 2 seconds,
    * because both ends must subscribe before they can send.
    */
-  readonly muteBeats: number;
+  readonly resetSilentLinkAfterHeartbeats: number;
   /**
    * A non-neighbour may miss this many of its turns in the rotation before it becomes suspect. The default of 2.5 is an
    * estimate.
    */
-  readonly nonNeighbourTurns: number;
+  readonly maxMissedTurns: number;
   /**
    * A peer that reports that it monitors this node is treated as a neighbour for this many idle heartbeat intervals.
    * The default of 3 is longer than that peer may be silent.
    */
-  readonly watchingBeats: number;
+  readonly mutualMonitoringHeartbeats: number;
   /**
    * A peer that has not responded to a P2P request is treated as a neighbour for this many heartbeat intervals. The
    * default of 12 is enough to detect its silence.
    */
-  readonly doubtBeats: number;
+  readonly temporaryMonitoringHeartbeats: number;
   /**
    * The minimum time between two spot checks. In a spot check, a node treats one more member as a neighbour for
    * `temporaryMonitoringHeartbeats`, if their states differ. That member is in another zone or outside the active view
    * (view.ts). The default of 30000 ms is an estimate, and costs a tenth of a permanent neighbour. Raising it delays
    * the repair if no neighbour delivers the missing records.
    */
-  readonly visitEveryMs: number;
+  readonly spotCheckIntervalMs: number;
   /**
    * The largest cluster, including this node, in which every member links with every other member. In a larger cluster,
    * a node links only with its active view (view.ts). The default of Infinity is for simulations, and real nodes use 16
@@ -141,7 +141,7 @@ export interface ContactOptions {
    * A temporary contact with a member outside the active view ends after this much silence. The default of 5000 ms
    * exceeds the timeout of every request.
    */
-  readonly guestMs: number;
+  readonly temporaryContactTimeoutMs: number;
   /**
    * A peer that is silent on both lungs for this long is forgotten until the next contact. The default is 600000 ms (10
    * minutes).
@@ -169,29 +169,29 @@ export interface ContactOptions {
 /** The default options. The comments of `ContactOptions` explain each value. */
 export const CONTACT_DEFAULTS: ContactOptions = {
   tickMs: 100,
-  wakeMs: 10,
+  wakeUpTickDelayMs: 10,
   beatMs: 250,
-  restBeatMs: 500,
-  restAfterMs: 5_000,
-  joinShare: 0.6,
-  joinRoundTripMs: 20,
-  warmPollMs: 10_000,
-  nonNeighbourPollShare: 4,
-  eagerWaitMs: 1_000,
-  eagerGapMs: 50,
-  pushedDelayMs: 450,
-  retryMinMs: 250,
-  retryMaxMs: 1_000,
-  pollLostMs: 10_000,
-  overdueBeats: 1.5,
-  muteBeats: 8,
-  nonNeighbourTurns: 2.5,
-  watchingBeats: 3,
-  doubtBeats: 12,
-  visitEveryMs: 30_000,
+  idleHeartbeatMs: 500,
+  idleAfterMs: 5_000,
+  maxAlignmentFraction: 0.6,
+  maxAlignmentRttMs: 20,
+  keepAlivePollMs: 10_000,
+  neighbourPollRatio: 4,
+  longPollWaitMs: 1_000,
+  longPollPauseMs: 50,
+  extraLongPollPauseMs: 450,
+  minPollRetryDelayMs: 250,
+  maxPollRetryDelayMs: 1_000,
+  lostPollTimeoutMs: 10_000,
+  overdueAfterHeartbeats: 1.5,
+  resetSilentLinkAfterHeartbeats: 8,
+  maxMissedTurns: 2.5,
+  mutualMonitoringHeartbeats: 3,
+  temporaryMonitoringHeartbeats: 12,
+  spotCheckIntervalMs: 30_000,
   fullMeshMax: Infinity,
   addressWaitMs: 5_000,
-  guestMs: 5_000,
+  temporaryContactTimeoutMs: 5_000,
   forgetMs: 600_000,
   graceMs: 7 * DAY_MS,
   absenceMs: 7 * DAY_MS,
@@ -221,38 +221,38 @@ export interface DetectorOptions {
    * Replaces `suspectMs` for an idle peer. The default of 700 ms lets a heartbeat with an interval of 500 ms be 200 ms
    * late.
    */
-  readonly restingSuspectMs: number;
+  readonly idleSuspectMs: number;
   /**
    * The silence after which the HTTP link of a peer that gets long polls is suspect. The default of 3000 ms is three
    * long polls.
    */
-  readonly httpFreshMs: number;
+  readonly httpSuspectMs: number;
   /**
    * The silence after which an HTTP link is dead. This is the only limit for a peer that gets keep-alive polls. The
    * default of 25000 ms is two and a half of those polls.
    */
-  readonly httpWarmMs: number;
+  readonly httpDeadMs: number;
 }
 
 export const DETECTOR_DEFAULTS: DetectorOptions = {
   suspicionMs: 1_000,
   suspectMs: 600,
-  restingSuspectMs: 700,
-  httpFreshMs: 3 * CONTACT_DEFAULTS.eagerWaitMs,
-  httpWarmMs: 25_000,
+  idleSuspectMs: 700,
+  httpSuspectMs: 3 * CONTACT_DEFAULTS.longPollWaitMs,
+  httpDeadMs: 25_000,
 };
 
 /** The number of consecutive failed polls that make a link dead. One failure may just be a closed connection. */
-export const FAILURES_TO_DEAD = 2;
+export const POLL_FAILURES_UNTIL_DEAD = 2;
 
 /** A distant peer may take this many times its usual round-trip time to respond. The value is an estimate. */
-export const ROUND_TRIPS_FOR_AN_ANSWER = 3;
+export const RESPONSE_TIMEOUT_RTT_FACTOR = 3;
 
 /**
  * The number of recent round-trip times that are remembered for each peer. The value is an estimate. It is large enough
  * to outlast the slow responses while nodes catch up after a partition, and small enough to adapt to a new route.
  */
-export const ROUND_TRIPS_KEPT = 8;
+export const RTT_HISTORY_LENGTH = 8;
 
 // ── neighbours.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -260,10 +260,10 @@ export const ROUND_TRIPS_KEPT = 8;
  * The number of hash rings that select neighbours. A node has two neighbours on each ring, so each additional ring
  * costs the heartbeats of two more peers.
  */
-export const RINGS = 3;
+export const RING_COUNT = 3;
 
 /** With this many peers or fewer, every peer is a neighbour. A returning member is then detected fastest. */
-export const EVERYBODY_MAX = 8;
+export const MAX_PEERS_FOR_FULL_MONITORING = 8;
 
 // ── bridges.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -271,7 +271,7 @@ export const EVERYBODY_MAX = 8;
  * The number of neighbour pairs that connect two zones. With two pairs, one pair remains if a member fails or is
  * malicious. Each pair costs up to 8 heartbeats per second.
  */
-export const BRIDGES = 2;
+export const BRIDGES_PER_ZONE_PAIR = 2;
 
 // ── peers.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -280,7 +280,7 @@ export const BRIDGES = 2;
  * node, for example from behind a firewall. The number is limited because anyone with the cluster key can invent node
  * ids, and each id costs a few KiB and a line in the status report.
  */
-export const STRANGERS_MAX = 256;
+export const MAX_UNLINKED_PEERS = 256;
 
 // ── members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -288,25 +288,25 @@ export const STRANGERS_MAX = 256;
  * At most this much of the time between two steps of the core counts as time during which the node was running. One
  * minute exceeds the longest heartbeat interval that can be configured.
  */
-export const AWAKE_STEP_MAX_MS = 60_000;
+export const MAX_RUNNING_TIME_PER_STEP_MS = 60_000;
 
 /**
  * The minimum time between two checks for silent members. The value is an estimate: one second is negligible compared
  * with time limits of minutes.
  */
-export const SWEEP_EVERY_MS = 1_000;
+export const SILENCE_CHECK_INTERVAL_MS = 1_000;
 
 /**
  * The minimum time between two writes of the members' silence to the store. This causes one flush per minute, and only
  * while a member is silent. A restart forgets at most this much silence.
  */
-export const PERSIST_EVERY_MS = 60_000;
+export const SILENCE_PERSIST_INTERVAL_MS = 60_000;
 
 /**
  * The maximum number of remembered members, including silent members. It equals the number that the store can save
  * (state/metadata.ts), and is 16 times the size of the largest cluster that was tested.
  */
-export const MEMBERS_MAX = 4_096;
+export const MAX_KNOWN_MEMBERS = 4_096;
 
 // ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -315,12 +315,12 @@ export const MEMBERS_MAX = 4_096;
  * message from the peer. After its own poll, it waits this many intervals, so that the peer polls first. The margin
  * exceeds the jitter of both nodes.
  */
-export const OTHERS_TURN = 1.25;
+export const INTERVALS_AFTER_OWN_POLL = 1.25;
 
 /** After this many doublings, the delay of a retry exceeds any configured maximum. */
-export const DOUBLINGS_MAX = 16;
+export const MAX_POLL_RETRY_DOUBLINGS = 16;
 
 // Each of these values is the fraction of its interval by which a poll may be randomly earlier or later.
-export const WARM_JITTER = 0.1;
+export const KEEP_ALIVE_JITTER = 0.1;
 export const NON_NEIGHBOUR_JITTER = 0.1;
 export const RETRY_JITTER = 0.2;

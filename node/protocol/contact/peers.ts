@@ -11,85 +11,85 @@
  */
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import { placesOf, type Placed } from './neighbours.ts';
-import { STRANGERS_MAX } from './options.ts';
+import { computeRingPositions, type RingParticipant } from './neighbours.ts';
+import { MAX_UNLINKED_PEERS } from './options.ts';
 
 /** The health of one peer on one lung, and the evidence for it. Only the failure detector changes these fields. */
-export interface Link {
+export interface PeerLink {
   /** Numbers the links in the order of their creation. */
-  readonly number: number;
+  readonly creationIndex: number;
   state: LinkState;
   /** When the last message arrived, or null if no message has ever arrived. */
-  heardAt: number | null;
+  lastSeenAt: number | null;
   /** When the last message arrived, on the scaled clock. */
-  heardScaledMs: number;
+  lastSeenScaledMs: number;
   /** The latest round-trip time, or null if none has been measured. */
   rttMs: number | null;
   /** The last few round-trip times, from the oldest to the newest. They are recorded only for HTTP. */
-  recentRttMs: readonly number[];
+  recentRttsMs: readonly number[];
   /** The deadline for the response to the oldest pending poll, on the scaled clock, or null if no poll is pending. */
-  dueScaledMs: number | null;
+  responseDeadlineScaledMs: number | null;
   /** The number of polls that have failed since the last message. */
-  failures: number;
+  failedPollCount: number;
   /**
    * When the peer last changed from a non-neighbour to a neighbour, on the scaled clock, or 0 if it never did. Silence
    * before that time is ignored.
    */
-  judgedFromMs: number;
+  neighbourSinceScaledMs: number;
 }
 
 /** The entry for one peer. Each group of fields is changed by only one class. */
-export interface Peer extends Placed {
+export interface Peer extends RingParticipant {
   // These fields are changed by `PeerTable`.
   /** Whether each lung has a link to the peer: a connection for P2P, or a URL for HTTP. A link need not be healthy. */
   readonly isUp: Record<LungName, boolean>;
   /** When the P2P link came up. */
-  p2pSince: number;
+  p2pUpSince: number;
   /** When the last message arrived over either lung. */
-  heardAt: number;
+  lastSeenAt: number;
 
   // These fields are changed by the failure detector.
   /** The health on each lung. An entry is null until a message has been sent or received over that lung. */
-  readonly links: Record<LungName, Link | null>;
-  isWatched: boolean;
+  readonly links: Record<LungName, PeerLink | null>;
+  isNeighbour: boolean;
   /** Whether HTTP carries the peer's data because gossip does not reach it. Its HTTP link then has a short timeout. */
-  isEager: boolean;
+  isServedByHttp: boolean;
   /** Whether the peer has reported that it sends heartbeats at the longer interval of an idle node. */
-  isResting: boolean;
+  isIdle: boolean;
 
   // These fields are changed by the neighbour selector.
   /** Whether the hash rings have selected the peer as a neighbour. */
-  isChosen: boolean;
+  isRegularNeighbour: boolean;
   /** The peer is a temporary neighbour until this time, because it failed to respond or is being spot-checked. */
-  doubtedUntil: number;
+  monitoredUntil: number;
   /** The peer is a temporary neighbour until this time, because it has reported that it monitors this node. */
-  watchesUntil: number;
+  monitorsThisNodeUntil: number;
   /**
    * Whether the peer is in another zone or outside the active view, and last reported a state that differed from this
    * node's.
    */
-  isFarAndUnlike: boolean;
+  needsSpotCheck: boolean;
   /** When the peer last became a temporary neighbour for that reason. */
-  visitedAt: number;
+  lastSpotCheckAt: number;
 
   // These fields are changed by the poll scheduler.
   /** When the poll that is in flight was sent, or null if no poll is in flight. */
-  polledAt: number | null;
+  pollSentAt: number | null;
   /** When the next keep-alive poll is due, or null if none is scheduled. */
-  warmAt: number | null;
+  keepAlivePollDueAt: number | null;
 }
 
 /** Holds the peers in the order of first contact. The methods ignore ids that are not in the table. */
-export class Peers {
+export class PeerTable {
   readonly #peers = new Map<NodeId, Peer>();
   /** The peers that have no link on either lung, starting with the peer that was seen least recently. */
   readonly #unlinkedPeers = new Set<NodeId>();
 
-  ids(): IterableIterator<NodeId> {
+  listIds(): IterableIterator<NodeId> {
     return this.#peers.keys();
   }
 
-  all(): IterableIterator<Peer> {
+  listPeers(): IterableIterator<Peer> {
     return this.#peers.values();
   }
 
@@ -105,51 +105,51 @@ export class Peers {
     return this.#peers.get(id);
   }
 
-  meet(id: NodeId, now: number): void {
+  add(id: NodeId, now: number): void {
     this.#peers.set(id, {
       id,
-      places: placesOf(id),
+      ringPositions: computeRingPositions(id),
       isUp: { p2p: false, http: false },
-      p2pSince: now,
-      heardAt: now,
+      p2pUpSince: now,
+      lastSeenAt: now,
       links: { p2p: null, http: null },
-      isWatched: true,
-      isEager: false,
-      isResting: false,
-      isChosen: true,
-      doubtedUntil: now,
-      watchesUntil: now,
-      isFarAndUnlike: false,
-      visitedAt: -Infinity,
-      polledAt: null,
-      warmAt: null,
+      isNeighbour: true,
+      isServedByHttp: false,
+      isIdle: false,
+      isRegularNeighbour: true,
+      monitoredUntil: now,
+      monitorsThisNodeUntil: now,
+      needsSpotCheck: false,
+      lastSpotCheckAt: -Infinity,
+      pollSentAt: null,
+      keepAlivePollDueAt: null,
     });
     this.#unlinkedPeers.add(id);
   }
 
-  forget(id: NodeId): void {
+  remove(id: NodeId): void {
     this.#peers.delete(id);
     this.#unlinkedPeers.delete(id);
   }
 
   /** The peer that should be forgotten because too many peers have no link, or null if the limit is not exceeded. */
-  get surplus(): NodeId | null {
-    if (this.#unlinkedPeers.size <= STRANGERS_MAX) return null;
+  get peerToEvict(): NodeId | null {
+    if (this.#unlinkedPeers.size <= MAX_UNLINKED_PEERS) return null;
 
     const [leastRecentlySeen] = this.#unlinkedPeers;
     return leastRecentlySeen ?? null;
   }
 
-  up(id: NodeId, lung: LungName, now: number): void {
+  markLinkUp(id: NodeId, lung: LungName, now: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
     peer.isUp[lung] = true;
     this.#unlinkedPeers.delete(id);
-    if (lung === 'p2p') peer.p2pSince = now;
+    if (lung === 'p2p') peer.p2pUpSince = now;
   }
 
-  down(id: NodeId, lung: LungName): void {
+  markLinkDown(id: NodeId, lung: LungName): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
@@ -161,11 +161,11 @@ export class Peers {
     return this.#peers.get(id)?.isUp[lung] ?? false;
   }
 
-  heard(id: NodeId, now: number): void {
+  markSeen(id: NodeId, now: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
-    peer.heardAt = now;
+    peer.lastSeenAt = now;
 
     // Deleting an unlinked peer and adding it again moves it to the end of the set.
     const wasUnlinked = this.#unlinkedPeers.delete(id);
@@ -173,11 +173,11 @@ export class Peers {
   }
 
   /** Returns how long ago the P2P link came up. */
-  p2pAgeMs(id: NodeId, now: number): number {
-    return now - (this.#peers.get(id)?.p2pSince ?? now);
+  getP2pLinkAgeMs(id: NodeId, now: number): number {
+    return now - (this.#peers.get(id)?.p2pUpSince ?? now);
   }
 
-  silentMs(id: NodeId, now: number): number {
-    return now - (this.#peers.get(id)?.heardAt ?? now);
+  getSilentMs(id: NodeId, now: number): number {
+    return now - (this.#peers.get(id)?.lastSeenAt ?? now);
   }
 }

@@ -18,22 +18,22 @@
  */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { zonedNeighboursOf, type Zoned } from './bridges.ts';
+import { selectZoneAwareNeighbours, type ZonedRingParticipant } from './bridges.ts';
 import type { ContactOptions } from './options.ts';
-import type { Members } from './members.ts';
-import { behind, placesOf, type Places } from './neighbours.ts';
-import type { Reachability } from './reach.ts';
+import type { MemberTable } from './members.ts';
+import { getRingPredecessor, computeRingPositions, type RingPositions } from './neighbours.ts';
+import type { Reachability } from './reachability.ts';
 
-export interface ViewModules {
+export interface PartialViewDependencies {
   readonly self: NodeId;
   readonly step: Step;
   readonly rng: () => number;
-  readonly members: Members;
-  readonly reach: Pick<Reachability, 'isLinked'>;
+  readonly members: MemberTable;
+  readonly reachability: Pick<Reachability, 'hasHealthyP2pLink'>;
   /** Returns the zone (site or rack) of a node, or null if none is known. */
-  readonly zoneOf: (id: NodeId) => string | null;
+  readonly findZone: (id: NodeId) => string | null;
   /** Returns whether the operator has revoked the node or has not admitted it. */
-  readonly isOutsider: (id: NodeId) => boolean;
+  readonly isNonMember: (id: NodeId) => boolean;
   /** Returns whether this node or other members have found the member to be dead. */
   readonly isSuspected: (id: NodeId) => boolean;
   readonly hasP2pLink: (id: NodeId) => boolean;
@@ -41,11 +41,11 @@ export interface ViewModules {
 
 /** Maintains the active view. All points in time are in ms on the monotonic clock. */
 export class PartialView {
-  readonly #dependencies: ViewModules;
+  readonly #dependencies: PartialViewDependencies;
   readonly #options: ContactOptions;
   /** The members whose URL is known. They are remembered here, because the HTTP transport reports each only once. */
   readonly #membersWithUrl = new Set<NodeId>();
-  #ringPositionCache = new Map<NodeId, Places>();
+  #ringPositionCache = new Map<NodeId, RingPositions>();
   #activeMembers: ReadonlySet<NodeId> | null = null;
   /** The members that forward gossip to this node. The first is this node's predecessor on the first ring. */
   #gossipSources: readonly NodeId[] = [];
@@ -61,13 +61,13 @@ export class PartialView {
   #allMembersUpSince: number | null = null;
   #lastSpotCheckAt = 0;
 
-  constructor(dependencies: ViewModules, options: ContactOptions) {
+  constructor(dependencies: PartialViewDependencies, options: ContactOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
 
   /** The members of the active view, or null if the cluster is small and this node is in contact with all members. */
-  get active(): ReadonlySet<NodeId> | null {
+  get activeMembers(): ReadonlySet<NodeId> | null {
     return this.#activeMembers;
   }
 
@@ -75,18 +75,18 @@ export class PartialView {
     return this.#activeMembers !== null && !this.#activeMembers.has(id);
   }
 
-  get urls(): ReadonlySet<NodeId> {
+  get membersWithUrl(): ReadonlySet<NodeId> {
     return this.#membersWithUrl;
   }
 
-  setUrl(id: NodeId, isKnown: boolean): void {
+  setUrlKnown(id: NodeId, isKnown: boolean): void {
     if (isKnown) this.#membersWithUrl.add(id);
     else this.#membersWithUrl.delete(id);
     this.#isStale = true;
   }
 
   /** Whether so many members have responded that the cluster is large, although this node has no active view yet. */
-  get isOutgrown(): boolean {
+  get hasOutgrownFullMesh(): boolean {
     return this.#activeMembers === null && this.#membersWithUrl.size >= this.#options.fullMeshMax;
   }
 
@@ -105,7 +105,7 @@ export class PartialView {
   }
 
   /** How long all members have been up. It is 0 while a member is down. */
-  get wholeMs(): number {
+  get allMembersUpForMs(): number {
     if (this.#allMembersUpSince === null) return 0;
     return this.#dependencies.step.now - this.#allMembersUpSince;
   }
@@ -114,19 +114,19 @@ export class PartialView {
    * Returns whether this member need not forward gossip to this node. Gossip from other zones is always wanted. So is
    * gossip from all members while the first gossip source is unreachable.
    */
-  isLazyWith(id: NodeId): boolean {
-    const { self, reach, zoneOf } = this.#dependencies;
+  declinesGossipFrom(id: NodeId): boolean {
+    const { self, reachability, findZone } = this.#dependencies;
     const [firstSource] = this.#gossipSources;
-    if (firstSource === undefined || !reach.isLinked(firstSource)) return false;
+    if (firstSource === undefined || !reachability.hasHealthyP2pLink(firstSource)) return false;
 
-    return !this.#gossipSources.includes(id) && zoneOf(id) === zoneOf(self);
+    return !this.#gossipSources.includes(id) && findZone(id) === findZone(self);
   }
 
   /** Selects the view again if anything relevant has changed, and returns whether the active view is now different. */
-  look(): boolean {
+  update(): boolean {
     const { step, members } = this.#dependencies;
     const addressMissingMs = this.#addressMissingSince === null ? 0 : step.now - this.#addressMissingSince;
-    const needsAddressFallback = addressMissingMs > step.scaledMs(this.#options.addressWaitMs);
+    const needsAddressFallback = addressMissingMs > step.scaleByLoad(this.#options.addressWaitMs);
 
     const isUpToDate =
       !this.#isStale &&
@@ -149,21 +149,21 @@ export class PartialView {
    *
    * @returns The member, or null if no spot check is due or the random pick was not a passive member.
    */
-  nextVisit(): NodeId | null {
-    const { step, rng, isOutsider } = this.#dependencies;
+  pickSpotCheckTarget(): NodeId | null {
+    const { step, rng, isNonMember } = this.#dependencies;
     if (this.#activeMembers === null) return null;
-    if (step.now - this.#lastSpotCheckAt < this.#options.visitEveryMs) return null;
+    if (step.now - this.#lastSpotCheckAt < this.#options.spotCheckIntervalMs) return null;
     this.#lastSpotCheckAt = step.now;
 
     const candidateIds = [...this.#membersWithUrl];
     const id = candidateIds[Math.floor(rng() * candidateIds.length)];
-    if (id === undefined || !this.isPassive(id) || isOutsider(id)) return null;
+    if (id === undefined || !this.isPassive(id) || isNonMember(id)) return null;
     return id;
   }
 
   /** Selects the gossip sources and the active view. Returns the view, or null if the cluster is small. */
   #selectActiveView(): ReadonlySet<NodeId> | null {
-    const { self, zoneOf } = this.#dependencies;
+    const { self, findZone } = this.#dependencies;
     const candidates = this.#listCandidates();
     if (candidates === null) {
       this.#gossipSources = [];
@@ -171,19 +171,19 @@ export class PartialView {
       return null;
     }
 
-    const thisNode = { id: self, places: placesOf(self), zone: zoneOf(self) };
+    const thisNode = { id: self, ringPositions: computeRingPositions(self), zone: findZone(self) };
     const liveCandidates = candidates.filter(({ id }) => !this.isDown(id));
-    const neighboursAmongLive = zonedNeighboursOf(thisNode, liveCandidates);
+    const neighboursAmongLive = selectZoneAwareNeighbours(thisNode, liveCandidates);
     this.#trackMissingAddresses(neighboursAmongLive);
     this.#trackAllMembersUp(liveCandidates.length === candidates.length);
 
     const usableCandidates = this.#usesAddressFallback
       ? liveCandidates.filter(({ id }) => this.hasAddress(id))
       : liveCandidates;
-    this.#gossipSources = feedersOf(thisNode, usableCandidates);
+    this.#gossipSources = selectGossipSources(thisNode, usableCandidates);
 
-    const neighboursAmongAll = zonedNeighboursOf(thisNode, candidates);
-    const neighboursAmongUsable = zonedNeighboursOf(thisNode, usableCandidates);
+    const neighboursAmongAll = selectZoneAwareNeighbours(thisNode, candidates);
+    const neighboursAmongUsable = selectZoneAwareNeighbours(thisNode, usableCandidates);
     return new Set([...neighboursAmongAll, ...neighboursAmongLive, ...neighboursAmongUsable]);
   }
 
@@ -198,7 +198,8 @@ export class PartialView {
 
     // A member that no longer counts towards quorums is not a candidate. It is still treated as down until its grace
     // period ends.
-    const areAllMembersUp = areAllCandidatesUp && [...members.graced()].every((id) => members.counts(id));
+    const areAllMembersUp =
+      areAllCandidatesUp && [...members.listMembersInGracePeriod()].every((id) => members.isCounted(id));
     if (areAllMembersUp) this.#allMembersUpSince ??= step.now;
     else this.#allMembersUpSince = null;
   }
@@ -208,13 +209,13 @@ export class PartialView {
    *
    * @returns The candidates for the view, or null if the cluster is small.
    */
-  #listCandidates(): readonly Zoned[] | null {
-    const { members, zoneOf, isOutsider } = this.#dependencies;
-    const countedMembers = [...members.known()].filter((member) => member.counts);
-    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isOutsider(id) && !members.hasStopped(id));
+  #listCandidates(): readonly ZonedRingParticipant[] | null {
+    const { members, findZone, isNonMember } = this.#dependencies;
+    const countedMembers = [...members.listKnownMembers()].filter((member) => member.counts);
+    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isNonMember(id) && !members.hasStopped(id));
 
     // Only nodes that this node has actually seen make the cluster large, because a malicious member can invent ids.
-    const seenMemberIds = countedMembers.filter((member) => member.heardAtMs > 0).map(({ id }) => id);
+    const seenMemberIds = countedMembers.filter((member) => member.lastSeenAtMs > 0).map(({ id }) => id);
     const seenIds = new Set([...idsWithUrl, ...seenMemberIds]);
     if (seenIds.size < this.#options.fullMeshMax) return null;
 
@@ -222,24 +223,29 @@ export class PartialView {
     const candidateIds = new Set([...countedIds, ...idsWithUrl]);
     const candidates = Array.from(candidateIds, (id) => ({
       id,
-      places: this.#ringPositionCache.get(id) ?? placesOf(id),
-      zone: zoneOf(id),
+      ringPositions: this.#ringPositionCache.get(id) ?? computeRingPositions(id),
+      zone: findZone(id),
     }));
 
-    this.#ringPositionCache = new Map(candidates.map(({ id, places }) => [id, places]));
+    this.#ringPositionCache = new Map(candidates.map(({ id, ringPositions }) => [id, ringPositions]));
     return candidates;
   }
 }
 
 /** Selects the members from which a node gets gossip. They are its predecessors on one or two rings within its zone. */
-export function feedersOf(self: Zoned, candidates: readonly Zoned[]): readonly NodeId[] {
+export function selectGossipSources(
+  self: ZonedRingParticipant,
+  candidates: readonly ZonedRingParticipant[],
+): readonly NodeId[] {
   const sameZoneCandidates = candidates.filter(({ zone }) => zone === self.zone);
   if (sameZoneCandidates.length === 0) return [];
 
   // The position on the third ring serves as a stable coin toss, which gives half of the nodes a second source.
-  const thirdRingPosition = self.places[2] ?? 0;
+  const thirdRingPosition = self.ringPositions[2] ?? 0;
   const ringIndexes = thirdRingPosition % 2 === 0 ? [0] : [0, 1];
-  return ringIndexes.map((ringIndex) => behind(self.places, sameZoneCandidates, ringIndex));
+  return ringIndexes.map((ringIndex) =>
+    getRingPredecessor(self.ringPositions, sameZoneCandidates, ringIndex),
+  );
 }
 
 function areViewsEqual(first: ReadonlySet<NodeId> | null, second: ReadonlySet<NodeId> | null): boolean {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { AckRequests } from './ack-requests.ts';
-import { ACK_REQUESTS_DEFAULTS } from './options.ts';
+import { AckRequestQueues } from './ack-requests.ts';
+import { ACK_REQUEST_DEFAULTS } from './options.ts';
 
 const MEMBER = testIdentity(2).id;
 const RECORDS = Array.from({ length: 32 }, (_, n) =>
@@ -35,23 +35,23 @@ it('repeats refused writes together, and ever more rarely', () => {
   expect([0, 99, 100, 299, 300].map((now) => play(now).asked)).toEqual([1, 0, 1, 0, 1]);
 });
 
-function laneOf(writes: readonly (readonly boolean[])[], push: number) {
-  const requests = new AckRequests(() => true, ACK_REQUESTS_DEFAULTS);
+function laneOf(writes: readonly (readonly boolean[])[], maxPushBytes: number) {
+  const requests = new AckRequestQueues(() => true, ACK_REQUEST_DEFAULTS);
   const unused = [...RECORDS];
-  writes.forEach(({ length }, request) => requests.offer(MEMBER, request, unused.splice(0, length)));
+  writes.forEach(({ length }, request) => requests.enqueue(MEMBER, request, unused.splice(0, length)));
   const refused = new Set<SignedRecord>(RECORDS.filter((_, n) => writes.flat()[n] === true));
   const taken = new Set<SignedRecord>();
   /** Answers questions until the lane has no more at this time. */
   const play = (now: number) => {
     const completed: number[] = [];
     for (let asked = 0; asked < 100; asked += 1) {
-      const records = requests.next(MEMBER, now, { push, mayPush: () => true });
+      const records = requests.startNextRequest(MEMBER, now, { maxPushBytes, canPush: () => true });
       if (records === null) return { completed, asked };
       const count = records.filter((record) => refused.has(record)).length;
-      if (count > 0) requests.failed(MEMBER, now, { refused: count });
+      if (count > 0) requests.handleFailure(MEMBER, now, { refused: count });
       else {
         for (const record of records) taken.add(record);
-        completed.push(...requests.answered(MEMBER));
+        completed.push(...requests.handleSuccess(MEMBER));
       }
     }
     throw new Error('the lane never pauses');

@@ -12,19 +12,19 @@
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { countThatFits } from './batch.ts';
-import type { AckRequestsOptions } from './options.ts';
+import { countRecordsThatFit } from './batch.ts';
+import type { AckRequestOptions } from './options.ts';
 
 /** The limits of one request to a particular member. */
-export interface AckLimits {
+export interface AckRequestLimits {
   /** The maximum size of the records in the request, in bytes. */
-  readonly push: number;
+  readonly maxPushBytes: number;
   /** Returns false for a record that would not reach the member, or that the member would not accept. */
-  readonly mayPush: (record: SignedRecord) => boolean;
+  readonly canPush: (record: SignedRecord) => boolean;
 }
 
 /** The reason why a request was not acknowledged. */
-export type AckFailure =
+export type AckRequestFailure =
   /** No valid response arrived. */
   | 'unanswered'
   /** This node cancelled the request in order to use the other transport. The request is repeated without a pause. */
@@ -68,24 +68,24 @@ interface MemberQueues {
  * Holds, for each member, the records whose acknowledgement must be requested directly. A write is identified by its
  * request number. The parameter `now` is in ms on the monotonic clock.
  */
-export class AckRequests {
+export class AckRequestQueues {
   readonly #isWritePending: (writeNumber: number) => boolean;
-  readonly #options: AckRequestsOptions;
+  readonly #options: AckRequestOptions;
   readonly #queuesByMember = new Map<NodeId, MemberQueues>();
 
   /** @param isWritePending Returns whether the write is still waiting for acknowledgements. */
-  constructor(isWritePending: (writeNumber: number) => boolean, options: AckRequestsOptions) {
+  constructor(isWritePending: (writeNumber: number) => boolean, options: AckRequestOptions) {
     this.#isWritePending = isWritePending;
     this.#options = options;
   }
 
   /** Queues the records of a write for this member. The write is ignored if the member's queues are full. */
-  offer(member: NodeId, writeNumber: number, records: readonly SignedRecord[]): void {
+  enqueue(member: NodeId, writeNumber: number, records: readonly SignedRecord[]): void {
     const queues = this.#getOrCreateQueues(member);
-    if (queues.bytesSinceCleanup > this.#options.sweepBytes) this.#removeFinishedWrites(queues);
+    if (queues.bytesSinceCleanup > this.#options.cleanupAfterBytes) this.#removeFinishedWrites(queues);
 
     const queuedCount = queues.mainQueue.entries.length + queues.refusedQueue.entries.length;
-    if (queuedCount + records.length > this.#options.waitingMax) return;
+    if (queuedCount + records.length > this.#options.maxQueuedRecords) return;
 
     records.forEach((record, index) => {
       const isLastRecord = index === records.length - 1;
@@ -103,23 +103,23 @@ export class AckRequests {
    *
    * @returns The records, or null if a request is already in flight or nothing is ready to be sent.
    */
-  next(member: NodeId, now: number, limits: AckLimits): readonly SignedRecord[] | null {
+  startNextRequest(member: NodeId, now: number, limits: AckRequestLimits): readonly SignedRecord[] | null {
     const queues = this.#queuesByMember.get(member);
     if (queues === undefined || queues.inFlight !== null) return null;
-    const maxBytes = Math.min(this.#options.batchBytesMax, limits.push);
+    const maxBytes = Math.min(this.#options.maxBatchBytes, limits.maxPushBytes);
 
     for (const sourceQueue of [queues.refusedQueue, queues.mainQueue]) {
       if (now < sourceQueue.pausedUntil) continue;
       const { entries } = sourceQueue;
 
       // A write whose next record cannot be delivered is dropped. That write times out, but delays no other write.
-      while (entries[0] !== undefined && !limits.mayPush(entries[0].record)) {
+      while (entries[0] !== undefined && !limits.canPush(entries[0].record)) {
         entries.splice(0, countRecordsOfFirstWrite(entries));
       }
 
       const sendsOneWrite = sourceQueue === queues.mainQueue && entries[0]?.mustBeSentAlone === true;
       const candidates = sendsOneWrite ? entries.slice(0, countRecordsOfFirstWrite(entries)) : entries;
-      const recordCount = countThatFits(iterateRecords(candidates), maxBytes);
+      const recordCount = countRecordsThatFit(iterateRecords(candidates), maxBytes);
       if (recordCount === 0) continue;
 
       const requestEntries = entries.splice(0, recordCount);
@@ -130,7 +130,7 @@ export class AckRequests {
   }
 
   /** Returns the records of the request in flight, or null if no write needs their acknowledgement any more. */
-  awaited(member: NodeId): readonly SignedRecord[] | null {
+  findRecordsNeedingAck(member: NodeId): readonly SignedRecord[] | null {
     const entries = this.#queuesByMember.get(member)?.inFlight?.entries ?? [];
     const completesPendingWrite = entries.some(
       ({ completesWrite }) => completesWrite !== null && this.#isWritePending(completesWrite),
@@ -149,20 +149,20 @@ export class AckRequests {
    *
    * @returns The request numbers of the writes that the member now has completely.
    */
-  answered(member: NodeId): readonly number[] {
+  handleSuccess(member: NodeId): readonly number[] {
     const queues = this.#queuesByMember.get(member);
     if (queues === undefined || queues.inFlight === null) return [];
 
     const { entries, sourceQueue } = queues.inFlight;
     queues.inFlight = null;
-    sourceQueue.nextPauseMs = this.#options.pauseMs;
+    sourceQueue.nextPauseMs = this.#options.minRetryDelayMs;
 
     const writeNumbers = entries.map(({ completesWrite }) => completesWrite);
     return writeNumbers.filter((writeNumber) => writeNumber !== null);
   }
 
   /** Records that the request in flight was not acknowledged. The writes that are still pending will be sent again. */
-  failed(member: NodeId, now: number, failure: AckFailure): void {
+  handleFailure(member: NodeId, now: number, failure: AckRequestFailure): void {
     const queues = this.#queuesByMember.get(member);
     if (queues === undefined || queues.inFlight === null) return;
 
@@ -197,7 +197,7 @@ export class AckRequests {
     now: number,
   ): void {
     if (refusedQueue.entries.length === 0) {
-      refusedQueue.nextPauseMs = this.#options.pauseMs;
+      refusedQueue.nextPauseMs = this.#options.minRetryDelayMs;
       this.#pauseQueue(refusedQueue, now);
     }
 
@@ -225,7 +225,7 @@ export class AckRequests {
   /** Pauses the queue, and doubles the length of the next pause. */
   #pauseQueue(queue: RetryQueue, now: number): void {
     queue.pausedUntil = now + queue.nextPauseMs;
-    queue.nextPauseMs = Math.min(2 * queue.nextPauseMs, this.#options.pauseMaxMs);
+    queue.nextPauseMs = Math.min(2 * queue.nextPauseMs, this.#options.maxRetryDelayMs);
   }
 
   /** Removes the records of the writes that have succeeded or timed out. */
@@ -258,7 +258,7 @@ export class AckRequests {
   }
 
   #createQueue(): RetryQueue {
-    return { entries: [], pausedUntil: 0, nextPauseMs: this.#options.pauseMs };
+    return { entries: [], pausedUntil: 0, nextPauseMs: this.#options.minRetryDelayMs };
   }
 }
 

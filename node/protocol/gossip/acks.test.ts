@@ -1,65 +1,67 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { AckRequests } from './ack-requests.ts';
-import { Acks } from './acks.ts';
-import { ACK_PATIENCE_MS, ACK_REQUESTS_DEFAULTS } from './options.ts';
+import { AckRequestQueues } from './ack-requests.ts';
+import { AckTracker } from './acks.ts';
+import { GOSSIP_ACK_WAIT_MS, ACK_REQUEST_DEFAULTS } from './options.ts';
 
 const [author, near, far] = [1, 2, 3].map(testIdentity) as [Identity, Identity, Identity];
 const SELF = author.id;
-const ROOMY = { push: Infinity, mayPush: () => true };
+const ROOMY = { maxPushBytes: Infinity, canPush: () => true };
 
 describe('writes that gossip brings to the members', () => {
   it('are done when enough members acknowledged their batch', () => {
     const { acks, write } = make();
     const one = write(1, 3);
     const other = write(2, 3);
-    const number = acks.publish([...one, ...other]);
+    const number = acks.registerBatch([...one, ...other]);
     if (number === null) throw new Error('somebody waits for it');
-    expect(acks.published(near.id, number)).toEqual([...one, ...other].map(({ id }) => ({ id })));
-    expect(acks.acknowledged(near.id, number, true)).toEqual([]);
-    expect(acks.published(near.id, number)).toBeNull();
-    expect(acks.acknowledged(far.id, number, true).map(({ request }) => request)).toEqual([1, 2]);
+    expect(acks.findRecordsToAcknowledge(near.id, number)).toEqual(
+      [...one, ...other].map(({ id }) => ({ id })),
+    );
+    expect(acks.handleBatchAck(near.id, number, true)).toEqual([]);
+    expect(acks.findRecordsToAcknowledge(near.id, number)).toBeNull();
+    expect(acks.handleBatchAck(far.id, number, true).map(({ request }) => request)).toEqual([1, 2]);
     expect(acks.isIdle).toBe(true);
   });
 
   it('need every batch that brought a part of them', () => {
     const { acks, write } = make();
-    const [first, second] = write(1, 2, 2).map((record) => acks.publish([record])) as [number, number];
-    expect(acks.acknowledged(near.id, second, true)).toEqual([]);
-    expect(acks.acknowledged(far.id, first, true)).toEqual([]);
-    expect(acks.acknowledged(near.id, first, true)).toHaveLength(1);
+    const [first, second] = write(1, 2, 2).map((record) => acks.registerBatch([record])) as [number, number];
+    expect(acks.handleBatchAck(near.id, second, true)).toEqual([]);
+    expect(acks.handleBatchAck(far.id, first, true)).toEqual([]);
+    expect(acks.handleBatchAck(near.id, first, true)).toHaveLength(1);
   });
 
   it('count no false signature, and ask its member after a while', () => {
     const { acks, write } = make();
     const records = write(1, 2);
-    const number = acks.publish(records) ?? 0;
-    expect(acks.acknowledged(near.id, number, false)).toEqual([]);
-    acks.askLate(near.id, ACK_PATIENCE_MS - 1);
-    expect(acks.requests.next(near.id, 0, ROOMY)).toBeNull();
-    acks.askLate(near.id, ACK_PATIENCE_MS);
-    acks.askLate(near.id, ACK_PATIENCE_MS + 1);
-    expect(acks.requests.next(near.id, 0, ROOMY)).toEqual(records);
-    expect(acks.answered(near.id)).toHaveLength(1);
+    const number = acks.registerBatch(records) ?? 0;
+    expect(acks.handleBatchAck(near.id, number, false)).toEqual([]);
+    acks.queueOverdueRequests(near.id, GOSSIP_ACK_WAIT_MS - 1);
+    expect(acks.directRequests.startNextRequest(near.id, 0, ROOMY)).toBeNull();
+    acks.queueOverdueRequests(near.id, GOSSIP_ACK_WAIT_MS);
+    acks.queueOverdueRequests(near.id, GOSSIP_ACK_WAIT_MS + 1);
+    expect(acks.directRequests.startNextRequest(near.id, 0, ROOMY)).toEqual(records);
+    expect(acks.handleRequestSuccess(near.id)).toHaveLength(1);
   });
 
   it('leave at once unless an earlier batch is waited for', () => {
     const { acks, write } = make();
-    expect(acks.isHeldUp).toBe(false);
-    const number = acks.publish([...write(1, 2)]) ?? 0;
+    expect(acks.needsImmediateBatch).toBe(false);
+    const number = acks.registerBatch([...write(1, 2)]) ?? 0;
     write(2, 2);
-    expect(acks.isHeldUp).toBe(false);
-    acks.acknowledged(near.id, number, true);
-    expect(acks.isHeldUp).toBe(true);
+    expect(acks.needsImmediateBatch).toBe(false);
+    acks.handleBatchAck(near.id, number, true);
+    expect(acks.needsImmediateBatch).toBe(true);
   });
 
   it('are forgotten when their time is over', () => {
     const { acks, write } = make();
-    const number = acks.publish(write(1, 2)) ?? 0;
+    const number = acks.registerBatch(write(1, 2)) ?? 0;
     write(2, 2);
-    expect(acks.expire(1)).toMatchObject({ need: 2 });
-    expect(acks.published(near.id, number)).toBeNull();
+    expect(acks.expire(1)).toMatchObject({ requiredAcks: 2 });
+    expect(acks.findRecordsToAcknowledge(near.id, number)).toBeNull();
     acks.expire(2);
-    expect(acks.isHeldUp).toBe(false);
+    expect(acks.needsImmediateBatch).toBe(false);
     expect(acks.isIdle).toBe(true);
   });
 });
@@ -67,48 +69,55 @@ describe('writes that gossip brings to the members', () => {
 it('wants a signature for every question of a write that needs several', () => {
   const { acks, write } = make();
   const records = write(1, 2, 2);
-  acks.ask(near.id, 1);
+  acks.queueRequest(near.id, 1);
   for (const record of records) {
-    expect(acks.requests.next(near.id, 0, { ...ROOMY, push: 1 })).toEqual([record]);
-    expect(acks.requests.awaited(near.id)).toEqual([record]);
-    acks.answered(near.id);
+    expect(acks.directRequests.startNextRequest(near.id, 0, { ...ROOMY, maxPushBytes: 1 })).toEqual([record]);
+    expect(acks.directRequests.findRecordsNeedingAck(near.id)).toEqual([record]);
+    acks.handleRequestSuccess(near.id);
   }
   expect(acks.isIdle).toBe(true);
 });
 
 it('drops the records of ended writes while a member does not answer', () => {
   const { write } = make();
-  const options = { ...ACK_REQUESTS_DEFAULTS, sweepBytes: 1 };
-  const requests = new AckRequests((request) => request % 2 === 1, options);
+  const options = { ...ACK_REQUEST_DEFAULTS, cleanupAfterBytes: 1 };
+  const requests = new AckRequestQueues((request) => request % 2 === 1, options);
   const writes = [0, 1, 2, 3].map((request) => write(request, 2, 3));
-  writes.forEach((records, request) => requests.offer(far.id, request, records));
-  expect(requests.next(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
-  expect(requests.answered(far.id)).toEqual([1, 3]);
+  writes.forEach((records, request) => requests.enqueue(far.id, request, records));
+  expect(requests.startNextRequest(far.id, 0, ROOMY)).toEqual([writes[1], writes[3]].flat());
+  expect(requests.handleSuccess(far.id)).toEqual([1, 3]);
 });
 
 it('keeps only the ids of a batch, which may hold large values of other writes', () => {
   const { acks, write } = make();
   const batch = [...write(1, 2), testRecord({ author, sequence: 99 })];
-  expect(acks.published(near.id, acks.publish(batch) ?? 0)).toEqual(batch.map(({ id }) => ({ id })));
+  expect(acks.findRecordsToAcknowledge(near.id, acks.registerBatch(batch) ?? 0)).toEqual(
+    batch.map(({ id }) => ({ id })),
+  );
 });
 
 it('gives no number to a batch that nobody waits for', () => {
   const { acks, write } = make();
   write(1, 2);
-  expect(acks.publish([testRecord({ author, sequence: 99 })])).toBeNull();
+  expect(acks.registerBatch([testRecord({ author, sequence: 99 })])).toBeNull();
 });
 
 type Identity = ReturnType<typeof testIdentity>;
 
 function make() {
-  const acks = new Acks(1_000, () => 0);
+  const acks = new AckTracker(1_000, () => 0);
   let sequence = 0;
-  const write = (request: number, need: number, count = 1) => {
+  const write = (request: number, requiredAcks: number, count = 1) => {
     const records = Array.from({ length: count }, (_, index) =>
       testRecord({ author, sequence: sequence + index + 1 }),
     );
     sequence += count;
-    acks.open(request, { need, zones: 0, written: [], records, signatures: null }, SELF, 0);
+    acks.addWrite(
+      request,
+      { requiredAcks, requiredZones: 0, written: [], records, signatures: null },
+      SELF,
+      0,
+    );
     return records;
   };
   return { acks, write };

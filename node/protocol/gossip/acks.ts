@@ -11,52 +11,55 @@ import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../inputs-effects.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { AckRequests } from './ack-requests.ts';
-import { ACK_PATIENCE_MS, ACK_REQUESTS_DEFAULTS } from './options.ts';
-import type { Signatures } from './signatures.ts';
+import { AckRequestQueues } from './ack-requests.ts';
+import { GOSSIP_ACK_WAIT_MS, ACK_REQUEST_DEFAULTS } from './options.ts';
+import type { SignatureCollection } from './signatures.ts';
 
 /** A write that is waiting for acknowledgements. Points in time are in ms on the monotonic clock. */
-export interface Waiting {
+export interface WriteAwaitingAcks {
   /** The number of members that must have the write, including this node. */
-  readonly need: number;
+  readonly requiredAcks: number;
   /** The number of zones (sites or racks) that those members must span, or 0 if zones do not matter. */
-  readonly zones: number;
+  readonly requiredZones: number;
   /** The members that have the write, including this node. */
-  readonly have: Set<NodeId>;
+  readonly acknowledgedBy: Set<NodeId>;
   /** The description of the written keys, for the reply to the client. */
   readonly written: Extract<WriteOutcome, { readonly ok: true }>['written'];
   readonly records: readonly SignedRecord[];
   /** Collects the members' signatures for the reply. It is null if the client did not request them. */
-  readonly signatures: Signatures | null;
+  readonly signatures: SignatureCollection | null;
   /** The number of the write's records that gossip has not published yet. */
-  unsent: number;
+  unpublishedCount: number;
   /** The numbers of the batches that carried the published records. */
-  readonly batches: Set<number>;
+  readonly batchNumbers: Set<number>;
   /** From this time on, the members that have not acknowledged the write get direct requests. */
-  readonly askAt: number;
+  readonly directRequestsDueAt: number;
   /** The members for which a direct request has been queued. */
-  readonly asked: Set<NodeId>;
+  readonly requestedMembers: Set<NodeId>;
   /** In a large cluster, the next time at which requests go to members that this node is not in contact with. */
-  inviteAt: number;
+  passiveRequestsDueAt: number;
 }
 
 /** The properties of a write that the caller supplies. */
-type WriteRequirements = Pick<Waiting, 'need' | 'zones' | 'written' | 'records' | 'signatures'>;
+type WriteRequirements = Pick<
+  WriteAwaitingAcks,
+  'requiredAcks' | 'requiredZones' | 'written' | 'records' | 'signatures'
+>;
 
 /** A write that has enough acknowledgements. */
-export interface Done {
+export interface CompletedWrite {
   /** The number of the client's request. */
   readonly request: number;
-  readonly waiting: Waiting;
+  readonly write: WriteAwaitingAcks;
 }
 
 /** The part of a record that an acknowledgement signs. */
-export type Named = Pick<SignedRecord, 'id'>;
+export type RecordReference = Pick<SignedRecord, 'id'>;
 
 /** A batch that gossip has published, and whose acknowledgements some writes are waiting for. */
 interface PublishedBatch {
   /** Only the ids are stored, so that a small pending write does not keep the values of other writes in memory. */
-  readonly records: readonly Named[];
+  readonly records: readonly RecordReference[];
   /** The request numbers of the pending writes that have records in this batch. */
   readonly writeNumbers: Set<number>;
   /** For each member that has sent an acknowledgement, whether its signature was valid. */
@@ -66,29 +69,29 @@ interface PublishedBatch {
 }
 
 /** Returns the number of zones that these members span. */
-export type ZonesOf = (members: Iterable<NodeId>) => number;
+export type ZoneCounter = (members: Iterable<NodeId>) => number;
 
 /** Counts the acknowledgements of pending writes. A write is identified by the number of its client's request. */
-export class Acks {
+export class AckTracker {
   /** The pending writes by their number, starting with the oldest. */
-  readonly #pendingWrites = new Map<number, Waiting>();
+  readonly #pendingWrites = new Map<number, WriteAwaitingAcks>();
   readonly #batchesByNumber = new Map<number, PublishedBatch>();
   /** Maps each record of a pending write that has not been published yet to the number of its write. */
   readonly #unpublishedRecords = new Map<RecordId, number>();
   /** Maps each record of a write whose client wants the signatures to that write's collection of signatures. */
-  readonly #signaturesByRecord = new Map<RecordId, Signatures>();
+  readonly #signaturesByRecord = new Map<RecordId, SignatureCollection>();
   #lastBatchNumber: number;
-  readonly #countZones: ZonesOf;
-  readonly requests = new AckRequests(
+  readonly #countZones: ZoneCounter;
+  readonly directRequests = new AckRequestQueues(
     (writeNumber) => this.#pendingWrites.has(writeNumber),
-    ACK_REQUESTS_DEFAULTS,
+    ACK_REQUEST_DEFAULTS,
   );
 
   /**
    * @param lastBatchNumber The numbering of batches continues after this number. It should be random, so that
    *   acknowledgements that were meant for an earlier process of this node match no batch.
    */
-  constructor(lastBatchNumber: number, countZones: ZonesOf) {
+  constructor(lastBatchNumber: number, countZones: ZoneCounter) {
     this.#countZones = countZones;
     this.#lastBatchNumber = lastBatchNumber;
   }
@@ -99,7 +102,7 @@ export class Acks {
   }
 
   /** Whether pending writes have unpublished records, and no earlier batch is still waiting for acknowledgements. */
-  get isHeldUp(): boolean {
+  get needsImmediateBatch(): boolean {
     return this.#unpublishedRecords.size > 0 && this.#batchesByNumber.size === 0;
   }
 
@@ -108,28 +111,28 @@ export class Acks {
    *
    * @param gossipWaitMs How long to wait for acknowledgements of the gossip before members get direct requests.
    */
-  open(
+  addWrite(
     writeNumber: number,
     requirements: WriteRequirements,
     selfId: NodeId,
     now: number,
-    gossipWaitMs = ACK_PATIENCE_MS,
+    gossipWaitMs = GOSSIP_ACK_WAIT_MS,
   ): void {
     always(!this.#pendingWrites.has(writeNumber), 'a write waits only once');
-    const { need, zones, written, records, signatures } = requirements;
+    const { requiredAcks, requiredZones, written, records, signatures } = requirements;
 
     this.#pendingWrites.set(writeNumber, {
-      need,
-      zones,
+      requiredAcks,
+      requiredZones,
       written,
       records,
       signatures,
-      have: new Set([selfId]),
-      unsent: records.length,
-      batches: new Set(),
-      askAt: now + gossipWaitMs,
-      inviteAt: now + gossipWaitMs,
-      asked: new Set(),
+      acknowledgedBy: new Set([selfId]),
+      unpublishedCount: records.length,
+      batchNumbers: new Set(),
+      directRequestsDueAt: now + gossipWaitMs,
+      passiveRequestsDueAt: now + gossipWaitMs,
+      requestedMembers: new Set(),
     });
 
     for (const { id } of records) {
@@ -142,7 +145,7 @@ export class Acks {
    * Adds a valid signature to the writes whose clients want the signatures. This must be called before the member's
    * acknowledgement is counted, because counting it may complete the write.
    */
-  keep(member: NodeId, records: readonly Named[], signature: Uint8Array): void {
+  collectSignature(member: NodeId, records: readonly RecordReference[], signature: Uint8Array): void {
     if (this.#signaturesByRecord.size === 0) return;
 
     const recordIds = records.map(({ id }) => id);
@@ -155,7 +158,7 @@ export class Acks {
    *
    * @returns The number of the batch, or null if no write waits for any of the records.
    */
-  publish(records: readonly SignedRecord[]): number | null {
+  registerBatch(records: readonly SignedRecord[]): number | null {
     if (this.#unpublishedRecords.size === 0) return null;
 
     const batchNumber = this.#lastBatchNumber + 1;
@@ -167,10 +170,13 @@ export class Acks {
       if (write === undefined) continue;
 
       this.#unpublishedRecords.delete(id);
-      write.unsent -= 1;
-      always(write.unsent >= 0, "a waiting write's records are counted once when they are published");
-      write.batches.add(batchNumber);
-      sometimes(write.batches.size > 1, 'a write waits for the acknowledgements of several batches');
+      write.unpublishedCount -= 1;
+      always(
+        write.unpublishedCount >= 0,
+        "a waiting write's records are counted once when they are published",
+      );
+      write.batchNumbers.add(batchNumber);
+      sometimes(write.batchNumbers.size > 1, 'a write waits for the acknowledgements of several batches');
       writeNumbers.add(writeNumber);
     }
     if (writeNumbers.size === 0) return null;
@@ -189,14 +195,14 @@ export class Acks {
    * Returns the records that the member's acknowledgement of this batch must sign. Returns null if no write waits for
    * the batch any more, or if the member has already sent an acknowledgement.
    */
-  published(member: NodeId, batchNumber: number): readonly Named[] | null {
+  findRecordsToAcknowledge(member: NodeId, batchNumber: number): readonly RecordReference[] | null {
     const batch = this.#batchesByNumber.get(batchNumber);
     if (batch === undefined || batch.isAckValidByMember.has(member)) return null;
     return batch.records;
   }
 
   /** Returns whether the acknowledgements that the member `relay` forwards for this batch are worth verifying. */
-  mayRelay(relay: NodeId, batchNumber: number): boolean {
+  isRelayTrusted(relay: NodeId, batchNumber: number): boolean {
     const batch = this.#batchesByNumber.get(batchNumber);
     return batch !== undefined && !batch.untrustedRelays.has(relay);
   }
@@ -207,7 +213,7 @@ export class Acks {
   }
 
   /** Records the member's acknowledgement of a batch, and returns the writes that are now complete. */
-  acknowledged(member: NodeId, batchNumber: number, isSignatureValid: boolean): readonly Done[] {
+  handleBatchAck(member: NodeId, batchNumber: number, isSignatureValid: boolean): readonly CompletedWrite[] {
     const batch = this.#batchesByNumber.get(batchNumber);
     if (batch === undefined) return [];
     batch.isAckValidByMember.set(member, isSignatureValid);
@@ -220,51 +226,51 @@ export class Acks {
   }
 
   /** Queues a direct request for this member's acknowledgement of this write. */
-  ask(member: NodeId, writeNumber: number): void {
+  queueRequest(member: NodeId, writeNumber: number): void {
     const write = this.#pendingWrites.get(writeNumber);
     if (write === undefined) return;
 
-    write.asked.add(member);
-    this.requests.offer(member, writeNumber, write.records);
+    write.requestedMembers.add(member);
+    this.directRequests.enqueue(member, writeNumber, write.records);
   }
 
   /** Queues direct requests for the writes that this member should have acknowledged by now. */
-  askLate(member: NodeId, now: number): void {
+  queueOverdueRequests(member: NodeId, now: number): void {
     for (const [writeNumber, write] of this.#pendingWrites) {
       // The writes are ordered by age, so the search ends at the first write that is not overdue.
-      if (write.askAt > now) return;
+      if (write.directRequestsDueAt > now) return;
 
-      const needsRequest = !write.have.has(member) && !write.asked.has(member);
-      if (needsRequest) this.ask(member, writeNumber);
+      const needsRequest = !write.acknowledgedBy.has(member) && !write.requestedMembers.has(member);
+      if (needsRequest) this.queueRequest(member, writeNumber);
     }
   }
 
   /** Returns the writes whose acknowledgements are overdue. A write is returned again after `GOSSIP_ACK_WAIT_MS`. */
-  drainLate(now: number): readonly (readonly [writeNumber: number, write: Waiting])[] {
-    const overdueWrites: [number, Waiting][] = [];
+  collectOverdueWrites(now: number): readonly (readonly [writeNumber: number, write: WriteAwaitingAcks])[] {
+    const overdueWrites: [number, WriteAwaitingAcks][] = [];
     for (const [writeNumber, write] of this.#pendingWrites) {
-      if (write.inviteAt > now) continue;
+      if (write.passiveRequestsDueAt > now) continue;
 
-      write.inviteAt = now + ACK_PATIENCE_MS;
+      write.passiveRequestsDueAt = now + GOSSIP_ACK_WAIT_MS;
       overdueWrites.push([writeNumber, write]);
     }
     return overdueWrites;
   }
 
   /** Records that the member has acknowledged its direct request, and returns the writes that are now complete. */
-  answered(member: NodeId): readonly Done[] {
-    const writeNumbers = this.requests.answered(member);
+  handleRequestSuccess(member: NodeId): readonly CompletedWrite[] {
+    const writeNumbers = this.directRequests.handleSuccess(member);
     return writeNumbers.flatMap((writeNumber) => this.#countAcknowledgement(writeNumber, member));
   }
 
   /** Drops the direct requests to this member. The member may get new requests for the same writes later. */
   forget(member: NodeId): void {
-    this.requests.forget(member);
-    for (const write of this.#pendingWrites.values()) write.asked.delete(member);
+    this.directRequests.forget(member);
+    for (const write of this.#pendingWrites.values()) write.requestedMembers.delete(member);
   }
 
   /** Stops tracking a write that has timed out. Returns the write, or null if it was no longer pending. */
-  expire(writeNumber: number): Waiting | null {
+  expire(writeNumber: number): WriteAwaitingAcks | null {
     const write = this.#pendingWrites.get(writeNumber);
     if (write === undefined) return null;
 
@@ -275,30 +281,31 @@ export class Acks {
   /** Returns whether all records of the write are published, and the member has acknowledged each of their batches. */
   #hasAcknowledgedAllBatches(member: NodeId, writeNumber: number): boolean {
     const write = this.#pendingWrites.get(writeNumber);
-    if (write === undefined || write.unsent > 0) return false;
+    if (write === undefined || write.unpublishedCount > 0) return false;
 
-    return [...write.batches].every((batchNumber) => {
+    return [...write.batchNumbers].every((batchNumber) => {
       const batch = this.#batchesByNumber.get(batchNumber);
       return batch?.isAckValidByMember.get(member) === true;
     });
   }
 
   /** Records that the member has the whole write. The result contains the write if it is now complete, or is empty. */
-  #countAcknowledgement(writeNumber: number, member: NodeId): readonly Done[] {
+  #countAcknowledgement(writeNumber: number, member: NodeId): readonly CompletedWrite[] {
     const write = this.#pendingWrites.get(writeNumber);
     if (write === undefined) return [];
-    write.have.add(member);
+    write.acknowledgedBy.add(member);
 
     // mutation point: wait-for-acknowledgements
-    if (write.have.size < write.need) return [];
-    const lacksZones = write.zones > 0 && this.#countZones(write.have) < write.zones;
+    if (write.acknowledgedBy.size < write.requiredAcks) return [];
+    const lacksZones =
+      write.requiredZones > 0 && this.#countZones(write.acknowledgedBy) < write.requiredZones;
     if (lacksZones) return [];
 
     this.#removeWrite(writeNumber, write);
-    return [{ request: writeNumber, waiting: write }];
+    return [{ request: writeNumber, write }];
   }
 
-  #removeWrite(writeNumber: number, write: Waiting): void {
+  #removeWrite(writeNumber: number, write: WriteAwaitingAcks): void {
     this.#pendingWrites.delete(writeNumber);
 
     for (const { id } of write.records) {
@@ -306,7 +313,7 @@ export class Acks {
       if (write.signatures !== null) this.#signaturesByRecord.delete(id);
     }
 
-    for (const batchNumber of write.batches) {
+    for (const batchNumber of write.batchNumbers) {
       const batch = this.#batchesByNumber.get(batchNumber);
       if (batch === undefined) continue;
 
@@ -327,7 +334,7 @@ export class Acks {
  *
  * @param memberCount The number of members that count towards quorums, including this node.
  */
-export function needOf(requirement: number | 'majority' | 'all', memberCount: number): number {
+export function computeRequiredAcks(requirement: number | 'majority' | 'all', memberCount: number): number {
   switch (requirement) {
     case 'majority':
       return Math.floor(memberCount / 2) + 1;

@@ -1,33 +1,39 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { Announcements } from './announcements.ts';
-import { ANNOUNCEMENTS_DEFAULTS } from './options.ts';
+import { AnnouncementQueue } from './announcements.ts';
+import { ANNOUNCEMENT_QUEUE_DEFAULTS } from './options.ts';
 
 const author = testIdentity(1);
 const RECORDS = [1, 2, 3].map((sequence) => testRecord({ author, sequence, key: `k${sequence}` }));
 const [first, second, third] = RECORDS;
 
 it('waits for a moment, and leaves out what gossip brings meanwhile', () => {
-  const announcements = new Announcements({ ...ANNOUNCEMENTS_DEFAULTS, waitingMax: 3 }, () => 0.5);
-  expect(announcements.dueInMs(0)).toBe(Infinity);
-  announcements.offer(RECORDS, 100);
-  expect(announcements.dueInMs(110)).toBe(20);
-  if (second !== undefined) announcements.heard([second]);
-  expect(announcements.dueInMs(130)).toBe(0);
+  const announcements = new AnnouncementQueue(
+    { ...ANNOUNCEMENT_QUEUE_DEFAULTS, maxQueuedRecords: 3 },
+    () => 0.5,
+  );
+  expect(announcements.getTimeUntilDueMs(0)).toBe(Infinity);
+  announcements.enqueue(RECORDS, 100);
+  expect(announcements.getTimeUntilDueMs(110)).toBe(20);
+  if (second !== undefined) announcements.removeGossipedRecords([second]);
+  expect(announcements.getTimeUntilDueMs(130)).toBe(0);
   expect(announcements.drain()).toEqual([first, third]);
-  expect(announcements.dueInMs(130)).toBe(Infinity);
+  expect(announcements.getTimeUntilDueMs(130)).toBe(Infinity);
 });
 
 it('has room again once gossip brought what waited', () => {
-  const waitingBytesMax = RECORDS.reduce((sum, { bytes }) => sum + bytes.length, 0);
-  const announcements = new Announcements({ ...ANNOUNCEMENTS_DEFAULTS, waitingBytesMax }, () => 0.5);
-  announcements.offer(RECORDS, 0);
-  announcements.heard(RECORDS);
-  announcements.offer(RECORDS, 0);
+  const maxQueuedBytes = RECORDS.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  const announcements = new AnnouncementQueue({ ...ANNOUNCEMENT_QUEUE_DEFAULTS, maxQueuedBytes }, () => 0.5);
+  announcements.enqueue(RECORDS, 0);
+  announcements.removeGossipedRecords(RECORDS);
+  announcements.enqueue(RECORDS, 0);
   expect(announcements.drain()).toEqual(RECORDS);
 });
 
 it('leaves more than it may keep to sessions', () => {
-  const announcements = new Announcements({ ...ANNOUNCEMENTS_DEFAULTS, waitingMax: 2 }, () => 0.5);
-  announcements.offer(RECORDS, 0);
+  const announcements = new AnnouncementQueue(
+    { ...ANNOUNCEMENT_QUEUE_DEFAULTS, maxQueuedRecords: 2 },
+    () => 0.5,
+  );
+  announcements.enqueue(RECORDS, 0);
   expect(announcements.drain()).toEqual([]);
 });

@@ -28,9 +28,14 @@
  * independently.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../ids.ts';
 import { runToEnd, type CooperativeTask } from '../cooperative-task.ts';
-import { ListBytes, readingRecords, writeRecords, WRITTEN_MAX } from '../record-list.ts';
+import {
+  RecordListSizeEstimator,
+  readRecordsCooperatively,
+  writeRecords,
+  MAX_RECORDS_PER_MESSAGE,
+} from '../record-list.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
 
@@ -48,7 +53,7 @@ const MAX_BATCH_NUMBER_BYTES = 8;
 const ACK_COUNT_BYTES = 1;
 
 /** Identifies a batch whose author waits for acknowledgements. */
-export interface Awaited {
+export interface AwaitedBatch {
   /** The node that waits. */
   readonly by: NodeId;
   /** The batch number, which the acknowledgements refer to. */
@@ -62,26 +67,26 @@ export interface BatchAcknowledgement {
   readonly signature: Uint8Array;
 }
 
-export interface SignedBy {
+export interface MemberSignature {
   readonly member: NodeId;
   readonly signature: Uint8Array;
 }
 
 /** Acknowledgements of one batch that are forwarded, because their signers have no link to the batch's author. */
-export interface Relayed extends Awaited {
+export interface RelayedAcks extends AwaitedBatch {
   /** The list has at least one entry, and at most `MAX_RELAYED_ACKS`. */
-  readonly signatures: readonly SignedBy[];
+  readonly signatures: readonly MemberSignature[];
 }
 
-export interface Batch {
+export interface GossipBatch {
   readonly records: readonly SignedRecord[];
   /** Identifies the batch if its author waits for acknowledgements, and is null otherwise. */
-  readonly awaited: Awaited | null;
+  readonly awaited: AwaitedBatch | null;
 }
 
 /** Counts how many of the first records fit into `maxBytes`. The first record is counted even if it is too large. */
-export function countThatFits(records: Iterable<SignedRecord>, maxBytes: number): number {
-  const sizeEstimator = new ListBytes();
+export function countRecordsThatFit(records: Iterable<SignedRecord>, maxBytes: number): number {
+  const sizeEstimator = new RecordListSizeEstimator();
   let totalBytes = 0;
   let recordCount = 0;
   for (const record of records) {
@@ -93,14 +98,17 @@ export function countThatFits(records: Iterable<SignedRecord>, maxBytes: number)
 }
 
 /** @throws CodecError if the batch exceeds the size limit of a message. */
-export function encodeBatch(records: readonly SignedRecord[], awaited: Awaited | null = null): Uint8Array {
+export function encodeBatch(
+  records: readonly SignedRecord[],
+  awaited: AwaitedBatch | null = null,
+): Uint8Array {
   const writer = new ByteWriter(MAX_BATCH_BYTES);
-  writer.u8(FORMAT_VERSION);
+  writer.writeU8(FORMAT_VERSION);
 
   if (awaited === null) {
-    writer.u8(NO_ACKS_WANTED);
+    writer.writeU8(NO_ACKS_WANTED);
   } else {
-    writer.u8(ACKS_WANTED);
+    writer.writeU8(ACKS_WANTED);
     writeAwaitedBatch(writer, awaited);
   }
 
@@ -109,97 +117,99 @@ export function encodeBatch(records: readonly SignedRecord[], awaited: Awaited |
 }
 
 /** @throws CodecError unless the bytes are exactly one valid batch. */
-export function decodeBatch(bytes: Uint8Array): Batch {
-  return runToEnd(decodingBatch(bytes));
+export function decodeBatch(bytes: Uint8Array): GossipBatch {
+  return runToEnd(decodeBatchCooperatively(bytes));
 }
 
 /** Does the same as `decodeBatch`, but yields regularly so that the caller can do other work. */
-export function* decodingBatch(bytes: Uint8Array): CooperativeTask<Batch> {
+export function* decodeBatchCooperatively(bytes: Uint8Array): CooperativeTask<GossipBatch> {
   if (bytes.length > MAX_BATCH_BYTES) {
     throw new CodecError(`batch of ${bytes.length} bytes, at most ${MAX_BATCH_BYTES}`);
   }
   const reader = new ByteReader(bytes);
 
-  const version = reader.u8();
+  const version = reader.readU8();
   if (version !== FORMAT_VERSION) throw new CodecError(`version ${version} of gossip, not ${FORMAT_VERSION}`);
 
-  const flags = reader.u8();
+  const flags = reader.readU8();
   if (flags !== NO_ACKS_WANTED && flags !== ACKS_WANTED)
     throw new CodecError(`gossip with the flags ${flags}`);
   const awaited = flags === ACKS_WANTED ? readAwaitedBatch(reader) : null;
 
-  const records = yield* readingRecords(reader, MAX_BATCH_BYTES, WRITTEN_MAX);
-  reader.end();
+  const records = yield* readRecordsCooperatively(reader, MAX_BATCH_BYTES, MAX_RECORDS_PER_MESSAGE);
+  reader.expectEnd();
   return { records, awaited };
 }
 
 /** The maximum size of an encoded acknowledgement. */
-export const ACKNOWLEDGEMENT_BYTES_MAX = MAX_BATCH_NUMBER_BYTES + SIGNATURE_BYTES;
+export const MAX_ACKNOWLEDGEMENT_BYTES = MAX_BATCH_NUMBER_BYTES + SIGNATURE_BYTES;
 
 export function encodeAcknowledgement({ number: batchNumber, signature }: BatchAcknowledgement): Uint8Array {
-  const writer = new ByteWriter(ACKNOWLEDGEMENT_BYTES_MAX);
-  writer.varint(batchNumber);
-  writer.bytes(signature);
+  const writer = new ByteWriter(MAX_ACKNOWLEDGEMENT_BYTES);
+  writer.writeVarint(batchNumber);
+  writer.writeBytes(signature);
   return writer.finish();
 }
 
 /** @throws CodecError unless the bytes are exactly one acknowledgement. */
 export function decodeAcknowledgement(bytes: Uint8Array): BatchAcknowledgement {
   const reader = new ByteReader(bytes);
-  const batchNumber = reader.varint();
-  const signature = reader.bytes(SIGNATURE_BYTES);
-  reader.end();
+  const batchNumber = reader.readVarint();
+  const signature = reader.readBytes(SIGNATURE_BYTES);
+  reader.expectEnd();
   return { number: batchNumber, signature };
 }
 
 /** The maximum number of acknowledgements in one relay message. The author needs about 4 ms to verify this many. */
-export const RELAYED_MAX = 64;
+export const MAX_RELAYED_ACKS = 64;
 
 const MAX_RELAY_HEADER_BYTES = PUBLIC_KEY_BYTES + MAX_BATCH_NUMBER_BYTES + ACK_COUNT_BYTES;
 
 /** The maximum size of an encoded relay message. */
-export const RELAYED_BYTES_MAX = MAX_RELAY_HEADER_BYTES + RELAYED_MAX * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
+export const MAX_RELAY_MESSAGE_BYTES =
+  MAX_RELAY_HEADER_BYTES + MAX_RELAYED_ACKS * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
 
 /** Encodes a relay message. */
-export function encodeRelayed(message: Relayed): Uint8Array {
-  const writer = new ByteWriter(RELAYED_BYTES_MAX);
+export function encodeRelayed(message: RelayedAcks): Uint8Array {
+  const writer = new ByteWriter(MAX_RELAY_MESSAGE_BYTES);
   writeAwaitedBatch(writer, message);
-  writer.u8(message.signatures.length);
+  writer.writeU8(message.signatures.length);
 
   for (const { member, signature } of message.signatures) {
-    writer.bytes(publicKeyOf(member));
-    writer.bytes(signature);
+    writer.writeBytes(toPublicKey(member));
+    writer.writeBytes(signature);
   }
   return writer.finish();
 }
 
 /** @throws CodecError unless the bytes are exactly one relay message. */
-export function decodeRelayed(bytes: Uint8Array): Relayed {
+export function decodeRelayed(bytes: Uint8Array): RelayedAcks {
   const reader = new ByteReader(bytes);
   const awaited = readAwaitedBatch(reader);
 
-  const ackCount = reader.u8();
-  if (ackCount < 1 || ackCount > RELAYED_MAX) throw new CodecError(`${ackCount} relayed acknowledgements`);
+  const ackCount = reader.readU8();
+  if (ackCount < 1 || ackCount > MAX_RELAYED_ACKS)
+    throw new CodecError(`${ackCount} relayed acknowledgements`);
 
   const signatures = Array.from({ length: ackCount }, () => readMemberSignature(reader));
-  reader.end();
+  reader.expectEnd();
   return { ...awaited, signatures };
 }
 
-function writeAwaitedBatch(writer: ByteWriter, awaited: Awaited): void {
-  writer.bytes(publicKeyOf(awaited.by));
-  writer.varint(awaited.number);
+function writeAwaitedBatch(writer: ByteWriter, awaited: AwaitedBatch): void {
+  writer.writeBytes(toPublicKey(awaited.by));
+  writer.writeVarint(awaited.number);
 }
 
-function readAwaitedBatch(reader: ByteReader): Awaited {
-  const waitingNode = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-  const batchNumber = reader.varint();
+function readAwaitedBatch(reader: ByteReader): AwaitedBatch {
+  const waitingNode = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
+  const batchNumber = reader.readVarint();
   return { by: waitingNode, number: batchNumber };
 }
 
-function readMemberSignature(reader: ByteReader): SignedBy {
-  const member = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+function readMemberSignature(reader: ByteReader): MemberSignature {
+  const member = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
   // The signature is copied, so that it does not keep the transport's whole buffer in memory while it is queued.
-  const signature = Uint8Array.from(reader.bytes(SIGNATURE_BYTES));
+  const signature = Uint8Array.from(reader.readBytes(SIGNATURE_BYTES));
   return { member, signature };
 }

@@ -15,81 +15,89 @@
  *   relays.ts           Forwards acknowledgements in a large cluster, in which most members have no link to the author.
  */
 import { always, sometimes } from '../assertions.ts';
-import type { AckDemand, Acknowledgement } from '../inputs-effects.ts';
-import type { Cause, LungName, SyncMode } from '../events.ts';
+import type { AckRequirement, Acknowledgement } from '../inputs-effects.ts';
+import type { RecordOrigin, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts';
+import { isValidAcknowledgement, type AcknowledgementSigner } from '../state/acknowledgement.ts';
 import type { SignedRecord } from '../state/record.ts';
-import type { Written } from '../state/write.ts';
+import type { WriteEntryResult } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import type { AckFailure, AckLimits } from './ack-requests.ts';
-import { Announcements } from './announcements.ts';
-import { Acks, type Done, type Named, type ZonesOf } from './acks.ts';
-import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
-import { ACK_PATIENCE_MS, FED_MS, type QueuesOptions, type GossipOptions } from './options.ts';
-import { Pushes } from './pushes.ts';
-import { Relays } from './relays.ts';
-import { Rumors } from './rumors.ts';
-import { Signatures } from './signatures.ts';
+import type { AckRequestFailure, AckRequestLimits } from './ack-requests.ts';
+import { AnnouncementQueue } from './announcements.ts';
+import { AckTracker, type CompletedWrite, type RecordReference, type ZoneCounter } from './acks.ts';
+import type { AwaitedBatch, BatchAcknowledgement, RelayedAcks } from './batch.ts';
+import {
+  GOSSIP_ACK_WAIT_MS,
+  RECENT_DELIVERY_WINDOW_MS,
+  type GossipQueueOptions,
+  type GossipOptions,
+} from './options.ts';
+import { PushQueues } from './pushes.ts';
+import { AckRelay } from './relays.ts';
+import { GossipBatcher } from './gossip-batcher.ts';
+import { SignatureCollection } from './signatures.ts';
 
 interface ModeState {
   /** The lung that currently carries data. */
   readonly mode: SyncMode;
 }
 
-export interface GossipModules {
+export interface GossipDependencies {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
   /** Lists the peers that this node is in contact with, in the order of first contact. */
-  readonly ids: () => Iterable<NodeId>;
+  readonly listPeerIds: () => Iterable<NodeId>;
   /** Returns whether this member's acknowledgements count towards write quorums. */
-  readonly isMember: (id: NodeId) => boolean;
-  readonly zonesOf: ZonesOf;
+  readonly isCountedMember: (id: NodeId) => boolean;
+  readonly countZones: ZoneCounter;
   /** A node of a large cluster stays in contact with only a few members. The other members are called passive. */
-  readonly passive: {
-    isThere(): boolean;
-    has(id: NodeId): boolean;
+  readonly partialView: {
+    isLargeCluster(): boolean;
+    isPassive(id: NodeId): boolean;
     /** Counts all members that count towards write quorums, excluding this node. */
-    count(): number;
+    countMembers(): number;
     /** Lists the passive members that are presumed to be up, and whose URL is known. */
-    askable(): readonly NodeId[];
+    listAvailablePassiveMembers(): readonly NodeId[];
     /** Makes the member one of the peers that this node is in contact with, for a few seconds. */
-    invite(id: NodeId): void;
+    openTemporaryContact(id: NodeId): void;
   };
   /** Reports which lung reaches which peer. The methods are documented in contact/reachability.ts. */
-  readonly reach: {
+  readonly reachability: {
     mayUse(lung: LungName): boolean;
-    isLinked(id: NodeId): boolean;
-    isAssisted(id: NodeId): boolean;
-    httpAnswers(id: NodeId): boolean;
-    lungFor(id: NodeId): LungName | null;
-    reachesOthers(excludedPeer: NodeId | null): boolean;
+    hasHealthyP2pLink(id: NodeId): boolean;
+    isServedByHttp(id: NodeId): boolean;
+    hasUsableHttpLink(id: NodeId): boolean;
+    chooseLung(id: NodeId): LungName | null;
+    canGossipToOthers(excludedPeer: NodeId | null): boolean;
   };
   /** Sends requests to peers. */
   readonly exchanges: {
     /** Sends records to the peer, either as a push or as a request for an acknowledgement. */
-    offer(id: NodeId, lung: LungName, records: readonly SignedRecord[], purpose: 'push' | 'ack'): void;
+    sendRecords(id: NodeId, lung: LungName, records: readonly SignedRecord[], purpose: 'push' | 'ack'): void;
     /** Returns the limits on the records in one request to the peer. */
-    limitsFor(id: NodeId, lung: LungName): AckLimits;
+    getLimits(id: NodeId, lung: LungName): AckRequestLimits;
   };
-  readonly acknowledge: Acknowledge;
+  readonly signAcknowledgement: AcknowledgementSigner;
   /** Returns whether some member may lack this record, according to the state that the member last reported. */
-  readonly isLacked: (record: SignedRecord) => boolean;
-  readonly mode: () => ModeState;
+  readonly mayBeMissingElsewhere: (record: SignedRecord) => boolean;
+  readonly getModeState: () => ModeState;
   /** Makes the core run its next tick (its periodic checks and background work) soon. */
   readonly requestTick: () => void;
 }
 
 /** A client's write that has been applied to the local state, and has not been replied to yet. */
-export interface WaitingWrite {
+export interface AppliedWrite {
   /** The number of the client's request. */
   readonly request: number;
   /** The number of members that must have the write, including this node. */
-  readonly need: number;
+  readonly requiredAcks: number;
   /** The acknowledgements that the client requested, or null if it requested none. */
-  readonly acks: AckDemand | null;
-  readonly result: { readonly written: readonly Written[]; readonly records: readonly SignedRecord[] };
+  readonly acks: AckRequirement | null;
+  readonly result: {
+    readonly written: readonly WriteEntryResult[];
+    readonly records: readonly SignedRecord[];
+  };
 }
 
 /** A batch of records that has arrived by gossip. */
@@ -98,7 +106,7 @@ interface ReceivedBatch {
   readonly peer: NodeId;
   readonly records: readonly SignedRecord[];
   /** Identifies the batch if its author waits for acknowledgements. */
-  readonly awaited?: Awaited | null;
+  readonly awaited?: AwaitedBatch | null;
 }
 
 /** A member's response to a direct request for an acknowledgement. */
@@ -117,28 +125,28 @@ const REQUESTS_PER_MISSING_ACK = 2;
 
 /** Sends new records to the members, and replies to writes once enough members have acknowledged them. */
 export class Gossip {
-  readonly #dependencies: GossipModules;
+  readonly #dependencies: GossipDependencies;
   readonly #options: GossipOptions;
-  readonly #batcher: Rumors;
-  readonly #announcements: Announcements;
-  readonly #pushes: Pushes;
-  readonly #acks: Acks;
-  readonly #relays: Relays;
+  readonly #batcher: GossipBatcher;
+  readonly #announcements: AnnouncementQueue;
+  readonly #pushes: PushQueues;
+  readonly #acks: AckTracker;
+  readonly #relays: AckRelay;
   /** The pushes over HTTP that were needed since the last tick, although the mode was P2P. */
   #fallbackPushes = { recordCount: 0, members: new Set<NodeId>() };
   /** When a new record last arrived by gossip or by a push, in ms on the monotonic clock. */
   #lastDeliveryAt = Number.NEGATIVE_INFINITY;
 
-  constructor(dependencies: GossipModules, options: GossipOptions & QueuesOptions) {
+  constructor(dependencies: GossipDependencies, options: GossipOptions & GossipQueueOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
-    this.#batcher = new Rumors(options.rumors);
-    this.#announcements = new Announcements(options.announcements, dependencies.rng);
-    this.#pushes = new Pushes(dependencies.step, options.pushes);
+    this.#batcher = new GossipBatcher(options.gossipBatches);
+    this.#announcements = new AnnouncementQueue(options.announcements, dependencies.rng);
+    this.#pushes = new PushQueues(dependencies.step, options.pushes);
 
     const randomBatchNumber = Math.floor(dependencies.rng() * FIRST_BATCH_NUMBER_LIMIT);
-    this.#acks = new Acks(randomBatchNumber, dependencies.zonesOf);
-    this.#relays = new Relays(options.relayGatherMs);
+    this.#acks = new AckTracker(randomBatchNumber, dependencies.countZones);
+    this.#relays = new AckRelay(options.relayBatchingMs);
   }
 
   /** Drops the queued pushes and requests for this peer. */
@@ -153,12 +161,12 @@ export class Gossip {
   }
 
   /** Whether a new record has recently arrived by gossip or by a push. */
-  get isFed(): boolean {
-    return this.#dependencies.step.now - this.#lastDeliveryAt < FED_MS;
+  get isReceivingRecordsWithoutPolling(): boolean {
+    return this.#dependencies.step.now - this.#lastDeliveryAt < RECENT_DELIVERY_WINDOW_MS;
   }
 
   /** Stops assuming that records arrive without polling, because the changed health of a peer may have ended that. */
-  doubtFeed(): void {
+  handlePeerHealthChange(): void {
     this.#lastDeliveryAt = Number.NEGATIVE_INFINITY;
   }
 
@@ -170,19 +178,19 @@ export class Gossip {
    *
    * @param sender The peer that sent the records, or null for local writes.
    */
-  spread(records: readonly SignedRecord[], origin: Cause, sender: NodeId | null): void {
+  spread(records: readonly SignedRecord[], origin: RecordOrigin, sender: NodeId | null): void {
     const { now } = this.#dependencies.step;
 
     switch (origin) {
       case 'write':
-        this.#pushes.count(records.length);
+        this.#pushes.addToWriteRate(records.length);
         this.#sendByGossip(records, sender);
         this.#pushToHttpPeers(records, sender);
         break;
       case 'push':
         this.#lastDeliveryAt = now;
-        this.#pushes.count(records.length);
-        if (records.length <= this.#options.announceMax) this.#sendByGossip(records, sender);
+        this.#pushes.addToWriteRate(records.length);
+        if (records.length <= this.#options.maxAnnouncedRecords) this.#sendByGossip(records, sender);
         break;
       case 'gossip':
         // The P2P lung forwards gossip messages by itself.
@@ -199,28 +207,28 @@ export class Gossip {
    * fetch a large difference by their own anti-entropy.
    */
   announce(newRecords: readonly SignedRecord[], sender: NodeId | null): void {
-    const { step, passive } = this.#dependencies;
+    const { step, partialView } = this.#dependencies;
 
     // In a large cluster, a node announces only the records that it got directly from their author. Otherwise every
     // member that fetches a record would gossip that record to all other members.
-    const records = passive.isThere()
+    const records = partialView.isLargeCluster()
       ? newRecords.filter((record) => record.dot.author === sender)
       : newRecords;
-    if (records.length === 0 || records.length > this.#options.announceMax) return;
+    if (records.length === 0 || records.length > this.#options.maxAnnouncedRecords) return;
     if (!this.#canGossip(sender)) return;
 
-    this.#announcements.offer(records, step.now);
-    this.pump();
+    this.#announcements.enqueue(records, step.now);
+    this.sendDueMessages();
   }
 
   /** Notes records that have arrived by gossip. They need no announcement, and they count towards the write rate. */
-  heard(records: readonly SignedRecord[]): void {
-    this.#announcements.heard(records);
-    this.#batcher.heard(records.length, this.#dependencies.step.now);
+  noteGossipedRecords(records: readonly SignedRecord[]): void {
+    this.#announcements.removeGossipedRecords(records);
+    this.#batcher.addToWriteRate(records.length, this.#dependencies.step.now);
   }
 
   /** Sends the gossip, forwarded acknowledgements and pushes that are due, and sets a timer for the remainder. */
-  pump(): void {
+  sendDueMessages(): void {
     const { step } = this.#dependencies;
 
     const timeUntilNextBatchMs = this.#publishDueBatch();
@@ -229,17 +237,17 @@ export class Gossip {
 
     const timeUntilNextMessageMs = Math.min(
       timeUntilNextBatchMs,
-      this.#pushes.dueInMs,
-      this.#announcements.dueInMs(step.now),
-      this.#relays.dueInMs(step.now),
+      this.#pushes.timeUntilDueMs,
+      this.#announcements.getTimeUntilDueMs(step.now),
+      this.#relays.getTimeUntilDueMs(step.now),
     );
     if (timeUntilNextMessageMs < Infinity) step.setTimer('gossip', timeUntilNextMessageMs);
   }
 
   /** Ends the push that was in flight to this peer, and sends the next push if one is due. */
-  pushed(id: NodeId): void {
-    this.#pushes.answered(id);
-    this.pump();
+  handlePushResponse(id: NodeId): void {
+    this.#pushes.handleResponse(id);
+    this.sendDueMessages();
   }
 
   /** Drops the queued pushes to this peer, because a push has failed or gossip reaches the peer again. */
@@ -248,7 +256,7 @@ export class Gossip {
   }
 
   /** Emits an event about the pushes that were needed since the previous call although the mode was P2P. */
-  emitHedged(): void {
+  emitFallbackPushEvent(): void {
     const { recordCount, members } = this.#fallbackPushes;
     if (recordCount === 0) return;
 
@@ -258,84 +266,84 @@ export class Gossip {
 
   /** Returns whether gossip would reach any peer other than `excludedPeer`. If that is null, no peer is excluded. */
   #canGossip(excludedPeer: NodeId | null): boolean {
-    const { reach } = this.#dependencies;
-    return reach.mayUse('p2p') && reach.reachesOthers(excludedPeer);
+    const { reachability } = this.#dependencies;
+    return reachability.mayUse('p2p') && reachability.canGossipToOthers(excludedPeer);
   }
 
   #sendByGossip(records: readonly SignedRecord[], sender: NodeId | null): void {
     if (!this.#canGossip(sender)) return;
 
-    this.#batcher.offer(records, this.#dependencies.step.now);
-    this.pump();
+    this.#batcher.enqueue(records, this.#dependencies.step.now);
+    this.sendDueMessages();
   }
 
   /** Sends the due requests for acknowledgements, and pushes the records to the peers that gossip does not reach. */
   #pushToHttpPeers(records: readonly SignedRecord[], sender: NodeId | null): void {
-    const { reach, exchanges, ids } = this.#dependencies;
+    const { reachability, exchanges, listPeerIds } = this.#dependencies;
 
     let targetCount = 0;
-    for (const id of ids()) {
-      const recordsInAckRequest = this.askForAcks(id);
+    for (const id of listPeerIds()) {
+      const recordsInAckRequest = this.sendAckRequest(id);
 
-      if (targetCount >= this.#options.pushFanoutMax || id === sender) continue;
-      const needsPush = reach.isAssisted(id) && reach.httpAnswers(id);
+      if (targetCount >= this.#options.maxPushFanout || id === sender) continue;
+      const needsPush = reachability.isServedByHttp(id) && reachability.hasUsableHttpLink(id);
       if (!needsPush) continue;
 
       // A request for an acknowledgement delivers its records too, so they need no push.
       const alreadySentRecords = new Set(recordsInAckRequest);
-      const limits = exchanges.limitsFor(id, 'http');
+      const limits = exchanges.getLimits(id, 'http');
       const recordsToPush = records.filter(
-        (record) => limits.mayPush(record) && !alreadySentRecords.has(record),
+        (record) => limits.canPush(record) && !alreadySentRecords.has(record),
       );
       this.#pushes.enqueue(id, recordsToPush);
       targetCount += 1;
     }
 
-    if (targetCount > 0) this.pump();
+    if (targetCount > 0) this.sendDueMessages();
   }
 
   /** Publishes a batch if one is due. Returns the time until the next batch, or Infinity if no records are queued. */
   #publishDueBatch(): number {
-    const { step, self, reach, isLacked } = this.#dependencies;
+    const { step, self, reachability, mayBeMissingElsewhere } = this.#dependencies;
 
-    if (this.#announcements.dueInMs(step.now) === 0) {
-      const recordsToAnnounce = this.#announcements.drain().filter(isLacked);
-      this.#batcher.offer(recordsToAnnounce, step.now);
+    if (this.#announcements.getTimeUntilDueMs(step.now) === 0) {
+      const recordsToAnnounce = this.#announcements.drain().filter(mayBeMissingElsewhere);
+      this.#batcher.enqueue(recordsToAnnounce, step.now);
     }
-    if (!reach.mayUse('p2p')) this.#batcher.clear();
-    if (this.#acks.isHeldUp) this.#batcher.hurry();
+    if (!reachability.mayUse('p2p')) this.#batcher.clear();
+    if (this.#acks.needsImmediateBatch) this.#batcher.skipPause();
 
-    const { batch, againMs } = this.#batcher.due(step.now, step.health.multiplier);
+    const { batch, timeUntilNextBatchMs } = this.#batcher.takeDueBatch(step.now, step.health.multiplier);
     if (batch !== null) {
-      const batchNumber = this.#acks.publish(batch);
+      const batchNumber = this.#acks.registerBatch(batch);
       const awaited = batchNumber === null ? null : { by: self, number: batchNumber };
-      step.output({ type: 'publish', records: batch, awaited });
+      step.addEffect({ type: 'publish', records: batch, awaited });
     }
-    return againMs ?? Infinity;
+    return timeUntilNextBatchMs ?? Infinity;
   }
 
   #forwardDueAcks(): void {
-    const { step, reach } = this.#dependencies;
-    if (this.#relays.dueInMs(step.now) > 0) return;
+    const { step, reachability } = this.#dependencies;
+    if (this.#relays.getTimeUntilDueMs(step.now) > 0) return;
 
-    for (const { by: author, number: batchNumber, back, signatures } of this.#relays.drain()) {
-      const nextHop = reach.isLinked(author) ? author : back;
-      step.output({ type: 'relay', peer: nextHop, by: author, number: batchNumber, signatures });
+    for (const { by: author, number: batchNumber, previousHop, signatures } of this.#relays.drain()) {
+      const nextHop = reachability.hasHealthyP2pLink(author) ? author : previousHop;
+      step.addEffect({ type: 'relay', peer: nextHop, by: author, number: batchNumber, signatures });
     }
   }
 
   #sendDuePushes(): void {
-    const { mode, requestTick, exchanges } = this.#dependencies;
-    const duePushes = this.#pushes.due((id) => exchanges.limitsFor(id, 'http').push);
+    const { getModeState, requestTick, exchanges } = this.#dependencies;
+    const duePushes = this.#pushes.takeDuePushes((id) => exchanges.getLimits(id, 'http').maxPushBytes);
 
     for (const [id, records] of duePushes) {
-      if (mode().mode === 'P2P') {
+      if (getModeState().mode === 'P2P') {
         // The next tick reports these pushes in an event.
         requestTick();
         this.#fallbackPushes.recordCount += records.length;
         this.#fallbackPushes.members.add(id);
       }
-      exchanges.offer(id, 'http', records, 'push');
+      exchanges.sendRecords(id, 'http', records, 'push');
     }
   }
 
@@ -346,45 +354,45 @@ export class Gossip {
    *
    * @param mergeOutcome Contains the number of the batch's records that this node has refused.
    */
-  acknowledge(batch: ReceivedBatch, mergeOutcome: { readonly refused: number }): void {
-    const { step, self, reach, passive, acknowledge } = this.#dependencies;
+  acknowledgeBatch(batch: ReceivedBatch, mergeOutcome: { readonly refused: number }): void {
+    const { step, self, reachability, partialView, signAcknowledgement } = this.#dependencies;
     const { peer, records, awaited = null } = batch;
     if (awaited === null || awaited.by === self || records.length === 0) return;
 
-    if (passive.isThere()) {
-      this.#relays.cameFrom(awaited, peer, step.now);
-      this.pump();
+    if (partialView.isLargeCluster()) {
+      this.#relays.recordBatchSender(awaited, peer, step.now);
+      this.sendDueMessages();
     }
 
     // A partly refused batch is not acknowledged. The author finds out by direct requests which writes were accepted.
     const refusedCount = mergeOutcome.refused;
     if (refusedCount > 0) return;
 
-    const signature = acknowledge(records, refusedCount);
+    const signature = signAcknowledgement(records, refusedCount);
     const { by: author, number: batchNumber } = awaited;
-    const mustBeForwarded = passive.isThere() && !reach.isLinked(author);
+    const mustBeForwarded = partialView.isLargeCluster() && !reachability.hasHealthyP2pLink(author);
     if (mustBeForwarded) {
-      this.relayed({
+      this.handleRelayedAcks({
         peer: self,
         by: author,
         number: batchNumber,
         signatures: [{ member: self, signature }],
       });
     } else {
-      step.output({ type: 'acknowledge', peer: author, number: batchNumber, signature });
+      step.addEffect({ type: 'acknowledge', peer: author, number: batchNumber, signature });
     }
   }
 
   /** Counts forwarded acknowledgements if this node is the author of their batch, and forwards them otherwise. */
-  relayed(message: Relayed & { readonly peer: NodeId }): void {
-    const { step, self, passive } = this.#dependencies;
+  handleRelayedAcks(message: RelayedAcks & { readonly peer: NodeId }): void {
+    const { step, self, partialView } = this.#dependencies;
 
     if (message.by === self) {
       this.#countRelayedAcks(message.peer, message.number, message.signatures);
-    } else if (passive.isThere()) {
-      this.#relays.offer(message.peer, message, passive.count(), step.now);
+    } else if (partialView.isLargeCluster()) {
+      this.#relays.enqueue(message.peer, message, partialView.countMembers(), step.now);
     }
-    this.pump();
+    this.sendDueMessages();
   }
 
   // ── Collecting acknowledgements for this node's writes ─────────────────────────────────────────────────────────────
@@ -394,73 +402,78 @@ export class Gossip {
    * or when the time limit has passed. This must be called before `spread`, so that the gossip with the write's records
    * requests acknowledgements.
    */
-  await(write: WaitingWrite): void {
-    const { step, self, ids, reach, passive, isMember } = this.#dependencies;
-    const { request, need, result } = write;
+  startWaitingForAcks(write: AppliedWrite): void {
+    const { step, self, listPeerIds, reachability, partialView, isCountedMember } = this.#dependencies;
+    const { request, requiredAcks, result } = write;
     const timeoutMs = write.acks?.timeoutMs ?? 0;
 
     const requirements = {
-      need,
-      zones: write.acks?.zones ?? 0,
+      requiredAcks,
+      requiredZones: write.acks?.zones ?? 0,
       written: result.written,
       records: result.records,
       signatures: this.#signOwnAcknowledgement(write),
     };
-    this.#acks.open(request, requirements, self, step.now, this.#computeGossipAckWaitMs(timeoutMs));
+    this.#acks.addWrite(request, requirements, self, step.now, this.#computeGossipAckWaitMs(timeoutMs));
     step.setTimer(`acks:${request}`, timeoutMs);
 
     // Members without a P2P link get a direct request at once. Passive members are excluded, because other nodes
     // forward the gossip to them. A request would also keep them in contact, so every later write would send one too.
-    for (const id of ids()) {
-      const needsDirectRequest = isMember(id) && !reach.isLinked(id) && !passive.has(id);
-      if (needsDirectRequest) this.#acks.ask(id, request);
+    for (const id of listPeerIds()) {
+      const needsDirectRequest =
+        isCountedMember(id) && !reachability.hasHealthyP2pLink(id) && !partialView.isPassive(id);
+      if (needsDirectRequest) this.#acks.queueRequest(id, request);
     }
   }
 
   /** Replies to a write that needs no acknowledgement from another member. */
-  answerAlone(write: WaitingWrite): void {
+  replyWithoutWaiting(write: AppliedWrite): void {
     const signatures = this.#signOwnAcknowledgement(write);
-    const acknowledgements = signatures?.of(new Set([this.#dependencies.self]));
+    const acknowledgements = signatures?.listAcknowledgements(new Set([this.#dependencies.self]));
     const ackCount = 1;
     this.#replyWithSuccess(write.request, write.result.written, ackCount, acknowledgements);
   }
 
   /** Verifies and counts a member's acknowledgement of a batch that this node has published. */
-  acknowledged(id: NodeId, { number: batchNumber, signature }: BatchAcknowledgement): void {
-    if (!this.#dependencies.isMember(id)) return;
-    const records = this.#acks.published(id, batchNumber);
+  handleBatchAck(id: NodeId, { number: batchNumber, signature }: BatchAcknowledgement): void {
+    if (!this.#dependencies.isCountedMember(id)) return;
+    const records = this.#acks.findRecordsToAcknowledge(id, batchNumber);
     if (records === null) return;
 
     // An invalid signature is not reported as misbehaviour. A third member may have sent this member other records
     // under the same batch number.
     const isSignatureValid = this.#verifyAndCollectSignature(id, records, signature);
-    const completedWrites = this.#acks.acknowledged(id, batchNumber, isSignatureValid);
+    const completedWrites = this.#acks.handleBatchAck(id, batchNumber, isSignatureValid);
     this.#replyToCompletedWrites(completedWrites);
-    this.pump();
+    this.sendDueMessages();
   }
 
   /** In a large cluster, queues direct requests to passive members for writes whose acknowledgements are overdue. */
-  inviteLate(): void {
-    const { step, rng, passive } = this.#dependencies;
-    if (!passive.isThere()) return;
-    const overdueWrites = this.#acks.drainLate(step.now);
+  requestAcksFromPassiveMembers(): void {
+    const { step, rng, partialView } = this.#dependencies;
+    if (!partialView.isLargeCluster()) return;
+    const overdueWrites = this.#acks.collectOverdueWrites(step.now);
     if (overdueWrites.length === 0) return;
 
     // The list is rotated to a random start, so that the requests do not always go to the same members.
-    const availableMembers = passive.askable();
+    const availableMembers = partialView.listAvailablePassiveMembers();
     const startIndex = Math.floor(rng() * availableMembers.length);
     const rotatedMembers = [...availableMembers.slice(startIndex), ...availableMembers.slice(0, startIndex)];
 
     for (const [request, write] of overdueWrites) {
-      const candidates = rotatedMembers.filter((id) => !write.have.has(id) && !write.asked.has(id));
-      const missingAckCount = write.need - write.have.size;
+      const candidates = rotatedMembers.filter(
+        (id) => !write.acknowledgedBy.has(id) && !write.requestedMembers.has(id),
+      );
+      const missingAckCount = write.requiredAcks - write.acknowledgedBy.size;
       // A write that must span several zones needs members in particular places, so all candidates get a request.
       const targets =
-        write.zones > 0 ? candidates : candidates.slice(0, REQUESTS_PER_MISSING_ACK * missingAckCount);
+        write.requiredZones > 0
+          ? candidates
+          : candidates.slice(0, REQUESTS_PER_MISSING_ACK * missingAckCount);
 
       for (const id of targets) {
-        passive.invite(id);
-        this.#acks.ask(id, request);
+        partialView.openTemporaryContact(id);
+        this.#acks.queueRequest(id, request);
       }
     }
   }
@@ -470,16 +483,16 @@ export class Gossip {
    *
    * @returns The records that were sent, or null if no request was sent.
    */
-  askForAcks(id: NodeId): readonly SignedRecord[] | null {
-    const { step, reach, exchanges, isMember } = this.#dependencies;
-    if (this.#acks.isIdle || !isMember(id)) return null;
-    this.#acks.askLate(id, step.now);
+  sendAckRequest(id: NodeId): readonly SignedRecord[] | null {
+    const { step, reachability, exchanges, isCountedMember } = this.#dependencies;
+    if (this.#acks.isIdle || !isCountedMember(id)) return null;
+    this.#acks.queueOverdueRequests(id, step.now);
 
-    const lung = reach.lungFor(id);
+    const lung = reachability.chooseLung(id);
     if (lung === null) return null;
 
-    const records = this.#acks.requests.next(id, step.now, exchanges.limitsFor(id, lung));
-    if (records !== null) exchanges.offer(id, lung, records, 'ack');
+    const records = this.#acks.directRequests.startNextRequest(id, step.now, exchanges.getLimits(id, lung));
+    if (records !== null) exchanges.sendRecords(id, lung, records, 'ack');
     return records;
   }
 
@@ -488,15 +501,15 @@ export class Gossip {
    *
    * @param response The response, or null if the member rejected the request as a whole.
    */
-  answered(id: NodeId, lung: LungName, response: AckResponse | null): void {
+  handleAckResponse(id: NodeId, lung: LungName, response: AckResponse | null): void {
     if (response === null) {
-      this.failedToAcknowledge(id);
+      this.handleAckRequestFailure(id);
       return;
     }
     sometimes(response.refused > 0, 'a member refuses a record that a write waits for');
 
     // If no write needs the acknowledgement any more, its signature need not be verified.
-    const recordsToVerify = this.#acks.requests.awaited(id);
+    const recordsToVerify = this.#acks.directRequests.findRecordsNeedingAck(id);
     const isAcknowledged =
       recordsToVerify === null
         ? response.refused === 0
@@ -508,51 +521,54 @@ export class Gossip {
       return;
     }
 
-    const completedWrites = this.#acks.answered(id);
+    const completedWrites = this.#acks.handleRequestSuccess(id);
     this.#replyToCompletedWrites(completedWrites);
-    this.askForAcks(id);
+    this.sendAckRequest(id);
   }
 
   /** Handles a failed direct request. Later ticks repeat it, over whichever lung is best, until the write times out. */
-  failedToAcknowledge(id: NodeId): void {
-    this.#acks.requests.failed(id, this.#dependencies.step.now, 'unanswered');
+  handleAckRequestFailure(id: NodeId): void {
+    this.#acks.directRequests.handleFailure(id, this.#dependencies.step.now, 'unanswered');
   }
 
   /** Handles a failed direct request, and sends the next request without waiting for a tick. */
-  askAgain(id: NodeId, failure: AckFailure): void {
-    this.#acks.requests.failed(id, this.#dependencies.step.now, failure);
-    this.askForAcks(id);
+  retryAckRequest(id: NodeId, failure: AckRequestFailure): void {
+    this.#acks.directRequests.handleFailure(id, this.#dependencies.step.now, failure);
+    this.sendAckRequest(id);
   }
 
   /** Replies with a failure to a write whose time limit has passed, unless the write has already succeeded. */
-  expire(request: number): void {
-    const { step, zonesOf } = this.#dependencies;
+  handleWriteTimeout(request: number): void {
+    const { step, countZones } = this.#dependencies;
     const write = this.#acks.expire(request);
     if (write === null) return;
 
-    const ackCount = write.have.size;
-    const requiresZones = write.zones > 0;
-    always(ackCount < write.need || requiresZones, 'a write that enough members have does not time out');
+    const ackCount = write.acknowledgedBy.size;
+    const requiresZones = write.requiredZones > 0;
+    always(
+      ackCount < write.requiredAcks || requiresZones,
+      'a write that enough members have does not time out',
+    );
     sometimes(ackCount > 1, 'a write times out although another member has it');
 
-    const failure = { ok: false, reason: 'acks', acks: ackCount, need: write.need } as const;
+    const failure = { ok: false, reason: 'acks', acks: ackCount, need: write.requiredAcks } as const;
     const outcome = requiresZones
-      ? { ...failure, zones: { have: zonesOf(write.have), need: write.zones } }
+      ? { ...failure, zones: { have: countZones(write.acknowledgedBy), need: write.requiredZones } }
       : failure;
-    step.output({ type: 'reply', request, outcome });
+    step.addEffect({ type: 'reply', request, outcome });
   }
 
-  #countRelayedAcks(relay: NodeId, batchNumber: number, signatures: Relayed['signatures']): void {
+  #countRelayedAcks(relay: NodeId, batchNumber: number, signatures: RelayedAcks['signatures']): void {
     for (const { member, signature } of signatures) {
-      if (!this.#acks.mayRelay(relay, batchNumber)) return;
-      if (!this.#dependencies.isMember(member)) continue;
+      if (!this.#acks.isRelayTrusted(relay, batchNumber)) return;
+      if (!this.#dependencies.isCountedMember(member)) continue;
 
-      const records = this.#acks.published(member, batchNumber);
+      const records = this.#acks.findRecordsToAcknowledge(member, batchNumber);
       if (records === null) continue;
 
       const isSignatureValid = this.#verifyAndCollectSignature(member, records, signature);
       if (isSignatureValid) {
-        const completedWrites = this.#acks.acknowledged(member, batchNumber, isSignatureValid);
+        const completedWrites = this.#acks.handleBatchAck(member, batchNumber, isSignatureValid);
         this.#replyToCompletedWrites(completedWrites);
       } else {
         this.#acks.recordBadRelay(relay, batchNumber);
@@ -563,28 +579,28 @@ export class Gossip {
   #handleMissingAcknowledgement(id: NodeId, lung: LungName, response: AckResponse): void {
     // A member that has refused some of the records does not acknowledge the request. That is not misbehaviour.
     if (response.refused > 0) {
-      this.askAgain(id, response);
+      this.retryAckRequest(id, response);
       return;
     }
 
     const reason = 'bad_acknowledgement';
     this.#dependencies.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
-    this.failedToAcknowledge(id);
+    this.handleAckRequestFailure(id);
   }
 
   /** Computes how long a write with this time limit waits for acknowledgements of the gossip before direct requests. */
   #computeGossipAckWaitMs(timeoutMs: number): number {
-    const { step, passive } = this.#dependencies;
+    const { step, partialView } = this.#dependencies;
     const halfTimeoutMs = timeoutMs / 2;
 
     // In a small cluster, overload lengthens the usual wait, but not beyond half of the time limit.
-    if (!passive.isThere()) {
-      const maxWaitMs = Math.max(ACK_PATIENCE_MS, halfTimeoutMs);
-      return Math.min(step.scaledMs(ACK_PATIENCE_MS), maxWaitMs);
+    if (!partialView.isLargeCluster()) {
+      const maxWaitMs = Math.max(GOSSIP_ACK_WAIT_MS, halfTimeoutMs);
+      return Math.min(step.scaleByLoad(GOSSIP_ACK_WAIT_MS), maxWaitMs);
     }
 
     if (!this.#canGossip(null)) return 0;
-    return Math.min(step.scaledMs(this.#options.relayPatienceMs), halfTimeoutMs);
+    return Math.min(step.scaleByLoad(this.#options.relayedAckWaitMs), halfTimeoutMs);
   }
 
   /**
@@ -593,43 +609,47 @@ export class Gossip {
    *
    * @returns The collection, or null if the client did not request signatures or nothing was written.
    */
-  #signOwnAcknowledgement(write: WaitingWrite): Signatures | null {
+  #signOwnAcknowledgement(write: AppliedWrite): SignatureCollection | null {
     const { records } = write.result;
     if (write.acks?.withSignatures !== true || records.length === 0) return null;
 
-    const { self, acknowledge } = this.#dependencies;
+    const { self, signAcknowledgement } = this.#dependencies;
     const recordIds = records.map(({ id }) => id);
     const refusedCount = 0;
-    return new Signatures().add(self, recordIds, acknowledge(records, refusedCount));
+    return new SignatureCollection().add(self, recordIds, signAcknowledgement(records, refusedCount));
   }
 
   /** Returns whether the signature is valid. A valid signature is saved for the clients that requested signatures. */
-  #verifyAndCollectSignature(member: NodeId, records: readonly Named[], signature: Uint8Array): boolean {
-    const isValid = isAcknowledgement(signature, member, records);
-    if (isValid) this.#acks.keep(member, records, signature);
+  #verifyAndCollectSignature(
+    member: NodeId,
+    records: readonly RecordReference[],
+    signature: Uint8Array,
+  ): boolean {
+    const isValid = isValidAcknowledgement(signature, member, records);
+    if (isValid) this.#acks.collectSignature(member, records, signature);
     return isValid;
   }
 
-  #replyToCompletedWrites(completedWrites: readonly Done[]): void {
-    for (const { request, waiting } of completedWrites) {
+  #replyToCompletedWrites(completedWrites: readonly CompletedWrite[]): void {
+    for (const { request, write } of completedWrites) {
       this.#dependencies.step.setTimer(`acks:${request}`, null);
 
-      const ackCount = waiting.have.size;
-      always(ackCount >= waiting.need, 'a write succeeds only when enough members have it');
-      const acknowledgements = waiting.signatures?.of(waiting.have);
-      this.#replyWithSuccess(request, waiting.written, ackCount, acknowledgements);
+      const ackCount = write.acknowledgedBy.size;
+      always(ackCount >= write.requiredAcks, 'a write succeeds only when enough members have it');
+      const acknowledgements = write.signatures?.listAcknowledgements(write.acknowledgedBy);
+      this.#replyWithSuccess(request, write.written, ackCount, acknowledgements);
     }
   }
 
   /** @param acknowledgements The members' signatures, or undefined if the client did not request them. */
   #replyWithSuccess(
     request: number,
-    written: readonly Written[],
+    written: readonly WriteEntryResult[],
     ackCount: number,
     acknowledgements: readonly Acknowledgement[] | undefined,
   ): void {
     const success = { ok: true, written, acks: ackCount } as const;
     const outcome = acknowledgements === undefined ? success : { ...success, acknowledgements };
-    this.#dependencies.step.output({ type: 'reply', request, outcome });
+    this.#dependencies.step.addEffect({ type: 'reply', request, outcome });
   }
 }

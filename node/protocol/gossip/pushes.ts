@@ -13,14 +13,14 @@ import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Step } from '../step.ts';
-import { gapMs } from './gap.ts';
-import { PUSH_RATE_WINDOW_MS, type PushesOptions } from './options.ts';
-import { RecentCount } from './recent-count.ts';
-import { WaitingRecords } from './waiting.ts';
+import { computeSendPauseMs } from './send-pause.ts';
+import { PUSH_RATE_WINDOW_MS, type PushQueueOptions } from './options.ts';
+import { SlidingWindowCounter } from './sliding-window-counter.ts';
+import { RecordQueue } from './record-queue.ts';
 
 /** The pushes to one member. */
 interface MemberQueue {
-  readonly records: WaitingRecords;
+  readonly records: RecordQueue;
   isPushInFlight: boolean;
   /** No push is sent before this time, in ms on the monotonic clock. */
   pausedUntil: number;
@@ -29,26 +29,26 @@ interface MemberQueue {
 type DuePush = readonly [peer: NodeId, records: readonly SignedRecord[]];
 
 /** Holds a bounded queue of records for each member that gets pushes. */
-export class Pushes {
+export class PushQueues {
   readonly #step: Step;
-  readonly #options: PushesOptions;
-  readonly #recentRecords = new RecentCount(PUSH_RATE_WINDOW_MS);
+  readonly #options: PushQueueOptions;
+  readonly #recentRecords = new SlidingWindowCounter(PUSH_RATE_WINDOW_MS);
   readonly #queuesByPeer = new Map<NodeId, MemberQueue>();
 
-  constructor(step: Step, options: PushesOptions) {
+  constructor(step: Step, options: PushQueueOptions) {
     this.#step = step;
     this.#options = options;
   }
 
   /** Adds records that were written on this node, or pushed by other members, to the measured write rate. */
-  count(recordCount: number): void {
+  addToWriteRate(recordCount: number): void {
     this.#recentRecords.add(recordCount, this.#step.now);
   }
 
   enqueue(peer: NodeId, records: readonly SignedRecord[]): void {
     let queue = this.#queuesByPeer.get(peer);
     if (queue === undefined) {
-      queue = { records: new WaitingRecords(this.#options), isPushInFlight: false, pausedUntil: -Infinity };
+      queue = { records: new RecordQueue(this.#options), isPushInFlight: false, pausedUntil: -Infinity };
       this.#queuesByPeer.set(peer, queue);
     }
     queue.records.push(records);
@@ -61,19 +61,19 @@ export class Pushes {
    * @param getMaxBytes Returns a peer's own limit on the size of the records in one push. It applies if it is lower
    *   than the general limit.
    */
-  due(getMaxBytes: (peer: NodeId) => number): readonly DuePush[] {
+  takeDuePushes(getMaxBytes: (peer: NodeId) => number): readonly DuePush[] {
     const duePushes: DuePush[] = [];
     for (const [peer, queue] of this.#queuesByPeer) {
       if (!isWaitingToSend(queue) || queue.pausedUntil > this.#step.now) continue;
 
-      const maxBytes = Math.min(this.#options.batchBytesMax, getMaxBytes(peer));
+      const maxBytes = Math.min(this.#options.maxBatchBytes, getMaxBytes(peer));
       duePushes.push([peer, this.#startPush(queue, maxBytes)]);
     }
     return duePushes;
   }
 
   /** The time until the next push is due, or Infinity if no queue is waiting for the end of its pause. */
-  get dueInMs(): number {
+  get timeUntilDueMs(): number {
     let earliestDueAt = Infinity;
     for (const queue of this.#queuesByPeer.values()) {
       if (isWaitingToSend(queue)) earliestDueAt = Math.min(earliestDueAt, queue.pausedUntil);
@@ -81,7 +81,7 @@ export class Pushes {
     return earliestDueAt - this.#step.now;
   }
 
-  answered(peer: NodeId): void {
+  handleResponse(peer: NodeId): void {
     const queue = this.#queuesByPeer.get(peer);
     if (queue !== undefined) queue.isPushInFlight = false;
   }
@@ -100,7 +100,9 @@ export class Pushes {
     sometimes(isPushFull, 'a push is full');
 
     // A pause only serves to collect more records for the next push, so a full push is not followed by a pause.
-    const pauseMs = isPushFull ? 0 : gapMs(this.#options, this.#recentRecords.at(now), health.multiplier);
+    const pauseMs = isPushFull
+      ? 0
+      : computeSendPauseMs(this.#options, this.#recentRecords.estimateCount(now), health.multiplier);
     queue.isPushInFlight = true;
     queue.pausedUntil = now + pauseMs;
     return records;

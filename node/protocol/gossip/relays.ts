@@ -10,29 +10,29 @@
  * path can drop or corrupt an acknowledgement. The author then sends a direct request to the signer.
  */
 import type { NodeId } from '../ids.ts';
-import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
-import { RETURN_PATHS_MAX } from './options.ts';
+import { MAX_RELAYED_ACKS, type AwaitedBatch, type RelayedAcks, type MemberSignature } from './batch.ts';
+import { MAX_RETURN_PATHS } from './options.ts';
 
 /** Acknowledgements that are ready to be forwarded in one message. */
-export interface OutgoingRelayMessage extends Relayed {
+export interface OutgoingRelayMessage extends RelayedAcks {
   /** The member from which this node received the batch. */
-  readonly back: NodeId;
+  readonly previousHop: NodeId;
 }
 
 /** The state of the forwarding for one batch. */
-interface ReturnPath extends Awaited {
+interface ReturnPath extends AwaitedBatch {
   /** The member from which this node received the batch, or null while this node is still verifying the batch. */
   previousHop: NodeId | null;
-  readonly queuedAcks: SignedBy[];
+  readonly queuedAcks: MemberSignature[];
   /** The number of acknowledgements that were accepted from each sender. */
   readonly acceptedCountBySender: Map<NodeId, number>;
 }
 
 /** The maximum number of acknowledgements that are queued for a batch that this node has not processed yet. */
-const MAX_EARLY_ACKS = RELAYED_MAX;
+const MAX_EARLY_ACKS = MAX_RELAYED_ACKS;
 
 /** Collects acknowledgements for forwarding. Points in time are in ms on the monotonic clock. */
-export class Relays {
+export class AckRelay {
   /** The paths by author and batch number, starting with the oldest. */
   readonly #returnPaths = new Map<string, ReturnPath>();
   /** The paths that have queued acknowledgements and a known previous hop. */
@@ -46,7 +46,7 @@ export class Relays {
   }
 
   /** Records the member from which a batch has arrived. If the batch arrives several times, the first sender counts. */
-  cameFrom(batch: Awaited, sender: NodeId, now: number): void {
+  recordBatchSender(batch: AwaitedBatch, sender: NodeId, now: number): void {
     const path = this.#getOrCreatePath(batch);
     path.previousHop ??= sender;
     this.#scheduleIfReady(path, now);
@@ -58,7 +58,7 @@ export class Relays {
    * @param maxAcksPerSender The limit for each batch and sender, which should be the number of members. It stops a
    *   malicious member from sending acknowledgements around in a loop.
    */
-  offer(sender: NodeId, message: Relayed, maxAcksPerSender: number, now: number): void {
+  enqueue(sender: NodeId, message: RelayedAcks, maxAcksPerSender: number, now: number): void {
     const path = this.#getOrCreatePath(message);
     const previousCount = path.acceptedCountBySender.get(sender) ?? 0;
 
@@ -73,7 +73,7 @@ export class Relays {
   }
 
   /** Returns the time until the queued acknowledgements must be forwarded, or Infinity if none are ready. */
-  dueInMs(now: number): number {
+  getTimeUntilDueMs(now: number): number {
     return Math.max(0, this.#dueAt - now);
   }
 
@@ -85,8 +85,8 @@ export class Relays {
       if (previousHop === null) continue;
 
       while (queuedAcks.length > 0) {
-        const signatures = queuedAcks.splice(0, RELAYED_MAX);
-        messages.push({ by: path.by, number: path.number, back: previousHop, signatures });
+        const signatures = queuedAcks.splice(0, MAX_RELAYED_ACKS);
+        messages.push({ by: path.by, number: path.number, previousHop, signatures });
       }
     }
 
@@ -102,12 +102,12 @@ export class Relays {
     this.#dueAt = Math.min(this.#dueAt, now + this.#batchingMs);
   }
 
-  #getOrCreatePath({ by: author, number: batchNumber }: Awaited): ReturnPath {
+  #getOrCreatePath({ by: author, number: batchNumber }: AwaitedBatch): ReturnPath {
     const key = `${author} ${batchNumber}`;
     const existingPath = this.#returnPaths.get(key);
     if (existingPath !== undefined) return existingPath;
 
-    if (this.#returnPaths.size >= RETURN_PATHS_MAX) {
+    if (this.#returnPaths.size >= MAX_RETURN_PATHS) {
       const [oldestKey] = this.#returnPaths.keys();
       if (oldestKey !== undefined) this.#returnPaths.delete(oldestKey);
     }

@@ -13,7 +13,7 @@ interface SignatureGroup {
 }
 
 /** Holds the members' signatures for one write. They are grouped, because most members sign the same batch. */
-export class Signatures {
+export class SignatureCollection {
   /** The key of a group is the concatenation of its record ids. */
   readonly #groups = new Map<string, SignatureGroup>();
 
@@ -32,7 +32,7 @@ export class Signatures {
    * Lists the signatures of the given members, which should be the members that have the whole write. Other members
    * may have signed only a part of the write.
    */
-  of(members: ReadonlySet<NodeId>): readonly Acknowledgement[] {
+  listAcknowledgements(members: ReadonlySet<NodeId>): readonly Acknowledgement[] {
     const acknowledgements: Acknowledgement[] = [];
     for (const { recordIds, signatureByMember } of this.#groups.values()) {
       const allSignatures = Array.from(signatureByMember, ([member, signature]) => ({ member, signature }));

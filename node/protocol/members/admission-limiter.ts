@@ -3,7 +3,7 @@
  * signs a membership certificate for a newcomer.
  */
 import type { NodeId } from '../ids.ts';
-import { KEPT_MS, WAITING_MAX, type MembershipOptions } from './options.ts';
+import { NEWCOMER_RETENTION_MS, MAX_WAITING_NEWCOMERS, type MembershipOptions } from './options.ts';
 
 /**
  * A token bucket for admissions. During the founding period, which begins with this node's first admission, a larger
@@ -23,7 +23,7 @@ export class AdmissionLimiter {
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#tokens = options.admissionsAtOnce;
+    this.#tokens = options.admissionBurstSize;
   }
 
   /**
@@ -35,9 +35,9 @@ export class AdmissionLimiter {
    * @param turnsAhead The number of members whose turn comes before this node's turn.
    */
   tryAcquire(newcomer: NodeId, turnsAhead: number, nowMs: number): boolean {
-    const { foundingMs, foundersMax, turnMs } = this.#options;
+    const { foundingPeriodMs, maxFounders, turnMs } = this.#options;
     const msSinceFounding = nowMs - (this.#foundingStartMs ?? nowMs);
-    const isFounding = msSinceFounding < foundingMs;
+    const isFounding = msSinceFounding < foundingPeriodMs;
 
     if (!isFounding) {
       const waitedMs = nowMs - this.#trackWaitingTime(newcomer, nowMs);
@@ -48,7 +48,7 @@ export class AdmissionLimiter {
     if (isFounding) {
       this.#waitingSinceMs.delete(newcomer);
       this.#founderCount += 1;
-      return this.#founderCount <= foundersMax;
+      return this.#founderCount <= maxFounders;
     }
 
     this.#refillTokens(nowMs);
@@ -59,9 +59,9 @@ export class AdmissionLimiter {
   }
 
   #refillTokens(nowMs: number): void {
-    const { admissionsAtOnce, admissionEveryMs } = this.#options;
-    const newTokens = (nowMs - this.#lastRefillMs) / admissionEveryMs;
-    this.#tokens = Math.min(admissionsAtOnce, this.#tokens + newTokens);
+    const { admissionBurstSize, admissionIntervalMs } = this.#options;
+    const newTokens = (nowMs - this.#lastRefillMs) / admissionIntervalMs;
+    this.#tokens = Math.min(admissionBurstSize, this.#tokens + newTokens);
     this.#lastRefillMs = nowMs;
   }
 
@@ -71,14 +71,14 @@ export class AdmissionLimiter {
     if (waitingSinceMs !== undefined) return waitingSinceMs;
 
     // Only old entries are evicted, so a flood of newcomers cannot reset the time of a node that is already waiting.
-    if (this.#waitingSinceMs.size >= WAITING_MAX) this.#evictOldEntries(nowMs);
-    if (this.#waitingSinceMs.size < WAITING_MAX) this.#waitingSinceMs.set(newcomer, nowMs);
+    if (this.#waitingSinceMs.size >= MAX_WAITING_NEWCOMERS) this.#evictOldEntries(nowMs);
+    if (this.#waitingSinceMs.size < MAX_WAITING_NEWCOMERS) this.#waitingSinceMs.set(newcomer, nowMs);
     return nowMs;
   }
 
   #evictOldEntries(nowMs: number): void {
     for (const [newcomer, waitingSinceMs] of this.#waitingSinceMs) {
-      if (nowMs - waitingSinceMs > KEPT_MS) this.#waitingSinceMs.delete(newcomer);
+      if (nowMs - waitingSinceMs > NEWCOMER_RETENTION_MS) this.#waitingSinceMs.delete(newcomer);
     }
   }
 }

@@ -8,7 +8,7 @@
  *     value    {"version":1,"last":"<SHA-256 of the last line, hex>"}
  */
 import type { NodeId } from '../ids.ts';
-import { partOf } from '../state/reserved.ts';
+import { getReservedPrefix } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /**
@@ -16,17 +16,17 @@ import type { WriteEntry } from '../state/write.ts';
  *
  * @param lastLineHash The SHA-256 hash of the log's last line, as 64 hex digits.
  */
-export function auditEndEntry(self: NodeId, lastLineHash: string): WriteEntry {
-  return { key: auditEndKey(self), value: JSON.stringify({ version: 1, last: lastLineHash }) };
+export function createAuditEndEntry(self: NodeId, lastLineHash: string): WriteEntry {
+  return { key: getAuditEndKey(self), value: JSON.stringify({ version: 1, last: lastLineHash }) };
 }
 
 /** Returns the reserved key under which a node publishes the end of its audit log. */
-export function auditEndKey(nodeId: NodeId): string {
-  return `${partOf(nodeId)}audit`;
+export function getAuditEndKey(nodeId: NodeId): string {
+  return `${getReservedPrefix(nodeId)}audit`;
 }
 
 /** Extracts the hash of the last line from the record's value. Returns null if there is no value or it has no hash. */
-export function auditEndIn(value: string | null | undefined): string | null {
+export function parseAuditEndHash(value: string | null | undefined): string | null {
   const match = /"last":"([0-9a-f]{64})"/.exec(value ?? '');
   return match?.[1] ?? null;
 }

@@ -14,30 +14,30 @@ import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { WriteEntry } from '../state/write.ts';
 import {
-  certificateKey,
-  isValid,
-  partiesOf,
-  verdictEntry,
-  verdictIn,
-  type MemberVerdict,
+  toCertificateKey,
+  hasValidAdmission,
+  parseCertificateKey,
+  createCertificateEntry,
+  parseCertificateAction,
+  type MembershipDecision,
   type MemberAction,
 } from './certificate.ts';
-import { trustClosureOf } from './trust-closure.ts';
+import { computeTrustClosure } from './trust-closure.ts';
 import type { MembershipOptions } from './options.ts';
-import { shutdownOwnerOf, shutdownStateOf, type ShutdownState } from './shutdown.ts';
+import { parseShutdownKey, parseShutdownState, type ShutdownState } from './shutdown.ts';
 
-export interface CertificateIndexModules {
+export interface CertificateIndexDependencies {
   readonly self: NodeId;
-  readonly replica: { live(key: string): readonly SignedRecord[] };
+  readonly replica: { getLiveRecords(key: string): readonly SignedRecord[] };
 }
 
-type CertificateIndexOptions = Pick<MembershipOptions, 'operator' | 'membersMax'>;
+type CertificateIndexOptions = Pick<MembershipOptions, 'operator' | 'maxMembers'>;
 
 type RemovalAction = Exclude<MemberAction, 'admit'>;
 
 /** An index of the certificates and shutdown notices in this node's replica. */
 export class CertificateIndex {
-  readonly #dependencies: CertificateIndexModules;
+  readonly #dependencies: CertificateIndexDependencies;
   readonly #options: CertificateIndexOptions;
   /** Maps each signer of certificates (an admitter) to the nodes that it has admitted. */
   readonly #admissions = new Map<NodeId, Set<NodeId>>();
@@ -52,45 +52,45 @@ export class CertificateIndex {
   readonly #decisionKeys = new Set<string>();
   #decisionsVersion = 0;
 
-  constructor(dependencies: CertificateIndexModules, options: CertificateIndexOptions) {
+  constructor(dependencies: CertificateIndexDependencies, options: CertificateIndexOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
 
   /** Updates the index after the records of this reserved key have changed. */
-  read(key: string): void {
-    const liveRecords = this.#dependencies.replica.live(key);
+  indexKey(key: string): void {
+    const liveRecords = this.#dependencies.replica.getLiveRecords(key);
     this.#indexShutdownNotice(key, liveRecords);
     this.#indexCertificate(key, liveRecords);
   }
 
   /** Does nothing unless the key belongs to a shutdown notice. */
   #indexShutdownNotice(key: string, liveRecords: readonly SignedRecord[]): void {
-    const member = shutdownOwnerOf(key);
+    const member = parseShutdownKey(key);
     if (member === null) return;
 
-    const state = shutdownStateOf(liveRecords);
+    const state = parseShutdownState(liveRecords);
     if (state === null) this.shutdowns.delete(member);
     else this.shutdowns.set(member, state);
   }
 
   /** Does nothing unless the key belongs to a certificate. */
   #indexCertificate(key: string, liveRecords: readonly SignedRecord[]): void {
-    const parties = partiesOf(key);
+    const parties = parseCertificateKey(key);
     if (parties === null) return;
     const { admitter, member } = parties;
     const { self } = this.#dependencies;
 
     const admittedNodes = this.#admissions.get(admitter) ?? new Set();
     this.#admissions.set(admitter, admittedNodes);
-    if (isValid(liveRecords)) admittedNodes.add(member);
+    if (hasValidAdmission(liveRecords)) admittedNodes.add(member);
     else admittedNodes.delete(member);
 
     const authority = this.#options.operator ?? self;
     if (admitter === authority) this.#indexDecision(key, liveRecords);
 
     if (admitter === self) {
-      const action = verdictIn(liveRecords);
+      const action = parseCertificateAction(liveRecords);
       if (action === 'revoke' || action === 'forget') this.#removals.set(member, action);
       else this.#removals.delete(member);
     }
@@ -114,27 +114,27 @@ export class CertificateIndex {
 
   /** Returns the operator's certificates or, in a cluster without an operator, this node's own certificates. */
   getDecisions(): readonly SignedRecord[] {
-    return [...this.#decisionKeys].flatMap((key) => this.#dependencies.replica.live(key));
+    return [...this.#decisionKeys].flatMap((key) => this.#dependencies.replica.getLiveRecords(key));
   }
 
   /**
    * Returns whether the key holds another member's admission of a node that is already on the member list, so that the
    * list need not be computed again. The key must already have been indexed.
    */
-  repeats(key: string, memberList: ReadonlySet<NodeId>): boolean {
-    const parties = partiesOf(key);
+  isRedundantAdmission(key: string, memberList: ReadonlySet<NodeId>): boolean {
+    const parties = parseCertificateKey(key);
     if (parties === null) return false;
     const { admitter, member } = parties;
     if (admitter === this.#dependencies.self || !memberList.has(member)) return false;
 
     const isAdmission = this.#admissions.get(admitter)?.has(member) === true;
     // If the list is full, a new certificate can shorten the chain to one member, and so displace another member.
-    const listHasRoom = memberList.size < this.#options.membersMax;
+    const listHasRoom = memberList.size < this.#options.maxMembers;
     return isAdmission && this.#options.operator === null && listHasRoom;
   }
 
   /** The nodes that the operator has admitted. Null if there is no operator, or none of its certificates is known. */
-  get byOperator(): ReadonlySet<NodeId> | null {
+  get operatorAdmittedIds(): ReadonlySet<NodeId> | null {
     const { operator } = this.#options;
     if (operator === null) return null;
 
@@ -143,12 +143,12 @@ export class CertificateIndex {
   }
 
   /** The nodes that this node has revoked or forgotten. */
-  get out(): Iterable<NodeId> {
+  get removedIds(): Iterable<NodeId> {
     return this.#removals.keys();
   }
 
   /** The nodes that this node has revoked. */
-  get revoked(): ReadonlySet<NodeId> {
+  get revokedIds(): ReadonlySet<NodeId> {
     const revokedIds = [...this.#removals.keys()].filter((id) => this.isRevoked(id));
     return new Set(revokedIds);
   }
@@ -158,7 +158,7 @@ export class CertificateIndex {
   }
 
   /** Returns whether this node has revoked or forgotten the given node. */
-  isOut(id: NodeId): boolean {
+  isRemoved(id: NodeId): boolean {
     return this.#removals.has(id);
   }
 
@@ -168,14 +168,14 @@ export class CertificateIndex {
   }
 
   /** Computes which nodes are members now. Nodes that have left or were removed are not on the list. */
-  list(): ReadonlySet<NodeId> {
+  computeMemberList(): ReadonlySet<NodeId> {
     // mutation point: list-of-operator
     if (this.#options.operator !== null) return this.#computeOperatorList();
     return this.#computeTrustedList(this.#removals);
   }
 
   #computeOperatorList(): ReadonlySet<NodeId> {
-    const admittedNodes = [...(this.byOperator ?? [])];
+    const admittedNodes = [...(this.operatorAdmittedIds ?? [])];
     return new Set(admittedNodes.filter((id) => !this.hasLeft(id)));
   }
 
@@ -188,7 +188,12 @@ export class CertificateIndex {
     const trustedEntries = [...this.#admissions].filter(([admitter]) => removals.get(admitter) !== 'revoke');
     const trustedAdmissions = new Map(trustedEntries);
 
-    const closure = trustClosureOf(self, trustedAdmissions, this.#options.membersMax, hasLeftOrIsRemoved);
+    const closure = computeTrustClosure(
+      self,
+      trustedAdmissions,
+      this.#options.maxMembers,
+      hasLeftOrIsRemoved,
+    );
     return new Set([...closure].filter((id) => !hasLeftOrIsRemoved(id)));
   }
 
@@ -200,32 +205,37 @@ export class CertificateIndex {
    *
    * @param hasEverSeen Returns whether this node has ever received a message from a member.
    */
-  entriesOf(decision: MemberVerdict, hasEverSeen: (id: NodeId) => boolean): readonly WriteEntry[] {
-    const { word, about } = decision;
+  createDecisionEntries(
+    decision: MembershipDecision,
+    hasEverSeen: (id: NodeId) => boolean,
+  ): readonly WriteEntry[] {
+    const { action, nodeIds } = decision;
     const { self } = this.#dependencies;
-    const entries = about.map((id) => verdictEntry(self, id, word));
-    if (word !== 'revoke') return entries;
+    const entries = nodeIds.map((id) => createCertificateEntry(self, id, action));
+    if (action !== 'revoke') return entries;
 
     const futureRemovals = new Map(this.#removals);
-    for (const id of about) futureRemovals.set(id, word);
+    for (const id of nodeIds) futureRemovals.set(id, action);
     const futureList = this.#computeTrustedList(futureRemovals);
 
-    const orphans = [...this.list()].filter((id) => !futureList.has(id) && !about.includes(id));
+    const orphans = [...this.computeMemberList()].filter(
+      (id) => !futureList.has(id) && !nodeIds.includes(id),
+    );
     // mutation point: keep-orphans
     const orphansToKeep = orphans.filter((id) => hasEverSeen(id));
-    const admissionEntries = orphansToKeep.map((id) => verdictEntry(self, id, 'admit'));
+    const admissionEntries = orphansToKeep.map((id) => createCertificateEntry(self, id, 'admit'));
     return [...entries, ...admissionEntries];
   }
 
-  admittedBy(admitter: NodeId): Iterable<NodeId> {
+  getNodesAdmittedBy(admitter: NodeId): Iterable<NodeId> {
     return this.#admissions.get(admitter) ?? [];
   }
 
   /** Creates the deletes for those of this node's certificates that no longer affect the member list. */
-  superfluous(): readonly WriteEntry[] {
+  createCleanupEntries(): readonly WriteEntry[] {
     const { self } = this.#dependencies;
     const formerMembers = [...this.#listUnadmittedForgottenNodes(), ...this.#listUnneededDepartedMembers()];
-    return formerMembers.map((id) => ({ key: certificateKey(self, id), value: null }));
+    return formerMembers.map((id) => ({ key: toCertificateKey(self, id), value: null }));
   }
 
   /** Lists the nodes that this node has forgotten, and that no certificate admits any more. */
@@ -246,12 +256,12 @@ export class CertificateIndex {
    */
   #listUnneededDepartedMembers(): readonly NodeId[] {
     const { self } = this.#dependencies;
-    const departedMembers = [...this.admittedBy(self)].filter((id) => this.hasLeft(id));
+    const departedMembers = [...this.getNodesAdmittedBy(self)].filter((id) => this.hasLeft(id));
     if (departedMembers.length === 0) return [];
 
     const remainingEntries = [...this.#admissions].filter(([admitter]) => !this.hasLeft(admitter));
-    const closure = trustClosureOf(self, new Map(remainingEntries), this.#options.membersMax);
-    const wouldLoseMember = [...this.list()].some((id) => !closure.has(id));
+    const closure = computeTrustClosure(self, new Map(remainingEntries), this.#options.maxMembers);
+    const wouldLoseMember = [...this.computeMemberList()].some((id) => !closure.has(id));
     return wouldLoseMember ? [] : departedMembers;
   }
 }

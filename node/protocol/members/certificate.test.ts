@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { NodeId } from '../ids.ts';
-import { CERTIFICATE, certificateKey, isValid, partiesOf } from './certificate.ts';
+import { ADMISSION_VALUE, toCertificateKey, hasValidAdmission, parseCertificateKey } from './certificate.ts';
 
 interface CertificateVector {
   readonly admitter: NodeId;
@@ -17,16 +17,16 @@ const FILE = new URL('../../test/vectors/member-v1.json', import.meta.url);
 const ada = testIdentity(1);
 const bob = testIdentity(2);
 const eve = testIdentity(3);
-const key = certificateKey(ada.id, bob.id);
+const key = toCertificateKey(ada.id, bob.id);
 
 it('the vectors of certificates are kept to', () => {
-  const record = testRecord({ author: ada, key, value: CERTIFICATE });
+  const record = testRecord({ author: ada, key, value: ADMISSION_VALUE });
   const made: readonly CertificateVector[] = [
     {
       admitter: ada.id,
       member: bob.id,
       key,
-      value: CERTIFICATE,
+      value: ADMISSION_VALUE,
       record: Buffer.from(record.bytes).toString('hex'),
     },
   ];
@@ -35,23 +35,23 @@ it('the vectors of certificates are kept to', () => {
 
 describe('a certificate', () => {
   it('says in its key who admitted whom, and no other key does', () => {
-    expect(partiesOf(key)).toEqual({ admitter: ada.id, member: bob.id });
+    expect(parseCertificateKey(key)).toEqual({ admitter: ada.id, member: bob.id });
     const others = [
       'a',
       '',
       `${key}/x`,
       key.replace('member', 'other'),
-      certificateKey(ada.id, 'x' as NodeId),
+      toCertificateKey(ada.id, 'x' as NodeId),
     ];
-    for (const other of others) expect(partiesOf(other)).toBeNull();
+    for (const other of others) expect(parseCertificateKey(other)).toBeNull();
   });
 
   it.each([
-    ['the admitter signed', ada, CERTIFICATE, true],
-    ['somebody else signed', eve, CERTIFICATE, false],
+    ['the admitter signed', ada, ADMISSION_VALUE, true],
+    ['somebody else signed', eve, ADMISSION_VALUE, false],
     ['was withdrawn', ada, null, false],
     ['has another form', ada, '{"version":2}', false],
   ] as const)('that %s', (_what, author, value, expected) => {
-    expect(isValid([testRecord({ author, key, value })])).toBe(expected);
+    expect(hasValidAdmission([testRecord({ author, key, value })])).toBe(expected);
   });
 });

@@ -18,7 +18,7 @@
  */
 import { CodecError } from '../codec.ts';
 import { isNodeId, type NodeId } from '../ids.ts';
-import { firstSequence } from '../state/own-sequence.ts';
+import { computeStartSequence } from '../state/own-sequence.ts';
 import {
   decodeRecord,
   signRecord,
@@ -26,21 +26,21 @@ import {
   type SignedRecord,
   type VerifiedRecord,
 } from '../state/record.ts';
-import { isInPlace, partOf } from '../state/reserved.ts';
+import { isAuthorAllowed, getReservedPrefix } from '../state/reserved.ts';
 import type { Signer } from '../state/signature.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /** The value of a certificate that admits a node. */
-export const CERTIFICATE = '{"version":1,"roles":["replica"],"until":null}';
+export const ADMISSION_VALUE = '{"version":1,"roles":["replica"],"until":null}';
 
 /** A decision about a node's membership. */
 export type MemberAction = 'admit' | 'revoke' | 'forget';
 
 /** An administrator's request that a member sign certificates for some nodes. */
-export interface MemberVerdict {
-  readonly word: MemberAction;
+export interface MembershipDecision {
+  readonly action: MemberAction;
   /** The nodes to admit, revoke or forget. */
-  readonly about: readonly NodeId[];
+  readonly nodeIds: readonly NodeId[];
 }
 
 /** The two parties that the key of a certificate names. */
@@ -50,18 +50,18 @@ interface CertificateParties {
 }
 
 const VALUE_BY_ACTION: Readonly<Record<MemberAction, string>> = {
-  admit: CERTIFICATE,
+  admit: ADMISSION_VALUE,
   revoke: '{"version":1,"roles":[],"until":null}',
   forget: '{"version":1,"roles":[],"until":"heard"}',
 };
 
 /** Returns the reserved key of one admitter's certificate for one member. */
-export function certificateKey(admitter: NodeId, member: NodeId): string {
-  return `${partOf(admitter)}member/${member}`;
+export function toCertificateKey(admitter: NodeId, member: NodeId): string {
+  return `${getReservedPrefix(admitter)}member/${member}`;
 }
 
 /** Parses the key of a certificate. Returns null for any other reserved key. */
-export function partiesOf(key: string): CertificateParties | null {
+export function parseCertificateKey(key: string): CertificateParties | null {
   const [, admitter = '', recordType, member = '', ...extraSegments] = key.split('/');
   if (recordType !== 'member' || extraSegments.length > 0) return null;
   if (!isNodeId(admitter) || !isNodeId(member)) return null;
@@ -69,13 +69,15 @@ export function partiesOf(key: string): CertificateParties | null {
 }
 
 /** Returns whether one of the live (not yet replaced) records of a certificate's key admits the member. */
-export function isValid(liveRecords: readonly Pick<SignedRecord, 'key' | 'dot' | 'value'>[]): boolean {
-  return liveRecords.some((record) => record.value === CERTIFICATE && isInPlace(record));
+export function hasValidAdmission(
+  liveRecords: readonly Pick<SignedRecord, 'key' | 'dot' | 'value'>[],
+): boolean {
+  return liveRecords.some((record) => record.value === ADMISSION_VALUE && isAuthorAllowed(record));
 }
 
 /** Creates the write entry with which this node admits, revokes or forgets another node. */
-export function verdictEntry(self: NodeId, member: NodeId, action: MemberAction): WriteEntry {
-  return { key: certificateKey(self, member), value: VALUE_BY_ACTION[action] };
+export function createCertificateEntry(self: NodeId, member: NodeId, action: MemberAction): WriteEntry {
+  return { key: toCertificateKey(self, member), value: VALUE_BY_ACTION[action] };
 }
 
 /**
@@ -83,7 +85,9 @@ export function verdictEntry(self: NodeId, member: NodeId, action: MemberAction)
  *
  * @param liveRecords The live records of the certificate's key, newest first.
  */
-export function verdictIn(liveRecords: readonly Pick<SignedRecord, 'value'>[]): MemberAction | null {
+export function parseCertificateAction(
+  liveRecords: readonly Pick<SignedRecord, 'value'>[],
+): MemberAction | null {
   const [newestRecord] = liveRecords;
   const actions = ['admit', 'revoke', 'forget'] as const;
   return actions.find((action) => VALUE_BY_ACTION[action] === newestRecord?.value) ?? null;
@@ -104,9 +108,9 @@ export function signCertificate(
   indexInMillisecond = 0,
 ): VerifiedRecord {
   // The operator stores no counter, so the sequence number is derived from the clock.
-  const sequence = firstSequence(1, wallMs) + indexInMillisecond;
+  const sequence = computeStartSequence(1, wallMs) + indexInMillisecond;
   const fields = {
-    key: certificateKey(operator.id, member),
+    key: toCertificateKey(operator.id, member),
     // The member list contains only nodes that the operator has admitted, so a plain delete suffices to forget a node.
     value: action === 'forget' ? null : VALUE_BY_ACTION[action],
     dot: { author: operator.id, sequence },
@@ -118,11 +122,11 @@ export function signCertificate(
 }
 
 /** Decodes and verifies a certificate. Returns null unless the bytes are a certificate that this operator signed. */
-export function readCertificate(bytes: Uint8Array, operator: NodeId): VerifiedRecord | null {
+export function decodeOperatorCertificate(bytes: Uint8Array, operator: NodeId): VerifiedRecord | null {
   try {
     const record = decodeRecord(bytes);
     if (record.dot.author !== operator) return null;
-    if (partiesOf(record.key)?.admitter !== operator) return null;
+    if (parseCertificateKey(record.key)?.admitter !== operator) return null;
     return verifyRecord(record);
   } catch (error) {
     if (error instanceof CodecError) return null;

@@ -26,24 +26,24 @@ export interface MembershipOptions {
    * The maximum length of the member list, including this node. The default of 4096 is the number of members that a
    * node can store (`contact/options.ts`).
    */
-  readonly membersMax: number;
+  readonly maxMembers: number;
   /**
    * The length of the founding period, which begins with a node's first admission. During this period, the node admits
    * other nodes without delay. The default is 10000 ms. Nodes that start together must all be members before any of
    * them accepts a write, or a minority could mistake itself for a majority.
    */
-  readonly foundingMs: number;
+  readonly foundingPeriodMs: number;
   /** The most nodes that a node admits during the founding period. The default is 32. Other members admit the rest. */
-  readonly foundersMax: number;
+  readonly maxFounders: number;
   /** The most nodes that a node admits in one burst after the founding period. The default of 4 is an estimate. */
-  readonly admissionsAtOnce: number;
+  readonly admissionBurstSize: number;
   /** The interval between admissions once a burst is used up. The default of 1000 ms is an estimate. */
-  readonly admissionEveryMs: number;
+  readonly admissionIntervalMs: number;
   /**
    * The largest cluster in which all members may admit a newcomer at the same time. In a larger cluster, the members
    * take turns. The default of 8 is the number of neighbours, which are the members that a node monitors closely.
    */
-  readonly admittersMax: number;
+  readonly maxSimultaneousAdmitters: number;
   /**
    * The length of one member's turn to admit a newcomer. The default of 500 ms leaves ample time for the certificate to
    * reach the next member, because gossip takes only a few milliseconds.
@@ -59,18 +59,18 @@ export interface MembershipOptions {
    * The timeout that replaces `suspectAfterMs` for a neighbour whose address is unknown. The default is 30000 ms,
    * because members exchange addresses only every five seconds.
    */
-  readonly suspectUnfoundAfterMs: number;
+  readonly suspectWithoutAddressAfterMs: number;
   /**
    * The minimum time between two records in which this node publishes its suspicions, or refutes a suspicion against
    * itself. The default of 2000 ms is an estimate.
    */
-  readonly rumourEveryMs: number;
+  readonly minSuspicionWriteIntervalMs: number;
   /**
    * The minimum time since its last such record before this node refutes a suspicion that only one member holds. This
    * is not urgent, because a single suspicion does not mark a member as down. The default of 30000 ms is an estimate. A
    * lower value lets one malicious member make all members write more often.
    */
-  readonly refuteOneEveryMs: number;
+  readonly refuteSingleSuspicionAfterMs: number;
   /**
    * How long a suspected member has to refute the suspicions before it is considered to be down. The default is 5000
    * ms. The value must be greater than `minSuspicionWriteIntervalMs`.
@@ -82,29 +82,29 @@ export const MEMBERS_DEFAULTS: MembershipOptions = {
   admission: 'open',
   operator: null,
   zone: null,
-  membersMax: 4_096,
-  foundingMs: 10_000,
-  foundersMax: 32,
-  admissionsAtOnce: 4,
-  admissionEveryMs: 1_000,
-  admittersMax: 8,
+  maxMembers: 4_096,
+  foundingPeriodMs: 10_000,
+  maxFounders: 32,
+  admissionBurstSize: 4,
+  admissionIntervalMs: 1_000,
+  maxSimultaneousAdmitters: 8,
   turnMs: 500,
   suspectAfterMs: 2_000,
-  suspectUnfoundAfterMs: 30_000,
-  rumourEveryMs: 2_000,
-  refuteOneEveryMs: 30_000,
+  suspectWithoutAddressAfterMs: 30_000,
+  minSuspicionWriteIntervalMs: 2_000,
+  refuteSingleSuspicionAfterMs: 30_000,
   refuteWithinMs: 5_000,
 };
 
 // ── admission-limiter.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /** The maximum number of newcomers whose waiting time for admission is tracked. */
-export const WAITING_MAX = 64;
+export const MAX_WAITING_NEWCOMERS = 64;
 /**
  * A newcomer stays in the table of waiting newcomers for at least this long. The value is an estimate, based on a node
  * behind a firewall, which makes contact every 10 seconds.
  */
-export const KEPT_MS = 30_000;
+export const NEWCOMER_RETENTION_MS = 30_000;
 
 // ── roster.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -113,9 +113,9 @@ export const KEPT_MS = 30_000;
  * fake. The value is an estimate. It can be low because nodes that start together see each other soon after they have
  * admitted each other.
  */
-export const SUSPICIOUS_MIN = 3;
+export const MIN_SUSPICIOUS_ADMISSIONS = 3;
 /** The minimum time between two events that report a refused newcomer. */
-export const TELL_EVERY_MS = 60_000;
+export const REFUSAL_EVENT_INTERVAL_MS = 60_000;
 
 // ── trust-closure.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -123,7 +123,7 @@ export const TELL_EVERY_MS = 60_000;
  * The search for members visits at most this factor times `maxMembers` nodes, including the members that have left. The
  * value is an estimate.
  */
-export const LEFT_TIMES = 4;
+export const VISITED_NODES_FACTOR = 4;
 
 // ── non-members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -132,7 +132,7 @@ export const LEFT_TIMES = 4;
  * member. The value is an estimate. It lies between the few milliseconds that gossip takes and the 1.5 seconds that the
  * node is allowed for handling a lost connection.
  */
-export const OUTSIDER_GRACE_MS = 300;
+export const NON_MEMBER_GRACE_MS = 300;
 
 // ── suspicions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -140,9 +140,9 @@ export const OUTSIDER_GRACE_MS = 300;
  * The number of members that must suspect a member before it is considered to be down. One suspicion is not enough,
  * because its author may be malicious or may have a broken network path.
  */
-export const CONFIRMATIONS = 2;
+export const REQUIRED_SUSPICIONS = 2;
 /**
  * If a member refutes a suspicion but stays unreachable, the delay before it is suspected again doubles each time. This
  * is the maximum number of doublings, which gives 8.5 minutes with the default options.
  */
-export const DOUBLINGS_MAX = 8;
+export const MAX_BACKOFF_DOUBLINGS = 8;

@@ -1,26 +1,26 @@
 /** Whom a member admits, how fast, and whose certificates it believes. */
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Effect, Input } from '../inputs-effects.ts';
-import { Members } from '../contact/members.ts';
+import { MemberTable } from '../contact/members.ts';
 import type { NodeId } from '../ids.ts';
 import { POLICY_DEFAULTS } from '../defaults.ts';
 import { verifyRecord, type SignedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
-import { partOf } from '../state/reserved.ts';
+import { getReservedPrefix } from '../state/reserved.ts';
 import { Step } from '../step.ts';
-import { CERTIFICATE, signCertificate, type MemberAction } from './certificate.ts';
+import { ADMISSION_VALUE, signCertificate, type MemberAction } from './certificate.ts';
 import type { MembershipOptions } from './options.ts';
 import { Roster } from './roster.ts';
 import { Suspicions } from './suspicions.ts';
 import { Zones } from './zones.ts';
 
 const operator = testIdentity(50);
-const options = { ...POLICY_DEFAULTS, admission: 'key', foundingMs: 0 } as const;
+const options = { ...POLICY_DEFAULTS, admission: 'key', foundingPeriodMs: 0 } as const;
 const names = Array.from({ length: 20 }, (_, i) => testIdentity(100 + i).id);
 
 describe('a member', () => {
   it('admits four newcomers at once, and then one a second', () => {
-    const node = new Node(1, { admittersMax: 99 });
+    const node = new Node(1, { maxSimultaneousAdmitters: 99 });
     expect(names.filter((id) => node.meets(id, 0))).toHaveLength(4);
     expect(node.roster.count).toBe(5);
     expect(names.filter((id) => node.meets(id, 900))).toHaveLength(0);
@@ -29,14 +29,14 @@ describe('a member', () => {
   });
 
   it('admits whoever it meets in the first moments, up to a limit', () => {
-    const node = new Node(1, { foundingMs: 10_000, foundersMax: 15 });
+    const node = new Node(1, { foundingPeriodMs: 10_000, maxFounders: 15 });
     expect(names.filter((id) => node.meets(id, 0))).toHaveLength(15);
     expect(names.filter((id) => node.meets(id, 9_999))).toHaveLength(0);
     expect(node.meets(names[15], 10_000)).toBe(false);
   });
 
   it('admits nobody twice, and nobody beyond the limit, and says so once', () => {
-    const node = new Node(1, { membersMax: 3 });
+    const node = new Node(1, { maxMembers: 3 });
     expect(names.slice(0, 2).map((id) => node.meets(id, 0))).toEqual([true, true]);
     expect(names.slice(0, 4).map((id) => node.meets(id, 5_000))).toEqual([false, false, false, false]);
     expect(node.refusals).toEqual(['too_many_members']);
@@ -64,7 +64,7 @@ describe('a member', () => {
   });
 
   it('takes its turn in a large cluster, after those with lesser names', () => {
-    const node = new Node(1, { admittersMax: 3, turnMs: 500 });
+    const node = new Node(1, { maxSimultaneousAdmitters: 3, turnMs: 500 });
     for (const id of names.slice(0, 3)) node.meets(id, 0);
     const before = names.slice(0, 3).filter((id) => id < node.id).length;
     expect(before).toBeGreaterThan(0);
@@ -81,30 +81,30 @@ describe('a member', () => {
     stranger.meets(names[0], 0);
     two.meets(names[1], 0);
     one.learns([...stranger.written, ...two.written]);
-    expect(one.roster.report()).toMatchObject({ admitted: 1, counted: 1 });
+    expect(one.roster.createReport()).toMatchObject({ admitted: 1, counted: 1 });
     one.meets(two.id, 0);
-    expect(one.roster.report()).toMatchObject({ admitted: 3, counted: 3, majority: 2 });
-    expect(one.presence.counts(names[1] as NodeId)).toBe(true);
-    expect(one.presence.counts(names[0] as NodeId)).toBe(false);
+    expect(one.roster.createReport()).toMatchObject({ admitted: 3, counted: 3, majority: 2 });
+    expect(one.presence.isCounted(names[1] as NodeId)).toBe(true);
+    expect(one.presence.isCounted(names[0] as NodeId)).toBe(false);
   });
 
   it('admits nobody where there is an operator, and believes only the operator', () => {
     const node = new Node(1, { operator: operator.id });
     expect(node.meets(names[0], 0)).toBe(false);
     expect(node.refusals).toEqual(['not_admitted']);
-    expect(node.roster.report()).toMatchObject({ admitted: 0, isMember: false });
-    expect(names.some((id) => node.roster.isOutsider(id))).toBe(false);
+    expect(node.roster.createReport()).toMatchObject({ admitted: 0, isMember: false });
+    expect(names.some((id) => node.roster.isNonMember(id))).toBe(false);
     const ids = [node.id, testIdentity(2).id, testIdentity(3).id];
     node.learns(ids.map((id, i) => signCertificate(operator, id, 'admit', 900, i)));
-    expect(node.roster.report()).toMatchObject({ admitted: 3, isMember: true, counted: 3 });
-    expect(names.every((id) => node.roster.isOutsider(id))).toBe(true);
+    expect(node.roster.createReport()).toMatchObject({ admitted: 3, isMember: true, counted: 3 });
+    expect(names.every((id) => node.roster.isNonMember(id))).toBe(true);
     // A member that certifies others says nothing.
     const liar = new Node(2);
     for (const id of names.slice(0, 4)) liar.meets(id, 0);
     node.learns(liar.written);
-    expect(node.roster.report()).toMatchObject({ admitted: 3, counted: 3 });
+    expect(node.roster.createReport()).toMatchObject({ admitted: 3, counted: 3 });
     node.learns([signCertificate(operator, node.id, 'revoke', 950)]);
-    expect(node.roster.report()).toMatchObject({ admitted: 2, isMember: false });
+    expect(node.roster.createReport()).toMatchObject({ admitted: 2, isMember: false });
   });
 
   it('keeps the members that send it the list, although other certificates arrive first', () => {
@@ -137,7 +137,7 @@ describe('a member', () => {
     node.linked = [kept, revoked];
     node.at(1_000);
     node.learns([signCertificate(operator, revoked, 'revoke', 950)]);
-    expect(node.roster.report()).toMatchObject({ counted: 2 });
+    expect(node.roster.createReport()).toMatchObject({ counted: 2 });
     expect(node.hears(revoked)).toBe(true);
     node.at(1_200);
     expect(node.linked).toEqual([kept, revoked]);
@@ -162,7 +162,7 @@ describe('a member', () => {
     node.learns([signCertificate(operator, liar.id, 'revoke', 950)]);
     for (let n = 1; n <= 3; n += 1) {
       node.at(1_000 + 100 * n);
-      node.learns([testRecord({ author: liar, key: `${partOf(liar.id)}x${n}`, sequence: n })]);
+      node.learns([testRecord({ author: liar, key: `${getReservedPrefix(liar.id)}x${n}`, sequence: n })]);
     }
     expect(node.linked).toEqual([]);
   });
@@ -181,8 +181,10 @@ describe('a member', () => {
     const liar = testIdentity(2);
     node.meets(liar.id, 0);
     const aliases = [`1\u0100${liar.id.slice(1)}`, `${liar.id.slice(0, -1)}\u0100`];
-    const keys = aliases.map((alias) => `${partOf(liar.id)}member/${alias}`);
-    node.learns(keys.map((key, n) => testRecord({ author: liar, key, value: CERTIFICATE, sequence: n + 1 })));
+    const keys = aliases.map((alias) => `${getReservedPrefix(liar.id)}member/${alias}`);
+    node.learns(
+      keys.map((key, n) => testRecord({ author: liar, key, value: ADMISSION_VALUE, sequence: n + 1 })),
+    );
     expect(node.roster.count).toBe(2);
   });
 
@@ -203,12 +205,12 @@ describe('a member', () => {
     for (const id of [two.id, gone]) one.meets(id, 0);
     two.meets(gone, 0);
     one.learns(two.written);
-    expect(one.roster.report()).toMatchObject({ admitted: 3, counted: 3 });
+    expect(one.roster.createReport()).toMatchObject({ admitted: 3, counted: 3 });
     one.isTold('forget', gone);
-    expect(one.roster.report()).toMatchObject({ admitted: 2, counted: 2, majority: 2 });
+    expect(one.roster.createReport()).toMatchObject({ admitted: 2, counted: 2, majority: 2 });
     expect(one.hears(gone as NodeId)).toBe(true);
     expect(one.meets(gone, 10_000)).toBe(true);
-    expect(one.roster.report()).toMatchObject({ admitted: 3, counted: 3 });
+    expect(one.roster.createReport()).toMatchObject({ admitted: 3, counted: 3 });
   });
 
   it('believes nobody who puts out members', () => {
@@ -217,26 +219,26 @@ describe('a member', () => {
     for (const id of [two.id, names[0]]) one.meets(id, 0);
     for (const word of ['forget', 'revoke'] as const) two.isTold(word, names[0]);
     one.learns(two.written);
-    expect(one.roster.report()).toMatchObject({ admitted: 3, counted: 3 });
+    expect(one.roster.createReport()).toMatchObject({ admitted: 3, counted: 3 });
   });
 
   it('puts out a liar with all whom it invented, and keeps whom it heard itself', () => {
     const node = new Node(1);
-    const liar = new Node(2, { foundingMs: 10_000 });
+    const liar = new Node(2, { foundingPeriodMs: 10_000 });
     const [real] = names;
     for (const id of names) liar.meets(id, 0);
     node.meets(liar.id, 0);
     node.learns(liar.written);
     // Certificates of a stranger do not hide who invented them.
-    const stranger = new Node(3, { foundingMs: 10_000 });
+    const stranger = new Node(3, { foundingPeriodMs: 10_000 });
     for (const id of names) stranger.meets(id, 0);
     node.learns(stranger.written);
-    node.presence.heard(real as NodeId, 1_000);
+    node.presence.markSeen(real as NodeId, 1_000);
     const suspects = [{ id: liar.id, members: names.length - 1 }];
-    expect(node.roster.report()).toMatchObject({ counted: 22, majority: 12, suspects });
+    expect(node.roster.createReport()).toMatchObject({ counted: 22, majority: 12, suspects });
     node.isTold('revoke', liar.id);
-    expect(node.roster.report()).toMatchObject({ admitted: 2, counted: 2, suspects: [] });
-    expect(node.presence.counts(real as NodeId)).toBe(true);
+    expect(node.roster.createReport()).toMatchObject({ admitted: 2, counted: 2, suspects: [] });
+    expect(node.presence.isCounted(real as NodeId)).toBe(true);
     expect(node.hears(liar.id)).toBe(false);
     expect(node.hears(names[1] as NodeId)).toBe(true);
     node.isTold('admit', liar.id);
@@ -253,8 +255,8 @@ describe('a member', () => {
     expect(one.roster.count).toBe(3);
     const [certificate] = one.written;
     one.replica.write([{ key: certificate?.key ?? '', value: null }], null, 2_000);
-    one.roster.learn();
-    expect(one.roster.report()).toMatchObject({ admitted: 1, counted: 1 });
+    one.roster.onStepEnd();
+    expect(one.roster.createReport()).toMatchObject({ admitted: 1, counted: 1 });
   });
 });
 
@@ -262,7 +264,7 @@ describe('a member', () => {
 class Node {
   readonly id: NodeId;
   readonly replica: Replica;
-  readonly presence = new Members(options);
+  readonly presence = new MemberTable(options);
   readonly roster: Roster;
   readonly written: SignedRecord[] = [];
   readonly refusals: string[] = [];
@@ -279,8 +281,8 @@ class Node {
     this.id = id;
     this.replica = new Replica({ self: id, sign }, REPLICA_DEFAULTS);
     const view = {
-      active: null,
-      urls: new Set<NodeId>(),
+      activeMembers: null,
+      membersWithUrl: new Set<NodeId>(),
       hasAddress: () => true,
       invalidate: () => undefined,
     };
@@ -290,14 +292,14 @@ class Node {
         self: id,
         replica: this.replica,
         presence: this.presence,
-        zones: new Zones({ self: id, replica: this.replica, changed: () => undefined }, null),
+        zones: new Zones({ self: id, replica: this.replica, onZoneChanged: () => undefined }, null),
         contact: {
-          ids: () => this.linked,
+          listPeerIds: () => this.linked,
           expel: (id) => {
             this.linked = this.linked.filter((one) => one !== id);
             return true;
           },
-          linkUp: ({ peer }) => {
+          handleLinkUp: ({ peer }) => {
             this.linked = [...this.linked, peer];
           },
         },
@@ -309,19 +311,19 @@ class Node {
             replica: this.replica,
             view,
             members: this.presence,
-            isHeard: () => true,
+            wasSeenRecently: () => true,
           },
           options,
         ),
-        isPresumed: () => false,
+        isPresumedUp: () => false,
         requestTick: () => undefined,
-        isHeard: () => true,
+        wasSeenRecently: () => true,
         hasCaughtUp: () => this.hasCaughtUp,
         hasMemberList: () => true,
         countsForQuorum: () => true,
-        mayAnswer: () => true,
-        hasOurTime: () => this.hasOurTime,
-        majorityOf: (count) => Math.floor(count / 2) + 1,
+        isExpectedToRespond: () => true,
+        isClockInSync: () => this.hasOurTime,
+        computeMajoritySize: (count) => Math.floor(count / 2) + 1,
         mayWrite: () => this.mayWrite,
       },
       { ...options, ...some },
@@ -332,39 +334,45 @@ class Node {
   meets(id: NodeId | undefined, atMs: number): boolean {
     if (id === undefined) throw new Error('no name');
     this.#step.begin({ wallMs: atMs, monotonicMs: atMs });
-    const records = this.roster.meet(id, 'p2p');
+    const records = this.roster.admitIfEligible(id, 'p2p');
     this.replica.seal();
     this.written.push(...records);
-    this.roster.learn();
+    this.roster.onStepEnd();
     for (const effect of this.#step.end())
       if (effect.type === 'emit' && effect.event.type === 'refused') this.refusals.push(effect.event.reason);
     return records.length > 0;
   }
 
   /** As the API does it. */
-  isTold(word: MemberAction, about: NodeId | undefined): void {
+  isTold(action: MemberAction, about: NodeId | undefined): void {
     if (about === undefined) throw new Error('no name');
     const write = { request: 1, entries: [], precondition: null, acks: null };
-    const entries = this.roster.entriesOf({ ...write, verdict: { word, about: [about] } });
+    const entries = this.roster.createWriteEntries({ ...write, verdict: { action, nodeIds: [about] } });
     const result = this.replica.write(entries, null, 1_000);
     this.replica.seal();
     if (result.ok) this.written.push(...result.records);
-    this.roster.learn();
+    this.roster.onStepEnd();
   }
 
   /** A step at this time in which nothing comes. */
   at(ms: number): void {
     this.#step.begin({ wallMs: ms, monotonicMs: ms });
-    this.roster.learn();
+    this.roster.onStepEnd();
   }
 
   /** @returns what follows; null: it is not turned away */
   turnedAway(input: Input): readonly Effect[] | null {
-    return this.roster.rejects(input) ? this.#step.end() : null;
+    return this.roster.rejectIfFromNonMember(input) ? this.#step.end() : null;
   }
 
   hears(peer: NodeId): boolean {
-    return !this.roster.rejects({ type: 'peer-seen', peer, lung: 'p2p', rttMs: null, beacon: null });
+    return !this.roster.rejectIfFromNonMember({
+      type: 'peer-seen',
+      peer,
+      lung: 'p2p',
+      rttMs: null,
+      beacon: null,
+    });
   }
 
   learns(records: readonly SignedRecord[]): void {
@@ -373,6 +381,6 @@ class Node {
       if (verified === null) throw new Error('a bad signature');
       this.replica.merge(verified, 1_000);
     }
-    this.roster.learn();
+    this.roster.onStepEnd();
   }
 }

@@ -19,21 +19,21 @@
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
-import type { Counting, LungName } from '../events.ts';
+import type { MemberCountChange, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { MembersReport, ZoneReport } from '../read-view.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
-import { fromClient } from '../state/reserved.ts';
+import { validateClientEntries } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 import { AdmissionLimiter } from './admission-limiter.ts';
-import { auditEndEntry } from './audit-end.ts';
-import { verdictEntry } from './certificate.ts';
-import { admittersOf, type Admitter } from './sybil-detection.ts';
-import { SUSPICIOUS_MIN, TELL_EVERY_MS, type MembershipOptions } from './options.ts';
-import { Outsiders, type OutsidersModules } from './outsiders.ts';
+import { createAuditEndEntry } from './audit-end.ts';
+import { createCertificateEntry } from './certificate.ts';
+import { findSuspiciousAdmitters, type SuspiciousAdmitter } from './sybil-detection.ts';
+import { MIN_SUSPICIOUS_ADMISSIONS, REFUSAL_EVENT_INTERVAL_MS, type MembershipOptions } from './options.ts';
+import { NonMembers, type NonMembersDependencies } from './non-members.ts';
 import { CertificateIndex } from './certificate-index.ts';
-import { shutdownEntry } from './shutdown.ts';
+import { createShutdownEntry } from './shutdown.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
@@ -45,11 +45,11 @@ type WriteRefusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones'
  */
 interface PresenceTracker {
   /** The number of members that count, not including this node. */
-  readonly counting: number;
+  readonly countedMemberCount: number;
   /** Returns whether the member counts towards write quorums now. */
-  counts(id: NodeId): boolean;
+  isCounted(id: NodeId): boolean;
   /** Lists all tracked members with the time at which each was last seen, which is 0 if it was never seen. */
-  known(): Iterable<{ readonly id: NodeId; readonly heardAtMs: number }>;
+  listKnownMembers(): Iterable<{ readonly id: NodeId; readonly lastSeenAtMs: number }>;
   /** Starts to track a new member, which counts from now on. */
   admit(id: NodeId): void;
   /**
@@ -66,39 +66,39 @@ interface PresenceTracker {
    * @param hasSeenMajority Whether this node has reached a majority since it started.
    * @param isPresumedUp See `RosterDependencies.isPresumedUp`.
    */
-  sweep(hasSeenMajority: boolean, isPresumedUp: (id: NodeId) => boolean): void;
+  checkSilentMembers(hasSeenMajority: boolean, isPresumedUp: (id: NodeId) => boolean): void;
   /** Returns the members that have started or stopped counting since the last call. */
-  drainChanges(): readonly Counting[];
+  drainChanges(): readonly MemberCountChange[];
   /** Lists the members for which `isPresent` returns false, with the length of their silence. */
-  absent(isPresent: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
+  listAbsentMembers(isPresent: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
 }
 
-export interface RosterModules extends OutsidersModules {
+export interface RosterDependencies extends NonMembersDependencies {
   readonly self: NodeId;
-  readonly replica: Pick<Replica, 'live' | 'reserved' | 'write'>;
+  readonly replica: Pick<Replica, 'getLiveRecords' | 'reservedKeys' | 'write'>;
   readonly presence: PresenceTracker;
   readonly zones: Zones;
   readonly suspicions: Suspicions;
   readonly view: {
     /** The neighbours, which this node monitors closely. Null in a small cluster, where it monitors all members. */
-    readonly active: ReadonlySet<NodeId> | null;
+    readonly activeMembers: ReadonlySet<NodeId> | null;
     /** The members that have responded over HTTP since this node started, and whose URL is therefore known. */
-    readonly urls: ReadonlySet<NodeId>;
+    readonly membersWithUrl: ReadonlySet<NodeId>;
   };
   /** Returns whether a member that is not a neighbour is presumed to be up, because nobody reports it as down. */
-  readonly isPresumed: (id: NodeId) => boolean;
+  readonly isPresumedUp: (id: NodeId) => boolean;
   /** Returns whether this node has recently received a message from the member. */
-  readonly isHeard: (id: NodeId) => boolean;
+  readonly wasSeenRecently: (id: NodeId) => boolean;
   /** Returns whether the member would respond to a request now, as far as this node knows. */
-  readonly mayAnswer: (id: NodeId) => boolean;
+  readonly isExpectedToRespond: (id: NodeId) => boolean;
   /** Returns whether the peer's clock agrees with this node's clock, or null if the peer has not reported its time. */
-  readonly hasOurTime: (id: NodeId) => boolean | null;
+  readonly isClockInSync: (id: NodeId) => boolean | null;
   /** Returns whether this node has fetched the other members' records since it started. */
   readonly hasCaughtUp: () => boolean;
   /** Returns false while this node is recovering from a loss of records. */
   readonly countsForQuorum: () => boolean;
   /** Returns how many members form a majority in a cluster of the given size. */
-  readonly majorityOf: (memberCount: number) => number;
+  readonly computeMajoritySize: (memberCount: number) => number;
   /** Returns whether this node may write records now. */
   readonly mayWrite: () => boolean;
 }
@@ -107,10 +107,10 @@ const NO_RECORDS: readonly SignedRecord[] = [];
 
 export class Roster {
   readonly zones: Zones;
-  readonly #dependencies: RosterModules;
+  readonly #dependencies: RosterDependencies;
   readonly #options: MembershipOptions;
   #memberList: ReadonlySet<NodeId>;
-  readonly #nonMembers: Outsiders;
+  readonly #nonMembers: NonMembers;
   readonly #admissionLimiter: AdmissionLimiter;
   readonly #certificateIndex: CertificateIndex;
   /** Whether this node has looked for obsolete certificates of its own since the membership records last changed. */
@@ -127,11 +127,11 @@ export class Roster {
    */
   #pendingOperatorList: ReadonlySet<NodeId> | null = null;
 
-  constructor(dependencies: RosterModules, options: MembershipOptions) {
+  constructor(dependencies: RosterDependencies, options: MembershipOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#memberList = new Set(options.operator === null ? [dependencies.self] : []);
-    this.#nonMembers = new Outsiders(dependencies);
+    this.#nonMembers = new NonMembers(dependencies);
     this.#admissionLimiter = new AdmissionLimiter(options);
     this.#certificateIndex = new CertificateIndex(dependencies, options);
     this.zones = dependencies.zones;
@@ -139,7 +139,7 @@ export class Roster {
 
   /** The number of members that count towards write quorums now, including this node. */
   get count(): number {
-    return 1 + this.#dependencies.presence.counting;
+    return 1 + this.#dependencies.presence.countedMemberCount;
   }
 
   /** Whether this node is on the member list. */
@@ -149,7 +149,7 @@ export class Roster {
 
   /** Whether this node knows certificates of the operator, and none of them admits this node. */
   get isUnadmitted(): boolean {
-    const admittedIds = this.#certificateIndex.byOperator;
+    const admittedIds = this.#certificateIndex.operatorAdmittedIds;
     return admittedIds !== null && !admittedIds.has(this.#dependencies.self);
   }
 
@@ -160,24 +160,24 @@ export class Roster {
 
   /** The number of nodes that were revoked or forgotten, as far as this node knows. */
   get removedCount(): number {
-    if (this.#options.operator === null) return [...this.#certificateIndex.out].length;
+    if (this.#options.operator === null) return [...this.#certificateIndex.removedIds].length;
     return this.#certificateIndex.decisionCount - this.#memberList.size;
   }
 
   /** Returns whether a former member was revoked or forgotten, or has left. */
   isRemoved(id: NodeId): boolean {
     if (this.#options.operator !== null) return this.#memberList.size > 0 && !this.#memberList.has(id);
-    return this.#certificateIndex.isOut(id) || this.#certificateIndex.hasLeft(id);
+    return this.#certificateIndex.isRemoved(id) || this.#certificateIndex.hasLeft(id);
   }
 
   /** Returns whether the node is excluded from the cluster, so that its messages are ignored (non-members.ts). */
-  isOutsider(id: NodeId): boolean {
+  isNonMember(id: NodeId): boolean {
     // mutation point: is-outsider
     return this.#nonMembers.has(id);
   }
 
   /** Returns a refusal if too few members are reachable to store a write, or null if the write may proceed. */
-  refusal(requiredMembers: number): WriteRefusal | null {
+  checkReachableMembers(requiredMembers: number): WriteRefusal | null {
     const reachableCount = this.#countReachableMembers();
     if (reachableCount < requiredMembers) {
       return { ok: false, reason: 'members', reachable: reachableCount, need: requiredMembers };
@@ -186,12 +186,12 @@ export class Roster {
   }
 
   /** Returns a refusal if too few zones are reachable to store a write, or null if the write may proceed. */
-  refusalOfZones(requiredZones: number): WriteRefusal | null {
+  checkReachableZones(requiredZones: number): WriteRefusal | null {
     if (this.#options.zone === null) {
       return { ok: false, reason: 'invalid', detail: 'w=zones needs a node with a zone; set AETHEL_ZONE.' };
     }
 
-    const reachableByZone = this.zones.tally(this.#listReachableMembers());
+    const reachableByZone = this.zones.countMembersByZone(this.#listReachableMembers());
     if (reachableByZone.size >= requiredZones) return null;
 
     const allZones = this.#createZoneReports().map(({ name }) => name);
@@ -206,14 +206,14 @@ export class Roster {
 
   /** Lists the members that count towards write quorums and would respond now, including this node. */
   #listReachableMembers(): readonly NodeId[] {
-    const { self, contact, presence, view, mayAnswer, isPresumed } = this.#dependencies;
-    const isSmallCluster = view.active === null;
-    const candidates = isSmallCluster ? contact.ids() : this.#listTrackedMembers();
+    const { self, contact, presence, view, isExpectedToRespond, isPresumedUp } = this.#dependencies;
+    const isSmallCluster = view.activeMembers === null;
+    const candidates = isSmallCluster ? contact.listPeerIds() : this.#listTrackedMembers();
 
     const reachableMembers = [self];
     for (const id of candidates) {
-      if (!presence.counts(id)) continue;
-      if (mayAnswer(id) || isPresumed(id)) reachableMembers.push(id);
+      if (!presence.isCounted(id)) continue;
+      if (isExpectedToRespond(id) || isPresumedUp(id)) reachableMembers.push(id);
     }
     always(reachableMembers.length <= this.count, 'only members that count are reachable');
     return reachableMembers;
@@ -221,15 +221,15 @@ export class Roster {
 
   /** Lists all other members that the presence tracker knows, whether or not they count. */
   #listTrackedMembers(): readonly NodeId[] {
-    return Array.from(this.#dependencies.presence.known(), ({ id }) => id);
+    return Array.from(this.#dependencies.presence.listKnownMembers(), ({ id }) => id);
   }
 
   /** Reports for each zone how many of its members count and how many are reachable, sorted by the zone's name. */
   #createZoneReports(): readonly ZoneReport[] {
     const { self, presence } = this.#dependencies;
-    const otherCountedMembers = this.#listTrackedMembers().filter((id) => presence.counts(id));
-    const reachableByZone = this.zones.tally(this.#listReachableMembers());
-    const countedByZone = this.zones.tally([self, ...otherCountedMembers]);
+    const otherCountedMembers = this.#listTrackedMembers().filter((id) => presence.isCounted(id));
+    const reachableByZone = this.zones.countMembersByZone(this.#listReachableMembers());
+    const countedByZone = this.zones.countMembersByZone([self, ...otherCountedMembers]);
 
     const reports = Array.from(countedByZone, ([name, counted]) => ({
       name,
@@ -240,19 +240,19 @@ export class Roster {
   }
 
   /** Describes the membership for the node's status and health checks. */
-  report(): MembersReport {
-    const { presence, view, isHeard, isPresumed, step, majorityOf } = this.#dependencies;
+  createReport(): MembersReport {
+    const { presence, view, wasSeenRecently, isPresumedUp, step, computeMajoritySize } = this.#dependencies;
     const admitted = this.#options.admission === 'open' ? null : this.#memberList.size;
-    const absent = presence.absent((id) => isHeard(id) || isPresumed(id), step.wallMs);
+    const absent = presence.listAbsentMembers((id) => wasSeenRecently(id) || isPresumedUp(id), step.wallMs);
 
     return {
       admitted,
       isMember: this.isMember,
       counted: this.count,
       reachable: this.#countReachableMembers(),
-      majority: majorityOf(this.count),
+      majority: computeMajoritySize(this.count),
       absent,
-      activeView: view.active === null ? null : [...view.active],
+      activeView: view.activeMembers === null ? null : [...view.activeMembers],
       zones: this.#createZoneReports(),
       suspects: this.#findSuspiciousAdmitters(),
     };
@@ -262,21 +262,25 @@ export class Roster {
    * Finds the members that have admitted many nodes that this node has never seen, and that may therefore be fake. The
    * result is empty if the cluster has an operator, or as long as a majority is reachable.
    */
-  #findSuspiciousAdmitters(): readonly Admitter[] {
-    const { self, majorityOf } = this.#dependencies;
+  #findSuspiciousAdmitters(): readonly SuspiciousAdmitter[] {
+    const { self, computeMajoritySize } = this.#dependencies;
     if (this.#options.operator !== null) return [];
-    if (this.#countReachableMembers() >= majorityOf(this.count)) return [];
+    if (this.#countReachableMembers() >= computeMajoritySize(this.count)) return [];
 
     const everSeenMembers = this.#collectEverSeenMembers();
-    const heard = new Set([self]);
-    const unheard = new Set<NodeId>();
+    const seenMembers = new Set([self]);
+    const unseenMembers = new Set<NodeId>();
     for (const id of this.#memberList) {
-      if (id === self || everSeenMembers.has(id)) heard.add(id);
-      else unheard.add(id);
+      if (id === self || everSeenMembers.has(id)) seenMembers.add(id);
+      else unseenMembers.add(id);
     }
 
-    const by = (admitter: NodeId): Iterable<NodeId> => this.#certificateIndex.admittedBy(admitter);
-    const admitters = admittersOf({ heard, unheard, by }, SUSPICIOUS_MIN);
+    const getNodesAdmittedBy = (admitter: NodeId): Iterable<NodeId> =>
+      this.#certificateIndex.getNodesAdmittedBy(admitter);
+    const admitters = findSuspiciousAdmitters(
+      { seenMembers, unseenMembers, getNodesAdmittedBy },
+      MIN_SUSPICIOUS_ADMISSIONS,
+    );
     return admitters.filter(({ id }) => id !== self);
   }
 
@@ -284,23 +288,23 @@ export class Roster {
    * Returns the entries to write for a request. These are either a client's entries, or this node's own records: the
    * end of its audit log, certificates, or a shutdown notice.
    */
-  entriesOf(request: WriteRequest): readonly WriteEntry[] {
+  createWriteEntries(request: WriteRequest): readonly WriteEntry[] {
     const { entries, shutdown, verdict, auditEnd } = request;
     const { self } = this.#dependencies;
 
-    if (auditEnd !== undefined) return [auditEndEntry(self, auditEnd)];
+    if (auditEnd !== undefined) return [createAuditEndEntry(self, auditEnd)];
 
     if (verdict !== undefined) {
       const everSeenMembers = this.#collectEverSeenMembers();
-      return this.#certificateIndex.entriesOf(verdict, (id) => everSeenMembers.has(id));
+      return this.#certificateIndex.createDecisionEntries(verdict, (id) => everSeenMembers.has(id));
     }
 
     if (shutdown !== undefined) {
       if (shutdown !== 'leaving') this.#isShuttingDown = true;
-      return [shutdownEntry(self, shutdown)];
+      return [createShutdownEntry(self, shutdown)];
     }
 
-    return fromClient(entries);
+    return validateClientEntries(entries);
   }
 
   /**
@@ -309,19 +313,19 @@ export class Roster {
    *
    * @returns The records that were written, which the caller must send to the other members.
    */
-  sweep(): readonly SignedRecord[] {
-    const { self, presence, suspicions, isPresumed, mayWrite } = this.#dependencies;
+  onTick(): readonly SignedRecord[] {
+    const { self, presence, suspicions, isPresumedUp, mayWrite } = this.#dependencies;
 
     if (!this.#hasSeenMajority) this.#hasSeenMajority = this.#hasContactWithMajority();
-    presence.sweep(this.#hasSeenMajority, isPresumed);
-    const suspicionEntries = suspicions.look();
+    presence.checkSilentMembers(this.#hasSeenMajority, isPresumedUp);
+    const suspicionEntries = suspicions.evaluate();
     if (!mayWrite()) return NO_RECORDS;
 
     const entries: WriteEntry[] = [];
     // A notice from before the last restart is withdrawn, to announce that this node is running again.
     const hasStaleShutdownNotice = !this.#isShuttingDown && this.#certificateIndex.shutdowns.has(self);
-    if (hasStaleShutdownNotice) entries.push(shutdownEntry(self, null));
-    if (this.isMember) entries.push(...this.zones.due, ...suspicionEntries);
+    if (hasStaleShutdownNotice) entries.push(createShutdownEntry(self, null));
+    if (this.isMember) entries.push(...this.zones.pendingEntries, ...suspicionEntries);
     entries.push(...this.#takeCleanupEntries());
 
     return entries.length === 0 ? NO_RECORDS : this.#writeEntries(entries);
@@ -342,20 +346,20 @@ export class Roster {
     if (!this.#dependencies.countsForQuorum()) return [];
 
     this.#isCleanupDone = true;
-    return this.#certificateIndex.superfluous();
+    return this.#certificateIndex.createCleanupEntries();
   }
 
   /**
    * Applies the membership records that have changed, and emits an event for each member that has started or stopped
    * counting. The core calls this method at the end of each step.
    */
-  learn(): void {
+  onStepEnd(): void {
     const { step, presence } = this.#dependencies;
     this.#applyChangedRecords();
 
     const pendingList = this.#pendingOperatorList;
     if (pendingList !== null && this.#canEnforceList(pendingList)) this.#enforceOperatorList(pendingList);
-    this.#nonMembers.update();
+    this.#nonMembers.disconnectIfDue();
 
     for (const { id, ...change } of presence.drainChanges()) {
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
@@ -366,7 +370,7 @@ export class Roster {
    * Enforces the operator's member list now, even if it may still be incomplete. A recovering node calls this method
    * before it begins to trust its peers.
    */
-  enforceList(): void {
+  enforcePendingList(): void {
     if (this.#pendingOperatorList !== null) this.#enforceOperatorList(this.#pendingOperatorList);
   }
 
@@ -375,10 +379,10 @@ export class Roster {
    *
    * @returns Whether the input was rejected, in which case no other module may receive it.
    */
-  rejects(input: Input): boolean {
+  rejectIfFromNonMember(input: Input): boolean {
     if (!('peer' in input)) return false;
     // An input of the type 'twin' reports that another process runs with this node's identity. It is never rejected.
-    if (input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+    if (input.type === 'twin' || !this.isNonMember(input.peer)) return false;
 
     sometimes(true, 'a node that is no member is turned away');
     this.#nonMembers.reject(input);
@@ -392,8 +396,8 @@ export class Roster {
    * @param lung The transport over which the peer made contact.
    * @returns The new certificate, which the caller must send to the other members. Empty if the peer was not admitted.
    */
-  meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
-    const { self, step, mayWrite, hasOurTime, hasMemberList } = this.#dependencies;
+  admitIfEligible(id: NodeId, lung: LungName): readonly SignedRecord[] {
+    const { self, step, mayWrite, isClockInSync, hasMemberList } = this.#dependencies;
     if (this.#options.admission === 'open' || this.#memberList.has(id)) return NO_RECORDS;
     if (this.#certificateIndex.hasLeft(id) || this.#certificateIndex.isRevoked(id)) return NO_RECORDS;
     // While the member list is being recovered, an admission could overrule a revocation that this node has lost.
@@ -406,34 +410,35 @@ export class Roster {
     }
 
     if (!mayWrite()) return NO_RECORDS;
-    const isPeerClockUnknown = hasOurTime(id) === null;
+    const isPeerClockUnknown = isClockInSync(id) === null;
     if (isPeerClockUnknown) return NO_RECORDS;
 
     if (!this.#admissionLimiter.tryAcquire(id, this.#countTurnsAhead(), step.now)) return NO_RECORDS;
-    return this.#writeEntries([verdictEntry(self, id, 'admit')]);
+    return this.#writeEntries([createCertificateEntry(self, id, 'admit')]);
   }
 
   /** Passes the reserved keys that have changed to the indexes, and updates the member list if necessary. */
   #applyChangedRecords(): void {
     const { replica, suspicions } = this.#dependencies;
-    const changedKeys = replica.reserved.drainChanged();
+    const changedKeys = replica.reservedKeys.drainChanged();
     if (changedKeys.size === 0) return;
 
     const membershipKeys: string[] = [];
     for (const key of changedKeys) {
-      const isSuspectsKey = suspicions.read(key);
+      const isSuspectsKey = suspicions.indexKey(key);
       if (!isSuspectsKey) membershipKeys.push(key);
     }
-    for (const key of membershipKeys) this.zones.read(key);
+    for (const key of membershipKeys) this.zones.indexKey(key);
     if (membershipKeys.length === 0 || this.#options.admission === 'open') return;
 
-    for (const key of membershipKeys) this.#certificateIndex.read(key);
+    for (const key of membershipKeys) this.#certificateIndex.indexKey(key);
     this.#isCleanupDone = false;
 
     // Computing the list reads all certificates, so it is skipped if possible. In a large cluster, most new
     // certificates admit a node that is already a member.
-    const isRedundant = (key: string): boolean => this.#certificateIndex.repeats(key, this.#memberList);
-    if (!this.#nonMembers.areNamed && membershipKeys.every(isRedundant)) return;
+    const isRedundant = (key: string): boolean =>
+      this.#certificateIndex.isRedundantAdmission(key, this.#memberList);
+    if (!this.#nonMembers.hasRule && membershipKeys.every(isRedundant)) return;
     this.#updateMemberList();
   }
 
@@ -441,8 +446,8 @@ export class Roster {
   #updateMemberList(): void {
     const { self, presence } = this.#dependencies;
     const index = this.#certificateIndex;
-    const newList = index.list();
-    const { byOperator, revoked } = index;
+    const newList = index.computeMemberList();
+    const { operatorAdmittedIds, revokedIds } = index;
 
     for (const id of newList) {
       if (id !== self && !this.#memberList.has(id)) presence.admit(id);
@@ -450,39 +455,39 @@ export class Roster {
 
     // The presence tracker may have loaded members from disk whose certificates are missing. They continue to count,
     // unless there is an operator's list that does not contain them.
-    const previousMembers = byOperator === null ? this.#memberList : this.#listTrackedMembers();
-    const formerMembers = [...previousMembers, ...index.out].filter((id) => !newList.has(id));
+    const previousMembers = operatorAdmittedIds === null ? this.#memberList : this.#listTrackedMembers();
+    const formerMembers = [...previousMembers, ...index.removedIds].filter((id) => !newList.has(id));
     // mutation point: dismiss-members
     for (const id of formerMembers) presence.dismiss(id, index.hasLeft(id));
 
     presence.setStopped(index.shutdowns);
     this.#memberList = newList;
     always(
-      byOperator !== null || [...revoked].every((id) => !newList.has(id)),
+      operatorAdmittedIds !== null || [...revokedIds].every((id) => !newList.has(id)),
       'a revoked member is not on the list',
     );
 
     // Neither of the following rules excludes a member that has left, because such a member may come back.
-    if (byOperator !== null) {
-      this.#onOperatorListChanged(byOperator);
+    if (operatorAdmittedIds !== null) {
+      this.#onOperatorListChanged(operatorAdmittedIds);
     } else if (this.#options.operator === null) {
-      const needsRule = revoked.size > 0 || this.#nonMembers.areNamed;
-      if (needsRule) this.#nonMembers.follow((id) => !revoked.has(id));
+      const needsRule = revokedIds.size > 0 || this.#nonMembers.hasRule;
+      if (needsRule) this.#nonMembers.setRule((id) => !revokedIds.has(id));
     }
   }
 
   /** Enforces the operator's new list at once if that is safe, and otherwise keeps it pending. */
   #onOperatorListChanged(operatorList: ReadonlySet<NodeId>): void {
-    const { self, contact, isHeard, hasMemberList } = this.#dependencies;
+    const { self, contact, wasSeenRecently, hasMemberList } = this.#dependencies;
 
     // If no peer was seen recently, the list cannot be arriving piecemeal from a peer. It must have come from this
     // node's disk, or directly from the operator.
-    const isIsolated = ![...contact.ids()].some(isHeard);
+    const isIsolated = ![...contact.listPeerIds()].some(wasSeenRecently);
     // A newcomer that knows only its own certificate would exclude every member from which it could fetch the others.
     const knowsOnlyOwnAdmission = !hasMemberList() && operatorList.size === 1 && operatorList.has(self);
     const isListComplete = isIsolated && !knowsOnlyOwnAdmission;
 
-    if (this.#nonMembers.areNamed || isListComplete) this.#enforceOperatorList(operatorList);
+    if (this.#nonMembers.hasRule || isListComplete) this.#enforceOperatorList(operatorList);
     else this.#pendingOperatorList = operatorList;
   }
 
@@ -492,15 +497,15 @@ export class Roster {
    * has caught up, or until it has recently seen a member that is on the list.
    */
   #canEnforceList(operatorList: ReadonlySet<NodeId>): boolean {
-    const { contact, isHeard, hasCaughtUp, hasMemberList } = this.#dependencies;
+    const { contact, wasSeenRecently, hasCaughtUp, hasMemberList } = this.#dependencies;
     // Having caught up is not enough. Empty nodes that see only each other catch up without meeting any member.
     if (hasCaughtUp() && hasMemberList()) return true;
-    return [...contact.ids()].some((id) => operatorList.has(id) && isHeard(id));
+    return [...contact.listPeerIds()].some((id) => operatorList.has(id) && wasSeenRecently(id));
   }
 
   #enforceOperatorList(operatorList: ReadonlySet<NodeId>): void {
     this.#pendingOperatorList = null;
-    this.#nonMembers.follow((id) => operatorList.has(id));
+    this.#nonMembers.setRule((id) => operatorList.has(id));
   }
 
   /**
@@ -508,23 +513,23 @@ export class Roster {
    * be up are not included: just after a start, nobody has yet reported the members beyond a partition as down.
    */
   #hasContactWithMajority(): boolean {
-    const { contact, presence, view, isHeard, majorityOf } = this.#dependencies;
-    const contactedPeers = new Set([...contact.ids()].filter(isHeard));
-    const isLargeCluster = view.active !== null;
+    const { contact, presence, view, wasSeenRecently, computeMajoritySize } = this.#dependencies;
+    const contactedPeers = new Set([...contact.listPeerIds()].filter(wasSeenRecently));
+    const isLargeCluster = view.activeMembers !== null;
     if (isLargeCluster) {
-      for (const id of view.urls) contactedPeers.add(id);
+      for (const id of view.membersWithUrl) contactedPeers.add(id);
     }
 
-    const contactedMembers = [...contactedPeers].filter((id) => presence.counts(id));
+    const contactedMembers = [...contactedPeers].filter((id) => presence.isCounted(id));
     const countIncludingSelf = 1 + contactedMembers.length;
-    return countIncludingSelf >= majorityOf(this.count);
+    return countIncludingSelf >= computeMajoritySize(this.count);
   }
 
   /** Returns the members from which this node has ever received a message. */
   #collectEverSeenMembers(): ReadonlySet<NodeId> {
     const seenMembers = new Set<NodeId>();
-    for (const member of this.#dependencies.presence.known()) {
-      if (member.heardAtMs > 0) seenMembers.add(member.id);
+    for (const member of this.#dependencies.presence.listKnownMembers()) {
+      if (member.lastSeenAtMs > 0) seenMembers.add(member.id);
     }
     return seenMembers;
   }
@@ -532,8 +537,8 @@ export class Roster {
   /** Returns null if there is no reason to refuse the newcomer. */
   #findReasonToRefuseAdmission(newcomer: NodeId): string | null {
     if (this.#options.operator !== null) return 'not_admitted';
-    if (this.#memberList.size >= this.#options.membersMax) return 'too_many_members';
-    if (this.#dependencies.hasOurTime(newcomer) === false) return 'wrong_clock';
+    if (this.#memberList.size >= this.#options.maxMembers) return 'too_many_members';
+    if (this.#dependencies.isClockInSync(newcomer) === false) return 'wrong_clock';
     return null;
   }
 
@@ -542,17 +547,17 @@ export class Roster {
    * smaller ids go first, and the others wait for the certificate to arrive.
    */
   #countTurnsAhead(): number {
-    const { self, isHeard } = this.#dependencies;
-    if (this.#memberList.size <= this.#options.admittersMax) return 0;
+    const { self, wasSeenRecently } = this.#dependencies;
+    if (this.#memberList.size <= this.#options.maxSimultaneousAdmitters) return 0;
 
-    const membersAhead = [...this.#memberList].filter((member) => member < self && isHeard(member));
+    const membersAhead = [...this.#memberList].filter((member) => member < self && wasSeenRecently(member));
     return membersAhead.length;
   }
 
   /** Emits an event about a refused newcomer, unless such an event was emitted recently. */
   #reportRefusedAdmission(peer: NodeId, lung: LungName, reason: string): void {
     const { step } = this.#dependencies;
-    if (step.now - this.#lastRefusalEventMs < TELL_EVERY_MS) return;
+    if (step.now - this.#lastRefusalEventMs < REFUSAL_EVENT_INTERVAL_MS) return;
 
     this.#lastRefusalEventMs = step.now;
     step.emit({ type: 'refused', peer, lung, what: 'peer', reason });

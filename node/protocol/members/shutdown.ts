@@ -9,12 +9,13 @@
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      The member has stopped, and will return.
  *              {"version":1,"returns":false}     The member has left.
- *              {"version":1}                     The member wants to leave, but still runs (runtime/leaving.ts).
- *              no value                          The member is running, or has stopped without a notice.
+ *              {"version":1}                     The member wants to leave, but still runs
+ *              (runtime/cluster-departure.ts). no value                          The member is running, or has stopped
+ *              without a notice.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { partOf } from '../state/reserved.ts';
+import { getReservedPrefix } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 export type ShutdownState = 'stopped' | 'left';
@@ -31,12 +32,12 @@ const VALUE_BY_NOTICE: Readonly<Record<ShutdownNotice, string>> = {
  *
  * @param notice Pass null to withdraw the notice when the node is running again.
  */
-export function shutdownEntry(self: NodeId, notice: ShutdownNotice | null): WriteEntry {
-  return { key: `${partOf(self)}rest`, value: notice === null ? null : VALUE_BY_NOTICE[notice] };
+export function createShutdownEntry(self: NodeId, notice: ShutdownNotice | null): WriteEntry {
+  return { key: `${getReservedPrefix(self)}rest`, value: notice === null ? null : VALUE_BY_NOTICE[notice] };
 }
 
 /** Returns the member that the key of a shutdown notice belongs to, or null for any other reserved key. */
-export function shutdownOwnerOf(key: string): NodeId | null {
+export function parseShutdownKey(key: string): NodeId | null {
   const [, member = '', recordType, ...extraSegments] = key.split('/');
   if (recordType !== 'rest' || extraSegments.length > 0) return null;
   return isNodeId(member) ? member : null;
@@ -47,7 +48,9 @@ export function shutdownOwnerOf(key: string): NodeId | null {
  *
  * @param liveRecords The current records of the notice's key, newest first.
  */
-export function shutdownStateOf(liveRecords: readonly Pick<SignedRecord, 'value'>[]): ShutdownState | null {
+export function parseShutdownState(
+  liveRecords: readonly Pick<SignedRecord, 'value'>[],
+): ShutdownState | null {
   const [newestRecord] = liveRecords;
   const states = ['stopped', 'left'] as const;
   return states.find((state) => VALUE_BY_NOTICE[state] === newestRecord?.value) ?? null;

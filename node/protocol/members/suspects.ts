@@ -10,29 +10,29 @@
  * therefore refute all suspicions against it by writing its own record again.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
-import { partOf } from '../state/reserved.ts';
+import { getReservedPrefix } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /** Maps each suspected member to the incarnation in which it is suspected. */
 export type Suspects = ReadonlyMap<NodeId, number>;
 
 /** The most suspects in one record. A node that has lost contact with two thirds of its cluster suspects about 18. */
-export const SUSPECTS_MAX = 64;
+export const MAX_SUSPECTS = 64;
 
 /** A node id has 52 characters, an incarnation has at most 16, and the JSON punctuation takes 4. */
 const MAX_CHARS_PER_SUSPECT = 72;
 /** An upper bound for the JSON text that surrounds the suspects. */
 const MAX_ENVELOPE_CHARS = 32;
-const MAX_VALUE_CHARS = MAX_ENVELOPE_CHARS + MAX_CHARS_PER_SUSPECT * SUSPECTS_MAX;
+const MAX_VALUE_CHARS = MAX_ENVELOPE_CHARS + MAX_CHARS_PER_SUSPECT * MAX_SUSPECTS;
 const VALUE_PREFIX = '{"version":1,"suspects":';
 
 /** Creates the write entry with which this node publishes its suspicions. */
-export function suspectsEntry(self: NodeId, suspects: Suspects): WriteEntry {
-  return { key: `${partOf(self)}suspects`, value: formatSuspects(suspects) };
+export function createSuspectsEntry(self: NodeId, suspects: Suspects): WriteEntry {
+  return { key: `${getReservedPrefix(self)}suspects`, value: formatSuspects(suspects) };
 }
 
 /** Returns the watcher that the key of a suspects record belongs to, or null for any other reserved key. */
-export function watcherAt(key: string): NodeId | null {
+export function parseSuspectsKey(key: string): NodeId | null {
   const [, watcher = '', recordType, ...extraSegments] = key.split('/');
   if (recordType !== 'suspects' || extraSegments.length > 0) return null;
   return isNodeId(watcher) ? watcher : null;
@@ -42,7 +42,7 @@ export function watcherAt(key: string): NodeId | null {
  * Parses the value of a suspects record. The text comes from another member, so it is accepted only if it is exactly
  * what `formatSuspects` would produce. Any other value yields no suspects.
  */
-export function suspectsIn(value: string | null): Suspects {
+export function parseSuspects(value: string | null): Suspects {
   const suspects = new Map<NodeId, number>();
   if (value === null || value.length > MAX_VALUE_CHARS) return suspects;
 
@@ -52,7 +52,7 @@ export function suspectsIn(value: string | null): Suspects {
     if (isNodeId(id)) suspects.set(id, Number(incarnation));
   }
 
-  const isWellFormed = suspects.size <= SUSPECTS_MAX && formatSuspects(suspects) === value;
+  const isWellFormed = suspects.size <= MAX_SUSPECTS && formatSuspects(suspects) === value;
   return isWellFormed ? suspects : new Map();
 }
 

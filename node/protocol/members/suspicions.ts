@@ -19,18 +19,24 @@ import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { CONFIRMATIONS, DOUBLINGS_MAX, type MembershipOptions } from './options.ts';
-import { SUSPECTS_MAX, suspectsEntry, suspectsIn, watcherAt, type Suspects } from './suspects.ts';
+import { REQUIRED_SUSPICIONS, MAX_BACKOFF_DOUBLINGS, type MembershipOptions } from './options.ts';
+import {
+  MAX_SUSPECTS,
+  createSuspectsEntry,
+  parseSuspects,
+  parseSuspectsKey,
+  type Suspects,
+} from './suspects.ts';
 
-export interface SuspicionsModules {
+export interface SuspicionsDependencies {
   readonly self: NodeId;
   /** The current step of the protocol core, which provides the time. */
   readonly step: Step;
-  readonly replica: Pick<Replica, 'live'>;
+  readonly replica: Pick<Replica, 'getLiveRecords'>;
   /** The module that chooses the neighbours. */
   readonly view: {
     /** The neighbours. Null in a small cluster, where every node monitors all members and needs no suspicions. */
-    readonly active: ReadonlySet<NodeId> | null;
+    readonly activeMembers: ReadonlySet<NodeId> | null;
     hasAddress(id: NodeId): boolean;
     /** Makes the view choose its neighbours again, because a member went down or came back up. */
     invalidate(): void;
@@ -39,14 +45,14 @@ export interface SuspicionsModules {
     /** A counter that increases whenever the results of the next two methods change. */
     readonly version: number;
     /** Lists the other members, and whether each still counts towards write quorums. */
-    known(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
+    listKnownMembers(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
     /** Returns whether the member has announced its shutdown. */
     hasStopped(id: NodeId): boolean;
     /** Notes that the member is running, because a new record that it signed has arrived. */
-    revive(id: NodeId): void;
+    markSeenIndirectly(id: NodeId): void;
   };
   /** Returns whether this node has recently received a message from the member, over either transport. */
-  readonly isHeard: (id: NodeId) => boolean;
+  readonly wasSeenRecently: (id: NodeId) => boolean;
 }
 
 /** The content of one member's suspects record. */
@@ -76,11 +82,11 @@ interface ConfirmedSuspicion {
  * This node does not publish a suspicion that this many members have already published. The number is one more than is
  * required, because one of those members may withdraw its suspicion.
  */
-const SUFFICIENT_SUSPICIONS = CONFIRMATIONS + 1;
+const SUFFICIENT_SUSPICIONS = REQUIRED_SUSPICIONS + 1;
 
 /** Decides which suspicions and refutations this node publishes, and which members it considers to be down. */
 export class Suspicions {
-  readonly #dependencies: SuspicionsModules;
+  readonly #dependencies: SuspicionsDependencies;
   readonly #options: MembershipOptions;
   readonly #recordsByAuthor = new Map<NodeId, SuspectsRecord>();
 
@@ -103,7 +109,7 @@ export class Suspicions {
   /** When this node last published its suspects record, on the monotonic clock. */
   #lastPublishedMs = -Infinity;
 
-  constructor(dependencies: SuspicionsModules, options: MembershipOptions) {
+  constructor(dependencies: SuspicionsDependencies, options: MembershipOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -118,18 +124,19 @@ export class Suspicions {
    *
    * @returns Whether the key belongs to a suspects record. Other keys are ignored.
    */
-  read(key: string): boolean {
+  indexKey(key: string): boolean {
     const { replica, view, members } = this.#dependencies;
-    const author = watcherAt(key);
+    const author = parseSuspectsKey(key);
     if (author === null) return false;
 
-    const [newestRecord] = replica.live(key);
+    const [newestRecord] = replica.getLiveRecords(key);
     const incarnation = newestRecord?.dot.sequence ?? 0;
     // A new incarnation shows that the author is running, unless the record was merely loaded from disk. That case is
     // excluded here, because the neighbours are chosen only after all records have been loaded.
-    if (view.active !== null && incarnation > this.#getIncarnation(author)) members.revive(author);
+    if (view.activeMembers !== null && incarnation > this.#getIncarnation(author))
+      members.markSeenIndirectly(author);
 
-    const suspects = suspectsIn(newestRecord?.value ?? null);
+    const suspects = parseSuspects(newestRecord?.value ?? null);
     this.#recordsByAuthor.set(author, { incarnation, suspects });
     this.#indexedMembersVersion = null;
     return true;
@@ -142,37 +149,37 @@ export class Suspicions {
    * @returns This node's suspects record if it must be written to add, withdraw or refute a suspicion. Otherwise the
    *   list is empty.
    */
-  look(): readonly WriteEntry[] {
-    const { self, step, view, isHeard } = this.#dependencies;
-    if (view.active === null) {
+  evaluate(): readonly WriteEntry[] {
+    const { self, step, view, wasSeenRecently } = this.#dependencies;
+    if (view.activeMembers === null) {
       this.#localSuspicions.clear();
       return [];
     }
 
-    const isIsolated = ![...view.active].some(isHeard);
+    const isIsolated = ![...view.activeMembers].some(wasSeenRecently);
     this.#rebuildIndexIfStale();
     this.#dropOutdatedLocalSuspicions();
-    this.#suspectSilentNeighbours(view.active, isIsolated);
+    this.#suspectSilentNeighbours(view.activeMembers, isIsolated);
     this.#updateDownMembers();
 
     // A node that reaches no neighbour publishes nothing, because the fault may be its own.
     if (isIsolated) return [];
     const msSincePublishing = step.now - this.#lastPublishedMs;
-    if (msSincePublishing < this.#options.rumourEveryMs) return [];
+    if (msSincePublishing < this.#options.minSuspicionWriteIntervalMs) return [];
 
     const mustRefute = this.#isRefutationDue(msSincePublishing);
     const suspects = this.#computeSuspectsToPublish();
     if (!mustRefute && this.#isPublishedRecordCurrent(suspects)) return [];
 
     this.#lastPublishedMs = step.now;
-    return [suspectsEntry(self, suspects)];
+    return [createSuspectsEntry(self, suspects)];
   }
 
   /** Returns whether this node must publish a new incarnation, because other members suspect it. */
   #isRefutationDue(msSincePublishing: number): boolean {
     const accuserCount = this.#countAccusers(this.#dependencies.self);
-    if (accuserCount >= CONFIRMATIONS) return true;
-    return accuserCount > 0 && msSincePublishing >= this.#options.refuteOneEveryMs;
+    if (accuserCount >= REQUIRED_SUSPICIONS) return true;
+    return accuserCount > 0 && msSincePublishing >= this.#options.refuteSingleSuspicionAfterMs;
   }
 
   #getIncarnation(id: NodeId): number {
@@ -188,7 +195,7 @@ export class Suspicions {
     if (this.#indexedMembersVersion === members.version) return;
     this.#indexedMembersVersion = members.version;
 
-    const otherMembers = [...members.known()];
+    const otherMembers = [...members.listKnownMembers()];
     const otherIds = otherMembers.map(({ id }) => id);
     this.#memberIds = new Set([self, ...otherIds]);
 
@@ -225,9 +232,9 @@ export class Suspicions {
 
   /** Drops this node's suspicion of each member that was seen again, has refuted it, or was suspected without cause. */
   #dropOutdatedLocalSuspicions(): void {
-    const { step, view, isHeard } = this.#dependencies;
+    const { step, view, wasSeenRecently } = this.#dependencies;
     const hasIsolationEnded = [...this.#localSuspicions].some(
-      ([id, suspicion]) => suspicion.wasIsolated && isHeard(id),
+      ([id, suspicion]) => suspicion.wasIsolated && wasSeenRecently(id),
     );
 
     for (const [id, suspicion] of this.#localSuspicions) {
@@ -237,23 +244,23 @@ export class Suspicions {
       const isUnknownNode = !this.#memberIds.has(id) && !view.hasAddress(id);
       const isUnfounded = wasCausedByIsolation || isUnknownNode;
 
-      if (isHeard(id) || isRefuted || isUnfounded) this.#localSuspicions.delete(id);
+      if (wasSeenRecently(id) || isRefuted || isUnfounded) this.#localSuspicions.delete(id);
       if (isUnfounded) this.#suspicionCounts.delete(id);
     }
   }
 
   /** Measures the silence of each neighbour, and suspects the neighbours whose timeout has passed. */
   #suspectSilentNeighbours(neighbours: ReadonlySet<NodeId>, isIsolated: boolean): void {
-    const { step, members, view, isHeard } = this.#dependencies;
-    const { suspectAfterMs, suspectUnfoundAfterMs } = this.#options;
+    const { step, members, view, wasSeenRecently } = this.#dependencies;
+    const { suspectAfterMs, suspectWithoutAddressAfterMs } = this.#options;
 
     for (const id of this.#silentSinceMs.keys()) {
       if (!neighbours.has(id)) this.#silentSinceMs.delete(id);
     }
 
     for (const id of neighbours) {
-      if (isHeard(id)) this.#suspicionCounts.delete(id);
-      if (isHeard(id) || members.hasStopped(id) || this.#localSuspicions.has(id)) {
+      if (wasSeenRecently(id)) this.#suspicionCounts.delete(id);
+      if (wasSeenRecently(id) || members.hasStopped(id) || this.#localSuspicions.has(id)) {
         this.#silentSinceMs.delete(id);
         continue;
       }
@@ -261,8 +268,8 @@ export class Suspicions {
       const silentSinceMs = this.#silentSinceMs.get(id) ?? step.now;
       this.#silentSinceMs.set(id, silentSinceMs);
 
-      const baseTimeoutMs = view.hasAddress(id) ? suspectAfterMs : suspectUnfoundAfterMs;
-      const timeoutMs = step.scaledMs(baseTimeoutMs);
+      const baseTimeoutMs = view.hasAddress(id) ? suspectAfterMs : suspectWithoutAddressAfterMs;
+      const timeoutMs = step.scaleByLoad(baseTimeoutMs);
       if (step.now - silentSinceMs < timeoutMs) continue;
       this.#addLocalSuspicion(id, isIsolated);
     }
@@ -271,7 +278,7 @@ export class Suspicions {
   /** Suspects a neighbour. Each repeated suspicion doubles the time for which the neighbour is not tried again. */
   #addLocalSuspicion(id: NodeId, wasIsolated: boolean): void {
     const earlierSuspicionCount = this.#suspicionCounts.get(id) ?? 0;
-    this.#suspicionCounts.set(id, Math.min(earlierSuspicionCount + 1, DOUBLINGS_MAX));
+    this.#suspicionCounts.set(id, Math.min(earlierSuspicionCount + 1, MAX_BACKOFF_DOUBLINGS));
 
     const backoffMs = this.#options.suspectAfterMs * 2 ** earlierSuspicionCount;
     const retryAtMs = this.#dependencies.step.now + backoffMs;
@@ -283,14 +290,14 @@ export class Suspicions {
    * not refuted their suspicions in time, and this node has not seen it recently.
    */
   #updateDownMembers(): void {
-    const { self, step, view, isHeard } = this.#dependencies;
+    const { self, step, view, wasSeenRecently } = this.#dependencies;
     const downMembers = new Set(this.#localSuspicions.keys());
-    const refutationTimeoutMs = step.scaledMs(this.#options.refuteWithinMs);
+    const refutationTimeoutMs = step.scaleByLoad(this.#options.refuteWithinMs);
     const previousConfirmations = this.#confirmedSuspicions;
     this.#confirmedSuspicions = new Map();
 
     for (const [suspect, accusers] of this.#accusersBySuspect) {
-      if (suspect === self || accusers.length < CONFIRMATIONS) continue;
+      if (suspect === self || accusers.length < REQUIRED_SUSPICIONS) continue;
 
       const incarnation = this.#getIncarnation(suspect);
       const previousConfirmation = previousConfirmations.get(suspect);
@@ -300,7 +307,7 @@ export class Suspicions {
 
       const wasDown = wasConfirmed && this.#downMembers.has(suspect);
       const hasTimedOut = step.now - confirmation.confirmedAtMs >= refutationTimeoutMs;
-      if ((wasDown || hasTimedOut) && !isHeard(suspect)) downMembers.add(suspect);
+      if ((wasDown || hasTimedOut) && !wasSeenRecently(suspect)) downMembers.add(suspect);
     }
 
     const hasChanged =
@@ -318,7 +325,7 @@ export class Suspicions {
    * Otherwise a node that joins the cluster would presume that the member is up, and would count it.
    */
   #computeSuspectsToPublish(): Suspects {
-    const { self, isHeard } = this.#dependencies;
+    const { self, wasSeenRecently } = this.#dependencies;
     const isAccusedBySelf = (id: NodeId): boolean => this.#accusersBySuspect.get(id)?.includes(self) ?? false;
     const needsMoreAccusers = (id: NodeId): boolean =>
       this.#memberIds.has(id) && this.#countAccusers(id) < SUFFICIENT_SUSPICIONS;
@@ -333,8 +340,8 @@ export class Suspicions {
     const newIds = [...locallySuspectedIds, ...this.#absentMembers].filter(needsMoreAccusers);
 
     const candidateIds = new Set([...stillValidIds, ...newIds]);
-    const silentIds = [...candidateIds].filter((id) => !isHeard(id));
-    const suspectIds = silentIds.slice(0, SUSPECTS_MAX);
+    const silentIds = [...candidateIds].filter((id) => !wasSeenRecently(id));
+    const suspectIds = silentIds.slice(0, MAX_SUSPECTS);
     return new Map(suspectIds.map((id) => [id, this.#getIncarnation(id)]));
   }
 
@@ -343,11 +350,11 @@ export class Suspicions {
    * seen recently. Suspicions of old incarnations do no harm, so they are no reason to write the record again.
    */
   #isPublishedRecordCurrent(suspects: Suspects): boolean {
-    const { isHeard } = this.#dependencies;
+    const { wasSeenRecently } = this.#dependencies;
     const publishedSuspects = this.#getPublishedSuspects();
 
     const accusesRunningMember = [...publishedSuspects].some(
-      ([id, incarnation]) => this.#getIncarnation(id) === incarnation && isHeard(id),
+      ([id, incarnation]) => this.#getIncarnation(id) === incarnation && wasSeenRecently(id),
     );
     if (accusesRunningMember) return false;
     return [...suspects].every(([id, incarnation]) => publishedSuspects.get(id) === incarnation);

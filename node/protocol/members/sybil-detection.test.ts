@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { NodeId } from '../ids.ts';
-import { admittersOf } from './sybil-detection.ts';
+import { findSuspiciousAdmitters } from './sybil-detection.ts';
 
 type Certificate = readonly [admitter: string, member: string];
 
@@ -43,9 +43,12 @@ describe('who is named for unheard members', () => {
 });
 
 function named(certificates: readonly Certificate[], min: number) {
-  const by = (id: string) =>
+  const getNodesAdmittedBy = (id: string) =>
     certificates.flatMap(([admitter, member]) => (admitter === id ? (member as NodeId) : []));
-  return admittersOf({ heard: new Set(HEARD as NodeId[]), unheard: unheardOf(certificates), by }, min);
+  return findSuspiciousAdmitters(
+    { seenMembers: new Set(HEARD as NodeId[]), unseenMembers: unheardOf(certificates), getNodesAdmittedBy },
+    min,
+  );
 }
 
 /** Whom the certificates put on the list, besides the heard members. */

@@ -8,18 +8,18 @@
  */
 import type { NodeId } from '../ids.ts';
 
-export interface Admitter {
+export interface SuspiciousAdmitter {
   readonly id: NodeId;
   /** The number of unseen members that are on the member list only because of this admitter. */
   readonly members: number;
 }
 
 /** Describes the members, and who has admitted whom. */
-export interface Admitted {
+export interface AdmissionGraph {
   /** The members from which this node has received a message, and this node itself. */
-  readonly heard: ReadonlySet<NodeId>;
-  readonly unheard: ReadonlySet<NodeId>;
-  readonly by: (admitter: NodeId) => Iterable<NodeId>;
+  readonly seenMembers: ReadonlySet<NodeId>;
+  readonly unseenMembers: ReadonlySet<NodeId>;
+  readonly getNodesAdmittedBy: (admitter: NodeId) => Iterable<NodeId>;
 }
 
 /** Stands for the source of a member that was reached from more than one source. */
@@ -34,18 +34,21 @@ type Source = NodeId | typeof SEVERAL_SOURCES;
  * Such a group may depend on a single gateway, which is an unseen member that a seen member has admitted directly. The
  * result then names the gateway, because the seen member that admitted the gateway may be honest.
  */
-export function admittersOf(graph: Admitted, minUnseenMembers: number): readonly Admitter[] {
-  const { heard, unheard } = graph;
-  const seenSourceByMember = traceSources(heard, graph);
+export function findSuspiciousAdmitters(
+  graph: AdmissionGraph,
+  minUnseenMembers: number,
+): readonly SuspiciousAdmitter[] {
+  const { seenMembers, unseenMembers } = graph;
+  const seenSourceByMember = traceSources(seenMembers, graph);
   const gatewayByMember = traceSources(findGateways(graph), graph);
   const findSoleSeenSource = (id: NodeId): NodeId | null => seenSourceByMember.get(id) ?? null;
   const findSoleGateway = (id: NodeId): NodeId | null => gatewayByMember.get(id) ?? null;
 
-  const suspiciousGateways = findFrequentSources([...unheard].map(findSoleGateway), minUnseenMembers);
+  const suspiciousGateways = findFrequentSources([...unseenMembers].map(findSoleGateway), minUnseenMembers);
   const suspiciousGatewayIds = new Set<NodeId | null>(suspiciousGateways.map(({ id }) => id));
 
   // Only the unseen members that no suspicious gateway accounts for are attributed to seen members.
-  const unexplainedMembers = [...unheard].filter(
+  const unexplainedMembers = [...unseenMembers].filter(
     (id) => !suspiciousGatewayIds.has(id) && !suspiciousGatewayIds.has(findSoleGateway(id)),
   );
   const seenSources = unexplainedMembers.map(findSoleSeenSource);
@@ -55,11 +58,15 @@ export function admittersOf(graph: Admitted, minUnseenMembers: number): readonly
 }
 
 /** Finds the unseen members that a seen member has admitted directly. */
-function findGateways({ heard, unheard, by }: Admitted): ReadonlySet<NodeId> {
+function findGateways({
+  seenMembers,
+  unseenMembers,
+  getNodesAdmittedBy,
+}: AdmissionGraph): ReadonlySet<NodeId> {
   const gateways = new Set<NodeId>();
-  for (const admitter of heard) {
-    for (const member of by(admitter)) {
-      if (unheard.has(member)) gateways.add(member);
+  for (const admitter of seenMembers) {
+    for (const member of getNodesAdmittedBy(admitter)) {
+      if (unseenMembers.has(member)) gateways.add(member);
     }
   }
   return gateways;
@@ -70,7 +77,10 @@ function findGateways({ heard, unheard, by }: Admitted): ReadonlySet<NodeId> {
  *
  * @returns A map from each unseen member that was reached to the source from which it was reached.
  */
-function traceSources(sources: ReadonlySet<NodeId>, { unheard, by }: Admitted): ReadonlyMap<NodeId, Source> {
+function traceSources(
+  sources: ReadonlySet<NodeId>,
+  { unseenMembers, getNodesAdmittedBy }: AdmissionGraph,
+): ReadonlyMap<NodeId, Source> {
   const sourceByMember = new Map<NodeId, Source>();
   const queue = Array.from(sources, (id): { admitter: NodeId; source: Source } => ({
     admitter: id,
@@ -79,8 +89,8 @@ function traceSources(sources: ReadonlySet<NodeId>, { unheard, by }: Admitted): 
 
   // The loop also visits the entries that it appends to the queue.
   for (const { admitter, source } of queue) {
-    for (const member of by(admitter)) {
-      if (!unheard.has(member) || sources.has(member)) continue;
+    for (const member of getNodesAdmittedBy(admitter)) {
+      if (!unseenMembers.has(member) || sources.has(member)) continue;
 
       const previousSource = sourceByMember.get(member);
       if (previousSource === SEVERAL_SOURCES || previousSource === source) continue;
@@ -94,7 +104,10 @@ function traceSources(sources: ReadonlySet<NodeId>, { unheard, by }: Admitted): 
 }
 
 /** Returns the nodes that occur at least `minCount` times in the list, with their counts. Nulls are ignored. */
-function findFrequentSources(sources: readonly (NodeId | null)[], minCount: number): readonly Admitter[] {
+function findFrequentSources(
+  sources: readonly (NodeId | null)[],
+  minCount: number,
+): readonly SuspiciousAdmitter[] {
   const countBySource = new Map<NodeId, number>();
   for (const source of sources) {
     if (source !== null) countBySource.set(source, (countBySource.get(source) ?? 0) + 1);

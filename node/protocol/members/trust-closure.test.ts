@@ -1,7 +1,7 @@
 /** The list of members as each node sees it: whoever admitted each other sees the same. */
 import fc from 'fast-check';
 import type { NodeId } from '../ids.ts';
-import { trustClosureOf } from './trust-closure.ts';
+import { computeTrustClosure } from './trust-closure.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'] as NodeId[];
 const [a, b, c, d] = NAMES as [NodeId, NodeId, NodeId, NodeId];
@@ -29,16 +29,16 @@ describe('the closure of a node', () => {
       [a, b],
     ],
   ] as const)('has %s', (_what, admitted, expected) => {
-    expect([...trustClosureOf(a, tableOf(admitted), 10)]).toEqual(expected);
+    expect([...computeTrustClosure(a, tableOf(admitted), 10)]).toEqual(expected);
   });
 
   it('is the same for all on it who have a way back, whatever else was certified', () => {
     fc.assert(
       fc.property(pairs, (admitted) => {
         const table = tableOf(admitted);
-        const closure = trustClosureOf(a, table, NAMES.length);
+        const closure = computeTrustClosure(a, table, NAMES.length);
         for (const member of closure) {
-          const other = trustClosureOf(member, table, NAMES.length);
+          const other = computeTrustClosure(member, table, NAMES.length);
           expect([...other].every((id) => closure.has(id))).toBe(true);
           if (other.has(a)) expect([...other].toSorted()).toEqual([...closure].toSorted());
         }
@@ -50,7 +50,9 @@ describe('the closure of a node', () => {
     fc.assert(
       fc.property(pairs, fc.integer({ min: 1, max: 6 }), (admitted, max) => {
         const reversed = tableOf(admitted.toReversed());
-        expect([...trustClosureOf(a, reversed, max)]).toEqual([...trustClosureOf(a, tableOf(admitted), max)]);
+        expect([...computeTrustClosure(a, reversed, max)]).toEqual([
+          ...computeTrustClosure(a, tableOf(admitted), max),
+        ]);
       }),
     );
   });
@@ -61,14 +63,14 @@ describe('the closure of a node', () => {
       [b, c],
       [c, d],
     ]);
-    expect([...trustClosureOf(a, table, 3)]).toEqual([a, b, c]);
-    expect([...trustClosureOf(a, table, 3, (id) => id === b)]).toEqual([a, b, c, d]);
+    expect([...computeTrustClosure(a, table, 3)]).toEqual([a, b, c]);
+    expect([...computeTrustClosure(a, table, 3, (id) => id === b)]).toEqual([a, b, c, d]);
   });
 
   it('keeps those who are near when somebody admits too many', () => {
     const invented = Array.from({ length: 50 }, (_, i) => `0${i}` as NodeId);
     const table = tableOf([[a, b], [a, d], [b, c], ...invented.map((one) => [d, one] as const)]);
-    const closure = trustClosureOf(a, table, 4);
+    const closure = computeTrustClosure(a, table, 4);
     expect(closure.size).toBe(4);
     expect([...closure]).toEqual([a, b, d, c]);
   });

@@ -8,7 +8,7 @@
  * from this node to their signer.
  */
 import type { NodeId } from '../ids.ts';
-import { LEFT_TIMES } from './options.ts';
+import { VISITED_NODES_FACTOR } from './options.ts';
 
 /**
  * Returns the nodes that can be reached from `self` by following admissions, including members that have left.
@@ -19,13 +19,13 @@ import { LEFT_TIMES } from './options.ts';
  * @param hasLeft Returns whether a node is no longer a member. Such a node does not count towards `maxMembers`, but
  *   the search still follows its admissions.
  */
-export function trustClosureOf(
+export function computeTrustClosure(
   self: NodeId,
   admissions: ReadonlyMap<NodeId, ReadonlySet<NodeId>>,
   maxMembers: number,
   hasLeft: (id: NodeId) => boolean = () => false,
 ): ReadonlySet<NodeId> {
-  const maxVisitedNodes = LEFT_TIMES * maxMembers;
+  const maxVisitedNodes = VISITED_NODES_FACTOR * maxMembers;
   const closure = new Set([self]);
   let currentMemberCount = 1;
 

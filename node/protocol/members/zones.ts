@@ -11,70 +11,70 @@
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
-import { partOf } from '../state/reserved.ts';
+import { getReservedPrefix } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
 /**
  * Matches valid zone names. This is the rule of Kubernetes for label values, so every value of the label
  * `topology.kubernetes.io/zone` is a valid name.
  */
-export const ZONE_NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
+export const ZONE_NAME_PATTERN = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 
-export interface ZonesModules {
+export interface ZonesDependencies {
   readonly self: NodeId;
-  readonly replica: { live(key: string): readonly Pick<SignedRecord, 'value'>[] };
+  readonly replica: { getLiveRecords(key: string): readonly Pick<SignedRecord, 'value'>[] };
   /** Is called when the published zone of a member has changed. */
-  readonly changed: () => void;
+  readonly onZoneChanged: () => void;
 }
 
 /** An index of the zones that the members have published. */
 export class Zones {
-  readonly #dependencies: ZonesModules;
+  readonly #dependencies: ZonesDependencies;
   readonly #configuredZone: string | null;
   readonly #publishedZones = new Map<NodeId, string>();
 
   /** @param configuredZone The zone from this node's settings, or null if the node has no zone. */
-  constructor(dependencies: ZonesModules, configuredZone: string | null) {
+  constructor(dependencies: ZonesDependencies, configuredZone: string | null) {
     this.#dependencies = dependencies;
     this.#configuredZone = configuredZone;
   }
 
   /** Updates the index after the records of this reserved key have changed. Ignores keys other than zone keys. */
-  read(key: string): void {
+  indexKey(key: string): void {
     const [, member = '', recordType, ...extraSegments] = key.split('/');
     if (recordType !== 'zone' || extraSegments.length > 0 || !isNodeId(member)) return;
 
-    const [newestRecord] = this.#dependencies.replica.live(key);
+    const [newestRecord] = this.#dependencies.replica.getLiveRecords(key);
     const zone = parseZoneValue(newestRecord?.value ?? '');
     if (zone === this.#findPublishedZone(member)) return;
 
     if (zone === null) this.#publishedZones.delete(member);
     else this.#publishedZones.set(member, zone);
-    this.#dependencies.changed();
+    this.#dependencies.onZoneChanged();
   }
 
   /** Returns the member's zone, or null if the member has no zone or its zone record has not arrived yet. */
-  of(id: NodeId): string | null {
+  findZone(id: NodeId): string | null {
     return id === this.#dependencies.self ? this.#configuredZone : this.#findPublishedZone(id);
   }
 
   /** Counts how many of these members are in each zone. Each member counts only in its current zone. */
-  tally(members: Iterable<NodeId>): ReadonlyMap<string, number> {
+  countMembersByZone(members: Iterable<NodeId>): ReadonlyMap<string, number> {
     const countByZone = new Map<string, number>();
     for (const id of members) {
-      const zone = this.of(id);
+      const zone = this.findZone(id);
       if (zone !== null) countByZone.set(zone, (countByZone.get(zone) ?? 0) + 1);
     }
     return countByZone;
   }
 
   /** The entry that this node must write if its published zone differs from its settings. Otherwise empty. */
-  get due(): readonly WriteEntry[] {
+  get pendingEntries(): readonly WriteEntry[] {
     const { self } = this.#dependencies;
     if (this.#findPublishedZone(self) === this.#configuredZone) return [];
 
     const value = this.#configuredZone === null ? null : formatZoneValue(this.#configuredZone);
-    return [{ key: `${partOf(self)}zone`, value }];
+    return [{ key: `${getReservedPrefix(self)}zone`, value }];
   }
 
   #findPublishedZone(id: NodeId): string | null {
@@ -96,6 +96,6 @@ function parseZoneValue(value: string): string | null {
   const suffixLength = '"}'.length;
   const zone = value.slice(prefixLength, -suffixLength);
 
-  const isWellFormed = ZONE_NAME.test(zone) && value === formatZoneValue(zone);
+  const isWellFormed = ZONE_NAME_PATTERN.test(zone) && value === formatZoneValue(zone);
   return isWellFormed ? zone : null;
 }

@@ -7,7 +7,13 @@ import { always, sometimes } from '../assertions.ts';
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
 import type { ModeOptions } from './options.ts';
-import { INITIAL_MODE, isSteady, nextMode, type ModeEvidence, type ModeState } from './mode.ts';
+import {
+  INITIAL_MODE_STATE,
+  isSteady,
+  computeModeTransition,
+  type ModeEvidence,
+  type ModeState,
+} from './mode.ts';
 
 export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 
@@ -15,9 +21,9 @@ export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 export class CurrentMode {
   readonly #step: Step;
   readonly #options: ModeOptions;
-  #state: ModeState = INITIAL_MODE;
+  #state: ModeState = INITIAL_MODE_STATE;
   /** The evidence on which the last decision was based. */
-  #evidence: ModeEvidence = { p2pReached: 0, httpReached: 0 };
+  #evidence: ModeEvidence = { p2pReachedCount: 0, httpReachedCount: 0 };
   /** When the current mode began, in ms since the epoch. Null before `start` is called. */
   #modeStartMs: number | null = null;
   #lastSwitch: ModeSwitch | null = null;
@@ -50,15 +56,16 @@ export class CurrentMode {
    *
    * @returns The switch to another mode, or null if the mode stays the same.
    */
-  judge(evidence: ModeEvidence): ModeSwitch | null {
+  evaluate(evidence: ModeEvidence): ModeSwitch | null {
     // Most steps do not change the evidence, and then there is usually nothing to decide.
-    const { p2pReached, httpReached } = this.#evidence;
-    const isEvidenceUnchanged = p2pReached === evidence.p2pReached && httpReached === evidence.httpReached;
+    const { p2pReachedCount, httpReachedCount } = this.#evidence;
+    const isEvidenceUnchanged =
+      p2pReachedCount === evidence.p2pReachedCount && httpReachedCount === evidence.httpReachedCount;
     if (isEvidenceUnchanged && isSteady(this.#state, this.#evidence)) return null;
 
     const previousMode = this.#state.mode;
     this.#evidence = evidence;
-    const { state, reason } = nextMode(this.#state, evidence, this.#step.now, this.#options);
+    const { state, reason } = computeModeTransition(this.#state, evidence, this.#step.now, this.#options);
     this.#state = state;
     this.#assertInvariants(state, evidence);
     if (reason === null) return null;
@@ -70,11 +77,11 @@ export class CurrentMode {
 
   #assertInvariants(state: ModeState, evidence: ModeEvidence): void {
     always(
-      state.mode !== 'P2P' || evidence.p2pReached > 0,
+      state.mode !== 'P2P' || evidence.p2pReachedCount > 0,
       'the mode is P2P only while gossip reaches a member',
     );
     always(
-      state.mode !== 'HTTP' || evidence.httpReached > 0,
+      state.mode !== 'HTTP' || evidence.httpReachedCount > 0,
       'the mode is HTTP only while HTTP reaches a member',
     );
     always(
@@ -82,13 +89,15 @@ export class CurrentMode {
       'a forced lung excludes the other one',
     );
     always(
-      state.forced !== null || state.mode !== 'NONE' || evidence.p2pReached + evidence.httpReached === 0,
+      state.forced !== null ||
+        state.mode !== 'NONE' ||
+        evidence.p2pReachedCount + evidence.httpReachedCount === 0,
       'the mode is NONE only while no lung reaches a member',
     );
-    sometimes(state.flaps > 1, 'P2P flaps');
+    sometimes(state.flapCount > 1, 'P2P flaps');
   }
 
-  report(): ModeReport {
+  createReport(): ModeReport {
     // mutation point: report-mode
     const { mode, forced } = this.#state;
     return { mode, forced, since: this.#modeStartMs ?? this.#step.wallMs, lastSwitch: this.#lastSwitch };

@@ -23,9 +23,9 @@ import type { ModeOptions } from './options.ts';
 /** The observations from which the mode is decided. */
 export interface ModeEvidence {
   /** The number of members that gossip reaches now. */
-  readonly p2pReached: number;
+  readonly p2pReachedCount: number;
   /** The number of members with which an HTTP exchange has recently succeeded. */
-  readonly httpReached: number;
+  readonly httpReachedCount: number;
 }
 
 /** The mode, and the history that the next decision needs. Times are on the monotonic clock. */
@@ -34,28 +34,28 @@ export interface ModeState {
   /** The only lung that the operator allows, or null if the lung is chosen automatically. */
   readonly forced: 'P2P' | 'HTTP' | null;
   /** Since when gossip has reached a member without interruption. Null while gossip reaches no member. */
-  readonly p2pSince: number | null;
+  readonly p2pWorkingSinceMs: number | null;
   /** Since when the mode has been P2P. Null while the mode is not P2P. */
-  readonly carriedSince: number | null;
+  readonly p2pModeSinceMs: number | null;
   /** Whether the mode has been P2P at any time since the node started. */
-  readonly hasCarried: boolean;
+  readonly hasBeenInP2pMode: boolean;
   /** How many times in a row the mode has left P2P after less than `stableAfterMs`. */
-  readonly flaps: number;
+  readonly flapCount: number;
 }
 
-export const INITIAL_MODE: ModeState = {
+export const INITIAL_MODE_STATE: ModeState = {
   mode: 'NONE',
   forced: null,
-  p2pSince: null,
-  carriedSince: null,
-  hasCarried: false,
-  flaps: 0,
+  p2pWorkingSinceMs: null,
+  p2pModeSinceMs: null,
+  hasBeenInP2pMode: false,
+  flapCount: 0,
 };
 
 /** Limits the exponent of the failback delay. Ten doublings exceed any sensible `maxFailbackDelayMs`. */
 const MAX_DELAY_DOUBLINGS = 10;
 
-export interface ModeStep {
+export interface ModeTransition {
   readonly state: ModeState;
   /** Why the mode has changed, or null if it has not changed. */
   readonly reason: string | null;
@@ -66,22 +66,22 @@ export interface ModeStep {
  *
  * @param nowMs The time on the monotonic clock.
  */
-export function nextMode(
+export function computeModeTransition(
   state: ModeState,
   evidence: ModeEvidence,
   nowMs: number,
   options: ModeOptions,
-): ModeStep {
-  const p2pSince = evidence.p2pReached === 0 ? null : (state.p2pSince ?? nowMs);
-  const mode = decideMode({ ...state, p2pSince }, evidence, nowMs, options);
+): ModeTransition {
+  const p2pWorkingSinceMs = evidence.p2pReachedCount === 0 ? null : (state.p2pWorkingSinceMs ?? nowMs);
+  const mode = decideMode({ ...state, p2pWorkingSinceMs }, evidence, nowMs, options);
 
   // mutation point: carried-since
-  const carriedSince = mode === 'P2P' ? (state.carriedSince ?? nowMs) : null;
-  const hasCarried = state.hasCarried || mode === 'P2P';
-  const flaps = computeFlapCount(state, mode, nowMs, options);
+  const p2pModeSinceMs = mode === 'P2P' ? (state.p2pModeSinceMs ?? nowMs) : null;
+  const hasBeenInP2pMode = state.hasBeenInP2pMode || mode === 'P2P';
+  const flapCount = computeFlapCount(state, mode, nowMs, options);
 
   return {
-    state: { mode, forced: state.forced, p2pSince, carriedSince, hasCarried, flaps },
+    state: { mode, forced: state.forced, p2pWorkingSinceMs, p2pModeSinceMs, hasBeenInP2pMode, flapCount },
     reason: mode === state.mode ? null : getSwitchReason(mode, state.forced, evidence),
   };
 }
@@ -97,8 +97,8 @@ export function isSteady({ mode, forced }: ModeState, evidence: ModeEvidence): b
 
 /** Returns the mode that the evidence calls for, without regard to the failback delay. */
 function getTargetMode(forcedMode: ModeState['forced'], evidence: ModeEvidence): SyncMode {
-  const isP2pWorking = evidence.p2pReached > 0;
-  const isHttpWorking = evidence.httpReached > 0;
+  const isP2pWorking = evidence.p2pReachedCount > 0;
+  const isHttpWorking = evidence.httpReachedCount > 0;
 
   switch (forcedMode) {
     case 'P2P':
@@ -115,27 +115,30 @@ function getTargetMode(forcedMode: ModeState['forced'], evidence: ModeEvidence):
 /** Counts a flap if the mode leaves P2P after a short time, and resets the count if it leaves after a long time. */
 function computeFlapCount(state: ModeState, newMode: SyncMode, nowMs: number, options: ModeOptions): number {
   const isLeavingP2p = state.mode === 'P2P' && newMode !== 'P2P';
-  if (!isLeavingP2p) return state.flaps;
+  if (!isLeavingP2p) return state.flapCount;
 
-  const p2pDurationMs = nowMs - (state.carriedSince ?? nowMs);
-  return p2pDurationMs < options.steadyMs ? state.flaps + 1 : 0;
+  const p2pDurationMs = nowMs - (state.p2pModeSinceMs ?? nowMs);
+  return p2pDurationMs < options.stableAfterMs ? state.flapCount + 1 : 0;
 }
 
-function computeFailbackDelayMs(flapCount: number, { returnAfterMs, returnMaxMs }: ModeOptions): number {
+function computeFailbackDelayMs(
+  flapCount: number,
+  { failbackDelayMs, maxFailbackDelayMs }: ModeOptions,
+): number {
   const doublings = Math.min(flapCount, MAX_DELAY_DOUBLINGS);
-  return Math.min(returnMaxMs, returnAfterMs * 2 ** doublings);
+  return Math.min(maxFailbackDelayMs, failbackDelayMs * 2 ** doublings);
 }
 
 /** Returns the target mode, except that the mode stays HTTP until the failback delay has passed. */
 function decideMode(state: ModeState, evidence: ModeEvidence, nowMs: number, options: ModeOptions): SyncMode {
   const targetMode = getTargetMode(state.forced, evidence);
-  if (!state.hasCarried) return targetMode;
+  if (!state.hasBeenInP2pMode) return targetMode;
 
-  const isUsingWorkingHttp = state.mode === 'HTTP' && evidence.httpReached > 0;
+  const isUsingWorkingHttp = state.mode === 'HTTP' && evidence.httpReachedCount > 0;
   const isFailback = state.forced === null && targetMode === 'P2P' && isUsingWorkingHttp;
-  const p2pUptimeMs = nowMs - (state.p2pSince ?? nowMs);
+  const p2pUptimeMs = nowMs - (state.p2pWorkingSinceMs ?? nowMs);
   // mutation point: wait-before-return
-  if (isFailback && p2pUptimeMs < computeFailbackDelayMs(state.flaps, options)) return 'HTTP';
+  if (isFailback && p2pUptimeMs < computeFailbackDelayMs(state.flapCount, options)) return 'HTTP';
   return targetMode;
 }
 
@@ -156,6 +159,6 @@ function getSwitchReason(
     case 'HTTP':
       return 'p2p_silent_http_answers';
     case 'NONE':
-      return evidence.p2pReached === 0 ? 'both_lungs_silent' : 'undecided';
+      return evidence.p2pReachedCount === 0 ? 'both_lungs_silent' : 'undecided';
   }
 }

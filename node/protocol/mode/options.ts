@@ -8,14 +8,18 @@ export interface ModeOptions {
    * How long P2P must reach a member without interruption before the node returns to P2P. The default of 300 ms is an
    * estimate, and is a little longer than the interval between two heartbeats.
    */
-  readonly returnAfterMs: number;
+  readonly failbackDelayMs: number;
   /**
    * The upper limit of the failback delay, which doubles each time P2P fails again soon. The default is 5000 ms.
    * Waiting loses no data, because HTTP carries the data in the meantime.
    */
-  readonly returnMaxMs: number;
+  readonly maxFailbackDelayMs: number;
   /** If P2P fails after it was in use for this long, the failback delay is reset. The default is 5000 ms. */
-  readonly steadyMs: number;
+  readonly stableAfterMs: number;
 }
 
-export const MODE_DEFAULTS: ModeOptions = { returnAfterMs: 300, returnMaxMs: 5_000, steadyMs: 5_000 };
+export const MODE_DEFAULTS: ModeOptions = {
+  failbackDelayMs: 300,
+  maxFailbackDelayMs: 5_000,
+  stableAfterMs: 5_000,
+};

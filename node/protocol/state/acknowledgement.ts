@@ -13,7 +13,7 @@
  * The ids bind the signature to these records, to their author, and so to the cluster. Replaying an acknowledgement is
  * harmless, because it can only confirm the same records again.
  */
-import { publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
+import { toPublicKey, type NodeId, type RecordId } from '../ids.ts';
 import { verifySignature } from './signature.ts';
 
 /** This prefix ensures that the signature cannot be mistaken for a signature of any other kind of message. */
@@ -27,13 +27,19 @@ const RECORD_ID_BYTES = 32;
  * @param refusedCount How many of the records this node refused. A batch with a refused record is not acknowledged.
  * @returns The signature of 64 bytes, or the empty `NOT_ACKNOWLEDGED`.
  */
-export type Acknowledge = (records: readonly { readonly id: RecordId }[], refusedCount: number) => Uint8Array;
+export type AcknowledgementSigner = (
+  records: readonly { readonly id: RecordId }[],
+  refusedCount: number,
+) => Uint8Array;
 
 /** @param sign Creates an Ed25519 signature with the key of `self`. */
-export function acknowledgerOf(self: NodeId, sign: (bytes: Uint8Array) => Uint8Array): Acknowledge {
+export function createAcknowledgementSigner(
+  self: NodeId,
+  sign: (bytes: Uint8Array) => Uint8Array,
+): AcknowledgementSigner {
   return (records, refusedCount) => {
     if (records.length === 0 || refusedCount > 0) return NOT_ACKNOWLEDGED;
-    return sign(ackStatement(self, records));
+    return sign(encodeAckStatement(self, records));
   };
 }
 
@@ -41,17 +47,20 @@ export function acknowledgerOf(self: NodeId, sign: (bytes: Uint8Array) => Uint8A
 export const NOT_ACKNOWLEDGED = new Uint8Array();
 
 /** Returns whether the signature is this member's acknowledgement of these records. The check takes about 60 µs. */
-export function isAcknowledgement(
+export function isValidAcknowledgement(
   signature: Uint8Array,
   member: NodeId,
   records: readonly { readonly id: RecordId }[],
 ): boolean {
-  return verifySignature(signature, ackStatement(member, records), publicKeyOf(member));
+  return verifySignature(signature, encodeAckStatement(member, records), toPublicKey(member));
 }
 
 /** Returns the bytes that the member signs to acknowledge these records. */
-export function ackStatement(member: NodeId, records: readonly { readonly id: RecordId }[]): Uint8Array {
-  const publicKey = publicKeyOf(member);
+export function encodeAckStatement(
+  member: NodeId,
+  records: readonly { readonly id: RecordId }[],
+): Uint8Array {
+  const publicKey = toPublicKey(member);
   const headerBytes = DOMAIN_PREFIX.length + publicKey.length;
   const statement = Buffer.allocUnsafe(headerBytes + RECORD_ID_BYTES * records.length);
 

@@ -4,12 +4,12 @@
  * only at the end of the protocol core's current step (log/author-log.ts).
  */
 import type { NodeId } from '../ids.ts';
-import { compact, contextOf, type Replaced } from './context.ts';
-import { OWN_RANGES_MAX } from './options.ts';
-import { draftRecord, type DotRange, type DraftRecord, type LatticeRecord } from './record.ts';
+import { compactAuthorRanges, computeContext, type ReplacedRecord } from './context.ts';
+import { MAX_OWN_RANGES } from './options.ts';
+import { createDraftRecord, type DotRange, type DraftRecord, type LatticeRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 
-export type Fields = Omit<LatticeRecord, 'dot' | 'context'>;
+export type RecordContent = Omit<LatticeRecord, 'dot' | 'context'>;
 
 export class Author {
   readonly #self: NodeId;
@@ -33,12 +33,14 @@ export class Author {
    *
    * @param replacedRecords The known records of the key. The list must include all of the key's current records.
    */
-  contextOf(replacedRecords: readonly Replaced[]): readonly DotRange[] {
-    const context = contextOf(replacedRecords, (author, from, to) => this.#seenDots.hasAll(author, from, to));
-    if (context.length <= OWN_RANGES_MAX.confirmed) return context;
+  computeWriteContext(replacedRecords: readonly ReplacedRecord[]): readonly DotRange[] {
+    const context = computeContext(replacedRecords, (author, from, to) =>
+      this.#seenDots.hasAll(author, from, to),
+    );
+    if (context.length <= MAX_OWN_RANGES.confirmed) return context;
 
-    const maxOwnRanges = this.#hasAllOwnWrites() ? OWN_RANGES_MAX.confirmed : OWN_RANGES_MAX.unconfirmed;
-    return compact(context, this.#self, maxOwnRanges);
+    const maxOwnRanges = this.#hasAllOwnWrites() ? MAX_OWN_RANGES.confirmed : MAX_OWN_RANGES.unconfirmed;
+    return compactAuthorRanges(context, this.#self, maxOwnRanges);
   }
 
   /**
@@ -46,7 +48,7 @@ export class Author {
    *
    * @throws CodecError if the fields do not form a valid record.
    */
-  write(content: Fields, proposedContext: readonly DotRange[], sequence: number): DraftRecord {
+  createDraft(content: RecordContent, proposedContext: readonly DotRange[], sequence: number): DraftRecord {
     const { key, value, expiresAt, stamp } = content;
     const self = this.#self;
 
@@ -58,6 +60,6 @@ export class Author {
     });
     const context = cappedRanges.filter((range) => range.sequence > (range.after ?? 0));
 
-    return draftRecord({ key, value, expiresAt, stamp, context, dot: { author: self, sequence } });
+    return createDraftRecord({ key, value, expiresAt, stamp, context, dot: { author: self, sequence } });
   }
 }

@@ -5,7 +5,7 @@
  *
  * @param predicate Must be false up to some index, and true from that index on.
  */
-export function firstIndex(start: number, end: number, predicate: (index: number) => boolean): number {
+export function findFirstIndex(start: number, end: number, predicate: (index: number) => boolean): number {
   let low = start;
   let high = end;
   while (low < high) {

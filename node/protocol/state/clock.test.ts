@@ -1,20 +1,27 @@
 import fc from 'fast-check';
-import { compareStamps, COUNTER_MAX, isTooFarAhead, observe, tick, type Stamp } from './clock.ts';
+import {
+  compareTimestamps,
+  MAX_CLOCK_COUNTER,
+  isTooFarAhead,
+  advanceClock,
+  computeNextTimestamp,
+  type Timestamp,
+} from './clock.ts';
 
 const wall = fc.integer({ min: 0, max: 5 });
-const stamp: fc.Arbitrary<Stamp> = fc.record({
+const stamp: fc.Arbitrary<Timestamp> = fc.record({
   wallMs: wall,
-  counter: fc.oneof(fc.integer({ min: 0, max: 3 }), fc.constant(COUNTER_MAX)),
+  counter: fc.oneof(fc.integer({ min: 0, max: 3 }), fc.constant(MAX_CLOCK_COUNTER)),
 });
 
 describe('clock', () => {
   it('gives every write a greater stamp than the last, whatever the wall clock does', () => {
     fc.assert(
       fc.property(stamp, wall, (last, wallMs) => {
-        const next = tick(last, wallMs);
-        expect(compareStamps(next, last)).toBeGreaterThan(0);
+        const next = computeNextTimestamp(last, wallMs);
+        expect(compareTimestamps(next, last)).toBeGreaterThan(0);
         expect(next.wallMs).toBeGreaterThanOrEqual(wallMs);
-        expect(next.counter).toBeLessThanOrEqual(COUNTER_MAX);
+        expect(next.counter).toBeLessThanOrEqual(MAX_CLOCK_COUNTER);
       }),
     );
   });
@@ -22,9 +29,9 @@ describe('clock', () => {
   it('gives a write a stamp above everything heard before', () => {
     fc.assert(
       fc.property(stamp, stamp, wall, wall, (last, remote, heardAt, writtenAt) => {
-        const next = tick(observe(last, remote, heardAt), writtenAt);
-        expect(compareStamps(next, last)).toBeGreaterThan(0);
-        expect(compareStamps(next, remote)).toBeGreaterThan(0);
+        const next = computeNextTimestamp(advanceClock(last, remote, heardAt), writtenAt);
+        expect(compareTimestamps(next, last)).toBeGreaterThan(0);
+        expect(compareTimestamps(next, remote)).toBeGreaterThan(0);
       }),
     );
   });
@@ -32,15 +39,18 @@ describe('clock', () => {
   it('is idempotent and commutative when it hears stamps', () => {
     fc.assert(
       fc.property(stamp, stamp, stamp, wall, (last, a, b, wallMs) => {
-        const heard = observe(observe(last, a, wallMs), b, wallMs);
-        expect(observe(observe(last, b, wallMs), a, wallMs)).toEqual(heard);
-        expect(observe(heard, a, wallMs)).toEqual(heard);
+        const heard = advanceClock(advanceClock(last, a, wallMs), b, wallMs);
+        expect(advanceClock(advanceClock(last, b, wallMs), a, wallMs)).toEqual(heard);
+        expect(advanceClock(heard, a, wallMs)).toEqual(heard);
       }),
     );
   });
 
   it('increments the wall part when the counter is full', () => {
-    expect(tick({ wallMs: 10, counter: COUNTER_MAX }, 3)).toEqual({ wallMs: 11, counter: 0 });
+    expect(computeNextTimestamp({ wallMs: 10, counter: MAX_CLOCK_COUNTER }, 3)).toEqual({
+      wallMs: 11,
+      counter: 0,
+    });
   });
 
   it.each([

@@ -11,7 +11,7 @@
  *   Distributed Databases, 2014, figure 5
  */
 
-export interface Stamp {
+export interface Timestamp {
   /** Milliseconds since the epoch. The value is below 2^48. */
   readonly wallMs: number;
   /** Orders the timestamps within one millisecond. The value is from 0 to 65535. */
@@ -19,20 +19,20 @@ export interface Stamp {
 }
 
 /** The greatest counter that a clock produces. The next value marks the deletion of an expired record (expiry.ts). */
-export const COUNTER_MAX = 0xfffe;
-export const STAMP_ZERO: Stamp = { wallMs: 0, counter: 0 };
+export const MAX_CLOCK_COUNTER = 0xfffe;
+export const ZERO_TIMESTAMP: Timestamp = { wallMs: 0, counter: 0 };
 
 /** Compares by wall time, and then by counter. The result is negative if `a` is earlier than `b`. */
-export function compareStamps(a: Stamp, b: Stamp): number {
+export function compareTimestamps(a: Timestamp, b: Timestamp): number {
   if (a.wallMs !== b.wallMs) return a.wallMs - b.wallMs;
   return a.counter - b.counter;
 }
 
 /** Returns the timestamp for a local write. It is greater than `clock`, and not earlier than `wallMs`. */
-export function tick(clock: Stamp, wallMs: number): Stamp {
+export function computeNextTimestamp(clock: Timestamp, wallMs: number): Timestamp {
   // mutation point: tick-with-wall-clock
   if (wallMs > clock.wallMs) return { wallMs, counter: 0 };
-  if (clock.counter < COUNTER_MAX) return { wallMs: clock.wallMs, counter: clock.counter + 1 };
+  if (clock.counter < MAX_CLOCK_COUNTER) return { wallMs: clock.wallMs, counter: clock.counter + 1 };
   return { wallMs: clock.wallMs + 1, counter: 0 };
 }
 
@@ -41,8 +41,8 @@ export function tick(clock: Stamp, wallMs: number): Stamp {
  *
  * @param wallMs The wall clock. Pass 0 to leave the wall clock out of the comparison.
  */
-export function observe(clock: Stamp, seenTimestamp: Stamp, wallMs: number): Stamp {
-  const greatest = compareStamps(seenTimestamp, clock) > 0 ? seenTimestamp : clock;
+export function advanceClock(clock: Timestamp, seenTimestamp: Timestamp, wallMs: number): Timestamp {
+  const greatest = compareTimestamps(seenTimestamp, clock) > 0 ? seenTimestamp : clock;
   return wallMs > greatest.wallMs ? { wallMs, counter: 0 } : greatest;
 }
 
@@ -53,7 +53,7 @@ export function observe(clock: Stamp, seenTimestamp: Stamp, wallMs: number): Sta
  * @param wallMs The wall clock of the receiving node.
  * @param maxLeadMs How far a timestamp may be ahead of that clock.
  */
-export function isTooFarAhead(timestamp: Stamp, wallMs: number, maxLeadMs: number): boolean {
+export function isTooFarAhead(timestamp: Timestamp, wallMs: number, maxLeadMs: number): boolean {
   // mutation point: is-too-far-ahead
   return timestamp.wallMs > wallMs + maxLeadMs;
 }
@@ -63,15 +63,16 @@ export function isTooFarAhead(timestamp: Stamp, wallMs: number, maxLeadMs: numbe
  * behind their timestamps, and a write with a lower timestamp would lose against them. The result is therefore also
  * greater than their timestamps, except for timestamps that are too far ahead to be trusted.
  */
-export function tickAfter(
-  clock: Stamp,
-  replacedRecords: readonly { readonly stamp: Stamp }[],
+export function computeTimestampAfter(
+  clock: Timestamp,
+  replacedRecords: readonly { readonly stamp: Timestamp }[],
   wallMs: number,
   maxLeadMs: number,
-): Stamp {
+): Timestamp {
   let advancedClock = clock;
   for (const { stamp: timestamp } of replacedRecords) {
-    if (!isTooFarAhead(timestamp, wallMs, maxLeadMs)) advancedClock = observe(advancedClock, timestamp, 0);
+    if (!isTooFarAhead(timestamp, wallMs, maxLeadMs))
+      advancedClock = advanceClock(advancedClock, timestamp, 0);
   }
-  return tick(advancedClock, wallMs);
+  return computeNextTimestamp(advancedClock, wallMs);
 }

@@ -13,11 +13,11 @@
  */
 import type { RecordId } from '../ids.ts';
 import {
-  FORGOTTEN_SHARE,
-  COLLECTED_BYTES_MEAN_MAX,
-  FORGOTTEN_PER_ADD,
-  COLLECTED_MAX,
-  KEY_COLLECTED_MAX,
+  FORGET_FRACTION,
+  MAX_MEAN_TOMBSTONE_BYTES,
+  TOMBSTONES_FORGOTTEN_PER_CALL,
+  MAX_COLLECTED_TOMBSTONES,
+  MAX_COLLECTED_PER_KEY,
 } from './options.ts';
 import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
@@ -36,10 +36,10 @@ export class CollectedTombstones {
   /** The last serial number of the batch of old tombstones that is being forgotten. It is -1 before the first batch. */
   #batchEndSerial = -1;
   /** The timestamp of the newest tombstone that was forgotten, in ms since the epoch. It is 0 if none was forgotten. */
-  forgottenMs = 0;
+  newestForgottenWallMs = 0;
 
   /** @param hashSecret A secret of this node, which keeps others from causing collisions in the store's hash tables. */
-  constructor(hashSecret: Uint8Array, maxCount: number = COLLECTED_MAX) {
+  constructor(hashSecret: Uint8Array, maxCount: number = MAX_COLLECTED_TOMBSTONES) {
     this.#hashSecret = hashSecret;
     this.#maxCount = maxCount;
   }
@@ -49,9 +49,9 @@ export class CollectedTombstones {
   }
 
   /** Returns the collected tombstones of a key in rank order (merge.ts), which generally puts the newest first. */
-  of(key: string): readonly SignedRecord[] {
+  getByKey(key: string): readonly SignedRecord[] {
     if (this.#store === null || this.#store.count === 0) return NO_TOMBSTONES;
-    return this.#store.live(key);
+    return this.#store.getLiveRecords(key);
   }
 
   add(serial: number, tombstone: SignedRecord): void {
@@ -70,14 +70,14 @@ export class CollectedTombstones {
   }
 
   /** Forgets the oldest tombstones of a key that has too many, and returns their serial numbers. */
-  forgetOf(key: string): readonly number[] {
-    const excessTombstones = this.of(key).slice(KEY_COLLECTED_MAX);
+  forgetExcessForKey(key: string): readonly number[] {
+    const excessTombstones = this.getByKey(key).slice(MAX_COLLECTED_PER_KEY);
 
     const forgottenSerials: number[] = [];
     for (const tombstone of excessTombstones) {
       const serial = this.remove(tombstone.id);
       if (serial !== null) forgottenSerials.push(serial);
-      this.forgottenMs = Math.max(this.forgottenMs, tombstone.stamp.wallMs);
+      this.newestForgottenWallMs = Math.max(this.newestForgottenWallMs, tombstone.stamp.wallMs);
     }
     return forgottenSerials;
   }
@@ -87,40 +87,40 @@ export class CollectedTombstones {
    * tombstones is chosen. Forgetting the whole batch at once would take too long, so each call forgets only a few of
    * its tombstones, or as many as it takes to get within the limit.
    */
-  forget(): readonly number[] {
+  forgetOldest(): readonly number[] {
     const store = this.#store;
     if (store === null) return [];
 
     const forgottenSerials: number[] = [];
-    for (const index of this.#list.places()) {
-      const serial = this.#list.serialAt(index);
+    for (const index of this.#list.iterateOffsets()) {
+      const serial = this.#list.getSerial(index);
       const isInBatch = serial <= this.#batchEndSerial;
-      const continuesBatch = isInBatch && forgottenSerials.length < FORGOTTEN_PER_ADD;
+      const continuesBatch = isInBatch && forgottenSerials.length < TOMBSTONES_FORGOTTEN_PER_CALL;
       if (!continuesBatch && !this.#exceedsLimit(store)) break;
       if (!isInBatch) this.#batchEndSerial = this.#findEndOfNextBatch(store);
 
       forgottenSerials.push(serial);
-      this.forgottenMs = Math.max(this.forgottenMs, this.#list.wallMsAt(index));
-      this.remove(this.#list.idAt(index));
+      this.newestForgottenWallMs = Math.max(this.newestForgottenWallMs, this.#list.getWallMs(index));
+      this.remove(this.#list.getId(index));
     }
     return forgottenSerials;
   }
 
   /** Returns the serial number up to which tombstones must be forgotten to free `FORGET_FRACTION` of the store. */
   #findEndOfNextBatch({ count }: RecordStore): number {
-    const targetCount = Math.floor(Math.min(this.#maxCount, count) * (1 - FORGOTTEN_SHARE));
+    const targetCount = Math.floor(Math.min(this.#maxCount, count) * (1 - FORGET_FRACTION));
 
     let remainingCount = count;
-    for (const index of this.#list.places()) {
+    for (const index of this.#list.iterateOffsets()) {
       remainingCount -= 1;
-      if (remainingCount <= targetCount) return this.#list.serialAt(index);
+      if (remainingCount <= targetCount) return this.#list.getSerial(index);
     }
     return this.#batchEndSerial;
   }
 
-  #exceedsLimit({ count, bytes }: RecordStore): boolean {
+  #exceedsLimit({ count, estimatedMemoryBytes }: RecordStore): boolean {
     if (count > this.#maxCount) return true;
-    const maxBytes = this.#maxCount * COLLECTED_BYTES_MEAN_MAX;
-    return count > 0 && bytes > maxBytes;
+    const maxBytes = this.#maxCount * MAX_MEAN_TOMBSTONE_BYTES;
+    return count > 0 && estimatedMemoryBytes > maxBytes;
   }
 }

@@ -10,19 +10,19 @@
  *
  * @see https://github.com/basho/riak_kv/pull/1070 (per-key actor epochs)
  */
-import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
-import { firstIndex } from './binary-search.ts';
-import { dotRange, RECORD_LIMITS, type DotRange, type SignedRecord } from './record.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
+import { findFirstIndex } from './binary-search.ts';
+import { createDotRange, RECORD_LIMITS, type DotRange, type SignedRecord } from './record.ts';
 
 /**
  * A wildcard that stands for all authors in a context. The `sequence` of its range is a time in ms since the epoch, and
  * the context replaces all records of the key with a timestamp up to that time. No real author can have this id,
  * because the all-zero Ed25519 key is a point of small order, for which no signature is accepted.
  */
-export const ANYBODY = nodeIdOf(new Uint8Array(PUBLIC_KEY_BYTES));
+export const ALL_AUTHORS = toNodeId(new Uint8Array(PUBLIC_KEY_BYTES));
 
 /** The fields of a record that are needed to compute the context of a write that replaces the record. */
-export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
+export type ReplacedRecord = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
 
 /**
  * Computes the context of a write that replaces these records, which is the union of their contexts and their dots. If
@@ -32,10 +32,10 @@ export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
  * @param hasSeenAll Returns whether the writer has seen all of an author's sequence numbers from `from` to `to`. If so,
  *   the ranges on both sides of these numbers are joined.
  */
-export function contextOf(
-  replacedRecords: readonly Replaced[],
+export function computeContext(
+  replacedRecords: readonly ReplacedRecord[],
   hasSeenAll: (author: NodeId, from: number, to: number) => boolean = () => false,
-  maxRanges = RECORD_LIMITS.contextMax,
+  maxRanges = RECORD_LIMITS.maxContextRanges,
 ): readonly DotRange[] {
   const sortedRanges = replacedRecords.flatMap(listReplacedRanges).sort(compareByAuthorAndStart);
 
@@ -60,22 +60,22 @@ export function contextOf(
 }
 
 /** Creates a context that replaces every record of the key that is not newer than the newest of these records. */
-function createWildcardContext(replacedRecords: readonly Replaced[]): readonly DotRange[] {
+function createWildcardContext(replacedRecords: readonly ReplacedRecord[]): readonly DotRange[] {
   const timesMs = replacedRecords.map((record) => record.stamp.wallMs);
   // The range may not be empty, so it ends at 1 or later.
-  return [{ author: ANYBODY, sequence: Math.max(1, ...timesMs) }];
+  return [{ author: ALL_AUTHORS, sequence: Math.max(1, ...timesMs) }];
 }
 
 /** Lists the ranges that a write takes over from one record that it replaces: the record's context, and its dot. */
-function listReplacedRanges(record: Replaced): readonly DotRange[] {
+function listReplacedRanges(record: ReplacedRecord): readonly DotRange[] {
   // A record cannot replace a newer record, so a wildcard range is cut off at the record's own time.
   const maxWildcardMs = Math.max(1, record.stamp.wallMs);
   const cappedContext = record.context.map((range) => {
-    if (range.author !== ANYBODY) return range;
-    return { author: ANYBODY, sequence: Math.min(range.sequence, maxWildcardMs) };
+    if (range.author !== ALL_AUTHORS) return range;
+    return { author: ALL_AUTHORS, sequence: Math.min(range.sequence, maxWildcardMs) };
   });
 
-  const ownDotRange = dotRange(record.dot, record.dot.sequence - 1);
+  const ownDotRange = createDotRange(record.dot, record.dot.sequence - 1);
   return [...cappedContext, ownDotRange];
 }
 
@@ -89,7 +89,7 @@ function compareByAuthorAndStart(a: DotRange, b: DotRange): number {
  *
  * @param maxRanges The number of ranges that the author may have afterwards. It must be at least 1.
  */
-export function compact(
+export function compactAuthorRanges(
   context: readonly DotRange[],
   author: NodeId,
   maxRanges: number,
@@ -102,7 +102,7 @@ export function compact(
   const lastJoinedRange = context[lastJoinedIndex];
   if (lastJoinedRange === undefined) return context;
 
-  const joinedRange = dotRange(lastJoinedRange, context[firstAuthorIndex]?.after ?? 0);
+  const joinedRange = createDotRange(lastJoinedRange, context[firstAuthorIndex]?.after ?? 0);
   const joinedCount = lastJoinedIndex - firstAuthorIndex + 1;
   return context.toSpliced(firstAuthorIndex, joinedCount, joinedRange);
 }
@@ -111,7 +111,7 @@ export function compact(
  * Returns whether a single range of the context contains all sequence numbers of `lastDot.author` that are greater
  * than `after` and at most `lastDot.sequence`.
  */
-export function includes(context: readonly DotRange[], lastDot: DotRange, after: number): boolean {
+export function isRangeInContext(context: readonly DotRange[], lastDot: DotRange, after: number): boolean {
   const { author, sequence } = lastDot;
   const endsAtOrAfterLastDot = (index: number): boolean => {
     const range = context[index];
@@ -119,7 +119,7 @@ export function includes(context: readonly DotRange[], lastDot: DotRange, after:
     return range.author === author && range.sequence >= sequence;
   };
 
-  const candidateIndex = firstIndex(0, context.length, endsAtOrAfterLastDot);
+  const candidateIndex = findFirstIndex(0, context.length, endsAtOrAfterLastDot);
   const candidate = context[candidateIndex];
   return candidate?.author === author && (candidate.after ?? 0) <= after;
 }
@@ -128,8 +128,8 @@ export function includes(context: readonly DotRange[], lastDot: DotRange, after:
  * Returns the time up to which the context replaces the records of all authors, in ms since the epoch. Returns -1 if
  * the context has no `ALL_AUTHORS` range.
  */
-export function replacedUntil(context: readonly DotRange[]): number {
+export function getWildcardEndMs(context: readonly DotRange[]): number {
   // The wildcard sorts before all real authors, so only the first range needs to be checked.
   const [firstRange] = context;
-  return firstRange?.author === ANYBODY ? firstRange.sequence : -1;
+  return firstRange?.author === ALL_AUTHORS ? firstRange.sequence : -1;
 }

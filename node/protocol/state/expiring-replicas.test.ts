@@ -1,6 +1,6 @@
 /** The tombstone of an expiry has a dot like any write, although it replaces only one record (ADR 59). */
 import { testIdentity } from '../../../test/support/records.ts';
-import { trustStored, type SignedRecord } from './record.ts';
+import { trustStoredRecord, type SignedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
 const KEY = 'key';
@@ -41,7 +41,7 @@ it.each([
     [a, b],
   ] as const) {
     from.resetClock(right);
-    const again = from.restamp(right, 10);
+    const again = from.correctTimestamps(right, 10);
     from.seal();
     for (const record of again) send(record, [to], right);
   }
@@ -56,18 +56,18 @@ function put(replica: Replica, value: string, wallMs: number, expiresAt?: number
 }
 
 function expire(replica: Replica, { id }: SignedRecord, wallMs: number): SignedRecord {
-  const tombstone = replica.expire({ id, atMs: wallMs }, wallMs);
+  const tombstone = replica.expire({ id, expiresAtMs: wallMs }, wallMs);
   replica.seal();
   if (tombstone === null) throw new Error('it is gone already');
   return tombstone;
 }
 
 function send(record: SignedRecord, replicas: readonly Replica[], wallMs: number): void {
-  for (const replica of replicas) replica.merge(trustStored(record), wallMs);
+  for (const replica of replicas) replica.merge(trustStoredRecord(record), wallMs);
 }
 
 function valuesOf(replica: Replica): readonly (string | null)[] {
-  return replica.live(KEY).map(({ value }) => value);
+  return replica.getLiveRecords(KEY).map(({ value }) => value);
 }
 
 function replicaOf(number: number): Replica {

@@ -3,10 +3,10 @@ import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../codec.ts';
 import type { RecordId } from '../ids.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
-import { compareStamps } from './clock.ts';
-import { Deadlines } from './deadlines.ts';
-import { expiryStampAfter } from './expiry.ts';
-import { KeptRecord, keptForm } from './kept-record.ts';
+import { compareTimestamps } from './clock.ts';
+import { DeadlineHeap } from './deadline-heap.ts';
+import { computeExpiryTimestamp } from './expiry.ts';
+import { StoredFormReader, toStoredForm } from './stored-form.ts';
 
 const author = testIdentity(1);
 
@@ -20,31 +20,32 @@ it('keeps any value and any time in a message and in the stored form', () => {
       expect(readRecords(new ByteReader(message.finish()), 2 ** 20)).toMatchObject([
         { value, expiresAt, id: record.id },
       ]);
-      expect(new KeptRecord(keptForm(record)).expiresAt).toBe(expiresAt);
+      expect(new StoredFormReader(toStoredForm(record)).expiresAt).toBe(expiresAt);
     }),
   );
 });
 
 it.each([0, 65_534, 65_535])('stamps the tombstone above a record with the counter %d', (counter) => {
   const stamp = { wallMs: 7, counter };
-  expect(compareStamps(expiryStampAfter(stamp), stamp)).toBeGreaterThan(0);
+  expect(compareTimestamps(computeExpiryTimestamp(stamp), stamp)).toBeGreaterThan(0);
 });
 
 it('returns the deadlines that are due and were not removed, earliest first', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), fc.option(fc.nat(100))), { size: 'large' }), (changes) => {
-      const deadlines = new Deadlines();
+      const deadlines = new DeadlineHeap();
       const model = new Map<number, number>();
-      for (const [n, atMs] of changes) {
+      for (const [n, expiresAtMs] of changes) {
         const id = String(n) as RecordId;
         deadlines.remove(id);
         model.delete(n);
-        if (atMs === null) continue;
-        deadlines.add({ id, atMs });
-        model.set(n, atMs);
+        if (expiresAtMs === null) continue;
+        deadlines.add({ id, expiresAtMs });
+        model.set(n, expiresAtMs);
       }
       const taken: number[] = [];
-      for (let due = deadlines.popDue(70); due !== null; due = deadlines.popDue(70)) taken.push(due.atMs);
+      for (let due = deadlines.popEarliestDue(70); due !== null; due = deadlines.popEarliestDue(70))
+        taken.push(due.expiresAtMs);
       expect(taken).toEqual([...model.values()].filter((atMs) => atMs <= 70).toSorted((a, b) => a - b));
       expect(deadlines.count).toBe(model.size - taken.length);
     }),

@@ -9,9 +9,9 @@
  * Code that does not need values also uses stubs of current records, because reading a large body may require disk
  * access.
  */
-import type { Bodies } from './memory/bodies.ts';
-import { withBody } from './memory/packed-record.ts';
-import { bodyBytesOf, type SignedRecord } from './record.ts';
+import type { RecordBodies } from './memory/record-bodies.ts';
+import { copyRecordWithBody } from './memory/packed-record.ts';
+import { computeBodyLength, type SignedRecord } from './record.ts';
 
 /** A record that may be a stub. */
 export interface FormerRecord extends SignedRecord {
@@ -19,33 +19,33 @@ export interface FormerRecord extends SignedRecord {
    * Reads the body from the store, and returns null if the store no longer has it. Only a stub has this function. Until
    * its body is restored, a stub looks like a record whose bytes were lost (see `isWhole`).
    */
-  readonly body?: () => Uint8Array | null;
+  readonly readBody?: () => Uint8Array | null;
   /** The length of the body in bytes. Only the stub of a current record has this field. */
   readonly bodyBytes?: number;
 }
 
 /** Selects whether a large record is returned with its body or as a stub. Small records always have their body. */
-export type Form = 'whole' | 'stub';
+export type RecordForm = 'whole' | 'stub';
 
 /** @param serial The number under which the store keeps the record. */
-export function withoutBody(record: SignedRecord, serial: number, bodies: Bodies): FormerRecord {
-  const recordWithoutBody = withBody(record, null);
-  return { ...recordWithoutBody, body: bodies.readerOf(serial, record.id) };
+export function createRecordStub(record: SignedRecord, serial: number, bodies: RecordBodies): FormerRecord {
+  const recordWithoutBody = copyRecordWithBody(record, null);
+  return { ...recordWithoutBody, readBody: bodies.createDeferredReader(serial, record.id) };
 }
 
 /**
  * Returns the complete record, and reads its body from the store if it is a stub. The result still lacks its body if
  * the store has just flushed the change that removed the record.
  */
-export function recalled(record: FormerRecord): SignedRecord {
-  if (record.body === undefined) return record;
-  return withBody(record, record.body());
+export function restoreRecordBody(record: FormerRecord): SignedRecord {
+  if (record.readBody === undefined) return record;
+  return copyRecordWithBody(record, record.readBody());
 }
 
 /**
  * Returns the length of a record in bytes without its seal (the signature and proof that follow the body). The result
  * is the same before the record is signed, after it is signed, and for its stub.
  */
-export function unsealedBytes({ bytes, bodyBytes }: FormerRecord): number {
-  return bodyBytes ?? bodyBytesOf(bytes);
+export function getUnsealedLength({ bytes, bodyBytes }: FormerRecord): number {
+  return bodyBytes ?? computeBodyLength(bytes);
 }

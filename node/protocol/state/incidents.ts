@@ -8,21 +8,21 @@
  *
  * This file also limits how many records the replica keeps for one dot, and for one of the cluster's reserved keys.
  */
-import { evidenceOf } from './log/contradiction.ts';
-import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './options.ts';
-import { isBlind, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import { RecentCommits, type Overlap } from './log/recent-commits.ts';
+import { formatCommitEvidence } from './log/contradiction.ts';
+import { MAX_REMEMBERED_EQUIVOCATIONS, MAX_INCIDENTS_PER_STEP } from './options.ts';
+import { isBlindReplacement, mergeKey, MAX_SIBLINGS } from './merge.ts';
+import { RecentCommits, type CommitOverlap } from './log/recent-commits.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 
 export type Incident =
   /** The author has signed two records with one sequence number. Both are kept, so that replicas still converge. */
-  | ({ readonly type: 'equivocation'; readonly author: Dot['author'] } & Overlap)
+  | ({ readonly type: 'equivocation'; readonly author: Dot['author'] } & CommitOverlap)
   /** A record has replaced `siblings` records of the key that its author may not have seen. */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
 
 /** Collects the incidents of one step of the protocol core. */
-export class Incidents {
+export class IncidentCollector {
   /**
    * The incidents are created only in `drain`, because their evidence includes signatures, and a local record is signed
    * only at the end of its step.
@@ -41,34 +41,39 @@ export class Incidents {
    *
    * @param recordsWithSameDot The replica's current records that have this record's dot.
    */
-  look(record: SignedRecord, recordsWithSameDot: readonly SignedRecord[]): void {
+  checkForDuplicateDot(record: SignedRecord, recordsWithSameDot: readonly SignedRecord[]): void {
     const otherRecord = recordsWithSameDot.find(({ id }) => id !== record.id);
     if (otherRecord === undefined) return;
-    this.#reportEquivocation(record.dot, () => [evidenceOf(otherRecord), evidenceOf(record)]);
+    this.#reportEquivocation(record.dot, () => [
+      formatCommitEvidence(otherRecord),
+      formatCommitEvidence(record),
+    ]);
   }
 
   /**
    * Reports an equivocation if the record's commit (the group of records that were signed together) overlaps another
    * recent commit of its author. Only records that arrived in a message are checked.
    */
-  lookAtCommit(record: VerifiedRecord): void {
-    if (record.signed === undefined) return;
+  checkCommit(record: VerifiedRecord): void {
+    if (record.signedStatement === undefined) return;
 
     const { author } = record.dot;
-    const overlap = this.#recentCommits.add(author, record.signed);
+    const overlap = this.#recentCommits.add(author, record.signedStatement);
     if (overlap === null) return;
     this.#reportEquivocation({ author, sequence: overlap.sequence }, () => overlap.evidence);
   }
 
   /** Reports a crowded key if the record replaces records that its author may not have seen. */
-  lookAtRemoved(record: SignedRecord, replacedRecords: readonly SignedRecord[]): void {
-    const unseenCount = replacedRecords.filter((replacedRecord) => isBlind(record, replacedRecord)).length;
+  checkReplacedRecords(record: SignedRecord, replacedRecords: readonly SignedRecord[]): void {
+    const unseenCount = replacedRecords.filter((replacedRecord) =>
+      isBlindReplacement(record, replacedRecord),
+    ).length;
     if (unseenCount > 0) this.add({ type: 'crowded', key: record.key, siblings: unseenCount });
   }
 
   /** Adds an incident, unless this step has already reached the limit. */
   add(incident: Incident): void {
-    if (this.#incidentFactories.length < INCIDENTS_MAX) this.#incidentFactories.push(() => incident);
+    if (this.#incidentFactories.length < MAX_INCIDENTS_PER_STEP) this.#incidentFactories.push(() => incident);
   }
 
   /** Returns the incidents since the last call. */
@@ -78,11 +83,11 @@ export class Incidents {
   }
 
   /** Adds an equivocation, unless one was recently reported for this dot. */
-  #reportEquivocation({ author, sequence }: Dot, createEvidence: () => Overlap['evidence']): void {
+  #reportEquivocation({ author, sequence }: Dot, createEvidence: () => CommitOverlap['evidence']): void {
     const dotKey = `${author} ${sequence}`;
-    if (this.#reportedDots.has(dotKey) || this.#incidentFactories.length >= INCIDENTS_MAX) return;
+    if (this.#reportedDots.has(dotKey) || this.#incidentFactories.length >= MAX_INCIDENTS_PER_STEP) return;
 
-    if (this.#reportedDots.size >= ACCUSED_DOTS_MAX) {
+    if (this.#reportedDots.size >= MAX_REMEMBERED_EQUIVOCATIONS) {
       const [oldestDotKey = ''] = this.#reportedDots;
       this.#reportedDots.delete(oldestDotKey);
     }
@@ -115,13 +120,13 @@ const NO_RECORDS: readonly SignedRecord[] = [];
  * @param recordsWithSameDot The replica's current records that have the new record's dot.
  * @param recordsWithSameKey The replica's current records that have the new record's key.
  */
-export function surplusOf(
+export function findSurplusRecords(
   newRecord: SignedRecord,
   recordsWithSameDot: readonly SignedRecord[],
   recordsWithSameKey: readonly SignedRecord[],
 ): readonly SignedRecord[] {
   const isDotFull = recordsWithSameDot.length >= MAX_RECORDS_PER_DOT;
-  const isReservedKeyFull = recordsWithSameKey.length >= SIBLINGS_MAX && isReserved(newRecord.key);
+  const isReservedKeyFull = recordsWithSameKey.length >= MAX_SIBLINGS && isReserved(newRecord.key);
   if (!isDotFull && !isReservedKeyFull) return NO_RECORDS;
 
   const recordsSortedById = [...recordsWithSameDot, newRecord].sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -129,6 +134,6 @@ export function surplusOf(
   if (!isReservedKeyFull) return surplusForDot;
 
   const rankedRecords = mergeKey(recordsWithSameKey, newRecord).live;
-  const surplusForKey = rankedRecords.slice(SIBLINGS_MAX);
+  const surplusForKey = rankedRecords.slice(MAX_SIBLINGS);
   return [...surplusForDot, ...surplusForKey];
 }

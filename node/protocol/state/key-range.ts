@@ -11,11 +11,11 @@ export interface KeyRange {
 }
 
 /** Options for iterating over a range of keys. All of them default to false. */
-export interface Walk {
+export interface KeyScanOptions {
   /** Whether to begin with the last key. */
   readonly isReverse?: boolean;
   /** Whether to list the cluster's own keys (reserved.ts) instead of the clients' keys. */
-  readonly areReserved?: boolean;
+  readonly selectsReservedKeys?: boolean;
   /** Whether to skip keys that have only tombstones (records of deletes). Skipping them avoids decoding the records. */
   readonly skipsDeleted?: boolean;
 }
@@ -23,13 +23,13 @@ export interface Walk {
 export const ALL_KEYS: KeyRange = { from: null, to: null };
 
 /** Returns the range of all keys that sort after this key. */
-export function keysBehind(key: string): KeyRange {
+export function createRangeAfterKey(key: string): KeyRange {
   // Appending a zero byte gives the smallest key that is greater.
   return { from: Buffer.from(`${key}\0`), to: null };
 }
 
 /** Returns the range of all keys that begin with the prefix. */
-export function keysWithPrefix(prefix: string): KeyRange {
+export function createPrefixRange(prefix: string): KeyRange {
   if (prefix === '') return ALL_KEYS;
 
   const from = Buffer.from(prefix);
@@ -40,11 +40,11 @@ export function keysWithPrefix(prefix: string): KeyRange {
 }
 
 /** Returns the range of the keys that are in both ranges. */
-export function inBoth(a: KeyRange, b: KeyRange): KeyRange {
+export function intersectKeyRanges(a: KeyRange, b: KeyRange): KeyRange {
   return { from: getTighterLowerBound(a.from, b.from), to: getTighterUpperBound(a.to, b.to) };
 }
 
-export function isWithin(key: string, { from, to }: KeyRange): boolean {
+export function isKeyInRange(key: string, { from, to }: KeyRange): boolean {
   const keyBytes = Buffer.from(key);
   if (from !== null && Buffer.compare(keyBytes, from) < 0) return false;
   return to === null || Buffer.compare(keyBytes, to) < 0;

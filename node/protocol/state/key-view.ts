@@ -6,9 +6,9 @@
  * All functions in this file expect the live records of one key in their rank order (merge.ts), with the winner first.
  */
 import { hash } from 'node:crypto';
-import { isExpiry } from './expiry.ts';
-import { recalled } from './former-record.ts';
-import { REPLACED_CHARS_MAX } from './options.ts';
+import { isExpiryTombstone } from './expiry.ts';
+import { restoreRecordBody } from './former-record.ts';
+import { MAX_REPORTED_VALUE_CHARS } from './options.ts';
 import type { SignedRecord } from './record.ts';
 import type { RecordSummary } from './write.ts';
 
@@ -23,7 +23,7 @@ export interface KeyView {
 const NO_RECORDS: readonly SignedRecord[] = [];
 
 /** Returns null if the key has no live records. */
-export function viewOf(key: string, liveRecords: readonly SignedRecord[]): KeyView | null {
+export function toKeyView(key: string, liveRecords: readonly SignedRecord[]): KeyView | null {
   const [winner] = liveRecords;
   if (winner === undefined) return null;
 
@@ -35,20 +35,20 @@ export function viewOf(key: string, liveRecords: readonly SignedRecord[]): KeyVi
  * Returns the live records that stem from writes. The key is in conflict if there is more than one. The tombstone of an
  * expired value is left out, because no client wrote it.
  */
-export function contenders(liveRecords: readonly SignedRecord[]): readonly SignedRecord[] {
-  if (!liveRecords.some(isExpiry)) return liveRecords;
-  return liveRecords.filter((record) => !isExpiry(record));
+export function listCompetingRecords(liveRecords: readonly SignedRecord[]): readonly SignedRecord[] {
+  if (!liveRecords.some(isExpiryTombstone)) return liveRecords;
+  return liveRecords.filter((record) => !isExpiryTombstone(record));
 }
 
 /**
  * Returns the version of a key, or null if the key has no value. The version is normally the id of the key's record. In
  * a conflict, it is a hash of the ids of all conflicting records, so that the version changes when a sibling arrives.
  */
-export function versionOf(liveRecords: readonly SignedRecord[]): string | null {
+export function computeKeyVersion(liveRecords: readonly SignedRecord[]): string | null {
   const [winner] = liveRecords;
   if (winner === undefined || winner.value === null) return null;
 
-  const competingRecords = contenders(liveRecords);
+  const competingRecords = listCompetingRecords(liveRecords);
   if (competingRecords.length === 1) return winner.id;
 
   const sortedIds = competingRecords.map((record) => record.id).sort();
@@ -62,7 +62,7 @@ export function hasValue(liveRecords: readonly SignedRecord[]): boolean {
 }
 
 /** Summarises a record for the response to a write. */
-export function summaryOf(record: SignedRecord): RecordSummary {
+export function toRecordSummary(record: SignedRecord): RecordSummary {
   return {
     version: record.id,
     author: record.dot.author,
@@ -77,12 +77,12 @@ const NO_SUMMARIES: readonly RecordSummary[] = [];
  * Summarises the conflicting records that one write replaces, for the response to that write. Once the values of all of
  * the write's keys together exceed `MAX_REPORTED_VALUE_CHARS`, further values are reported as empty strings.
  */
-export class ConflictReport {
+export class ConflictSummarizer {
   #totalValueChars = 0;
 
   /** Returns a summary of each conflicting record, or an empty list if the key is not in conflict. */
-  of(liveRecords: readonly SignedRecord[]): readonly RecordSummary[] {
-    const competingRecords = contenders(liveRecords);
+  summarize(liveRecords: readonly SignedRecord[]): readonly RecordSummary[] {
+    const competingRecords = listCompetingRecords(liveRecords);
     if (competingRecords.length <= 1) return NO_SUMMARIES;
     return competingRecords.map((record) => this.#summarizeWithinLimit(record));
   }
@@ -90,12 +90,12 @@ export class ConflictReport {
   /** @param recordOrStub A record, or a stub whose large value is still on disk (former-record.ts). */
   #summarizeWithinLimit(recordOrStub: SignedRecord): RecordSummary {
     // A value that cannot be reported anyway is not read from disk.
-    const wasLimitExceeded = this.#totalValueChars > REPLACED_CHARS_MAX;
-    const record = wasLimitExceeded ? recordOrStub : recalled(recordOrStub);
+    const wasLimitExceeded = this.#totalValueChars > MAX_REPORTED_VALUE_CHARS;
+    const record = wasLimitExceeded ? recordOrStub : restoreRecordBody(recordOrStub);
     this.#totalValueChars += record.value?.length ?? 0;
 
-    const summary = summaryOf(record);
-    const canIncludeValue = record.value === null || this.#totalValueChars <= REPLACED_CHARS_MAX;
+    const summary = toRecordSummary(record);
+    const canIncludeValue = record.value === null || this.#totalValueChars <= MAX_REPORTED_VALUE_CHARS;
     return canIncludeValue ? summary : { ...summary, value: '' };
   }
 }

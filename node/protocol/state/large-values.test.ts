@@ -1,11 +1,11 @@
 /** A replica whose large values lie in the store: what it holds of them, and what it does when they are lost. */
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { runToEnd } from '../cooperative-task.ts';
-import { keptForm } from './kept-record.ts';
-import { Bodies } from './memory/bodies.ts';
-import { SIBLINGS_MAX } from './merge.ts';
+import { toStoredForm } from './stored-form.ts';
+import { RecordBodies } from './memory/record-bodies.ts';
+import { MAX_SIBLINGS } from './merge.ts';
 import type { QuotaOptions } from './quotas.ts';
-import { trustStored } from './record.ts';
+import { trustStoredRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
 const NOW = 1_767_225_600_000;
@@ -40,7 +40,7 @@ describe('a replica with large values', () => {
     const member = make();
     author.write(KEYS, JSON.stringify('v'.repeat(length)));
     for (const { record } of author.replica.drainChanges()?.put ?? [])
-      member.replica.merge(trustStored(record), NOW);
+      member.replica.merge(trustStoredRecord(record), NOW);
     const here = author.replica.quotas;
     const there = member.replica.quotas;
     expect([there.memory, there.store]).toEqual([here.memory, here.store]);
@@ -52,7 +52,7 @@ describe('a replica with large values', () => {
     write([key], LARGE);
     expect(replica.quotas.store.bytes).toBeLessThan(LARGE.length + key.length + 200);
     write([key], null);
-    expect(replica.large.hasLarge).toBe(false);
+    expect(replica.largeRecords.hasLargeRecords).toBe(false);
   });
 
   it('reports at its start that an author has signed one sequence three times', () => {
@@ -60,10 +60,10 @@ describe('a replica with large values', () => {
     for (const counter of [1, 2, 3])
       disk.set(
         counter,
-        keptForm(testRecord({ author: testIdentity(2), value: LARGE, stamp: { wallMs: NOW, counter } })),
+        toStoredForm(testRecord({ author: testIdentity(2), value: LARGE, stamp: { wallMs: NOW, counter } })),
       );
     runToEnd(
-      replica.loading(
+      replica.load(
         null,
         Array.from(disk, ([serial, bytes]) => ({ serial, bytes })),
         null,
@@ -81,7 +81,7 @@ describe('a replica with large values', () => {
   });
 
   it('counts the replaced value when its store is full', () => {
-    const { write, commit } = make({ storeBytesMax: 2.5 * LARGE.length });
+    const { write, commit } = make({ maxStoreBytes: 2.5 * LARGE.length });
     const taken = ['a', 'b', 'c', 'a'].map((key) => {
       commit();
       return write([key], LARGE).ok;
@@ -107,10 +107,10 @@ describe('a replica with large values', () => {
     commit();
     replica.resetClock(NOW);
     read.clear();
-    const first = replica.restamp(NOW, 1_000);
+    const first = replica.correctTimestamps(NOW, 1_000);
     expect(first).toHaveLength(Math.ceil((2 * MIB) / LARGE.length));
     expect(KEYS.filter((_, at) => read.has(at + 1))).toEqual(first.map(({ key }) => key));
-    expect(first.length + replica.restamp(NOW, 1_000).length).toBe(KEYS.length + 1);
+    expect(first.length + replica.correctTimestamps(NOW, 1_000).length).toBe(KEYS.length + 1);
   });
 
   it('gives new stamps to the others when one value is lost', () => {
@@ -121,8 +121,8 @@ describe('a replica with large values', () => {
     }
     disk.delete(1);
     replica.resetClock(NOW);
-    expect(replica.restamp(NOW, 1).map(({ key }) => key)).toEqual(['whole']);
-    expect(replica.restamp(NOW, 1)).toEqual([]);
+    expect(replica.correctTimestamps(NOW, 1).map(({ key }) => key)).toEqual(['whole']);
+    expect(replica.correctTimestamps(NOW, 1)).toEqual([]);
   });
 
   it('removes a value from the store that is repaired and replaced in one step', () => {
@@ -141,7 +141,7 @@ describe('a replica with large values', () => {
 
   it('leaves a crowd to other nodes when the value of its winner is lost', () => {
     const { replica, merge, disk } = make();
-    for (let n = 0; n <= SIBLINGS_MAX; n += 1) merge('k', 2 + n);
+    for (let n = 0; n <= MAX_SIBLINGS; n += 1) merge('k', 2 + n);
     merge('other', 2);
     disk.clear();
     expect(replica.resolveConflict('k', NOW)).toBeNull();
@@ -159,14 +159,14 @@ function make(quotas: QuotaOptions = {}) {
       return disk.get(serial) ?? null;
     },
   };
-  const bodies = new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 });
+  const bodies = new RecordBodies(reader, { largeRecordThresholdBytes: 1_024, maxCachedBytes: 0 });
   const replica = new Replica(
     { self: identity.id, sign: (bytes) => identity.sign(bytes), bodies },
     { ...REPLICA_DEFAULTS, ...quotas },
   );
   const commit = (): void => {
     const { put = [], remove = [] } = replica.drainChanges() ?? {};
-    for (const { serial, record } of put) disk.set(serial, keptForm(record));
+    for (const { serial, record } of put) disk.set(serial, toStoredForm(record));
     for (const serial of remove) disk.delete(serial);
   };
   const write = (keys: readonly string[], value: string | null, wallMs = NOW) =>

@@ -10,26 +10,26 @@
 import { always, sometimes } from '../assertions.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
-import { Deadlines } from './deadlines.ts';
-import { isExpiry } from './expiry.ts';
-import { withoutBody } from './former-record.ts';
+import { DeadlineHeap } from './deadline-heap.ts';
+import { isExpiryTombstone } from './expiry.ts';
+import { createRecordStub } from './former-record.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
-import { surplusOf } from './incidents.ts';
-import { collectedForm, KeptRecord, PATH_AT } from './kept-record.ts';
+import { findSurplusRecords } from './incidents.ts';
+import { toCollectedForm, StoredFormReader, STORED_PATH_OFFSET } from './stored-form.ts';
 import { hasValue } from './key-view.ts';
-import { LOADED_PIECE_RECORDS } from './options.ts';
-import type { Bodies } from './memory/bodies.ts';
+import { RECORDS_PER_LOAD_BATCH } from './options.ts';
+import type { RecordBodies } from './memory/record-bodies.ts';
 import { MerkleTrie } from './memory/merkle-trie.ts';
-import type { FindShared } from './memory/packed-records.ts';
+import type { SharedRecordLookup } from './memory/packed-records.ts';
 import { RecordStore } from './memory/record-store.ts';
-import { TrieLoad } from './memory/trie-load.ts';
-import { covers, hidesValue, isCovered, SIBLINGS_MAX } from './merge.ts';
+import { TrieLoader } from './memory/trie-loader.ts';
+import { replacesRecordAndContext, hidesValue, isCovered, MAX_SIBLINGS } from './merge.ts';
 import type { TrieView } from './merkle.ts';
 import { PendingChanges, type RecordChanges } from './pending-changes.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { DraftRecord, SignedRecord } from './record.ts';
 import { isReserved, ReservedKeys } from './reserved.ts';
-import { Tombstones, type CollectLimits } from './tombstones.ts';
+import { TombstoneIndex, type CollectionLimits } from './tombstone-index.ts';
 import type { StoredDraft, StoredRecord } from './write.ts';
 
 /** A record that was read from the store at startup. */
@@ -39,16 +39,16 @@ export interface LoadedRecord {
   readonly bytes: Uint8Array;
 }
 
-export interface LiveRecordsModules {
+export interface LiveRecordsDependencies {
   readonly self: NodeId;
   /** A secret of this node, which keeps others from causing collisions in the hash tables of the records. */
-  readonly secret: Uint8Array;
+  readonly hashSecret: Uint8Array;
   /** Lets many replicas in one process, as in the simulator, share record objects. Null if nothing is shared. */
-  readonly sharedRecords: FindShared | null;
+  readonly findSharedRecord: SharedRecordLookup | null;
   /** Gives access to the bodies of large records, which are kept on disk and not in memory. */
-  readonly bodies: Bodies;
+  readonly bodies: RecordBodies;
   /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
-  readonly collectedMax?: number;
+  readonly maxCollectedTombstones?: number;
 }
 
 const NO_RECORDS: readonly SignedRecord[] = [];
@@ -56,51 +56,51 @@ const NO_RECORDS: readonly SignedRecord[] = [];
 /** The read-only part of `RecordStore`. */
 type RecordStoreView = Pick<
   RecordStore,
-  | 'beforeChange'
-  | 'bytes'
-  | 'costOf'
+  | 'getLiveRecordsOrStubs'
+  | 'estimatedMemoryBytes'
+  | 'estimateMemoryCost'
   | 'count'
-  | 'dots'
+  | 'liveDots'
   | 'has'
-  | 'hasLarge'
+  | 'hasLargeRecords'
   | 'hasValue'
-  | 'heads'
-  | 'holds'
+  | 'iterateSummaries'
+  | 'hasRecord'
   | 'keyCount'
-  | 'keysIn'
-  | 'largeFrom'
-  | 'live'
-  | 'ofDot'
-  | 'record'
-  | 'recordOrStub'
-  | 'reservedBytes'
-  | 'serialOf'
-  | 'storeBytes'
-  | 'tombstoneBytes'
+  | 'iterateKeys'
+  | 'scanLargeRecords'
+  | 'getLiveRecords'
+  | 'getRecordsByDot'
+  | 'findRecord'
+  | 'findRecordOrStub'
+  | 'reservedKeyBytes'
+  | 'findSerial'
+  | 'estimatedDiskBytes'
+  | 'tombstoneUsage'
 >;
 
 export class LiveRecords {
   readonly #self: NodeId;
-  readonly #bodies: Bodies;
+  readonly #bodies: RecordBodies;
   readonly #store: RecordStore;
   readonly #trie = new MerkleTrie();
-  readonly #tombstones = new Tombstones();
+  readonly #tombstones = new TombstoneIndex();
   readonly #changes = new PendingChanges();
-  readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.belongsOnDisk(bytes, 0);
-  readonly collected: CollectedTombstones;
-  readonly reserved = new ReservedKeys();
+  readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.isBodyKeptOnDisk(bytes, 0);
+  readonly collectedTombstones: CollectedTombstones;
+  readonly reservedKeys = new ReservedKeys();
   /** The expiry times of the records that this node wrote, and of the records that other nodes wrote. */
-  readonly deadlines = { own: new Deadlines(), others: new Deadlines() } as const;
+  readonly deadlines = { own: new DeadlineHeap(), others: new DeadlineHeap() } as const;
   /** The number of keys that have a value, including the cluster's reserved keys. */
   #keysWithValueCount = 0;
   #lastSerial = 0;
 
-  constructor(dependencies: LiveRecordsModules) {
-    const { self, secret, sharedRecords, bodies, collectedMax } = dependencies;
+  constructor(dependencies: LiveRecordsDependencies) {
+    const { self, hashSecret, findSharedRecord, bodies, maxCollectedTombstones } = dependencies;
     this.#self = self;
     this.#bodies = bodies;
-    this.#store = new RecordStore(secret, sharedRecords, bodies);
-    this.collected = new CollectedTombstones(secret, collectedMax);
+    this.#store = new RecordStore(hashSecret, findSharedRecord, bodies);
+    this.collectedTombstones = new CollectedTombstones(hashSecret, maxCollectedTombstones);
   }
 
   get records(): RecordStoreView {
@@ -112,7 +112,7 @@ export class LiveRecords {
   }
 
   /** Computes the Merkle root that the state would have without these records. */
-  rootWithout(records: readonly SignedRecord[]): Digest {
+  computeRootWithout(records: readonly SignedRecord[]): Digest {
     // The records are taken out of the trie temporarily, and are put back after the root has been read.
     const omittedIds = new Set(records.map(({ id }) => id));
     const root = this.#rewriteTrieEntries(records, (id) => !omittedIds.has(id));
@@ -123,10 +123,10 @@ export class LiveRecords {
   /** Sets the trie entries for the keys of these records to the live ids that pass the filter. Returns the new root. */
   #rewriteTrieEntries(records: readonly SignedRecord[], shouldInclude: (id: RecordId) => boolean): Digest {
     for (const { key } of records) {
-      const liveIds = this.#store.beforeChange(key).map(({ id }) => id);
-      this.#trie.set(this.#store.path(key), liveIds.filter(shouldInclude));
+      const liveIds = this.#store.getLiveRecordsOrStubs(key).map(({ id }) => id);
+      this.#trie.set(this.#store.getKeyPath(key), liveIds.filter(shouldInclude));
     }
-    return this.#trie.root();
+    return this.#trie.getRoot();
   }
 
   get tombstoneCount(): number {
@@ -135,7 +135,7 @@ export class LiveRecords {
 
   /** The number of keys that have a value, not including the cluster's reserved keys. */
   get keyCount(): number {
-    return this.#keysWithValueCount - this.reserved.size;
+    return this.#keysWithValueCount - this.reservedKeys.size;
   }
 
   /** The serial number of the newest record. */
@@ -182,21 +182,24 @@ export class LiveRecords {
    * Returns whether the record's key certainly has no live record yet. The check needs the hash of the key, which only
    * records that arrived in a message carry. For other records the result is always false.
    */
-  isFirst(record: SignedRecord): record is ReceivedRecord {
-    return record.kept !== undefined && this.#store.lacks(record.kept, PATH_AT);
+  isFirstOfKey(record: SignedRecord): record is ReceivedRecord {
+    return (
+      record.storedForm !== undefined &&
+      this.#store.isKeyCertainlyAbsent(record.storedForm, STORED_PATH_OFFSET)
+    );
   }
 
   /** Adds a record for which `isFirstOfKey` returned true. Unlike `add`, this needs no lookups and no hashing. */
-  addFirst(record: ReceivedRecord): void {
-    const { kept, key, value } = record;
+  addFirstOfKey(record: ReceivedRecord): void {
+    const { storedForm, key, value } = record;
     this.#lastSerial += 1;
     const serial = this.#lastSerial;
 
-    this.#changes.recordBefore(key, NO_RECORDS);
+    this.#changes.savePreviousState(key, NO_RECORDS);
     this.#dropCollectedTombstonesReplacedBy(record);
-    this.#store.putFirst(serial, record);
+    this.#store.putFirstOfKey(serial, record);
 
-    this.#trie.setIn(kept, PATH_AT);
+    this.#trie.setFromBytes(storedForm, STORED_PATH_OFFSET);
     if (value === null) this.#tombstones.add(serial, record);
     else this.#trackDeadline(record);
     const reservedKey = isReserved(key) ? key : null;
@@ -212,19 +215,19 @@ export class LiveRecords {
   }
 
   /** Writes a live record to disk again if its body was lost there. The given record supplies the intact bytes. */
-  heal(record: SignedRecord): void {
+  repairIfLost(record: SignedRecord): void {
     // This method runs for every known record that a member sends, so the usual case must not cost a lookup.
     if (this.#bodies.lostCount === 0) return;
 
-    const serial = this.#store.serialOf(record.id);
+    const serial = this.#store.findSerial(record.id);
     if (serial === null) return;
 
-    const wasRepaired = this.#bodies.heal(serial, record);
+    const wasRepaired = this.#bodies.restoreIfLost(serial, record);
     if (wasRepaired) this.#changes.put({ serial, record, isRepair: true });
   }
 
   remove(record: SignedRecord): void {
-    const previousRecords = this.#store.beforeChange(record.key);
+    const previousRecords = this.#store.getLiveRecordsOrStubs(record.key);
     this.#savePreviousRecords(record.key, previousRecords);
     this.#removeById(record.id);
     this.#reindexKey(record.key, previousRecords);
@@ -236,8 +239,8 @@ export class LiveRecords {
    *
    * @returns The outcome of merging a record that does not become live, for the caller to pass on.
    */
-  passOver(record: SignedRecord): 'covered' {
-    for (const liveRecord of this.#store.beforeChange(record.key)) {
+  removeRecordsReplacedBy(record: SignedRecord): 'covered' {
+    for (const liveRecord of this.#store.getLiveRecordsOrStubs(record.key)) {
       if (isCovered(liveRecord, record)) this.remove(liveRecord);
     }
     return 'covered';
@@ -249,11 +252,12 @@ export class LiveRecords {
     this.remove(tombstone);
 
     this.#lastSerial += 1;
-    this.collected.add(this.#lastSerial, tombstone);
-    this.#changes.put({ serial: this.#lastSerial, record: collectedForm(tombstone) });
+    this.collectedTombstones.add(this.#lastSerial, tombstone);
+    this.#changes.put({ serial: this.#lastSerial, record: toCollectedForm(tombstone) });
 
-    for (const serial of this.collected.forgetOf(tombstone.key)) this.#changes.remove(serial);
-    for (const serial of this.collected.forget()) this.#changes.remove(serial);
+    for (const serial of this.collectedTombstones.forgetExcessForKey(tombstone.key))
+      this.#changes.remove(serial);
+    for (const serial of this.collectedTombstones.forgetOldest()) this.#changes.remove(serial);
   }
 
   /** Drops a record that was replaced on another node. A tombstone is collected instead of being discarded. */
@@ -263,11 +267,15 @@ export class LiveRecords {
   }
 
   /** Makes a collected tombstone live again, because a member still has the value that the tombstone deleted. */
-  restore(tombstone: SignedRecord): void {
+  restoreTombstone(tombstone: SignedRecord): void {
     sometimes(true, 'a collected tombstone is revived');
     this.#dropCollectedTombstone(tombstone);
 
-    const surplusRecords = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
+    const surplusRecords = findSurplusRecords(
+      tombstone,
+      this.#store.getRecordsByDot(tombstone.dot),
+      NO_RECORDS,
+    );
     this.add(tombstone, []);
     for (const record of surplusRecords) {
       if (record !== tombstone) this.remove(record);
@@ -282,7 +290,7 @@ export class LiveRecords {
   #limitSiblingsOfReservedKey(key: string): void {
     if (!isReserved(key)) return;
 
-    const surplusRecords = this.#store.live(key).slice(SIBLINGS_MAX);
+    const surplusRecords = this.#store.getLiveRecords(key).slice(MAX_SIBLINGS);
     for (const record of surplusRecords) this.remove(record);
   }
 
@@ -291,18 +299,18 @@ export class LiveRecords {
    * and everything that the tombstone replaced.
    */
   #dropCollectedTombstonesReplacedBy(record: SignedRecord): void {
-    for (const tombstone of this.collected.of(record.key)) {
-      if (covers(record, tombstone)) this.#dropCollectedTombstone(tombstone);
+    for (const tombstone of this.collectedTombstones.getByKey(record.key)) {
+      if (replacesRecordAndContext(record, tombstone)) this.#dropCollectedTombstone(tombstone);
     }
   }
 
   #dropCollectedTombstone({ id }: SignedRecord): void {
-    const serial = this.collected.remove(id);
+    const serial = this.collectedTombstones.remove(id);
     if (serial !== null) this.#changes.remove(serial);
   }
 
   /** Collects the tombstones that the limits allow, and returns how many were collected. */
-  collect(limits: CollectLimits): number {
+  collectTombstones(limits: CollectionLimits): number {
     const collectKey = (id: RecordId): number => this.#collectTombstonesOfKey(id, limits.stableSerial);
     return this.#tombstones.collect(limits, this.#lastSerial, collectKey);
   }
@@ -313,14 +321,14 @@ export class LiveRecords {
    * @param stableSerial Every member has the records up to this serial number, which are called stable.
    */
   #collectTombstonesOfKey(tombstoneId: RecordId, stableSerial: number): number {
-    const tombstone = this.#store.record(tombstoneId);
-    const liveRecords = tombstone === null ? [] : this.#store.beforeChange(tombstone.key);
+    const tombstone = this.#store.findRecord(tombstoneId);
+    const liveRecords = tombstone === null ? [] : this.#store.getLiveRecordsOrStubs(tombstone.key);
     const isStable = ({ id }: SignedRecord): boolean =>
-      (this.#store.serialOf(id) ?? Infinity) <= stableSerial;
+      (this.#store.findSerial(id) ?? Infinity) <= stableSerial;
     // The tombstone of an expired value may be collected while its siblings stay, unless it hides a sibling's value. In
     // that case `ReplacementChecker` would only make the tombstone live again.
     const canCollectAlone = (record: SignedRecord): boolean =>
-      isExpiry(record) && !hidesValue(record, liveRecords);
+      isExpiryTombstone(record) && !hidesValue(record, liveRecords);
 
     const hasOnlyStableTombstones = liveRecords.every((record) => record.value === null && isStable(record));
     const tombstonesToCollect = hasOnlyStableTombstones
@@ -337,13 +345,13 @@ export class LiveRecords {
 
     // A tombstone that conflicts with a value is not examined again until its key changes.
     const isBlockedByValue = tombstone !== null && !canCollectAlone(tombstone) && hasLiveValue;
-    if (isBlockedByValue) this.#tombstones.hold(this.#store.serialOf(tombstoneId) ?? 0);
+    if (isBlockedByValue) this.#tombstones.hold(this.#store.findSerial(tombstoneId) ?? 0);
     return tombstonesToCollect.length;
   }
 
   /** Must be called after all records that were added with `addDraft` have been signed. */
-  sealed(): void {
-    this.#store.sealed();
+  onDraftsSealed(): void {
+    this.#store.onDraftsSealed();
   }
 
   /**
@@ -357,36 +365,36 @@ export class LiveRecords {
    * @param mergeSibling Is called for each record after the first of its key. It returns the live records that this
    *   record replaces, or null if the record is itself replaced.
    */
-  *loading(
+  *load(
     records: Iterable<LoadedRecord>,
-    onRecordLoaded: (reader: KeptRecord) => void,
+    onRecordLoaded: (reader: StoredFormReader) => void,
     mergeSibling: (record: SignedRecord) => readonly SignedRecord[] | null,
   ): CooperativeTask<void> {
-    const trieLoader = new TrieLoad(this.#trie);
+    const trieLoader = new TrieLoader(this.#trie);
     let processedCount = 0;
 
     for (const { serial, bytes } of records) {
-      const reader = new KeptRecord(bytes);
-      const collectedTombstone = reader.collectedForm;
+      const reader = new StoredFormReader(bytes);
+      const collectedTombstone = reader.collectedTombstone;
       if (collectedTombstone === null) this.#loadLiveRecord(serial, reader, trieLoader);
       else this.#loadCollectedTombstone(serial, collectedTombstone);
       onRecordLoaded(reader);
 
       processedCount += 1;
-      if (processedCount % LOADED_PIECE_RECORDS === 0) yield;
+      if (processedCount % RECORDS_PER_LOAD_BATCH === 0) yield;
     }
 
-    const siblings = yield* this.#store.loaded();
-    yield* trieLoader.finishing();
+    const siblings = yield* this.#store.finishLoading();
+    yield* trieLoader.finish();
 
     for (const sibling of siblings) {
       const replacedRecords = mergeSibling(sibling.record);
       this.#reloadAsSibling(sibling, replacedRecords);
       // Everything that was loaded is already on disk, so no reader needs the key's previous records.
-      this.#changes.forgetBefore();
+      this.#changes.discardPreviousStates();
 
       processedCount += 1;
-      if (processedCount % LOADED_PIECE_RECORDS === 0) yield;
+      if (processedCount % RECORDS_PER_LOAD_BATCH === 0) yield;
     }
   }
 
@@ -397,7 +405,7 @@ export class LiveRecords {
    */
   #reloadAsSibling(storedRecord: StoredRecord, replacedRecords: readonly SignedRecord[] | null): void {
     const { serial, record } = storedRecord;
-    this.#tombstones.removed(serial);
+    this.#tombstones.onRecordRemoved(serial);
     this.#dropDeadline(record.id);
     if (record.value !== null) this.#keysWithValueCount -= 1;
 
@@ -411,16 +419,16 @@ export class LiveRecords {
 
   #loadCollectedTombstone(serial: number, tombstone: SignedRecord): void {
     this.#lastSerial = Math.max(this.#lastSerial, serial);
-    this.collected.add(serial, tombstone);
+    this.collectedTombstones.add(serial, tombstone);
   }
 
-  #loadLiveRecord(serial: number, reader: KeptRecord, trieLoader: TrieLoad): void {
+  #loadLiveRecord(serial: number, reader: StoredFormReader, trieLoader: TrieLoader): void {
     this.#lastSerial = Math.max(this.#lastSerial, serial);
     if (reader.isTombstone) this.#tombstones.add(serial, reader);
     else this.#trackDeadline(reader);
 
     this.#updateKeyCounts(reader.reservedKey, false, !reader.isTombstone);
-    trieLoader.add(reader.bytes, PATH_AT);
+    trieLoader.add(reader.bytes, STORED_PATH_OFFSET);
     this.#store.load(serial, reader);
   }
 
@@ -447,7 +455,7 @@ export class LiveRecords {
     draft: StoredDraft | null,
   ): void {
     const { serial, record } = storedRecord;
-    const previousRecords = this.#store.beforeChange(record.key);
+    const previousRecords = this.#store.getLiveRecordsOrStubs(record.key);
     this.#savePreviousRecords(record.key, previousRecords);
     this.#lastSerial = Math.max(this.#lastSerial, serial);
 
@@ -478,15 +486,15 @@ export class LiveRecords {
    */
   #savePreviousRecords(key: string, liveRecords: readonly SignedRecord[]): void {
     if (!liveRecords.some(this.#isLarge)) {
-      this.#changes.recordBefore(key, liveRecords);
+      this.#changes.savePreviousState(key, liveRecords);
       return;
     }
 
     const recordsOrStubs = liveRecords.map((record) => {
-      const serial = this.#isLarge(record) ? this.#store.serialOf(record.id) : null;
-      return serial === null ? record : withoutBody(record, serial, this.#bodies);
+      const serial = this.#isLarge(record) ? this.#store.findSerial(record.id) : null;
+      return serial === null ? record : createRecordStub(record, serial, this.#bodies);
     });
-    this.#changes.recordBefore(key, recordsOrStubs);
+    this.#changes.savePreviousState(key, recordsOrStubs);
   }
 
   /** Removes a record. The caller must call `#reindexKey` afterwards. */
@@ -497,7 +505,7 @@ export class LiveRecords {
 
   /** Updates the indexes and the pending changes after a record has left the `RecordStore`. */
   #onRecordRemoved(id: RecordId, serial: number): void {
-    this.#tombstones.removed(serial);
+    this.#tombstones.onRecordRemoved(serial);
     this.#dropDeadline(id);
     this.#changes.remove(serial);
   }
@@ -514,7 +522,7 @@ export class LiveRecords {
     // A record expires only after its own timestamp, so that the timestamp of its tombstone is never in the future.
     const dueAtMs = Math.max(expiresAt, record.stamp.wallMs + 1);
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
-    deadlines.add({ id, atMs: dueAtMs });
+    deadlines.add({ id, expiresAtMs: dueAtMs });
   }
 
   #dropDeadline(id: RecordId): void {
@@ -524,19 +532,19 @@ export class LiveRecords {
 
   /** Updates the trie and the numbers of keys after the live records of a key have changed. */
   #reindexKey(key: string, previousRecords: readonly SignedRecord[]): void {
-    const liveRecords = this.#store.beforeChange(key);
+    const liveRecords = this.#store.getLiveRecordsOrStubs(key);
     sometimes(liveRecords.length > 2, 'three writes to one key conflict');
 
     // Tombstones that were held back because of a conflict may have become collectable.
     const wasInConflict = previousRecords.length > 1;
     if (wasInConflict) {
       for (const { id, value } of liveRecords) {
-        if (value === null) this.#tombstones.release(this.#store.serialOf(id) ?? 0);
+        if (value === null) this.#tombstones.release(this.#store.findSerial(id) ?? 0);
       }
     }
 
     const liveIds = liveRecords.map(({ id }) => id);
-    this.#trie.set(this.#store.path(key), liveIds);
+    this.#trie.set(this.#store.getKeyPath(key), liveIds);
 
     const reservedKey = isReserved(key) ? key : null;
     this.#updateKeyCounts(reservedKey, hasValue(previousRecords), hasValue(liveRecords));
@@ -546,6 +554,6 @@ export class LiveRecords {
   #updateKeyCounts(reservedKey: string | null, hadValue: boolean, hasValueNow: boolean): void {
     if (hadValue) this.#keysWithValueCount -= 1;
     if (hasValueNow) this.#keysWithValueCount += 1;
-    if (reservedKey !== null) this.reserved.set(reservedKey, hasValueNow);
+    if (reservedKey !== null) this.reservedKeys.markChanged(reservedKey, hasValueNow);
   }
 }

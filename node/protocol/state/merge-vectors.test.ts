@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ANYBODY } from './context.ts';
-import { mergeKey, winnerOf } from './merge.ts';
+import { ALL_AUTHORS } from './context.ts';
+import { mergeKey, findWinningRecord } from './merge.ts';
 import { decodeRecord, type SignedRecord, type VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
@@ -49,7 +49,7 @@ const anyOlder = testRecord({
   author: eve,
   value: '"in place of all that is older"',
   sequence: 9,
-  context: [{ author: ANYBODY, sequence: 1_001 }],
+  context: [{ author: ALL_AUTHORS, sequence: 1_001 }],
   stamp: { wallMs: 1_002, counter: 0 },
 });
 const later = testRecord({ author: bob, value: '4', sequence: 2, stamp: { wallMs: 1_002, counter: 0 } });
@@ -79,7 +79,7 @@ describe('the merge vectors', () => {
   it.each(kept.map((vector) => [vector.name, vector] as const))('%s', (_name, { arrived, live }) => {
     const records = arrived.map((hex) => decodeRecord(Buffer.from(hex, 'hex')));
     expect(idsOf(merged(records))).toEqual(live);
-    expect(winnerOf(merged(records.toReversed()))?.id).toBe(live[0]);
+    expect(findWinningRecord(merged(records.toReversed()))?.id).toBe(live[0]);
   });
 });
 

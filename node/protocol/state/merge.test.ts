@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { STAMP_ZERO, observe, tick, type Stamp } from './clock.ts';
-import { contextOf } from './context.ts';
-import { isCovered, mergeKey, winnerOf } from './merge.ts';
+import { ZERO_TIMESTAMP, advanceClock, computeNextTimestamp, type Timestamp } from './clock.ts';
+import { computeContext } from './context.ts';
+import { isCovered, mergeKey, findWinningRecord } from './merge.ts';
 import type { VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
@@ -50,8 +50,8 @@ describe('merge', () => {
     fc.assert(
       fc.property(history(), fc.infiniteStream(fc.nat()), ({ records }, shuffle) => {
         const live = permuted(records, shuffle).reduce(join, []);
-        expect(live[0] ?? null).toBe(winnerOf(live));
-        expect(winnerOf(live.toReversed())).toBe(winnerOf(live));
+        expect(live[0] ?? null).toBe(findWinningRecord(live));
+        expect(findWinningRecord(live.toReversed())).toBe(findWinningRecord(live));
       }),
       { numRuns: 100 },
     );
@@ -92,8 +92,8 @@ describe('merge', () => {
     const b = testRecord({ author: bob });
     const greatestByAda = a1.id > a2.id ? a1 : a2;
     const greatest = ada.id > bob.id ? greatestByAda : b;
-    expect(winnerOf([a1, a2, b])).toBe(greatest);
-    expect(winnerOf([])).toBeNull();
+    expect(findWinningRecord([a1, a2, b])).toBe(greatest);
+    expect(findWinningRecord([])).toBeNull();
   });
 });
 
@@ -109,7 +109,7 @@ interface History {
  * One key on three replicas whose clocks jump about; any record may reach any replica at any time, or never, so every
  * partition and every order of delivery is among them.
  *
- * @param authorsMax see `contextOf`
+ * @param authorsMax see `computeContext`
  */
 function history(authorsMax?: number): fc.Arbitrary<History> {
   const node = fc.nat(NODES.length - 1);
@@ -122,7 +122,7 @@ function history(authorsMax?: number): fc.Arbitrary<History> {
       author,
       live: [] as readonly VerifiedRecord[],
       sequence: 0,
-      clock: STAMP_ZERO,
+      clock: ZERO_TIMESTAMP,
     }));
     for (const step of steps) {
       const replica = replicas[step.node];
@@ -131,9 +131,9 @@ function history(authorsMax?: number): fc.Arbitrary<History> {
         const record = records[step.record % Math.max(1, records.length)];
         if (record === undefined) continue;
         replica.live = join(replica.live, record);
-        replica.clock = observe(replica.clock, record.stamp, 0);
+        replica.clock = advanceClock(replica.clock, record.stamp, 0);
       } else {
-        const stamp: Stamp = tick(replica.clock, step.wallMs);
+        const stamp: Timestamp = computeNextTimestamp(replica.clock, step.wallMs);
         replica.clock = stamp;
         replica.sequence += 1;
         const value = step.isDelete ? null : String(records.length);
@@ -143,7 +143,7 @@ function history(authorsMax?: number): fc.Arbitrary<History> {
           sequence,
           stamp,
           value,
-          context: contextOf(live, () => false, authorsMax),
+          context: computeContext(live, () => false, authorsMax),
         });
         past.set(record.id, new Set(live.flatMap(({ id }) => [id, ...(past.get(id) ?? [])])));
         replica.live = join(live, record);

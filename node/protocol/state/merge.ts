@@ -10,9 +10,9 @@
  *
  * @see Preguiça, Baquero, Almeida, Fonte, Gonçalves: Dotted Version Vectors, 2010, arXiv:1011.5808
  */
-import { compareStamps } from './clock.ts';
-import { includes, replacedUntil } from './context.ts';
-import { isExpiry } from './expiry.ts';
+import { compareTimestamps } from './clock.ts';
+import { isRangeInContext, getWildcardEndMs } from './context.ts';
+import { isExpiryTombstone } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 
 /**
@@ -20,11 +20,11 @@ import type { SignedRecord } from './record.ts';
  * number is limited because each merge compares the new record with all live records of its key. Honest nodes create
  * only one sibling for each side of a network partition.
  */
-export const SIBLINGS_MAX = 16;
+export const MAX_SIBLINGS = 16;
 /** Once a key has this many live records, further siblings are refused until the conflict is resolved. */
-export const SIBLINGS_FULL = 20;
+export const SIBLING_REFUSAL_THRESHOLD = 20;
 
-export interface Merged {
+export interface KeyMergeResult {
   /**
    * What happened to the incoming record.
    *
@@ -44,7 +44,7 @@ export interface Merged {
  *
  * @param liveRecords The live records of the incoming record's key, in any order.
  */
-export function mergeKey(liveRecords: readonly SignedRecord[], incoming: SignedRecord): Merged {
+export function mergeKey(liveRecords: readonly SignedRecord[], incoming: SignedRecord): KeyMergeResult {
   // In this case the empty argument doubles as the list of removed records, which saves an allocation.
   if (liveRecords.length === 0) return { outcome: 'fresh', live: [incoming], removed: liveRecords };
 
@@ -60,13 +60,13 @@ export function mergeKey(liveRecords: readonly SignedRecord[], incoming: SignedR
   if (removed.length === liveRecords.length) return { outcome: 'fresh', live: [incoming], removed };
 
   const siblings = liveRecords.filter((record) => !removed.includes(record));
-  const rankedRecords = [...siblings, incoming].sort(greatestFirst);
+  const rankedRecords = [...siblings, incoming].sort(compareWinnerFirst);
   return { outcome: 'fresh', live: rankedRecords, removed };
 }
 
 /** Returns whether the key has reached `SIBLING_REFUSAL_THRESHOLD`, and the incoming record would add a sibling. */
-export function isOneTooMany(liveRecords: readonly SignedRecord[], incoming: SignedRecord): boolean {
-  if (liveRecords.length < SIBLINGS_FULL) return false;
+export function isExcessSibling(liveRecords: readonly SignedRecord[], incoming: SignedRecord): boolean {
+  if (liveRecords.length < SIBLING_REFUSAL_THRESHOLD) return false;
   return mergeKey(liveRecords, incoming).live.length > liveRecords.length;
 }
 
@@ -78,11 +78,11 @@ export function isOneTooMany(liveRecords: readonly SignedRecord[], incoming: Sig
  * seen, and keeps two records from replacing each other.
  */
 export function isCovered(record: SignedRecord, successor: SignedRecord): boolean {
-  return knows(successor, record) && compareStamps(successor.stamp, record.stamp) > 0;
+  return claimsToReplace(successor, record) && compareTimestamps(successor.stamp, record.stamp) > 0;
 }
 
 /** Returns whether the context of `successor` includes `record`, either by its dot or by a wildcard. */
-export function knows(successor: SignedRecord, record: SignedRecord): boolean {
+export function claimsToReplace(successor: SignedRecord, record: SignedRecord): boolean {
   // A wildcard can extend to the successor's own timestamp, but a record never replaces itself.
   if (isCoveredByWildcard(record, successor)) return successor.id !== record.id;
   // mutation point: context-covers
@@ -90,10 +90,10 @@ export function knows(successor: SignedRecord, record: SignedRecord): boolean {
 }
 
 /** Returns whether `successor` replaces `record`, and also claims to replace everything that `record` replaced. */
-export function covers(successor: SignedRecord, record: SignedRecord): boolean {
+export function replacesRecordAndContext(successor: SignedRecord, record: SignedRecord): boolean {
   if (!isCovered(record, successor)) return false;
   if (isCoveredByWildcard(record, successor)) return true;
-  return record.context.every((range) => includes(successor.context, range, range.after ?? 0));
+  return record.context.every((range) => isRangeInContext(successor.context, range, range.after ?? 0));
 }
 
 /**
@@ -106,7 +106,7 @@ export function hidesValue(record: SignedRecord, liveRecords: readonly SignedRec
 
   return liveRecords.some((liveRecord) => {
     if (liveRecord.value === null) return false;
-    const takesPrecedence = compareRecords(record, liveRecord) > 0 || knows(record, liveRecord);
+    const takesPrecedence = compareRecords(record, liveRecord) > 0 || claimsToReplace(record, liveRecord);
     return takesPrecedence && !isCovered(liveRecord, record);
   });
 }
@@ -115,21 +115,21 @@ export function hidesValue(record: SignedRecord, liveRecords: readonly SignedRec
  * Given that `successor` replaces `record`, returns whether it does so only by a wildcard. In that case the successor's
  * author may never have seen the record.
  */
-export function isBlind(successor: SignedRecord, record: SignedRecord): boolean {
+export function isBlindReplacement(successor: SignedRecord, record: SignedRecord): boolean {
   return !isDotInContext(record, successor);
 }
 
 function isDotInContext({ dot }: SignedRecord, successor: SignedRecord): boolean {
-  return includes(successor.context, dot, dot.sequence - 1);
+  return isRangeInContext(successor.context, dot, dot.sequence - 1);
 }
 
 /** A wildcard in a context claims to replace the records of all authors up to a certain time. */
 function isCoveredByWildcard(record: SignedRecord, successor: SignedRecord): boolean {
-  return replacedUntil(successor.context) >= record.stamp.wallMs;
+  return getWildcardEndMs(successor.context) >= record.stamp.wallMs;
 }
 
 /** Returns the highest-ranking record, which every replica shows for the key. Returns null if the list is empty. */
-export function winnerOf(liveRecords: readonly SignedRecord[]): SignedRecord | null {
+export function findWinningRecord(liveRecords: readonly SignedRecord[]): SignedRecord | null {
   let winner: SignedRecord | null = null;
   for (const record of liveRecords) {
     if (winner === null || compareRecords(record, winner) > 0) winner = record;
@@ -141,10 +141,10 @@ export function winnerOf(liveRecords: readonly SignedRecord[]): SignedRecord | n
  * Compares the rank of two conflicting records by timestamp, then by author, and then by id. The result is positive if
  * `a` wins. The tombstone of an expired value ranks below all other records, so that it never hides a concurrent write.
  */
-export function compareRecords(a: Ranked, b: Ranked): number {
-  if (isExpiry(a) !== isExpiry(b)) return isExpiry(a) ? -1 : 1;
+export function compareRecords(a: RankedRecord, b: RankedRecord): number {
+  if (isExpiryTombstone(a) !== isExpiryTombstone(b)) return isExpiryTombstone(a) ? -1 : 1;
 
-  const timestampOrder = compareStamps(a.stamp, b.stamp);
+  const timestampOrder = compareTimestamps(a.stamp, b.stamp);
   if (timestampOrder !== 0) return timestampOrder;
 
   const authorOrder = compareStrings(a.dot.author, b.dot.author);
@@ -154,10 +154,10 @@ export function compareRecords(a: Ranked, b: Ranked): number {
 }
 
 /** The fields that determine a record's rank. The value matters only in whether it is null. */
-export type Ranked = Pick<SignedRecord, 'value' | 'dot' | 'stamp' | 'id'>;
+export type RankedRecord = Pick<SignedRecord, 'value' | 'dot' | 'stamp' | 'id'>;
 
 /** Sorts the live records of a key into their usual order, in which the winner comes first. */
-export function greatestFirst(a: SignedRecord, b: SignedRecord): number {
+export function compareWinnerFirst(a: SignedRecord, b: SignedRecord): number {
   return compareRecords(b, a);
 }
 

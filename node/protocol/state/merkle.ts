@@ -20,9 +20,9 @@ import { hash } from 'node:crypto';
 import type { Digest, RecordId } from '../ids.ts';
 
 /** The most entries in a leaf. A prefix with more entries is an inner node. */
-export const BUCKET_MAX = 16;
+export const MAX_BUCKET_ENTRIES = 16;
 /** The number of children of an inner node, which is one for each hex digit. */
-export const WIDTH = 16;
+export const TRIE_FAN_OUT = 16;
 
 /** This text is hashed before each key, so that a path cannot be mistaken for any other kind of hash. */
 const PATH_DOMAIN = 'aethel/path/v1\0';
@@ -42,25 +42,25 @@ export interface TrieEntry {
 export interface TrieView {
   /** The number of keys. */
   readonly size: number;
-  root(): Digest;
-  digest(prefix: string): Digest;
+  getRoot(): Digest;
+  getDigest(prefix: string): Digest;
   /** Returns the digests of the 16 prefixes that are one digit longer, or null if the prefix has at most 16 keys. */
-  children(prefix: string): readonly Digest[] | null;
+  getChildDigests(prefix: string): readonly Digest[] | null;
   /** Returns the entries under the prefix in path order, or null if the prefix has more than 16 keys. */
-  entries(prefix: string): readonly TrieEntry[] | null;
+  getLeafEntries(prefix: string): readonly TrieEntry[] | null;
   /** Returns the first `limit` record ids under the prefix, ordered by path and then by id. */
-  ids(prefix: string, limit: number): readonly RecordId[];
+  listRecordIds(prefix: string, limit: number): readonly RecordId[];
   /** Returns the number of keys under the prefix. */
-  count(prefix: string): number;
+  countKeys(prefix: string): number;
 }
 
 /** Returns the path of a key as 64 hex digits. */
-export function pathOf(key: string): string {
+export function computeKeyPath(key: string): string {
   return hash('sha256', `${PATH_DOMAIN}${key}`, 'hex');
 }
 
 /** Writes the path of a key into the target as 32 bytes. */
-export function writePath(key: string, target: Buffer, offset: number): void {
+export function writeKeyPath(key: string, target: Buffer, offset: number): void {
   // The digest is requested as a string with one character for each byte, which avoids allocating a buffer.
   const digest = hash('sha256', `${PATH_DOMAIN}${key}`, 'binary');
   target.write(digest, offset, HASH_BYTES, 'latin1');
@@ -91,7 +91,7 @@ export function hashLeaf(entries: readonly TrieEntry[]): Digest {
  *
  * @param childDigests The digests of the 16 prefixes that are one digit longer.
  */
-export function hashInner(childDigests: readonly Digest[]): Digest {
+export function hashInnerNode(childDigests: readonly Digest[]): Digest {
   const innerNode = Buffer.from(`01${childDigests.join('')}`, 'hex');
   return hash('sha256', innerNode, 'hex') as Digest;
 }

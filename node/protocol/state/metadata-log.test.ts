@@ -1,8 +1,8 @@
 /** What commits store of the metadata: a store that appends the pieces knows what the node knew. */
 import { testIdentity } from '../../../test/support/records.ts';
-import { nodeIdOf, type NodeId } from '../ids.ts';
+import { toNodeId, type NodeId } from '../ids.ts';
 import { MetadataLog } from './metadata-log.ts';
-import { decodeMetadata, rememberedOf, type CurrentMetadata } from './metadata.ts';
+import { decodeMetadata, selectDotsToStore, type CurrentMetadata } from './metadata.ts';
 import { VersionVector } from './version-vector.ts';
 
 describe('the pieces of the metadata', () => {
@@ -12,7 +12,7 @@ describe('the pieces of the metadata', () => {
       commit(n);
       const read = decodeMetadata(stored());
       expect(read.vector.equals(seen)).toBe(true);
-      expect(read.head[0]).toBe(n);
+      expect(read.lastCommitHash[0]).toBe(n);
       expect(read.members).toHaveLength(40);
     }
   });
@@ -46,17 +46,21 @@ describe('the pieces of the metadata', () => {
     seen.join(long);
     commit(1);
     const { vector } = decodeMetadata(stored());
-    expect([long.isWithin(vector), vector.isWithin(seen), vector.size]).toEqual([true, true, 24_576]);
+    expect([long.isSubsetOf(vector), vector.isSubsetOf(seen), vector.rangeCount]).toEqual([
+      true,
+      true,
+      24_576,
+    ]);
   });
 
   it.each<[string, number, Partial<CurrentMetadata>]>([
     ['the lattice is small', 16, {}],
-    ['a member has changed', 40, { membersEdition: 1 }],
-    ['collected tombstones were forgotten', 40, { forgottenMs: 9 }],
+    ['a member has changed', 40, { membersRevision: 1 }],
+    ['collected tombstones were forgotten', 40, { newestForgottenWallMs: 9 }],
   ])('are the whole when %s', (_, members, change) => {
     const { commit } = lattice(members);
     commit(1);
-    expect(commit(2, change).follows).toBeUndefined();
+    expect(commit(2, change).appendOffset).toBeUndefined();
   });
 
   it('may be appended twice, as by a commit that is tried again', () => {
@@ -74,14 +78,14 @@ describe('the pieces of the metadata', () => {
     const has = (): boolean => decodeMetadata(stored()).vector.has({ author: nameOf(100), sequence: 1 });
     commit(
       1,
-      rememberedOf(all, () => 1),
+      selectDotsToStore(all, () => 1),
     );
     expect(has()).toBe(false);
     expect(
       commit(
         2,
-        rememberedOf(all, (author) => Number(author !== nameOf(100))),
-      ).follows,
+        selectDotsToStore(all, (author) => Number(author !== nameOf(100))),
+      ).appendOffset,
     ).toBeDefined();
     expect(has()).toBe(true);
   });
@@ -97,20 +101,20 @@ function lattice(count: number) {
   let stored: Uint8Array = new Uint8Array();
   const commit = (n: number, change: Partial<CurrentMetadata> = {}) => {
     const author = ids[n % count] ?? testIdentity(1).id;
-    seen.add({ author, sequence: seen.last(author) + 1 });
-    const head = new Uint8Array(32).fill(n);
+    seen.add({ author, sequence: seen.getLastSequence(author) + 1 });
+    const lastCommitHash = new Uint8Array(32).fill(n);
     const vector = seen.clone();
-    const piece = log.next({
-      head,
-      forgottenMs: 0,
+    const piece = log.createUpdate({
+      lastCommitHash,
+      newestForgottenWallMs: 0,
       vector,
-      needed: vector,
+      requiredDots: vector,
       members,
-      membersEdition: 0,
+      membersRevision: 0,
       ...change,
     });
-    if (piece.follows !== undefined) expect(piece.follows).toBe(stored.length);
-    stored = piece.follows === undefined ? piece.metadata : Buffer.concat([stored, piece.metadata]);
+    if (piece.appendOffset !== undefined) expect(piece.appendOffset).toBe(stored.length);
+    stored = piece.appendOffset === undefined ? piece.metadata : Buffer.concat([stored, piece.metadata]);
     return piece;
   };
   return { commit, stored: () => stored, seen };
@@ -119,5 +123,5 @@ function lattice(count: number) {
 function nameOf(n: number): NodeId {
   const key = Buffer.alloc(32);
   key.writeUInt32BE(n + 1);
-  return nodeIdOf(key);
+  return toNodeId(key);
 }

@@ -10,7 +10,7 @@
  * An addendum contains nothing about the members. The time for which each member has been silent is stored only once a
  * minute, as it is on an idle node (contact/members.ts).
  */
-import { WHOLE_BYTES_MAX, WHOLE_MEMBERS_MAX } from './options.ts';
+import { MAX_SMALL_METADATA_BYTES, MAX_SMALL_METADATA_MEMBERS } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
 import { VersionVector } from './version-vector.ts';
 
@@ -19,7 +19,7 @@ export interface MetadataUpdate {
   /** The encoded full metadata, or an encoded addendum. */
   readonly metadata: Uint8Array;
   /** For an addendum, the length in bytes of the stored metadata to append it to. Undefined for the full metadata. */
-  readonly follows?: number;
+  readonly appendOffset?: number;
 }
 
 export class MetadataLog {
@@ -34,12 +34,12 @@ export class MetadataLog {
   readonly #maxSmallMetadataBytes: number;
 
   /** @param maxSmallMetadataBytes The length up to which the metadata of a small cluster is always written in full. */
-  constructor(maxSmallMetadataBytes = WHOLE_BYTES_MAX) {
+  constructor(maxSmallMetadataBytes = MAX_SMALL_METADATA_BYTES) {
     this.#maxSmallMetadataBytes = maxSmallMetadataBytes;
   }
 
   /** Encodes the metadata for the next flush. The store must receive every update, in the order of the calls. */
-  next(current: CurrentMetadata): MetadataUpdate {
+  createUpdate(current: CurrentMetadata): MetadataUpdate {
     const previous = this.#previousMetadata;
     this.#previousMetadata = current;
     this.#updateCount += 1;
@@ -49,18 +49,18 @@ export class MetadataLog {
     if (addendum !== null && this.#storedBytes + addendum.length <= maxStoredBytes) {
       const appendOffset = this.#storedBytes;
       this.#storedBytes += addendum.length;
-      return { metadata: addendum, follows: appendOffset };
+      return { metadata: addendum, appendOffset };
     }
 
     const fullMetadata = encodeMetadata(current);
-    const isSmallCluster = current.members.length <= WHOLE_MEMBERS_MAX;
+    const isSmallCluster = current.members.length <= MAX_SMALL_METADATA_MEMBERS;
     if (isSmallCluster && fullMetadata.length <= this.#maxSmallMetadataBytes) {
       this.#previousMetadata = null;
       return { metadata: fullMetadata };
     }
 
     // The format of version 1.0 requires a number before further addenda, so an empty addendum supplies that number.
-    const emptyAddendum = encodeAddendum(this.#updateCount, current.head, new VersionVector());
+    const emptyAddendum = encodeAddendum(this.#updateCount, current.lastCommitHash, new VersionVector());
     const metadata = Buffer.concat([fullMetadata, emptyAddendum]);
     this.#fullMetadataBytes = metadata.length;
     this.#storedBytes = metadata.length;
@@ -69,10 +69,10 @@ export class MetadataLog {
 
   /** Encodes the change since the previous flush. Returns null if a field has changed that addenda do not contain. */
   #tryEncodeAddendum(current: CurrentMetadata, previous: CurrentMetadata): Uint8Array | null {
-    if (current.membersEdition !== previous.membersEdition) return null;
-    if (current.forgottenMs !== previous.forgottenMs) return null;
+    if (current.membersRevision !== previous.membersRevision) return null;
+    if (current.newestForgottenWallMs !== previous.newestForgottenWallMs) return null;
 
-    const newDots = current.needed.without(previous.needed);
-    return encodeAddendum(this.#updateCount, current.head, newDots);
+    const newDots = current.requiredDots.subtract(previous.requiredDots);
+    return encodeAddendum(this.#updateCount, current.lastCommitHash, newDots);
   }
 }

@@ -21,10 +21,10 @@
  * because an absent member may still have the deleted value.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../ids.ts';
 import { HASH_BYTES } from './log/commit-tree.ts';
 import { VersionVector } from './version-vector.ts';
-import { AUTHORS_MIN } from './options.ts';
+import { MIN_AUTHORS_FOR_PRUNING } from './options.ts';
 
 const FORMAT_VERSION = 5;
 const MAX_METADATA_BYTES = 1_048_576;
@@ -35,14 +35,14 @@ const MAX_U48 = 2 ** 48 - 1;
 interface StoredMember {
   readonly id: NodeId;
   readonly silentMs: number;
-  readonly heardAtMs: number;
+  readonly lastSeenAtMs: number;
 }
 
 export interface ReplicaMetadata {
   /** The hash of this node's last commit. */
-  readonly head: Uint8Array;
+  readonly lastCommitHash: Uint8Array;
   /** The timestamp of the newest forgotten tombstone, in ms since the epoch. It is 0 if none was forgotten. */
-  readonly forgottenMs: number;
+  readonly newestForgottenWallMs: number;
   readonly vector: Pick<VersionVector, 'write'>;
   /** The members in the order in which this node first met them. */
   readonly members: readonly StoredMember[];
@@ -54,9 +54,9 @@ export interface CurrentMetadata extends ReplicaMetadata {
    * The dots (pairs of author and sequence number) in `vector` that must be stored, because they might not be recovered
    * from the records at startup.
    */
-  readonly needed: VersionVector;
+  readonly requiredDots: VersionVector;
   /** A counter that increases whenever `members` must be stored again. */
-  readonly membersEdition: number;
+  readonly membersRevision: number;
 }
 
 /** Encodes an addendum, which can be appended to the stored metadata. */
@@ -66,26 +66,31 @@ export function encodeAddendum(
   newDots: VersionVector,
 ): Uint8Array {
   const writer = new ByteWriter(MAX_METADATA_BYTES);
-  writer.u48(addendumNumber).bytes(lastCommitHash);
+  writer.writeU48(addendumNumber).writeBytes(lastCommitHash);
   newDots.write(writer);
   return writer.finish();
 }
 
 /** Encodes the full metadata, in the format that is described at the top of this file. */
-export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMetadata): Uint8Array {
+export function encodeMetadata({
+  lastCommitHash,
+  newestForgottenWallMs,
+  vector,
+  members,
+}: ReplicaMetadata): Uint8Array {
   const writer = new ByteWriter(MAX_METADATA_BYTES);
-  writer.u8(FORMAT_VERSION).bytes(head).u48(forgottenMs);
+  writer.writeU8(FORMAT_VERSION).writeBytes(lastCommitHash).writeU48(newestForgottenWallMs);
 
   // If the vector has too many authors to store, the members take priority.
   const memberIds = members.map(({ id }) => id);
   vector.write(writer, memberIds);
 
   const storedMembers = members.slice(0, MAX_STORED_MEMBERS);
-  writer.u16(storedMembers.length);
-  for (const { id, silentMs, heardAtMs } of storedMembers) {
-    writer.bytes(publicKeyOf(id));
-    writer.u48(Math.min(silentMs, MAX_U48));
-    writer.u48(Math.min(heardAtMs, MAX_U48));
+  writer.writeU16(storedMembers.length);
+  for (const { id, silentMs, lastSeenAtMs } of storedMembers) {
+    writer.writeBytes(toPublicKey(id));
+    writer.writeU48(Math.min(silentMs, MAX_U48));
+    writer.writeU48(Math.min(lastSeenAtMs, MAX_U48));
   }
   return writer.finish();
 }
@@ -101,30 +106,30 @@ export interface StoredMetadata extends ReplicaMetadata {
  */
 export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
   const reader = new ByteReader(bytes);
-  const version = reader.u8();
+  const version = reader.readU8();
   if (version !== FORMAT_VERSION) throw new CodecError(`metadata version ${version}`);
 
-  let head = Uint8Array.from(reader.bytes(HASH_BYTES));
-  const forgottenMs = reader.u48();
+  let lastCommitHash = Uint8Array.from(reader.readBytes(HASH_BYTES));
+  const newestForgottenWallMs = reader.readU48();
   const vector = VersionVector.read(reader);
   const members = readMembers(reader);
 
-  while (reader.remaining > 0) {
+  while (reader.remainingBytes > 0) {
     // The number of the addendum is not needed, so it is skipped.
-    reader.u48();
-    head = Uint8Array.from(reader.bytes(HASH_BYTES));
+    reader.readU48();
+    lastCommitHash = Uint8Array.from(reader.readBytes(HASH_BYTES));
     vector.join(VersionVector.read(reader));
   }
-  reader.end();
-  return { head, forgottenMs, vector, members };
+  reader.expectEnd();
+  return { lastCommitHash, newestForgottenWallMs, vector, members };
 }
 
 function readMembers(reader: ByteReader): readonly StoredMember[] {
-  const memberCount = reader.u16();
+  const memberCount = reader.readU16();
   const members: StoredMember[] = [];
   while (members.length < memberCount) {
-    const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-    members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
+    const id = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
+    members.push({ id, silentMs: reader.readU48(), lastSeenAtMs: reader.readU48() });
   }
   return members;
 }
@@ -133,7 +138,7 @@ function readMembers(reader: ByteReader): readonly StoredMember[] {
  * Returns a copy of the encoded metadata with an empty version vector, for a store that has lost records. The node then
  * still knows its members, but no longer claims to have the lost records.
  */
-export function membersOnly(bytes: Uint8Array): Uint8Array {
+export function clearVersionVector(bytes: Uint8Array): Uint8Array {
   return encodeMetadata({ ...decodeMetadata(bytes), vector: new VersionVector() });
 }
 
@@ -146,18 +151,19 @@ export function membersOnly(bytes: Uint8Array): Uint8Array {
  *
  * @param countLiveDots Returns how many of the author's dots belong to a record that has not been replaced.
  */
-export function rememberedOf(
+export function selectDotsToStore(
   vector: VersionVector,
   countLiveDots: (author: NodeId) => number,
-): Pick<CurrentMetadata, 'vector' | 'needed'> {
-  if (vector.authorCount < AUTHORS_MIN) return { vector, needed: vector };
+): Pick<CurrentMetadata, 'vector' | 'requiredDots'> {
+  if (vector.authorCount < MIN_AUTHORS_FOR_PRUNING) return { vector, requiredDots: vector };
 
-  const hasReplacedRecords = (author: NodeId): boolean => vector.countOf(author) > countLiveDots(author);
-  const needed = vector.ofAuthors(hasReplacedRecords);
-  const isAuthorRequired = (author: NodeId): boolean => needed.last(author) > 0;
+  const hasReplacedRecords = (author: NodeId): boolean =>
+    vector.countAuthorDots(author) > countLiveDots(author);
+  const requiredDots = vector.filterAuthors(hasReplacedRecords);
+  const isAuthorRequired = (author: NodeId): boolean => requiredDots.getLastSequence(author) > 0;
 
   const prunedVector: ReplicaMetadata['vector'] = {
     write: (writer, memberIds) => vector.write(writer, memberIds, isAuthorRequired),
   };
-  return { vector: prunedVector, needed };
+  return { vector: prunedVector, requiredDots };
 }

@@ -18,7 +18,7 @@
  * error that no clock with NTP reaches (DESIGN section 3). A higher value lets a node with a wrong clock win all
  * conflicts on a key for longer.
  */
-export const AHEAD_MAX_MS = 60_000;
+export const MAX_TIMESTAMP_LEAD_MS = 60_000;
 
 // ── collected-tombstones.ts, dead-ranges.ts ──────────────────────────────────────────────────────────────────────────
 
@@ -26,35 +26,35 @@ export const AHEAD_MAX_MS = 60_000;
  * The most collected tombstones that a node keeps. The value is an estimate of the number of deletes between two
  * backups. That many tombstones take about 19 MB of memory and 20 MB of disk.
  */
-export const COLLECTED_MAX = 65_536;
+export const MAX_COLLECTED_TOMBSTONES = 65_536;
 /**
  * Fewer collected tombstones are kept if their average size in memory exceeds this, because no quota covers them. This
  * limits them to 48 MiB in total. An honest tombstone with the longest possible key takes 750 bytes, but a malicious
  * member's tombstone may take 11,000.
  */
-export const COLLECTED_BYTES_MEAN_MAX = 768;
+export const MAX_MEAN_TOMBSTONE_BYTES = 768;
 /**
  * The most collected tombstones that are kept for one key. The value is an estimate. A write replaces the key's
  * collected tombstones, so each honest member leaves about one. The duration of that write grows with the square of
  * this number, and was 2.4 seconds for 4,000 tombstones.
  */
-export const KEY_COLLECTED_MAX = 256;
+export const MAX_COLLECTED_PER_KEY = 256;
 /**
  * The most ranges in the version vector whose records have all been replaced. That many ranges take 128 KiB of memory
  * and 24 KB in the store.
  */
-export const DEAD_RANGES_MAX = 8_192;
+export const MAX_DEAD_RANGES = 8_192;
 /**
  * When `MAX_COLLECTED_TOMBSTONES` or `MAX_DEAD_RANGES` is exceeded, this fraction of the limit is forgotten in one
  * batch. Batches are cheaper, because every flush to disk that forgets anything must write the full metadata. A higher
  * value makes such flushes rarer, but forgets entries earlier.
  */
-export const FORGOTTEN_SHARE = 1 / 8;
+export const FORGET_FRACTION = 1 / 8;
 /**
  * How many tombstones of such a batch are forgotten each time a tombstone is collected. Forgetting a whole batch at
  * once took 160 ms. A lower value makes more flushes write the full metadata (metadata-log.ts).
  */
-export const FORGOTTEN_PER_ADD = 4;
+export const TOMBSTONES_FORGOTTEN_PER_CALL = 4;
 
 // ── author.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -68,7 +68,7 @@ export const FORGOTTEN_PER_ADD = 4;
  * The lower limit, `confirmed`, applies once the node has received all records of every member, so that only a backup
  * could still hold such a write. Both values are estimates.
  */
-export const OWN_RANGES_MAX = { confirmed: 3, unconfirmed: 32 } as const;
+export const MAX_OWN_RANGES = { confirmed: 3, unconfirmed: 32 } as const;
 
 // ── replacement-checker.ts ───────────────────────────────────────────────────────────────────────────────────────────
 
@@ -77,7 +77,7 @@ export const OWN_RANGES_MAX = { confirmed: 3, unconfirmed: 32 } as const;
  * The value is an estimate, based on 16 members that write one key and have four ranges each. A higher value lets a
  * malicious member enlarge this node's records, by 48 bytes for each range.
  */
-export const KNOWN_CONTEXT_MAX = 64;
+export const MAX_TOMBSTONE_CONTEXT_RANGES = 64;
 
 // ── quota.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -85,24 +85,24 @@ export const KNOWN_CONTEXT_MAX = 64;
  * A record that replaces another record may exceed a quota by this fraction, so that a full node accepts new values for
  * existing keys a little longer. The value is an estimate. A higher value leaves less memory for everything else.
  */
-export const REPLACING_SHARE = 1 / 32;
+export const OVERWRITE_ALLOWANCE = 1 / 32;
 /**
  * The records of the cluster's own reserved keys may exceed a quota by this fraction, so that a full cluster can still
  * admit members. The value is an estimate.
  */
-export const RESERVED_SHARE = 1 / 8;
+export const RESERVED_KEY_ALLOWANCE = 1 / 8;
 /**
  * Tombstones from other members may exceed a quota by this fraction. A tombstone can take twice the memory of the
  * record that it deletes, and it is not collected until every member has it. A node that refused tombstones would
  * therefore stay full. A malicious member can also use up this allowance.
  */
-export const DELETING_SHARE = 1;
+export const TOMBSTONE_ALLOWANCE = 1;
 /**
  * Records that were refused for lack of space are requested again once this fraction of the quota is free. Without this
  * margin, every removal of a record would cause all refused records to be sent again. The value is an estimate. A
  * higher value keeps a node out of date for longer.
  */
-export const HEADROOM_SHARE = 1 / 16;
+export const HEADROOM_FRACTION = 1 / 16;
 
 // ── quotas.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -112,22 +112,22 @@ export const DEADLINE_BYTES = 240;
 // ── incidents.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** The most incidents that one step of the core reports. One message may cause thousands, and each becomes an event. */
-export const INCIDENTS_MAX = 100;
+export const MAX_INCIDENTS_PER_STEP = 100;
 /**
  * The number of equivocations (sequence numbers that an author has signed twice) that are remembered, so that each is
  * reported only once. The value is an estimate. That many take about 100 KB.
  */
-export const ACCUSED_DOTS_MAX = 1_024;
+export const MAX_REMEMBERED_EQUIVOCATIONS = 1_024;
 /**
  * The number of an author's recent commits (groups of records that were signed together) with which each new commit is
  * compared, to detect equivocations. The value is an estimate. Each remembered commit takes about 300 bytes.
  */
-export const RECENT_COMMITS_MAX = 128;
+export const MAX_RECENT_COMMITS = 128;
 /**
  * The number of authors whose recent commits are remembered, which takes about 2.5 MB in total. The value is an
  * estimate that should exceed the number of nodes that write at the same time.
  */
-export const RECENT_AUTHORS_MAX = 64;
+export const MAX_RECENT_AUTHORS = 64;
 
 // ── metadata-log.ts, metadata.ts ─────────────────────────────────────────────────────────────────────────────────────
 
@@ -135,33 +135,34 @@ export const RECENT_AUTHORS_MAX = 64;
  * Up to this number of members, every flush writes the full metadata, because it fits on one disk page together with a
  * small batch of records. A higher value makes the flushes of larger clusters larger.
  */
-export const WHOLE_MEMBERS_MAX = 16;
+export const MAX_SMALL_METADATA_MEMBERS = 16;
 /**
  * Metadata above this size is not written in full by every flush, even in a small cluster. That happens if the version
  * vector has many gaps. Without gaps, the metadata of 16 members takes about 1,400 bytes.
  */
-export const WHOLE_BYTES_MAX = 2_048;
+export const MAX_SMALL_METADATA_BYTES = 2_048;
 /** With fewer authors than this, the whole version vector is stored. Clusters of honest nodes have fewer authors. */
-export const AUTHORS_MIN = 256;
+export const MIN_AUTHORS_FOR_PRUNING = 256;
 
 // ── live-records.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * The number of records that are loaded at startup before other work may run. Loading them takes half a millisecond.
- * runtime/restore.ts explains what a larger batch costs.
+ * runtime/core-loader.ts explains what a larger batch costs.
  */
-export const LOADED_PIECE_RECORDS = 128;
+export const RECORDS_PER_LOAD_BATCH = 128;
 
-// ── key-view.ts, restamp.ts ──────────────────────────────────────────────────────────────────────────────────────────
+// ── key-view.ts, timestamp-correction.ts
+// ──────────────────────────────────────────────────────────────────────────────────────────
 
 /**
  * The most characters of replaced values that the response to one write reports, for all of its keys together. The
  * value is an estimate, and equals the size of the largest request. The values stay in memory until the response is
  * sent.
  */
-export const REPLACED_CHARS_MAX = 1_048_576;
+export const MAX_REPORTED_VALUE_CHARS = 1_048_576;
 /**
  * The most bytes of this node's records that are rewritten with corrected timestamps in one tick of the core's timer.
  * The value is an estimate. The new records stay in memory until they are on disk.
  */
-export const RESTAMP_BYTES_MAX = 2_097_152;
+export const MAX_RESTAMP_BYTES = 2_097_152;

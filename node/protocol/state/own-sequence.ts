@@ -24,7 +24,7 @@ const MIN_SKIPPED_SEQUENCES = 2 ** 27;
  *
  * @param wallMs The wall clock in ms since the epoch. With 0, the writes continue directly after `lastSequence`.
  */
-export function firstSequence(lastSequence: number, wallMs: number): number {
+export function computeStartSequence(lastSequence: number, wallMs: number): number {
   const clockSequence = wallMs * MICROSECONDS_PER_MS;
   if (clockSequence === 0) return lastSequence;
 
@@ -63,7 +63,7 @@ export class OwnSequence {
 
   /** Makes the jump that is described at the top of this file. Call this once, after the store has been loaded. */
   start(wallMs: number): void {
-    this.#lastSequence = firstSequence(this.#lastSequence, wallMs);
+    this.#lastSequence = computeStartSequence(this.#lastSequence, wallMs);
     this.#provenSequence = this.#lastSequence;
   }
 
@@ -73,15 +73,15 @@ export class OwnSequence {
    *
    * @param wallMs This node's wall clock.
    */
-  learnFrom({ dot, context }: SignedRecord, wallMs: number): void {
-    this.learnDot(dot);
+  observeRecord({ dot, context }: SignedRecord, wallMs: number): void {
+    this.observeDot(dot);
     for (const { author, sequence } of context) {
-      if (author === this.#self) this.observe(sequence, wallMs);
+      if (author === this.#self) this.observeClaim(sequence, wallMs);
     }
   }
 
   /** Raises the sequence number if a verified record's dot (author and sequence) is a later write of this node. */
-  learnDot({ author, sequence }: Dot): void {
+  observeDot({ author, sequence }: Dot): void {
     if (author !== this.#self || sequence <= this.#lastSequence) return;
     this.#lastSequence = sequence;
     this.#provenSequence = sequence;
@@ -97,9 +97,9 @@ export class OwnSequence {
    *
    * @returns Whether the sequence number was raised.
    */
-  observe(claimedSequence: number, wallMs: number): boolean {
-    const clockLimit = firstSequence(0, wallMs);
-    const proofLimit = this.#provenSequence + firstSequence(0, this.#maxClaimLeadMs);
+  observeClaim(claimedSequence: number, wallMs: number): boolean {
+    const clockLimit = computeStartSequence(0, wallMs);
+    const proofLimit = this.#provenSequence + computeStartSequence(0, this.#maxClaimLeadMs);
     const maxCredibleSequence = Math.max(clockLimit, proofLimit);
     if (claimedSequence <= this.#lastSequence || claimedSequence > maxCredibleSequence) return false;
 

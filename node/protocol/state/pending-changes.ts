@@ -7,7 +7,7 @@ import type { FormerRecord } from './former-record.ts';
 import type { StoredRecord } from './write.ts';
 
 /** A key that has changed, and its records before the change, with the winning record first. */
-export type Before = readonly [key: string, live: readonly FormerRecord[]];
+export type PreviousKeyState = readonly [key: string, live: readonly FormerRecord[]];
 
 export interface RecordChanges {
   /** The records to write to the store. */
@@ -18,13 +18,13 @@ export interface RecordChanges {
    * The previous records of the changed keys, which readers must see until the changes are on disk. There is one entry
    * for each change, oldest first. A map would not pay off, because most batches of changes are never searched.
    */
-  readonly before: readonly Before[];
+  readonly before: readonly PreviousKeyState[];
 }
 
 export class PendingChanges {
   #putsBySerial = new Map<number, StoredRecord>();
   #removedSerials = new Set<number>();
-  #previousStates: Before[] = [];
+  #previousStates: PreviousKeyState[] = [];
 
   get isEmpty(): boolean {
     return this.#putsBySerial.size === 0 && this.#removedSerials.size === 0;
@@ -46,7 +46,7 @@ export class PendingChanges {
   }
 
   /** Saves the records of a key that is about to change. */
-  recordBefore(key: string, records: readonly FormerRecord[]): void {
+  savePreviousState(key: string, records: readonly FormerRecord[]): void {
     this.#previousStates.push([key, records]);
   }
 
@@ -67,7 +67,7 @@ export class PendingChanges {
   }
 
   /** Discards the saved previous records. Call this if the changes that they precede are already on disk. */
-  forgetBefore(): void {
+  discardPreviousStates(): void {
     this.#previousStates = [];
   }
 }

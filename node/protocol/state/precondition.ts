@@ -4,12 +4,12 @@
  *
  * @see RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2. If-Match is evaluated first, and `*` matches any version.
  */
-import { recalled } from './former-record.ts';
-import { hasValue, summaryOf, versionOf } from './key-view.ts';
+import { restoreRecordBody } from './former-record.ts';
+import { hasValue, toRecordSummary, computeKeyVersion } from './key-view.ts';
 import type { SignedRecord } from './record.ts';
 import {
-  lastOfEach,
-  type Mismatch,
+  keepLastEntryPerKey,
+  type WriteMismatch,
   type Precondition,
   type RecordSummary,
   type WriteEntry,
@@ -21,12 +21,12 @@ import {
  * @param precondition The HTTP condition, or null if there is none. A write with a condition has only one entry.
  * @param getLiveRecords Returns the current records of a key, with the winning record first.
  */
-export function mismatchOf(
+export function findWriteMismatch(
   entries: readonly WriteEntry[],
   precondition: Precondition | null,
   getLiveRecords: (key: string) => readonly SignedRecord[],
-): Mismatch | null {
-  for (const entry of lastOfEach(entries)) {
+): WriteMismatch | null {
+  for (const entry of keepLastEntryPerKey(entries)) {
     const isDelete = entry.value === null;
     if (!isDelete) continue;
 
@@ -41,7 +41,7 @@ export function mismatchOf(
   if (precondition === null || conditionalEntry === undefined) return null;
 
   const liveRecords = getLiveRecords(conditionalEntry.key);
-  const version = versionOf(liveRecords);
+  const version = computeKeyVersion(liveRecords);
   // mutation point: check-condition
   if (isPreconditionMet(precondition, version)) return null;
   return { ok: false, reason: 'precondition', version, winner: summarizeWinner(liveRecords) };
@@ -62,5 +62,5 @@ function matchesVersion(version: string | null, listedVersions: readonly string[
 /** Summarises the winning record, whose value may have to be read from disk. Returns null if there is no record. */
 function summarizeWinner(liveRecords: readonly SignedRecord[]): RecordSummary | null {
   const [winner] = liveRecords;
-  return winner === undefined ? null : summaryOf(recalled(winner));
+  return winner === undefined ? null : toRecordSummary(restoreRecordBody(winner));
 }

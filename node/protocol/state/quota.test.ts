@@ -1,4 +1,4 @@
-import { REPLACING_SHARE } from './options.ts';
+import { OVERWRITE_ALLOWANCE } from './options.ts';
 import { Quota } from './quota.ts';
 
 const nothing = (): number => 0;
@@ -7,20 +7,20 @@ describe('a quota', () => {
   const quota = new Quota(1_000, nothing, nothing);
 
   it('accepts what fits, to the last byte, and nothing more', () => {
-    expect(quota.mayGrow(900, 100, 0)).toBe(true);
-    expect(quota.mayGrow(900, 101, 0)).toBe(false);
+    expect(quota.canGrow(900, 100, 0)).toBe(true);
+    expect(quota.canGrow(900, 101, 0)).toBe(false);
   });
 
   it('accepts what does not grow, however large the state is', () => {
-    expect(quota.mayGrow(5_000, 0, 0)).toBe(true);
-    expect(quota.mayGrow(5_000, -10, REPLACING_SHARE)).toBe(true);
-    expect(quota.mayGrow(5_000, 1, REPLACING_SHARE)).toBe(false);
+    expect(quota.canGrow(5_000, 0, 0)).toBe(true);
+    expect(quota.canGrow(5_000, -10, OVERWRITE_ALLOWANCE)).toBe(true);
+    expect(quota.canGrow(5_000, 1, OVERWRITE_ALLOWANCE)).toBe(false);
   });
 
   it('accepts a little more from records that replace others', () => {
-    expect(quota.mayGrow(1_000, 31, REPLACING_SHARE)).toBe(true);
-    expect(quota.mayGrow(1_000, 32, REPLACING_SHARE)).toBe(false);
-    expect(quota.mayGrow(1_000, 31, 0)).toBe(false);
+    expect(quota.canGrow(1_000, 31, OVERWRITE_ALLOWANCE)).toBe(true);
+    expect(quota.canGrow(1_000, 32, OVERWRITE_ALLOWANCE)).toBe(false);
+    expect(quota.canGrow(1_000, 31, 0)).toBe(false);
   });
 
   it('has headroom again a sixteenth below the bound', () => {
@@ -29,6 +29,6 @@ describe('a quota', () => {
   });
 
   it('has no bound by default', () => {
-    expect(new Quota(Infinity, nothing, nothing).mayGrow(2 ** 50, 2 ** 50, 0)).toBe(true);
+    expect(new Quota(Infinity, nothing, nothing).canGrow(2 ** 50, 2 ** 50, 0)).toBe(true);
   });
 });

@@ -6,19 +6,24 @@
  * Some kinds of record may exceed the limit by an *allowance*, which is a fraction of the limit (options.ts). These are
  * tombstones (the records of deletes), overwrites of existing keys, and the records of the cluster's own reserved keys.
  */
-import { DELETING_SHARE, REPLACING_SHARE, RESERVED_SHARE, HEADROOM_SHARE } from './options.ts';
+import {
+  TOMBSTONE_ALLOWANCE,
+  OVERWRITE_ALLOWANCE,
+  RESERVED_KEY_ALLOWANCE,
+  HEADROOM_FRACTION,
+} from './options.ts';
 import { mergeKey } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 
 /** Returns the current records of a key. */
-export type LiveOf = (key: string) => readonly SignedRecord[];
+export type LiveRecordLookup = (key: string) => readonly SignedRecord[];
 
 const NO_ALLOWANCE = 0;
 
 export class Quota {
   /** The limit, which is Infinity if there is none. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
   readonly #estimateRecordBytes: (record: SignedRecord) => number;
   readonly #getReservedBytes: () => number;
 
@@ -31,16 +36,16 @@ export class Quota {
     estimateRecordBytes: (record: SignedRecord) => number,
     getReservedBytes: () => number,
   ) {
-    this.bytesMax = maxBytes;
+    this.maxBytes = maxBytes;
     this.#estimateRecordBytes = estimateRecordBytes;
     this.#getReservedBytes = getReservedBytes;
   }
 
   /** Returns whether the records of a local write fit. A write that only deletes always fits, because it makes room. */
-  mayWrite(usedBytes: number, records: readonly SignedRecord[], getLiveRecords: LiveOf): boolean {
-    if (this.bytesMax === Infinity) return true;
+  canWrite(usedBytes: number, records: readonly SignedRecord[], getLiveRecords: LiveRecordLookup): boolean {
+    if (this.maxBytes === Infinity) return true;
     if (records.every(({ value }) => value === null)) return true;
-    if (this.mayGrow(usedBytes, this.#estimateTotalBytes(records), NO_ALLOWANCE)) return true;
+    if (this.canGrow(usedBytes, this.#estimateTotalBytes(records), NO_ALLOWANCE)) return true;
     if (this.#fitsInReservedSpace(records)) return true;
 
     // The write may still fit if the records that it replaces are deducted. Its smallest allowance applies.
@@ -51,7 +56,7 @@ export class Quota {
       growthBytes += this.#estimateRecordBytes(record) - this.#estimateTotalBytes(replacedRecords);
       allowance = Math.min(allowance, getAllowance(record, replacedRecords));
     }
-    return this.mayGrow(usedBytes, growthBytes, allowance);
+    return this.canGrow(usedBytes, growthBytes, allowance);
   }
 
   /**
@@ -62,17 +67,22 @@ export class Quota {
    *
    * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */
-  mayMerge(usedBytes: number, record: SignedRecord, getLiveRecords: LiveOf, tombstoneBytes = 0): boolean {
+  canMerge(
+    usedBytes: number,
+    record: SignedRecord,
+    getLiveRecords: LiveRecordLookup,
+    tombstoneBytes = 0,
+  ): boolean {
     const recordBytes = this.#estimateRecordBytes(record);
-    if (this.mayGrow(usedBytes, recordBytes, NO_ALLOWANCE)) return true;
+    if (this.canGrow(usedBytes, recordBytes, NO_ALLOWANCE)) return true;
     if (this.#fitsInReservedSpace([record])) return true;
 
     const replacedRecords = mergeKey(getLiveRecords(record.key), record).removed;
     const combinedAllowance =
       getAllowance(record, replacedRecords) + this.#getTombstoneFraction(tombstoneBytes);
-    const allowance = Math.min(DELETING_SHARE, combinedAllowance);
+    const allowance = Math.min(TOMBSTONE_ALLOWANCE, combinedAllowance);
     const growthBytes = recordBytes - this.#estimateTotalBytes(replacedRecords);
-    return this.mayGrow(usedBytes, growthBytes, allowance);
+    return this.canGrow(usedBytes, growthBytes, allowance);
   }
 
   /**
@@ -81,8 +91,8 @@ export class Quota {
    * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */
   hasHeadroom(usedBytes: number, tombstoneBytes = 0): boolean {
-    const usableFraction = 1 + this.#getTombstoneFraction(tombstoneBytes) - HEADROOM_SHARE;
-    return usedBytes <= this.bytesMax * usableFraction;
+    const usableFraction = 1 + this.#getTombstoneFraction(tombstoneBytes) - HEADROOM_FRACTION;
+    return usedBytes <= this.maxBytes * usableFraction;
   }
 
   /**
@@ -91,9 +101,9 @@ export class Quota {
    * @param growthBytes The size of the new records minus the size of the records that they replace.
    * @param allowance The fraction by which the limit may be exceeded.
    */
-  mayGrow(usedBytes: number, growthBytes: number, allowance: number): boolean {
+  canGrow(usedBytes: number, growthBytes: number, allowance: number): boolean {
     if (growthBytes <= 0) return true;
-    return usedBytes + growthBytes <= this.bytesMax * (1 + allowance);
+    return usedBytes + growthBytes <= this.maxBytes * (1 + allowance);
   }
 
   /**
@@ -104,12 +114,12 @@ export class Quota {
     if (!records.every(({ key }) => isReserved(key))) return false;
 
     const reservedBytesAfterWrite = this.#getReservedBytes() + this.#estimateTotalBytes(records);
-    return reservedBytesAfterWrite <= this.bytesMax * RESERVED_SHARE;
+    return reservedBytesAfterWrite <= this.maxBytes * RESERVED_KEY_ALLOWANCE;
   }
 
   /** Returns the fraction of the limit that tombstones take, but at most their allowance. */
   #getTombstoneFraction(tombstoneBytes: number): number {
-    return Math.min(DELETING_SHARE, tombstoneBytes / this.bytesMax);
+    return Math.min(TOMBSTONE_ALLOWANCE, tombstoneBytes / this.maxBytes);
   }
 
   #estimateTotalBytes(records: readonly SignedRecord[]): number {
@@ -119,7 +129,7 @@ export class Quota {
 
 /** Returns the fraction by which this record may exceed the limit. */
 function getAllowance({ key, value }: SignedRecord, replacedRecords: readonly SignedRecord[]): number {
-  if (value === null) return DELETING_SHARE;
-  if (isReserved(key)) return RESERVED_SHARE;
-  return replacedRecords.length > 0 ? REPLACING_SHARE : NO_ALLOWANCE;
+  if (value === null) return TOMBSTONE_ALLOWANCE;
+  if (isReserved(key)) return RESERVED_KEY_ALLOWANCE;
+  return replacedRecords.length > 0 ? OVERWRITE_ALLOWANCE : NO_ALLOWANCE;
 }

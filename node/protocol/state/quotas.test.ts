@@ -1,9 +1,9 @@
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { DEADLINE_BYTES, REPLACING_SHARE, RESERVED_SHARE } from './options.ts';
+import { DEADLINE_BYTES, OVERWRITE_ALLOWANCE, RESERVED_KEY_ALLOWANCE } from './options.ts';
 import type { QuotaOptions } from './quotas.ts';
-import { trustStored } from './record.ts';
+import { trustStoredRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
-import { partOf } from './reserved.ts';
+import { getReservedPrefix } from './reserved.ts';
 import type { WriteEntry } from './write.ts';
 
 const BYTES_MAX = 20_000;
@@ -18,8 +18,8 @@ describe('a full replica', () => {
     const { full, member, keys } = filled();
     const outcomes = keys.flatMap((key) => pass(member, full, [{ key, value: null }]));
     expect(new Set(outcomes)).toEqual(new Set(['fresh']));
-    expect(full.quotas.memory.bytes).toBeGreaterThan((1 + REPLACING_SHARE) * BYTES_MAX);
-    expect(full.root()).toBe(member.root());
+    expect(full.quotas.memory.bytes).toBeGreaterThan((1 + OVERWRITE_ALLOWANCE) * BYTES_MAX);
+    expect(full.getRoot()).toBe(member.getRoot());
   });
 
   it('takes no more than its limit again in tombstones', () => {
@@ -37,30 +37,30 @@ describe('a full replica', () => {
     for (let round = 1; round <= 8; round += 1)
       for (const key of keys) pass(member, full, [{ key, ...fieldsIn(round) }]);
     // Equal sizes may always be overwritten, although such a record then shares no seal.
-    expect(member.quotas.memory.bytes).toBeLessThan((1.05 + REPLACING_SHARE) * BYTES_MAX);
-    expect(full.root()).toBe(member.root());
+    expect(member.quotas.memory.bytes).toBeLessThan((1.05 + OVERWRITE_ALLOWANCE) * BYTES_MAX);
+    expect(full.getRoot()).toBe(member.getRoot());
   });
 
   it('takes the keys of the cluster, which admit members', () => {
     const { full, member } = filled();
     const value = `"${'x'.repeat(700)}"`;
     expect(pass(member, full, [{ key: 'plain', value }])).toEqual([]);
-    expect(pass(member, full, [{ key: `${partOf(bob.id)}x`, value }])).toEqual(['fresh']);
+    expect(pass(member, full, [{ key: `${getReservedPrefix(bob.id)}x`, value }])).toEqual(['fresh']);
   });
 });
 
 describe.each([
-  ['memory', { bytesMax: LARGE_MAX }],
-  ['store', { storeBytesMax: LARGE_MAX }],
+  ['memory', { maxMemoryBytes: LARGE_MAX }],
+  ['store', { maxStoreBytes: LARGE_MAX }],
 ] as const)('replicas far above the limit of their %s', (quota, limits) => {
   it('still write and take the keys of the cluster', () => {
     const full = overfull(ada);
     const member = overfull(bob);
     // Together, these values exceed the share. But each replaces the last.
     for (let n = 1; n <= 50; n += 1)
-      expect(pass(member, full, [{ key: `${partOf(bob.id)}x`, value: '1'.repeat(20 * n) }])).toEqual([
-        'fresh',
-      ]);
+      expect(
+        pass(member, full, [{ key: `${getReservedPrefix(bob.id)}x`, value: '1'.repeat(20 * n) }]),
+      ).toEqual(['fresh']);
   });
 
   it.each([1, 500, 1_000])('take only a share of their limit in such keys, of %i bytes', (length) => {
@@ -68,8 +68,11 @@ describe.each([
     const before = full.quotas[quota].bytes;
     const value = JSON.stringify('x'.repeat(length));
     for (let n = 1; n <= 300; n += 1)
-      full.merge(testRecord({ author: eve, key: `${partOf(eve.id)}${n}`, value, sequence: n }), 1_000);
-    expect(full.quotas[quota].bytes - before).toBeLessThanOrEqual(RESERVED_SHARE * LARGE_MAX);
+      full.merge(
+        testRecord({ author: eve, key: `${getReservedPrefix(eve.id)}${n}`, value, sequence: n }),
+        1_000,
+      );
+    expect(full.quotas[quota].bytes - before).toBeLessThanOrEqual(RESERVED_KEY_ALLOWANCE * LARGE_MAX);
   });
 
   /** Overwrites of equal size take more room than the records of a batch, which shared their seal. */
@@ -86,7 +89,7 @@ describe.each([
       if (write(entries) && write(entries)) written.push(...entries);
     }
     for (const entry of written) write([entry]);
-    expect(replica.quotas[quota].bytes).toBeGreaterThan((1 + RESERVED_SHARE) * LARGE_MAX);
+    expect(replica.quotas[quota].bytes).toBeGreaterThan((1 + RESERVED_KEY_ALLOWANCE) * LARGE_MAX);
     return replica;
   }
 });
@@ -102,7 +105,7 @@ it('counts the deadlines of values that expire', () => {
 it('keeps no more for the deadline of a long key than it counts', () => {
   const replica = replicaOf(ada);
   replica.write([{ key: 'k'.repeat(500), value: '1', expiresAt: 9_000 }], null, 1_000);
-  const deadline = replica.deadlines.own.popDue(9_000);
+  const deadline = replica.deadlines.own.popEarliestDue(9_000);
   expect(deadline).not.toBeNull();
   expect(Object.values(deadline ?? {}).join('').length).toBeLessThan(DEADLINE_BYTES);
 });
@@ -123,10 +126,10 @@ function filled(value = '1') {
 function pass(from: Replica, to: Replica, entries: readonly WriteEntry[]): readonly string[] {
   const written = from.write(entries, null, 1_000);
   from.seal();
-  return written.ok ? written.records.map((record) => to.merge(trustStored(record), 1_000)) : [];
+  return written.ok ? written.records.map((record) => to.merge(trustStoredRecord(record), 1_000)) : [];
 }
 
-function replicaOf(identity: typeof ada, limits: QuotaOptions = { bytesMax: BYTES_MAX }): Replica {
+function replicaOf(identity: typeof ada, limits: QuotaOptions = { maxMemoryBytes: BYTES_MAX }): Replica {
   return new Replica(
     { self: identity.id, sign: (bytes) => identity.sign(bytes) },
     { ...REPLICA_DEFAULTS, ...limits },

@@ -2,12 +2,12 @@
  * Checks for the replica (replica.ts) whether new records fit. There are three limits: a quota for the memory, a quota
  * for the size of the store (quota.ts implements both), and the free space on the store's disk.
  */
-import { unsealedBytes } from './former-record.ts';
+import { getUnsealedLength } from './former-record.ts';
 import { DEADLINE_BYTES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
-import { Quota, type LiveOf } from './quota.ts';
+import { Quota, type LiveRecordLookup } from './quota.ts';
 import type { SignedRecord } from './record.ts';
-import type { Usage } from './write.ts';
+import type { QuotaUsage } from './write.ts';
 
 /**
  * Guards the free space on the store's disk. The protocol core uses it only for records from other members. The runtime
@@ -24,14 +24,14 @@ export interface QuotaOptions {
   /** With null, the default, the disk is assumed to have room for everything. */
   readonly disk?: DiskQuota | null;
   /** The most memory that the records may take. By default there is no limit. */
-  readonly bytesMax?: number;
+  readonly maxMemoryBytes?: number;
   /** The most space that the records may take in the store. By default there is no limit. */
-  readonly storeBytesMax?: number;
+  readonly maxStoreBytes?: number;
 }
 
 /** Describes a quota that has no room for a write. */
-export interface Full extends Usage {
-  readonly of: 'memory' | 'store';
+export interface ExceededQuota extends QuotaUsage {
+  readonly quota: 'memory' | 'store';
 }
 
 export class Quotas {
@@ -43,49 +43,52 @@ export class Quotas {
 
   constructor(liveRecords: LiveRecords, options: QuotaOptions) {
     const { records, deadlines } = liveRecords;
-    const { bytesMax = Infinity, storeBytesMax = Infinity, disk = null } = options;
+    const { maxMemoryBytes = Infinity, maxStoreBytes = Infinity, disk = null } = options;
     this.#diskQuota = disk;
     this.#records = records;
     this.#deadlines = deadlines;
 
     const estimateMemoryBytes = (record: SignedRecord): number => {
       const deadlineBytes = record.expiresAt === undefined ? 0 : DEADLINE_BYTES;
-      return records.costOf(record) + deadlineBytes;
+      return records.estimateMemoryCost(record) + deadlineBytes;
     };
-    const getReservedBytes = (): number => records.reservedBytes;
-    this.#memoryQuota = new Quota(bytesMax, estimateMemoryBytes, getReservedBytes);
-    this.#storeQuota = new Quota(storeBytesMax, unsealedBytes, getReservedBytes);
+    const getReservedBytes = (): number => records.reservedKeyBytes;
+    this.#memoryQuota = new Quota(maxMemoryBytes, estimateMemoryBytes, getReservedBytes);
+    this.#storeQuota = new Quota(maxStoreBytes, getUnsealedLength, getReservedBytes);
   }
 
   /** The memory that the records and their expiry times take, and its limit. */
-  get memory(): Usage {
+  get memory(): QuotaUsage {
     const deadlineCount = this.#deadlines.own.count + this.#deadlines.others.count;
-    const bytes = this.#records.bytes + DEADLINE_BYTES * deadlineCount;
-    return { bytes, bytesMax: this.#memoryQuota.bytesMax };
+    const bytes = this.#records.estimatedMemoryBytes + DEADLINE_BYTES * deadlineCount;
+    return { bytes, maxBytes: this.#memoryQuota.maxBytes };
   }
 
   /** The space that the records take in the store, and its limit. */
-  get store(): Usage {
-    return { bytes: this.#records.storeBytes, bytesMax: this.#storeQuota.bytesMax };
+  get store(): QuotaUsage {
+    return { bytes: this.#records.estimatedDiskBytes, maxBytes: this.#storeQuota.maxBytes };
   }
 
   /** Returns the quota that the records of a local write would exceed, or null if the records fit. */
-  refusal(records: readonly SignedRecord[], getLiveRecords: LiveOf): Full | null {
-    if (!this.#memoryQuota.mayWrite(this.memory.bytes, records, getLiveRecords)) {
-      return { of: 'memory', ...this.memory };
+  findExceededQuota(
+    records: readonly SignedRecord[],
+    getLiveRecords: LiveRecordLookup,
+  ): ExceededQuota | null {
+    if (!this.#memoryQuota.canWrite(this.memory.bytes, records, getLiveRecords)) {
+      return { quota: 'memory', ...this.memory };
     }
-    if (!this.#storeQuota.mayWrite(this.store.bytes, records, getLiveRecords)) {
-      return { of: 'store', ...this.store };
+    if (!this.#storeQuota.canWrite(this.store.bytes, records, getLiveRecords)) {
+      return { quota: 'store', ...this.store };
     }
     return null;
   }
 
   /** Returns whether a record from another member fits. If so, and it is not a delete, reserves disk space. */
-  mayMerge(record: SignedRecord, getLiveRecords: LiveOf): boolean {
-    const { tombstoneBytes } = this.#records;
-    if (!this.#memoryQuota.mayMerge(this.memory.bytes, record, getLiveRecords, tombstoneBytes.memory))
+  tryAdmitRecord(record: SignedRecord, getLiveRecords: LiveRecordLookup): boolean {
+    const { tombstoneUsage } = this.#records;
+    if (!this.#memoryQuota.canMerge(this.memory.bytes, record, getLiveRecords, tombstoneUsage.memoryBytes))
       return false;
-    if (!this.#storeQuota.mayMerge(this.store.bytes, record, getLiveRecords, tombstoneBytes.store))
+    if (!this.#storeQuota.canMerge(this.store.bytes, record, getLiveRecords, tombstoneUsage.diskBytes))
       return false;
 
     const isDelete = record.value === null;
@@ -95,9 +98,9 @@ export class Quotas {
 
   /** Returns whether enough space is free to request the records again that were refused for lack of space. */
   hasHeadroom(): boolean {
-    const { tombstoneBytes } = this.#records;
-    if (!this.#memoryQuota.hasHeadroom(this.memory.bytes, tombstoneBytes.memory)) return false;
-    if (!this.#storeQuota.hasHeadroom(this.store.bytes, tombstoneBytes.store)) return false;
+    const { tombstoneUsage } = this.#records;
+    if (!this.#memoryQuota.hasHeadroom(this.memory.bytes, tombstoneUsage.memoryBytes)) return false;
+    if (!this.#storeQuota.hasHeadroom(this.store.bytes, tombstoneUsage.diskBytes)) return false;
     return this.#diskQuota?.hasHeadroom() ?? true;
   }
 }

@@ -14,7 +14,7 @@ import { always, sometimes } from '../assertions.ts';
 export type Ranges = number[];
 
 /** The shared empty list. It must never be modified. */
-export const NONE: Ranges = [];
+export const NO_RANGES: Ranges = [];
 
 /**
  * Adds the numbers from `from` to `to` to the list, in place.
@@ -22,7 +22,7 @@ export const NONE: Ranges = [];
  * @param ranges A list that is not empty.
  * @returns The change in the number of ranges, which is negative if gaps were closed.
  */
-export function insert(ranges: Ranges, from: number, to: number): number {
+export function insertRange(ranges: Ranges, from: number, to: number): number {
   always(from <= to && ranges.length > 0, 'no range and no list of ranges is empty');
 
   // In the usual case, the new numbers directly follow the last range.
@@ -33,7 +33,7 @@ export function insert(ranges: Ranges, from: number, to: number): number {
   }
 
   // All ranges that overlap or adjoin the new range are merged with it.
-  const startIndex = firstTouching(ranges, from);
+  const startIndex = findFirstTouchingIndex(ranges, from);
   let endIndex = startIndex;
   let mergedFrom = from;
   let mergedTo = to;
@@ -54,7 +54,7 @@ export function insert(ranges: Ranges, from: number, to: number): number {
 }
 
 /** Returns the `maxCount` longest ranges in their original order. Among equally long ranges, the earliest are kept. */
-export function longestOf(ranges: Ranges, maxCount: number): Ranges {
+export function selectLongestRanges(ranges: Ranges, maxCount: number): Ranges {
   const rangeCount = ranges.length / 2;
   if (rangeCount <= maxCount) return ranges;
 
@@ -78,9 +78,9 @@ export function longestOf(ranges: Ranges, maxCount: number): Ranges {
 }
 
 /** Returns whether the set contains all numbers from `from` to `to`. */
-export function holds(ranges: Ranges, from: number, to: number): boolean {
+export function containsRange(ranges: Ranges, from: number, to: number): boolean {
   // Only the first range that ends at `to` or later can contain all of the numbers.
-  const index = firstTouching(ranges, to + 1);
+  const index = findFirstTouchingIndex(ranges, to + 1);
   return index < ranges.length && (ranges[index] ?? 0) <= from;
 }
 
@@ -88,7 +88,7 @@ export function holds(ranges: Ranges, from: number, to: number): boolean {
  * Finds the first range that ends at `value - 1` or later, which is the first range that could contain or adjoin the
  * value. Returns the index of that range's lower bound, or the length of the list if there is no such range.
  */
-export function firstTouching(ranges: Ranges, value: number): number {
+export function findFirstTouchingIndex(ranges: Ranges, value: number): number {
   // This is a binary search over the numbers of the ranges, not over the indexes of their bounds.
   let low = 0;
   let high = ranges.length / 2;
@@ -102,7 +102,7 @@ export function firstTouching(ranges: Ranges, value: number): number {
 }
 
 /** Returns a new list with the numbers that are in `ranges` but not in `excludedRanges`. */
-export function cutOut(ranges: Ranges, excludedRanges: Ranges): Ranges {
+export function subtractRanges(ranges: Ranges, excludedRanges: Ranges): Ranges {
   const difference: Ranges = [];
   let firstExcludedIndex = 0;
 

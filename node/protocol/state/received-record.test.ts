@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../codec.ts';
 import { readRecords, writeRecords } from '../record-list.ts';
-import { keptForm } from './kept-record.ts';
-import { decodeRecord, trustStored, type SignedRecord } from './record.ts';
+import { toStoredForm } from './stored-form.ts';
+import { decodeRecord, trustStoredRecord, type SignedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
 const ada = testIdentity(1);
@@ -18,8 +18,8 @@ describe('a record out of a message', () => {
     writer.write([{ key: 'large', value: `"${'x'.repeat(9_000)}"` }], null, 1_000);
     const large = writer.drainChanges()?.put.map(({ record }) => record) ?? [];
     for (const record of received([...testCommits(ada, [1, 3, 16]).flat(), ...large])) {
-      const { kept, ...alone } = record;
-      expect(Buffer.from(keptForm(alone)).equals(kept ?? Buffer.alloc(0))).toBe(true);
+      const { storedForm, ...alone } = record;
+      expect(Buffer.from(toStoredForm(alone)).equals(storedForm ?? Buffer.alloc(0))).toBe(true);
     }
   });
 
@@ -42,7 +42,7 @@ describe('a record out of a message', () => {
           const result = writers[author]?.write([{ key, value }], null, wallMs);
           if (result?.ok !== true) return [];
           const written = writers[author]?.drainChanges()?.put.map(({ record }) => record) ?? [];
-          if (isHeard) for (const one of written) writers[1 - author]?.merge(trustStored(one), wallMs);
+          if (isHeard) for (const one of written) writers[1 - author]?.merge(trustStoredRecord(one), wallMs);
           return written;
         });
         // In another order, and some of them twice.
@@ -51,7 +51,7 @@ describe('a record out of a message', () => {
         const plain = replicaOf(eve);
         const fresh = replicaOf(eve);
         const outcomes = (replica: Replica, some: readonly SignedRecord[]) =>
-          some.map((record) => replica.merge(trustStored(record), 1_500));
+          some.map((record) => replica.merge(trustStoredRecord(record), 1_500));
         const alone = list.map(({ bytes }) => decodeRecord(bytes));
         expect(outcomes(fresh, received(list))).toEqual(outcomes(plain, alone));
         expect(seenOf(fresh)).toEqual(seenOf(plain));
@@ -77,17 +77,20 @@ function replicaOf(author: ReturnType<typeof testIdentity>): Replica {
 function seenOf(replica: Replica) {
   const changes = replica.drainChanges();
   return {
-    root: replica.root(),
-    size: replica.size(),
-    reserved: replica.reserved.drainChanged(),
-    records: replica.recordCount(),
+    root: replica.getRoot(),
+    size: replica.countKeys(),
+    reserved: replica.reservedKeys.drainChanged(),
+    records: replica.countRecords(),
     tombstones: replica.tombstoneCount,
-    vector: [...replica.vector.dots(null)],
-    live: [...replica.keysIn()].map((key) => replica.live(key).map(({ id }) => id)),
-    put: changes?.put.map(({ serial, record }) => [serial, Buffer.from(keptForm(record)).toString('hex')]),
+    vector: [...replica.vector.iterateDots(null)],
+    live: [...replica.iterateKeys()].map((key) => replica.getLiveRecords(key).map(({ id }) => id)),
+    put: changes?.put.map(({ serial, record }) => [
+      serial,
+      Buffer.from(toStoredForm(record)).toString('hex'),
+    ]),
     remove: changes?.remove,
     before: [...(changes?.before ?? [])].map(([key, live]) => [key, live.map(({ id }) => id)]),
     clock: [changes?.wallMs, changes?.counter, changes?.sequence],
-    found: replica.trie.ids('', 1_000).map((id) => replica.record(id)?.key),
+    found: replica.trie.listRecordIds('', 1_000).map((id) => replica.findRecord(id)?.key),
   };
 }

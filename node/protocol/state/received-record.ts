@@ -5,17 +5,17 @@
  * calls this file.
  */
 import { CodecError, type ByteReader } from '../codec.ts';
-import { DIGEST_BYTES, ID_AT, PATH_AT, RECORD_AT } from './kept-record.ts';
-import { writePath } from './merkle.ts';
+import { DIGEST_BYTES, STORED_ID_OFFSET, STORED_PATH_OFFSET, STORED_RECORD_OFFSET } from './stored-form.ts';
+import { writeKeyPath } from './merkle.ts';
 import {
-  AUTHOR_AT,
-  FLAGS_AT,
-  readFrom,
+  RECORD_AUTHOR_OFFSET,
+  RECORD_FLAGS_OFFSET,
+  readFieldsAfterDot,
   RECORD_VERSION,
-  STAMP_AT,
-  writeId,
+  RECORD_TIMESTAMP_OFFSET,
+  writeRecordId,
   type Dot,
-  type Signed,
+  type SignedStatement,
   type SignedRecord,
 } from './record.ts';
 
@@ -26,10 +26,10 @@ import {
 const MAX_POOLED_BYTES = 1_024;
 
 /** The sequence number is a u64 that directly precedes the timestamp in the canonical encoding. */
-const SEQUENCE_OFFSET = STAMP_AT - 8;
+const SEQUENCE_OFFSET = RECORD_TIMESTAMP_OFFSET - 8;
 
 /** The fields of a record that a message does not repeat in each record, and that the caller has already read. */
-export interface Received {
+export interface ReceivedRecordHeader {
   /** The author's public key, as 32 bytes. */
   readonly author: Uint8Array;
   /** The author's id and the record's sequence number. */
@@ -38,10 +38,10 @@ export interface Received {
   /** The space to leave for the seal (the signature and its proof), which the caller writes later. */
   readonly sealBytes: number;
   /** The statement that the author must have signed. The caller may fill in its `message` later. */
-  readonly signed: Signed;
+  readonly signedStatement: SignedStatement;
 }
 
-export type ReceivedRecord = SignedRecord & { readonly kept: Buffer };
+export type ReceivedRecord = SignedRecord & { readonly storedForm: Buffer };
 
 /**
  * Reads one record from a message.
@@ -51,30 +51,43 @@ export type ReceivedRecord = SignedRecord & { readonly kept: Buffer };
  * @param maxBytes The greatest length that is accepted.
  * @throws CodecError if the bytes are not a valid record.
  */
-export function receiveRecord(reader: ByteReader, header: Received, maxBytes: number): ReceivedRecord {
-  const length = reader.varint();
+export function readReceivedRecord(
+  reader: ByteReader,
+  header: ReceivedRecordHeader,
+  maxBytes: number,
+): ReceivedRecord {
+  const length = reader.readVarint();
   if (length > maxBytes) throw new CodecError(`block of ${length} bytes, at most ${maxBytes}`);
-  if (length > reader.remaining) throw new CodecError(`${length} bytes wanted, ${reader.remaining} left`);
+  if (length > reader.remainingBytes)
+    throw new CodecError(`${length} bytes wanted, ${reader.remainingBytes} left`);
 
   // The bytes are first copied into the stored form, without advancing the reader.
-  const { dot, flags, sealBytes, signed } = header;
-  const bodyBytes = STAMP_AT + length;
-  const kept = allocateBuffer(RECORD_AT + bodyBytes + sealBytes);
-  writeHeader(header, kept);
-  reader.copyAhead(length, kept, RECORD_AT + STAMP_AT);
+  const { dot, flags, sealBytes, signedStatement } = header;
+  const bodyBytes = RECORD_TIMESTAMP_OFFSET + length;
+  const storedForm = allocateBuffer(STORED_RECORD_OFFSET + bodyBytes + sealBytes);
+  writeHeader(header, storedForm);
+  reader.peekInto(length, storedForm, STORED_RECORD_OFFSET + RECORD_TIMESTAMP_OFFSET);
 
   // The same bytes are then parsed and validated.
-  const expectedRemainingBytes = reader.remaining - length;
-  const { key, value, expiresAt, context, stamp } = readFrom(reader, dot, flags);
-  if (reader.remaining !== expectedRemainingBytes) {
+  const expectedRemainingBytes = reader.remainingBytes - length;
+  const { key, value, expiresAt, context, stamp } = readFieldsAfterDot(reader, dot, flags);
+  if (reader.remainingBytes !== expectedRemainingBytes) {
     throw new CodecError(`record that does not fill its ${length} bytes`);
   }
 
-  writePath(key, kept, PATH_AT);
-  writeId(kept, RECORD_AT, bodyBytes, kept, ID_AT);
-  const id = kept.toString('hex', ID_AT, ID_AT + DIGEST_BYTES) as SignedRecord['id'];
-  const bytes = new Uint8Array(kept.buffer, kept.byteOffset + RECORD_AT, bodyBytes + sealBytes);
-  return { key, value, expiresAt, dot, context, stamp, id, bytes, signed, kept };
+  writeKeyPath(key, storedForm, STORED_PATH_OFFSET);
+  writeRecordId(storedForm, STORED_RECORD_OFFSET, bodyBytes, storedForm, STORED_ID_OFFSET);
+  const id = storedForm.toString(
+    'hex',
+    STORED_ID_OFFSET,
+    STORED_ID_OFFSET + DIGEST_BYTES,
+  ) as SignedRecord['id'];
+  const bytes = new Uint8Array(
+    storedForm.buffer,
+    storedForm.byteOffset + STORED_RECORD_OFFSET,
+    bodyBytes + sealBytes,
+  );
+  return { key, value, expiresAt, dot, context, stamp, id, bytes, signedStatement, storedForm };
 }
 
 function allocateBuffer(length: number): Buffer {
@@ -82,28 +95,28 @@ function allocateBuffer(length: number): Buffer {
 }
 
 /** Writes the first fields of the canonical encoding: the version, flags, author and sequence number. */
-function writeHeader({ author, dot, flags }: Received, storedForm: Buffer): void {
-  storedForm[RECORD_AT] = RECORD_VERSION;
-  storedForm[RECORD_AT + FLAGS_AT] = flags;
-  storedForm.set(author, RECORD_AT + AUTHOR_AT);
+function writeHeader({ author, dot, flags }: ReceivedRecordHeader, storedForm: Buffer): void {
+  storedForm[STORED_RECORD_OFFSET] = RECORD_VERSION;
+  storedForm[STORED_RECORD_OFFSET + RECORD_FLAGS_OFFSET] = flags;
+  storedForm.set(author, STORED_RECORD_OFFSET + RECORD_AUTHOR_OFFSET);
 
   const highWord = Math.floor(dot.sequence / 2 ** 32);
   const lowWord = dot.sequence % 2 ** 32;
-  storedForm.writeUInt32BE(highWord, RECORD_AT + SEQUENCE_OFFSET);
-  storedForm.writeUInt32BE(lowWord, RECORD_AT + SEQUENCE_OFFSET + 4);
+  storedForm.writeUInt32BE(highWord, STORED_RECORD_OFFSET + SEQUENCE_OFFSET);
+  storedForm.writeUInt32BE(lowWord, STORED_RECORD_OFFSET + SEQUENCE_OFFSET + 4);
 }
 
 /**
  * Returns whether the record was decoded from a message. Its bytes may then be part of a pool buffer of 64 KiB, which a
  * cache would keep alive by holding the record.
  */
-export function isShared(record: SignedRecord): boolean {
-  return record.kept !== undefined;
+export function mayUsePooledMemory(record: SignedRecord): boolean {
+  return record.storedForm !== undefined;
 }
 
 /** Returns an equal record whose bytes are not part of a pool buffer. The bytes are copied if necessary. */
-export function unshared(record: SignedRecord): SignedRecord {
-  if (!isShared(record)) return record;
+export function detachFromPool(record: SignedRecord): SignedRecord {
+  if (!mayUsePooledMemory(record)) return record;
 
   const { key, value, expiresAt, dot, context, stamp, id, bytes } = record;
   return { key, value, expiresAt, dot, context, stamp, id, bytes: new Uint8Array(bytes) };

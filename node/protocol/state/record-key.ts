@@ -10,12 +10,12 @@ import { RECORD_LIMITS } from './record.ts';
 const BYTES_BEFORE_KEY = 1 + 1 + PUBLIC_KEY_BYTES + 8 + 6 + 2;
 
 /** Returns the key in a record's canonical encoding, or null if no key can be read. */
-export function keyHint(bytes: Uint8Array): string | null {
+export function tryReadRecordKey(bytes: Uint8Array): string | null {
   try {
     const reader = new ByteReader(bytes);
     // The fields before the key are skipped.
-    reader.bytes(BYTES_BEFORE_KEY);
-    const key = reader.text16(RECORD_LIMITS.keyBytesMax);
+    reader.readBytes(BYTES_BEFORE_KEY);
+    const key = reader.readText16(RECORD_LIMITS.maxKeyBytes);
     return key === '' ? null : key;
   } catch (error) {
     if (error instanceof CodecError) return null;

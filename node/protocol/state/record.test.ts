@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { CodecError } from '../codec.ts';
 import {
-  bodyBytesOf,
+  computeBodyLength,
   decodeRecord,
-  draftRecord,
+  createDraftRecord,
   RECORD_LIMITS,
   signRecord,
   verifyRecord,
@@ -69,8 +69,8 @@ describe('record', () => {
         const record = decodeOrRefuse(input);
         if (record === null) return;
         const { key, value, expiresAt, dot, context, stamp } = record;
-        const again = draftRecord({ key, value, expiresAt, dot, context, stamp });
-        expect(Buffer.compare(again.bytes, input.subarray(0, bodyBytesOf(input)))).toBe(0);
+        const again = createDraftRecord({ key, value, expiresAt, dot, context, stamp });
+        expect(Buffer.compare(again.bytes, input.subarray(0, computeBodyLength(input)))).toBe(0);
         expect(again.id).toBe(record.id);
       }),
       { numRuns: 1000 },
@@ -127,7 +127,7 @@ describe('record', () => {
 
   it('is refused when it exceeds narrower limits', () => {
     const { bytes } = contextRecord();
-    for (const narrower of [{ keyBytesMax: 1 }, { valueBytesMax: 1 }, { contextMax: 1 }]) {
+    for (const narrower of [{ maxKeyBytes: 1 }, { maxValueBytes: 1 }, { maxContextRanges: 1 }]) {
       expect(() => decodeRecord(bytes, { ...RECORD_LIMITS, ...narrower })).toThrow(CodecError);
     }
   });

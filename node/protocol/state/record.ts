@@ -23,19 +23,19 @@
  */
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
-import type { Stamp } from './clock.ts';
-import { HASH_BYTES, rootFrom } from './log/commit-tree.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId, type RecordId } from '../ids.ts';
+import type { Timestamp } from './clock.ts';
+import { HASH_BYTES, computeRootFromPath } from './log/commit-tree.ts';
 import {
   COMMIT_DOMAIN,
   Seal,
-  SEAL_BYTES_MAX,
-  SEAL_HEAD_BYTES,
-  statementFrom,
-  statementOf,
-  writeSealHead,
+  MAX_SEAL_BYTES,
+  SEAL_HEADER_BYTES,
+  rebuildCommitStatement,
+  encodeCommitStatement,
+  writeSealHeader,
 } from './log/commit.ts';
-import { sha256, writeDigest } from './memory/hash-words.ts';
+import { computeSha256, writeDigest } from './memory/digest-buffers.ts';
 import { verifySignature } from './signature.ts';
 
 /** Identifies one write by its author and the author's sequence number. */
@@ -52,7 +52,7 @@ export interface DotRange extends Dot {
 }
 
 /** Creates the range that begins just above `after`, and ends with the given dot. */
-export function dotRange({ author, sequence }: Dot, after: number): DotRange {
+export function createDotRange({ author, sequence }: Dot, after: number): DotRange {
   return after === 0 ? { author, sequence } : { author, sequence, after };
 }
 
@@ -70,7 +70,7 @@ export interface LatticeRecord {
    */
   readonly context: readonly DotRange[];
   /** The record's timestamp. */
-  readonly stamp: Stamp;
+  readonly stamp: Timestamp;
 }
 
 /** A record with its seal, which may not have been verified yet. */
@@ -82,16 +82,16 @@ export interface SignedRecord extends LatticeRecord {
    * The cached result of `getSignedStatement`. Records that arrived together in a message have it, so that the
    * statement of their commit is computed only once.
    */
-  readonly signed?: Signed;
+  readonly signedStatement?: SignedStatement;
   /**
    * The cached result of `toStoredForm` (stored-form.ts). Records that arrived in a message have it. `bytes` is then a
    * view of the end of this buffer.
    */
-  readonly kept?: Buffer;
+  readonly storedForm?: Buffer;
 }
 
 /** The statement that an author signed for a commit, with the signature. */
-export interface Signed {
+export interface SignedStatement {
   /** The encoded statement, which includes the author's public key. */
   readonly message: Uint8Array;
   readonly signature: Uint8Array;
@@ -113,20 +113,20 @@ export interface DraftRecord extends SignedRecord {
 }
 
 export interface RecordLimits {
-  readonly keyBytesMax: number;
-  readonly valueBytesMax: number;
+  readonly maxKeyBytes: number;
+  readonly maxValueBytes: number;
   /** The most ranges in a context, each of which takes 48 bytes. `computeContext` shortens a longer context. */
-  readonly contextMax: number;
+  readonly maxContextRanges: number;
 }
 
-export const RECORD_LIMITS: RecordLimits = { keyBytesMax: 512, valueBytesMax: 65_536, contextMax: 256 };
+export const RECORD_LIMITS: RecordLimits = { maxKeyBytes: 512, maxValueBytes: 65_536, maxContextRanges: 256 };
 
 export const RECORD_VERSION = 2;
 
 // These are the values of the flags byte.
 const PLAIN_VALUE_FLAG = 0;
-export const TOMBSTONE = 1;
-export const EXPIRES = 2;
+export const TOMBSTONE_FLAG = 1;
+export const EXPIRES_FLAG = 2;
 
 // These are the sizes of the fields in the canonical encoding.
 const SEQUENCE_BYTES = 8;
@@ -140,10 +140,10 @@ const VALUE_LENGTH_BYTES = 4;
 export const EXPIRY_BYTES = 6;
 
 // These are the offsets of the fields that have a fixed position.
-export const FLAGS_AT = 1;
-export const AUTHOR_AT = FLAGS_AT + 1;
-export const STAMP_AT = AUTHOR_AT + DOT_BYTES;
-const KEY_LENGTH_OFFSET = STAMP_AT + TIMESTAMP_BYTES;
+export const RECORD_FLAGS_OFFSET = 1;
+export const RECORD_AUTHOR_OFFSET = RECORD_FLAGS_OFFSET + 1;
+export const RECORD_TIMESTAMP_OFFSET = RECORD_AUTHOR_OFFSET + DOT_BYTES;
+const KEY_LENGTH_OFFSET = RECORD_TIMESTAMP_OFFSET + TIMESTAMP_BYTES;
 
 /** The most bytes that a body takes apart from its key, its context and its value. */
 const MAX_OVERHEAD_BYTES =
@@ -164,7 +164,7 @@ export function signRecord(
   sign: (bytes: Uint8Array) => Uint8Array,
   limits: RecordLimits = RECORD_LIMITS,
 ): VerifiedRecord {
-  const record = draftRecord(fields, limits);
+  const record = createDraftRecord(fields, limits);
   const { id, dot, bytes: body } = record;
 
   // The commit's Merkle tree has this record as its only leaf, and a hash of zeros means "no previous commit".
@@ -172,14 +172,20 @@ export function signRecord(
   const leafIndex = 0;
   const emptyPath = new Uint8Array(0);
   const previousCommitHash = new Uint8Array(HASH_BYTES);
-  const root = rootFrom(id, leafCount, leafIndex, emptyPath);
-  const statement = statementOf(publicKeyOf(dot.author), dot.sequence, leafCount, previousCommitHash, root);
+  const root = computeRootFromPath(id, leafCount, leafIndex, emptyPath);
+  const statement = encodeCommitStatement(
+    toPublicKey(dot.author),
+    dot.sequence,
+    leafCount,
+    previousCommitHash,
+    root,
+  );
   const signature = sign(statement);
 
-  record.bytes = new Uint8Array(body.length + SEAL_HEAD_BYTES);
+  record.bytes = new Uint8Array(body.length + SEAL_HEADER_BYTES);
   record.bytes.set(body);
-  const commitHead = { leaves: leafCount, previous: previousCommitHash, signature };
-  writeSealHead(commitHead, leafIndex, record.bytes, body.length);
+  const commitHead = { leafCount, previousHash: previousCommitHash, signature };
+  writeSealHeader(commitHead, leafIndex, record.bytes, body.length);
   return record as SignedRecord as VerifiedRecord;
 }
 
@@ -188,7 +194,7 @@ export function signRecord(
  *
  * @throws CodecError if the fields do not form a valid record.
  */
-export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD_LIMITS): DraftRecord {
+export function createDraftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD_LIMITS): DraftRecord {
   const { key, value, expiresAt, dot, context, stamp } = fields;
   validateDotAndContext(dot, context);
   if (value !== null) validateJson(value);
@@ -199,31 +205,31 @@ export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD
   validateSizes(fields, limits);
 
   const bytes = writer.finish();
-  const id = idOf(bytes, bytes.length);
+  const id = computeRecordId(bytes, bytes.length);
   return { key, value, expiresAt, dot, context, stamp, id, bytes } as DraftRecord;
 }
 
 function writeBody(writer: ByteWriter, fields: LatticeRecord): void {
   const { key, value, expiresAt, dot, context, stamp: timestamp } = fields;
-  writer.u8(RECORD_VERSION).u8(flagsOf(fields));
-  writer.bytes(publicKeyOf(dot.author)).u64(dot.sequence);
-  writer.u48(timestamp.wallMs).u16(timestamp.counter);
-  writer.text16(key);
+  writer.writeU8(RECORD_VERSION).writeU8(getRecordFlags(fields));
+  writer.writeBytes(toPublicKey(dot.author)).writeU64(dot.sequence);
+  writer.writeU48(timestamp.wallMs).writeU16(timestamp.counter);
+  writer.writeText16(key);
 
-  writer.u16(context.length);
+  writer.writeU16(context.length);
   for (const range of context) {
-    writer.bytes(publicKeyOf(range.author));
-    writer.u64(range.sequence).u64(range.after ?? 0);
+    writer.writeBytes(toPublicKey(range.author));
+    writer.writeU64(range.sequence).writeU64(range.after ?? 0);
   }
 
-  writer.text32(value ?? '');
-  if (expiresAt !== undefined) writer.u48(expiresAt);
+  writer.writeText32(value ?? '');
+  if (expiresAt !== undefined) writer.writeU48(expiresAt);
 }
 
 /** Returns the flags byte of the record's encoding. A tombstone never expires, so the flags are never combined. */
-export function flagsOf({ value, expiresAt }: LatticeRecord): number {
-  if (value === null) return TOMBSTONE;
-  return expiresAt === undefined ? PLAIN_VALUE_FLAG : EXPIRES;
+export function getRecordFlags({ value, expiresAt }: LatticeRecord): number {
+  if (value === null) return TOMBSTONE_FLAG;
+  return expiresAt === undefined ? PLAIN_VALUE_FLAG : EXPIRES_FLAG;
 }
 
 /**
@@ -232,26 +238,26 @@ export function flagsOf({ value, expiresAt }: LatticeRecord): number {
  * @throws CodecError unless the bytes are the canonical encoding of a valid record within the limits.
  */
 export function decodeRecord(bytes: Uint8Array, limits: RecordLimits = RECORD_LIMITS): SignedRecord {
-  const maxBytes = computeMaxBodyBytes(limits) + SEAL_BYTES_MAX;
+  const maxBytes = computeMaxBodyBytes(limits) + MAX_SEAL_BYTES;
   if (bytes.length > maxBytes) throw new CodecError(`record of ${bytes.length} bytes, at most ${maxBytes}`);
 
   const copiedBytes = new Uint8Array(bytes);
   const reader = new ByteReader(copiedBytes);
   const fields = readBody(reader, limits);
-  const bodyBytes = copiedBytes.length - reader.remaining;
+  const bodyBytes = copiedBytes.length - reader.remainingBytes;
 
   // The seal is read only because reading throws if the seal is malformed.
-  sealOf({ bytes: copiedBytes, dot: fields.dot });
-  return { ...fields, id: idOf(copiedBytes, bodyBytes), bytes: copiedBytes };
+  readRecordSeal({ bytes: copiedBytes, dot: fields.dot });
+  return { ...fields, id: computeRecordId(copiedBytes, bodyBytes), bytes: copiedBytes };
 }
 
 function readBody(reader: ByteReader, limits: RecordLimits): LatticeRecord {
-  const version = reader.u8();
+  const version = reader.readU8();
   if (version !== RECORD_VERSION) throw new CodecError(`record version ${version}`);
 
-  const flags = reader.u8();
+  const flags = reader.readU8();
   const dot = readDot(reader);
-  return readFrom(reader, dot, flags, limits);
+  return readFieldsAfterDot(reader, dot, flags, limits);
 }
 
 /**
@@ -259,32 +265,32 @@ function readBody(reader: ByteReader, limits: RecordLimits): LatticeRecord {
  *
  * @throws CodecError unless the bytes are the canonical encoding of valid fields within the limits.
  */
-export function readFrom(
+export function readFieldsAfterDot(
   reader: ByteReader,
   dot: Dot,
   flags: number,
   limits: RecordLimits = RECORD_LIMITS,
 ): LatticeRecord {
-  if (flags > EXPIRES) throw new CodecError(`record flags ${flags}`);
-  const timestamp: Stamp = { wallMs: reader.u48(), counter: reader.u16() };
+  if (flags > EXPIRES_FLAG) throw new CodecError(`record flags ${flags}`);
+  const timestamp: Timestamp = { wallMs: reader.readU48(), counter: reader.readU16() };
 
-  const key = reader.text16(limits.keyBytesMax);
+  const key = reader.readText16(limits.maxKeyBytes);
   if (key === '') throw new CodecError('empty key');
 
-  const rangeCount = reader.u16();
-  if (rangeCount > limits.contextMax) {
-    throw new CodecError(`context of ${rangeCount} ranges, at most ${limits.contextMax}`);
+  const rangeCount = reader.readU16();
+  if (rangeCount > limits.maxContextRanges) {
+    throw new CodecError(`context of ${rangeCount} ranges, at most ${limits.maxContextRanges}`);
   }
   const context = rangeCount === 0 ? EMPTY_CONTEXT : readContext(reader, rangeCount);
   validateDotAndContext(dot, context);
 
-  const isTombstone = flags === TOMBSTONE;
-  const valueText = reader.text32(limits.valueBytesMax);
+  const isTombstone = flags === TOMBSTONE_FLAG;
+  const valueText = reader.readText32(limits.maxValueBytes);
   if (isTombstone && valueText !== '') throw new CodecError('tombstone with a value');
   if (!isTombstone) validateJson(valueText);
   const value = isTombstone ? null : valueText;
 
-  const expiresAt = flags === EXPIRES ? reader.u48() : undefined;
+  const expiresAt = flags === EXPIRES_FLAG ? reader.readU48() : undefined;
   return { key, value, expiresAt, dot, context, stamp: timestamp };
 }
 
@@ -293,13 +299,13 @@ export function readFrom(
  *
  * @param bytes Must contain a valid record that begins at `recordOffset`.
  */
-export function bodyBytesOf(bytes: Uint8Array, recordOffset = 0): number {
+export function computeBodyLength(bytes: Uint8Array, recordOffset = 0): number {
   const keyOffset = recordOffset + KEY_LENGTH_OFFSET;
   const contextOffset = keyOffset + KEY_LENGTH_BYTES + readUint16(bytes, keyOffset);
   const valueOffset = contextOffset + RANGE_COUNT_BYTES + readUint16(bytes, contextOffset) * RANGE_BYTES;
   const valueEndOffset = valueOffset + VALUE_LENGTH_BYTES + readUint32(bytes, valueOffset);
 
-  const expiryBytes = bytes[recordOffset + FLAGS_AT] === EXPIRES ? EXPIRY_BYTES : 0;
+  const expiryBytes = bytes[recordOffset + RECORD_FLAGS_OFFSET] === EXPIRES_FLAG ? EXPIRY_BYTES : 0;
   return valueEndOffset + expiryBytes - recordOffset;
 }
 
@@ -318,29 +324,29 @@ function readUint32(bytes: Uint8Array, offset: number): number {
  *
  * @throws CodecError if the seal is malformed.
  */
-export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal {
-  return new Seal(bytes, bodyBytesOf(bytes), dot.sequence);
+export function readRecordSeal({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal {
+  return new Seal(bytes, computeBodyLength(bytes), dot.sequence);
 }
 
 /**
  * Returns the statement that the author must have signed if the record is genuine, with the signature from the seal.
  * All records of one commit have the same statement.
  */
-export function signedOf(record: SignedRecord): Signed {
-  if (record.signed !== undefined) return record.signed;
+export function getSignedStatement(record: SignedRecord): SignedStatement {
+  if (record.signedStatement !== undefined) return record.signedStatement;
 
   const { dot, id } = record;
-  const seal = sealOf(record);
-  return { message: statementFrom(dot.author, dot.sequence, id, seal), signature: seal.signature };
+  const seal = readRecordSeal(record);
+  return { message: rebuildCommitStatement(dot.author, dot.sequence, id, seal), signature: seal.signature };
 }
 
 /** Returns the same record if its author has signed it, and otherwise null. The check takes about 70 µs. */
 export function verifyRecord(record: SignedRecord): VerifiedRecord | null {
-  return verifySigned(signedOf(record)) ? (record as VerifiedRecord) : null;
+  return verifySignedStatement(getSignedStatement(record)) ? (record as VerifiedRecord) : null;
 }
 
 /** Returns whether the signature was made by the author that the statement names. */
-export function verifySigned({ message, signature }: Signed): boolean {
+export function verifySignedStatement({ message, signature }: SignedStatement): boolean {
   const authorOffset = COMMIT_DOMAIN.length;
   const authorPublicKey = message.subarray(authorOffset, authorOffset + PUBLIC_KEY_BYTES);
   // mutation point: check-signature
@@ -351,12 +357,14 @@ export function verifySigned({ message, signature }: Signed): boolean {
  * Marks a record from the local store as verified, without checking it. This node verified the record before storing
  * it, and the store's checksum protects its bytes.
  */
-export function trustStored(record: SignedRecord): VerifiedRecord {
+export function trustStoredRecord(record: SignedRecord): VerifiedRecord {
   return record as VerifiedRecord;
 }
 
 function computeMaxBodyBytes(limits: RecordLimits): number {
-  return MAX_OVERHEAD_BYTES + limits.keyBytesMax + limits.contextMax * RANGE_BYTES + limits.valueBytesMax;
+  return (
+    MAX_OVERHEAD_BYTES + limits.maxKeyBytes + limits.maxContextRanges * RANGE_BYTES + limits.maxValueBytes
+  );
 }
 
 const EMPTY_CONTEXT: readonly Dot[] = [];
@@ -365,14 +373,14 @@ function readContext(reader: ByteReader, rangeCount: number): readonly DotRange[
   const ranges: DotRange[] = [];
   while (ranges.length < rangeCount) {
     const lastDot = readDot(reader);
-    const after = reader.u64();
-    ranges.push(dotRange(lastDot, after));
+    const after = reader.readU64();
+    ranges.push(createDotRange(lastDot, after));
   }
   return ranges;
 }
 
 function readDot(reader: ByteReader): Dot {
-  return { author: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), sequence: reader.u64() };
+  return { author: toNodeId(reader.readBytes(PUBLIC_KEY_BYTES)), sequence: reader.readU64() };
 }
 
 /** Throws a CodecError unless the dot and the context follow the rules that `Dot` and `LatticeRecord` describe. */
@@ -401,17 +409,17 @@ function validateSizes({ key, value, context }: LatticeRecord, limits: RecordLim
   if (key === '') throw new CodecError('empty key');
 
   const keyBytes = Buffer.byteLength(key);
-  if (keyBytes > limits.keyBytesMax) {
-    throw new CodecError(`key of ${keyBytes} bytes, at most ${limits.keyBytesMax}`);
+  if (keyBytes > limits.maxKeyBytes) {
+    throw new CodecError(`key of ${keyBytes} bytes, at most ${limits.maxKeyBytes}`);
   }
 
   const valueBytes = value === null ? 0 : Buffer.byteLength(value);
-  if (valueBytes > limits.valueBytesMax) {
-    throw new CodecError(`value of ${valueBytes} bytes, at most ${limits.valueBytesMax}`);
+  if (valueBytes > limits.maxValueBytes) {
+    throw new CodecError(`value of ${valueBytes} bytes, at most ${limits.maxValueBytes}`);
   }
 
-  if (context.length > limits.contextMax) {
-    throw new CodecError(`context of ${context.length} ranges, at most ${limits.contextMax}`);
+  if (context.length > limits.maxContextRanges) {
+    throw new CodecError(`context of ${context.length} ranges, at most ${limits.maxContextRanges}`);
   }
 }
 
@@ -428,7 +436,7 @@ function validateJson(text: string): void {
  *
  * @param bytes Must begin with the body, which is `bodyBytes` long. Any further bytes are ignored.
  */
-export function idOf(bytes: Uint8Array, bodyBytes: number): RecordId {
+export function computeRecordId(bytes: Uint8Array, bodyBytes: number): RecordId {
   const hashInput = getHashInputBuffer(ID_DOMAIN.length + bodyBytes);
 
   // Both branches copy the body, and avoid creating a temporary view where they can.
@@ -442,7 +450,7 @@ export function idOf(bytes: Uint8Array, bodyBytes: number): RecordId {
 }
 
 /** Computes the id of the record whose body begins at `bodyOffset`, and writes the id into the target as 32 bytes. */
-export function writeId(
+export function writeRecordId(
   source: Buffer,
   bodyOffset: number,
   bodyBytes: number,
@@ -451,7 +459,7 @@ export function writeId(
 ): void {
   const hashInput = getHashInputBuffer(ID_DOMAIN.length + bodyBytes);
   source.copy(hashInput, ID_DOMAIN.length, bodyOffset, bodyOffset + bodyBytes);
-  writeDigest(sha256(hashInput), target, targetOffset);
+  writeDigest(computeSha256(hashInput), target, targetOffset);
 }
 
 const REUSED_BUFFER_BYTES = 2_048;

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { runToEnd } from '../cooperative-task.ts';
-import { compareStamps } from './clock.ts';
+import { compareTimestamps } from './clock.ts';
 import { CodecError } from '../codec.ts';
-import { canonicalOf, keptForm } from './kept-record.ts';
-import { doContradict, evidenceOf, claimOfRecord } from './log/contradiction.ts';
+import { getCanonicalBytes, toStoredForm } from './stored-form.ts';
+import { areContradictory, formatCommitEvidence, extractClaimFromRecord } from './log/contradiction.ts';
 import { Replica, REPLICA_DEFAULTS, type WriteResult } from './replica.ts';
-import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
+import { decodeRecord, trustStoredRecord, verifyRecord, type VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';
 
@@ -43,7 +43,7 @@ describe('replica', () => {
         expect(seenOf(loaded)).toEqual(seenOf(rebuilt(loaded, store)));
         const [next] = recordsOf(loaded.write([{ key: 'new', value: '1' }], null, 0));
         for (const { record } of store.records()) {
-          expect(next && compareStamps(next.stamp, record.stamp)).toBeGreaterThan(0);
+          expect(next && compareTimestamps(next.stamp, record.stamp)).toBeGreaterThan(0);
           if (record.dot.author === ada.id) expect(next?.dot.sequence).toBeGreaterThan(record.dot.sequence);
         }
       }),
@@ -60,9 +60,9 @@ describe('replica', () => {
         play(script, [replica, ...others], (at) => {
           // As at the end of each step: what members speak of, or have, is sealed.
           replica.seal();
-          const [id] = replica.trie.ids('', 1);
-          if (at % 10 === dropAt && id !== undefined) replica.evidence.concede(id);
-          if (at === collectAt) replica.collect(replica.lastSerial, Infinity, 3);
+          const [id] = replica.trie.listRecordIds('', 1);
+          if (at % 10 === dropAt && id !== undefined) replica.replacementChecker.handleReplacementClaim(id);
+          if (at === collectAt) replica.collectTombstones(replica.lastSerial, Infinity, 3);
           if (at % 7 === 0) store.commit(replica);
         });
         expectTrieOfLive(replica);
@@ -84,11 +84,11 @@ describe('replica', () => {
     const other = testRecord({ author: bob, key: 'other' });
     const records = [replaced, newer, replaced, other, other].map((record, at) => ({
       serial: at + 1,
-      bytes: keptForm(record),
+      bytes: toStoredForm(record),
     }));
     const replica = replicaOf(ada);
-    runToEnd(replica.loading(null, records, null, 0));
-    expect(replica.recordCount()).toBe(2);
+    runToEnd(replica.load(null, records, null, 0));
+    expect(replica.countRecords()).toBe(2);
     expectTrieOfLive(replica);
   });
 
@@ -98,11 +98,11 @@ describe('replica', () => {
         const [replica, ...others] = [ada, bob, eve].map(replicaOf);
         if (replica === undefined) return;
         play(script, [replica, ...others]);
-        const listed = replica.entriesAfter(null, 1000);
-        expect(replica.size()).toBe(listed.length);
-        expect(replica.trie.ids('', 1000)).toHaveLength(replica.recordCount());
+        const listed = replica.listEntriesAfter(null, 1000);
+        expect(replica.countKeys()).toBe(listed.length);
+        expect(replica.trie.listRecordIds('', 1000)).toHaveLength(replica.countRecords());
         expect(
-          listed.every(({ key, winner }) => replica.versionOf(key) !== null && winner.value !== null),
+          listed.every(({ key, winner }) => replica.getKeyVersion(key) !== null && winner.value !== null),
         ).toBe(true);
       }),
       { numRuns: 100 },
@@ -116,11 +116,11 @@ describe('replica', () => {
     const replacing = replica.write([{ key: 'k', value: '2' }], null, 10);
     const [replaced] = recordsOf(replacing);
     expect(replacing).toMatchObject({ written: [{ key: 'k', version: replaced?.id, created: false }] });
-    expect(created && replica.record(created.id)).toBeNull();
+    expect(created && replica.findRecord(created.id)).toBeNull();
     const [deleted] = recordsOf(replica.write([{ key: 'k', value: null }], null, 10));
     expect(replica.get('k')?.winner).toEqual(deleted);
-    expect(replica.versionOf('k')).toBeNull();
-    expect([replica.size(), replica.recordCount()]).toEqual([0, 1]);
+    expect(replica.getKeyVersion('k')).toBeNull();
+    expect([replica.countKeys(), replica.countRecords()]).toEqual([0, 1]);
     expect(replica.write([{ key: 'k', value: null }], null, 10)).toEqual({
       ok: false,
       reason: 'not-found',
@@ -143,7 +143,7 @@ describe('replica', () => {
     ];
     const refused = { ok: false, reason: 'not-found', key: 'none', index: 3, winner: null };
     expect(replica.write(batch, null, 10)).toEqual(refused);
-    expect([replica.size(), replica.drainChanges()]).toEqual([0, null]);
+    expect([replica.countKeys(), replica.drainChanges()]).toEqual([0, null]);
   });
 
   it('takes the later of two entries for one key', () => {
@@ -162,13 +162,13 @@ describe('replica', () => {
 
   it('writes nothing of a batch when one entry exceeds the limits', () => {
     const replica = replicaOf(ada);
-    const root = replica.root();
+    const root = replica.getRoot();
     const batch = [
       { key: 'a', value: '1' },
       { key: 'x'.repeat(513), value: '1' },
     ];
     expect(() => replica.write(batch, null, 10)).toThrow(CodecError);
-    expect(replica.root()).toBe(root);
+    expect(replica.getRoot()).toBe(root);
     expect(replica.drainChanges()).toBeNull();
     expect(recordsOf(replica.write([{ key: 'a', value: '1' }], null, 10))[0]?.dot.sequence).toBe(1);
   });
@@ -184,7 +184,7 @@ describe('replica', () => {
     });
     expect(write(null, { ifMatch: '*' })).toMatchObject({ ok: false, reason: 'not-found', winner: null });
     expect(write('1', { ifNoneMatch: '*' }).ok).toBe(true);
-    const version = replica.versionOf('k');
+    const version = replica.getKeyVersion('k');
     const winner = { version, author: ada.id, timestamp: 10, value: '1' };
     const refused = { ok: false, reason: 'precondition', version, winner };
     expect(write('2', { ifNoneMatch: '*' })).toEqual(refused);
@@ -196,12 +196,12 @@ describe('replica', () => {
   it('keeps concurrent writes as siblings, changes the version, and replaces all with the next write', () => {
     const replica = replicaOf(ada);
     const [own] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
-    const version = replica.versionOf('k');
+    const version = replica.getKeyVersion('k');
     const theirs = testRecord({ author: bob, key: 'k', value: '2' });
     expect(replica.merge(theirs, 1000)).toBe('fresh');
     expect(replica.get('k')).toEqual({ key: 'k', winner: theirs, siblings: [own] });
-    expect(replica.versionOf('k')).not.toBe(version);
-    expect(replica.versionOf('k')).not.toBe(theirs.id);
+    expect(replica.getKeyVersion('k')).not.toBe(version);
+    expect(replica.getKeyVersion('k')).not.toBe(theirs.id);
     const merging = replica.write([{ key: 'k', value: '3' }], null, 10);
     const [merged] = recordsOf(merging);
     expect(merging.ok && merging.written[0]?.replaced).toEqual([
@@ -217,16 +217,16 @@ describe('replica', () => {
     const lost = testRecord({ author: bob, key: 'k', value: '1', stamp: { wallMs: 1, counter: 0 } });
     const won = testRecord({ author: eve, key: 'k', value: null });
     for (const record of [lost, won]) replica.merge(record, 1000);
-    expect([replica.size(), replica.recordCount(), replica.versionOf('k')]).toEqual([0, 2, null]);
+    expect([replica.countKeys(), replica.countRecords(), replica.getKeyVersion('k')]).toEqual([0, 2, null]);
     expect(replica.get('k')).toEqual({ key: 'k', winner: won, siblings: [lost] });
-    expect(replica.entriesAfter(null, 10)).toEqual([]);
+    expect(replica.listEntriesAfter(null, 10)).toEqual([]);
   });
 
   it('refuses a record from too far in the future, and takes it when its time has come', () => {
     const replica = replicaOf(ada);
     const record = testRecord({ author: bob, stamp: { wallMs: 100_000, counter: 0 } });
     expect(replica.merge(record, 39_999)).toBe('ahead');
-    expect([replica.recordCount(), replica.drainChanges()]).toEqual([0, null]);
+    expect([replica.countRecords(), replica.drainChanges()]).toEqual([0, null]);
     expect(replica.merge(record, 40_000)).toBe('fresh');
     expect(replica.merge(record, 0)).toBe('known');
   });
@@ -256,7 +256,9 @@ describe('replica', () => {
         ['k', []],
         ['k', [first]],
       ],
-      commits: [{ first: 1, leaves: 2, hash: claimOfRecord(last as VerifiedRecord).commit }],
+      commits: [
+        { firstSequence: 1, recordCount: 2, hash: extractClaimFromRecord(last as VerifiedRecord).commitHash },
+      ],
       sequence: 2,
       wallMs: 10,
       counter: 1,
@@ -266,7 +268,9 @@ describe('replica', () => {
       put: [{ serial: 3, record: next }],
       remove: [2],
       before: [['k', [last]]],
-      commits: [{ first: 3, leaves: 1, hash: claimOfRecord(next as VerifiedRecord).commit }],
+      commits: [
+        { firstSequence: 3, recordCount: 1, hash: extractClaimFromRecord(next as VerifiedRecord).commitHash },
+      ],
       sequence: 3,
       wallMs: 11,
       counter: 0,
@@ -278,14 +282,14 @@ describe('replica', () => {
     const records = [bob, eve].map((author, i) => testRecord({ author, key: 'conflict', sequence: i + 1 }));
     const replica = replicaOf(ada);
     runToEnd(
-      replica.loading(
+      replica.load(
         null,
-        records.map((record, i) => ({ serial: i + 1, bytes: keptForm(record) })),
+        records.map((record, i) => ({ serial: i + 1, bytes: toStoredForm(record) })),
         null,
         0,
       ),
     );
-    expect(replica.live('conflict')).toHaveLength(2);
+    expect(replica.getLiveRecords('conflict')).toHaveLength(2);
     replica.write([{ key: 'other', value: '1' }], null, 10);
     expect(replica.drainChanges()?.before.map(([key]) => key)).toEqual(['other']);
   });
@@ -300,11 +304,11 @@ describe('replica', () => {
       stamp: { wallMs: 1001, counter: 0 },
     });
     const records = [
-      { serial: 4, bytes: keptForm(young) },
-      { serial: 7, bytes: keptForm(old) },
-      { serial: 9, bytes: keptForm(young) },
+      { serial: 4, bytes: toStoredForm(young) },
+      { serial: 7, bytes: toStoredForm(old) },
+      { serial: 9, bytes: toStoredForm(young) },
     ];
-    runToEnd(replica.loading(null, records, null, 0));
+    runToEnd(replica.load(null, records, null, 0));
     expect(replica.drainChanges()).toMatchObject({ put: [], remove: [7, 9] });
     replica.write([{ key: 'other', value: '1' }], null, 10);
     expect(replica.drainChanges()?.put.map(({ serial }) => serial)).toEqual([10]);
@@ -313,7 +317,7 @@ describe('replica', () => {
   it('loads once', () => {
     const replica = replicaOf(ada);
     replica.write([{ key: 'k', value: '1' }], null, 10);
-    expect(() => runToEnd(replica.loading(null, [], null, 0))).toThrow('loads once');
+    expect(() => runToEnd(replica.load(null, [], null, 0))).toThrow('loads once');
   });
 
   it('lists keys by their UTF-8 bytes, page by page', () => {
@@ -325,12 +329,12 @@ describe('replica', () => {
           const replica = replicaOf(ada);
           for (const [i, key] of keys.entries()) {
             replica.write([{ key, value: '1' }], null, 10);
-            if (i % 3 === 0) replica.entriesAfter(null, 1);
+            if (i % 3 === 0) replica.listEntriesAfter(null, 1);
           }
           const listed: string[] = [];
-          for (let page = replica.entriesAfter(null, limit); page.length > 0;) {
+          for (let page = replica.listEntriesAfter(null, limit); page.length > 0;) {
             listed.push(...page.map(({ key }) => key));
-            page = replica.entriesAfter(listed.at(-1) ?? null, limit);
+            page = replica.listEntriesAfter(listed.at(-1) ?? null, limit);
           }
           expect(listed).toEqual(keys.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))));
         },
@@ -373,7 +377,7 @@ function play(
         null,
         step.wallMs,
       );
-      if (result?.ok === true) records.push(...result.records.map(trustStored));
+      if (result?.ok === true) records.push(...result.records.map(trustStoredRecord));
     } else {
       // Whoever wrote told nobody before it sealed.
       for (const writer of replicas) writer.seal();
@@ -386,40 +390,49 @@ function play(
 }
 
 function expectTrieOfLive(replica: Replica): void {
-  const ids = replica.trie.ids('', 1000);
-  expect(ids).toHaveLength(replica.recordCount());
-  expect(ids.map((id) => replica.record(id)?.id)).toEqual(ids);
+  const ids = replica.trie.listRecordIds('', 1000);
+  expect(ids).toHaveLength(replica.countRecords());
+  expect(ids.map((id) => replica.findRecord(id)?.id)).toEqual(ids);
 }
 
 /** All that a reader can see of a replica. */
 function seenOf(replica: Replica): unknown {
-  const keys = replica.entriesAfter(null, 1000);
-  const versions = keys.map(({ key }) => replica.versionOf(key));
-  return { root: replica.root(), size: replica.size(), records: replica.recordCount(), keys, versions };
+  const keys = replica.listEntriesAfter(null, 1000);
+  const versions = keys.map(({ key }) => replica.getKeyVersion(key));
+  return {
+    root: replica.getRoot(),
+    size: replica.countKeys(),
+    records: replica.countRecords(),
+    keys,
+    versions,
+  };
 }
 
 /** A durable store in miniature: bytes by serial. */
 class Store {
   readonly #serials = new Map<number, Uint8Array>();
-  #meta: Parameters<Replica['loading']>[0] = null;
+  #meta: Parameters<Replica['load']>[0] = null;
 
   commit(replica: Replica): void {
     const changes = replica.drainChanges();
     if (changes === null) return;
     for (const { serial, record } of changes.put) {
       expect(this.#serials.has(serial)).toBe(false);
-      this.#serials.set(serial, keptForm(record));
+      this.#serials.set(serial, toStoredForm(record));
     }
     for (const serial of changes.remove) expect(this.#serials.delete(serial)).toBe(true);
     this.#meta = changes;
   }
 
   records(): readonly { readonly serial: number; readonly record: VerifiedRecord }[] {
-    return [...this.#serials].map(([serial, bytes]) => ({ serial, record: reread(canonicalOf(bytes)) }));
+    return [...this.#serials].map(([serial, bytes]) => ({
+      serial,
+      record: reread(getCanonicalBytes(bytes)),
+    }));
   }
 
   load(replica: Replica): Replica {
-    runToEnd(replica.loading(this.#meta, this.#kept(), null, 0));
+    runToEnd(replica.load(this.#meta, this.#kept(), null, 0));
     return replica;
   }
 
@@ -443,9 +456,9 @@ describe('what a replica writes', () => {
         replica.write([{ key: `k${i % 30}`, value: `"${i}"` }], null, 10);
       single.seal();
     }
-    expect(together.root()).toBe(single.root());
+    expect(together.getRoot()).toBe(single.getRoot());
     together.seal();
-    for (const { key } of single.entriesAfter(null, 100)) {
+    for (const { key } of single.listEntriesAfter(null, 100)) {
       const [one, other] = [single, together].map((replica) => replica.get(key)?.winner);
       expect(one?.id).toBe(other?.id);
       for (const record of [one, other]) expect(record && verifyRecord(record)).not.toBeNull();
@@ -457,7 +470,7 @@ describe('what a replica writes', () => {
     const [draft] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
     replica.write([{ key: 'other', value: '1' }], null, 10);
     replica.get('other');
-    expect(draft && replica.record(draft.id)).toBe(draft);
+    expect(draft && replica.findRecord(draft.id)).toBe(draft);
     replica.seal();
     expect(draft && verifyRecord(draft)).not.toBeNull();
   });
@@ -473,7 +486,7 @@ describe('what a replica writes', () => {
     for (let i = 0; i < 1500; i++) if (i !== 3) replica.write([{ key: `k${i}`, value: null }], null, 10);
     replica.seal();
     for (const { id } of written) {
-      const record = replica.record(id);
+      const record = replica.findRecord(id);
       if (record !== null) reread(record.bytes);
     }
     expect(replica.get('k3')?.siblings).toHaveLength(1);
@@ -494,22 +507,26 @@ describe('what a replica writes', () => {
     replica.merge(twin, 10);
     const [found] = replica.drainIncidents();
     if (found?.type !== 'equivocation') throw new Error('nobody was accused');
-    expect(found.evidence).toEqual([draft, twin].map(evidenceOf));
+    expect(found.evidence).toEqual([draft, twin].map(formatCommitEvidence));
     const [one, other] = [draft, twin].map((record) => verifyRecord(record));
-    expect(one && other && doContradict(claimOfRecord(one), claimOfRecord(other))).toBe(true);
+    expect(one && other && areContradictory(extractClaimFromRecord(one), extractClaimFromRecord(other))).toBe(
+      true,
+    );
   });
 
   it('accuses once, however many records an author signs under one dot', () => {
     const replica = replicaOf(ada);
     const records = ['a', 'b', 'c', 'd'].map((key) => testRecord({ author: bob, key, sequence: 7 }));
     for (const record of records) replica.merge(record, 1_000);
-    expect(replica.drainIncidents()).toMatchObject([{ evidence: records.slice(0, 2).map(evidenceOf) }]);
+    expect(replica.drainIncidents()).toMatchObject([
+      { evidence: records.slice(0, 2).map(formatCommitEvidence) },
+    ]);
   });
 });
 
 /** The same state merged anew, record by record, without meta. */
 function rebuilt(loaded: Replica, store: Store): Replica {
-  expect(store.records()).toHaveLength(loaded.recordCount());
+  expect(store.records()).toHaveLength(loaded.countRecords());
   const replica = replicaOf(eve);
   for (const { record } of store.records()) replica.merge(record, 1000);
   return replica;
@@ -545,7 +562,7 @@ describe('a tombstone that claims too much', () => {
     const stamp = { wallMs: 10, counter: 0 };
     const claim = testRecord({ author: eve, key: 'b', value: null, sequence: 1, stamp, context });
     replica.merge(claim, 10);
-    expect(replica.collect(replica.lastSerial, Infinity, 10)).toBe(1);
+    expect(replica.collectTombstones(replica.lastSerial, Infinity, 10)).toBe(1);
     expect(replica.vector.has(invented)).toBe(false);
     const [after] = recordsOf(replica.write([{ key: 'c', value: '1' }], null, 10));
     expect(after?.dot.sequence).toBeGreaterThan(next.sequence);
@@ -570,8 +587,8 @@ describe('a collected tombstone', () => {
     });
     const replica = replicaOf(bob);
     const collect = (serial: number, beforeMs: number): number => {
-      expect(replica.collect(serial, beforeMs, 10)).toBe(0);
-      return replica.collect(serial, beforeMs, 10);
+      expect(replica.collectTombstones(serial, beforeMs, 10)).toBe(0);
+      return replica.collectTombstones(serial, beforeMs, 10);
     };
     replica.merge(tombstone, 2_000);
     expect(collect(0, 5_000)).toBe(0);
@@ -581,10 +598,10 @@ describe('a collected tombstone', () => {
     replica.merge(replacement, 2_000);
     expect(collect(2, 5_000)).toBe(0);
     expect(collect(3, 1_000)).toBe(0);
-    expect(replica.collect(3, 1_001, 10)).toBe(2);
+    expect(replica.collectTombstones(3, 1_001, 10)).toBe(2);
     expect(collect(3, 5_000)).toBe(0);
     replica.merge(testRecord({ author: ada, key: 'b', value: null, sequence: 3 }), 2_000);
-    expect(replica.collect(replica.lastSerial, 5_000, 10)).toBe(1);
+    expect(replica.collectTombstones(replica.lastSerial, 5_000, 10)).toBe(1);
   });
 
   it('keeps out the records that it had replaced, even unseen ones', () => {
@@ -593,16 +610,16 @@ describe('a collected tombstone', () => {
     const tombstone = testRecord({ author: ada, value: null, sequence: 2, context: [value.dot], stamp });
     const replica = replicaOf(bob);
     replica.merge(tombstone, tombstone.stamp.wallMs);
-    expect(replica.collect(replica.lastSerial, Infinity, 10)).toBe(1);
+    expect(replica.collectTombstones(replica.lastSerial, Infinity, 10)).toBe(1);
     expect(replica.merge(value, value.stamp.wallMs)).toBe('covered');
     expect(replica.get(value.key)?.winner).toEqual(tombstone);
-    expect(replica.evidence.drainRevived()).toEqual([tombstone]);
+    expect(replica.replacementChecker.drainRevived()).toEqual([tombstone]);
   });
 });
 
 function recordsOf(result: WriteResult): readonly VerifiedRecord[] {
   if (!result.ok) throw new Error(`write failed: ${result.reason}`);
-  return result.records.map(trustStored);
+  return result.records.map(trustStoredRecord);
 }
 
 function replicaOf(identity: typeof ada): Replica {

@@ -29,41 +29,64 @@ import { always, sometimes } from '../assertions.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
 import { AuthorLog } from './log/author-log.ts';
-import { Author, type Fields } from './author.ts';
-import { compareStamps, isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
-import { contextOf } from './context.ts';
-import type { Deadline } from './deadlines.ts';
-import { expiryStampAfter, isExpiry } from './expiry.ts';
-import type { Form } from './former-record.ts';
-import { forgetHoles } from './holes.ts';
-import { Incidents, surplusOf, type Incident } from './incidents.ts';
-import { Evidence } from './evidence.ts';
-import { ConflictReport, hasValue, versionOf, viewOf, type KeyView } from './key-view.ts';
-import { ALL_KEYS, inBoth, keysBehind, type KeyRange, type Walk } from './key-range.ts';
+import { Author, type RecordContent } from './author.ts';
+import {
+  compareTimestamps,
+  isTooFarAhead,
+  advanceClock,
+  ZERO_TIMESTAMP,
+  computeTimestampAfter,
+  type Timestamp,
+} from './clock.ts';
+import { computeContext } from './context.ts';
+import type { Deadline } from './deadline-heap.ts';
+import { computeExpiryTimestamp, isExpiryTombstone } from './expiry.ts';
+import type { RecordForm } from './former-record.ts';
+import { forgetDeadRanges } from './dead-ranges.ts';
+import { IncidentCollector, findSurplusRecords, type Incident } from './incidents.ts';
+import { ReplacementChecker } from './replacement-checker.ts';
+import { ConflictSummarizer, hasValue, computeKeyVersion, toKeyView, type KeyView } from './key-view.ts';
+import {
+  ALL_KEYS,
+  intersectKeyRanges,
+  createRangeAfterKey,
+  type KeyRange,
+  type KeyScanOptions,
+} from './key-range.ts';
 import { LiveRecords, type LoadedRecord } from './live-records.ts';
-import { Bodies, isWhole } from './memory/bodies.ts';
-import { isOneTooMany, knows, mergeKey, SIBLINGS_MAX } from './merge.ts';
-import { rememberedOf, type CurrentMetadata, type ReplicaMetadata } from './metadata.ts';
+import { RecordBodies, isBodyAvailable } from './memory/record-bodies.ts';
+import { isExcessSibling, claimsToReplace, mergeKey, MAX_SIBLINGS } from './merge.ts';
+import { selectDotsToStore, type CurrentMetadata, type ReplicaMetadata } from './metadata.ts';
 import type { TrieView } from './merkle.ts';
 import { OwnSequence } from './own-sequence.ts';
-import { mismatchOf } from './precondition.ts';
+import { findWriteMismatch } from './precondition.ts';
 import type { ReceivedRecord } from './received-record.ts';
 import type { Dot, DotRange, DraftRecord, SignedRecord, VerifiedRecord } from './record.ts';
-import { toRestamp } from './restamp.ts';
-import { Quotas, type QuotaOptions, type Full } from './quotas.ts';
-import { isReserved, RESERVED, type ReservedKeys } from './reserved.ts';
+import { planTimestampCorrections } from './timestamp-correction.ts';
+import { Quotas, type QuotaOptions, type ExceededQuota } from './quotas.ts';
+import { isReserved, RESERVED_KEY_RANGE, type ReservedKeys } from './reserved.ts';
 import { VersionVector } from './version-vector.ts';
-import { lastOfEach, type Precondition, type WriteEntry, type Written, type Mismatch } from './write.ts';
-import { AHEAD_MAX_MS } from './options.ts';
-import type { FindShared } from './memory/packed-records.ts';
+import {
+  keepLastEntryPerKey,
+  type Precondition,
+  type WriteEntry,
+  type WriteEntryResult,
+  type WriteMismatch,
+} from './write.ts';
+import { MAX_TIMESTAMP_LEAD_MS } from './options.ts';
+import type { SharedRecordLookup } from './memory/packed-records.ts';
 import type { LogEntry } from './log/log-page.ts';
 import type { RecordChanges } from './pending-changes.ts';
 
 /** A successful write returns its new records, and in `written` the result of each entry, for the client. */
 export type WriteResult =
-  | { readonly ok: true; readonly records: readonly SignedRecord[]; readonly written: readonly Written[] }
-  | Mismatch
-  | ({ readonly ok: false; readonly reason: 'full' } & Full);
+  | {
+      readonly ok: true;
+      readonly records: readonly SignedRecord[];
+      readonly written: readonly WriteEntryResult[];
+    }
+  | WriteMismatch
+  | ({ readonly ok: false; readonly reason: 'full' } & ExceededQuota);
 
 /**
  * What happened to a record that another member sent.
@@ -78,7 +101,7 @@ export type WriteResult =
 export type MergeOutcome = 'fresh' | 'known' | 'covered' | 'ahead' | 'full' | 'crowded';
 
 /** Everything that must be written to disk in one transaction. */
-export interface Changes extends RecordChanges {
+export interface ReplicaChanges extends RecordChanges {
   /** The commits (groups of records that are signed together) that this node has signed. */
   readonly commits: readonly LogEntry[];
   /** The last sequence number that this node has used. */
@@ -88,31 +111,31 @@ export interface Changes extends RecordChanges {
   readonly counter: number;
 }
 
-export interface ReplicaModules {
+export interface ReplicaDependencies {
   readonly self: NodeId;
   /**
    * Returns true once it is certain that no member holds a write of this node that this node has lost. The default
    * always returns false.
    */
-  readonly knowsOwnPast?: () => boolean;
+  readonly hasAllOwnWrites?: () => boolean;
   /** Creates an Ed25519 signature with the key of `self`. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   /** Lets many replicas in one process, as in the simulator, share record objects. By default nothing is shared. */
-  readonly sharedRecords?: FindShared;
+  readonly findSharedRecord?: SharedRecordLookup;
   /** Keeps the bodies of large records on disk. By default all records are held in memory. */
-  readonly bodies?: Bodies;
+  readonly bodies?: RecordBodies;
   /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
-  readonly collectedMax?: number;
+  readonly maxCollectedTombstones?: number;
 }
 
 export interface ReplicaOptions extends QuotaOptions {
   /** A record is refused if its timestamp is further ahead of this node's clock than this. */
-  readonly aheadMaxMs: number;
+  readonly maxTimestampLeadMs: number;
 }
 
-export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS };
+export const REPLICA_DEFAULTS: ReplicaOptions = { maxTimestampLeadMs: MAX_TIMESTAMP_LEAD_MS };
 
-/** The sequence number and the clock that were last stored from `Changes`. */
+/** The sequence number and the clock that were last stored from `ReplicaChanges`. */
 interface SavedCounters {
   readonly sequence: number;
   readonly wallMs: number;
@@ -120,7 +143,7 @@ interface SavedCounters {
 }
 
 /** The part of the stored metadata (metadata.ts) that the replica needs. */
-interface SavedMetadata extends Pick<ReplicaMetadata, 'head' | 'forgottenMs'> {
+interface SavedMetadata extends Pick<ReplicaMetadata, 'lastCommitHash' | 'newestForgottenWallMs'> {
   readonly vector: VersionVector;
 }
 
@@ -145,28 +168,34 @@ export class Replica {
   readonly #sequence: OwnSequence;
   readonly #live: LiveRecords;
   /** Returns the live records of a key without reading from disk, so large records may be stubs without a value. */
-  readonly #getLiveStubs = (key: string): readonly SignedRecord[] => this.#live.records.beforeChange(key);
+  readonly #getLiveStubs = (key: string): readonly SignedRecord[] =>
+    this.#live.records.getLiveRecordsOrStubs(key);
   readonly #vector = new VersionVector();
-  readonly evidence: Evidence;
+  readonly replacementChecker: ReplacementChecker;
   /** The state of the hybrid logical clock (clock.ts). */
-  #clock: Stamp = STAMP_ZERO;
-  readonly #incidents = new Incidents();
+  #clock: Timestamp = ZERO_TIMESTAMP;
+  readonly #incidents = new IncidentCollector();
   /** The last sequence number that `drainChanges` has returned. */
   #lastDrainedSequence = 0;
 
-  constructor(dependencies: ReplicaModules, options: ReplicaOptions) {
-    const { self, sharedRecords = null, bodies = new Bodies(null), collectedMax } = dependencies;
+  constructor(dependencies: ReplicaDependencies, options: ReplicaOptions) {
+    const {
+      self,
+      findSharedRecord = null,
+      bodies = new RecordBodies(null),
+      maxCollectedTombstones,
+    } = dependencies;
     this.#self = self;
     this.#options = options;
-    this.#author = new Author(self, this.#vector, dependencies.knowsOwnPast);
+    this.#author = new Author(self, this.#vector, dependencies.hasAllOwnWrites);
     this.#log = new AuthorLog(self, dependencies.sign);
-    this.#sequence = new OwnSequence(self, options.aheadMaxMs);
+    this.#sequence = new OwnSequence(self, options.maxTimestampLeadMs);
 
     // Only this node can compute this signature, and it never leaves the process, so it can serve as a secret.
-    const secret = dependencies.sign(HASH_SECRET_INPUT);
-    const tombstoneLimit = collectedMax === undefined ? {} : { collectedMax };
-    this.#live = new LiveRecords({ self, secret, sharedRecords, bodies, ...tombstoneLimit });
-    this.evidence = new Evidence(this.#live, this.#vector);
+    const hashSecret = dependencies.sign(HASH_SECRET_INPUT);
+    const tombstoneLimit = maxCollectedTombstones === undefined ? {} : { maxCollectedTombstones };
+    this.#live = new LiveRecords({ self, hashSecret, findSharedRecord, bodies, ...tombstoneLimit });
+    this.replacementChecker = new ReplacementChecker(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }
 
@@ -179,7 +208,7 @@ export class Replica {
    * @param wallMs The time in ms since the epoch, from which the sequence numbers continue (own-sequence.ts). With 0,
    *   they continue from the last number that was used.
    */
-  *loading(
+  *load(
     counters: SavedCounters | null,
     records: Iterable<LoadedRecord>,
     metadata: SavedMetadata | null,
@@ -199,18 +228,18 @@ export class Replica {
     if (metadata !== null) this.#vector.join(metadata.vector);
 
     const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
-      this.#clock = observe(this.#clock, record.stamp, 0);
-      this.#sequence.learnDot(record.dot);
+      this.#clock = advanceClock(this.#clock, record.stamp, 0);
+      this.#sequence.observeDot(record.dot);
       this.#vector.add(record.dot);
     };
     const mergeSibling = (record: SignedRecord): readonly SignedRecord[] | null => {
       const { outcome, removed } = this.#prepareMerge(record, null);
       return outcome === 'fresh' ? removed : null;
     };
-    yield* this.#live.loading(records, onRecordLoaded, mergeSibling);
+    yield* this.#live.load(records, onRecordLoaded, mergeSibling);
 
-    if (metadata !== null) this.#log.load(metadata.head);
-    this.#live.collected.forgottenMs = metadata?.forgottenMs ?? 0;
+    if (metadata !== null) this.#log.load(metadata.lastCommitHash);
+    this.#live.collectedTombstones.newestForgottenWallMs = metadata?.newestForgottenWallMs ?? 0;
     this.#sequence.start(wallMs);
     this.#lastDrainedSequence = this.#sequence.last;
   }
@@ -222,7 +251,7 @@ export class Replica {
    * @returns Whether this node's sequence number was raised.
    */
   observeOwnSequence(sequence: number, wallMs: number): boolean {
-    return this.#sequence.observe(sequence, wallMs);
+    return this.#sequence.observeClaim(sequence, wallMs);
   }
 
   /**
@@ -238,44 +267,44 @@ export class Replica {
     wallMs: number,
   ): WriteResult {
     const entries = requestedEntries.filter(
-      (entry) => entry.skipsAbsent !== true || this.hasValue(entry.key),
+      (entry) => entry.skipIfAbsent !== true || this.hasValue(entry.key),
     );
     if (entries.length === 0) return { ok: true, records: [], written: [] };
     if (precondition !== null && entries.length > 1) throw new RangeError('a precondition is on one entry');
 
-    const mismatch = mismatchOf(entries, precondition, this.#getLiveStubs);
+    const mismatch = findWriteMismatch(entries, precondition, this.#getLiveStubs);
     if (mismatch !== null) return mismatch;
 
     // The records are created with copies of the sequence number and the clock, because the write may still fail.
     let sequence = this.#sequence.last;
     let clock = this.#clock;
     const records: DraftRecord[] = [];
-    const entryResults: Written[] = [];
-    const conflictSummarizer = new ConflictReport();
-    for (const { key, value, expiresAt } of lastOfEach(entries)) {
+    const entryResults: WriteEntryResult[] = [];
+    const conflictSummarizer = new ConflictSummarizer();
+    for (const { key, value, expiresAt } of keepLastEntryPerKey(entries)) {
       const liveRecords = this.#getLiveStubs(key);
-      const replacedRecords = this.evidence.withKnown(key, liveRecords);
-      clock = tickAfter(clock, replacedRecords, wallMs, this.#options.aheadMaxMs);
+      const replacedRecords = this.replacementChecker.listRecordsToReplace(key, liveRecords);
+      clock = computeTimestampAfter(clock, replacedRecords, wallMs, this.#options.maxTimestampLeadMs);
       sequence += 1;
 
-      const context = this.#author.contextOf(replacedRecords);
-      const record = this.#author.write({ key, value, expiresAt, stamp: clock }, context, sequence);
+      const context = this.#author.computeWriteContext(replacedRecords);
+      const record = this.#author.createDraft({ key, value, expiresAt, stamp: clock }, context, sequence);
       records.push(record);
       entryResults.push({
         key,
         version: record.id,
         dot: record.dot,
         created: !hasValue(liveRecords),
-        replaced: conflictSummarizer.of(liveRecords),
+        replaced: conflictSummarizer.summarize(liveRecords),
       });
     }
 
-    const exceededQuota = this.quotas.refusal(records, this.#getLiveStubs);
+    const exceededQuota = this.quotas.findExceededQuota(records, this.#getLiveStubs);
     sometimes(exceededQuota !== null, 'a write exceeds a quota');
     if (exceededQuota !== null) return { ok: false, reason: 'full', ...exceededQuota };
 
     always(
-      compareStamps(clock, this.#clock) > 0,
+      compareTimestamps(clock, this.#clock) > 0,
       'a write has a greater stamp than all that its author has seen',
     );
     this.#sequence.set(sequence);
@@ -286,22 +315,23 @@ export class Replica {
 
   /** Merges a record that another member has sent. */
   merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
-    this.#incidents.lookAtCommit(record);
+    this.#incidents.checkCommit(record);
 
     const isDotKnown = this.#vector.has(record.dot);
-    const isFirstOfKey = !isDotKnown && this.#live.isFirst(record);
-    if (isDotKnown && this.#live.records.holds(record)) {
-      this.#live.heal(record);
+    const isFirstOfKey = !isDotKnown && this.#live.isFirstOfKey(record);
+    if (isDotKnown && this.#live.records.hasRecord(record)) {
+      this.#live.repairIfLost(record);
       return 'known';
     }
 
     // Other live records have this dot only if its author has signed the same sequence number more than once.
-    const recordsWithSameDot = isDotKnown ? this.recordsOf(record.dot) : [];
+    const recordsWithSameDot = isDotKnown ? this.getRecordsByDot(record.dot) : [];
     const hasDuplicateDot = recordsWithSameDot.length > 0;
     // mutation point: covered-stays-covered
-    if (this.evidence.isReplaced(record, hasDuplicateDot)) return this.evidence.applyCovered(record);
+    if (this.replacementChecker.checkIfReplaced(record, hasDuplicateDot))
+      return this.replacementChecker.handleCoveredRecord(record);
     if (this.#isTooFarAhead(record.stamp, wallMs)) return 'ahead';
-    if (!this.quotas.mayMerge(record, this.#getLiveStubs)) return 'full';
+    if (!this.quotas.tryAdmitRecord(record, this.#getLiveStubs)) return 'full';
 
     if (isFirstOfKey) return this.#addFirstOfKey(record, wallMs);
     return this.#mergeWithLiveRecords(record, recordsWithSameDot, wallMs);
@@ -314,14 +344,14 @@ export class Replica {
     wallMs: number,
   ): MergeOutcome {
     // Passing the record's stored form saves hashing the key again.
-    const liveRecords = this.#live.records.beforeChange(record.key, record.kept);
+    const liveRecords = this.#live.records.getLiveRecordsOrStubs(record.key, record.storedForm);
     // mutation point: refuse-siblings
-    if (isOneTooMany(liveRecords, record)) return 'crowded';
+    if (isExcessSibling(liveRecords, record)) return 'crowded';
 
     // mutation point: surplus-of-dot
-    const surplus = surplusOf(record, recordsWithSameDot, liveRecords);
+    const surplus = findSurplusRecords(record, recordsWithSameDot, liveRecords);
     sometimes(recordsWithSameDot.length > 0, 'two records have the same dot');
-    if (surplus.includes(record)) return this.#live.passOver(record);
+    if (surplus.includes(record)) return this.#live.removeRecordsReplacedBy(record);
 
     const { outcome, removed } = this.#prepareMerge(record, wallMs);
     if (outcome === 'known') return outcome;
@@ -330,13 +360,13 @@ export class Replica {
       // The record that replaces this record arrived first. The dot is still added, because a gap in the vector would
       // otherwise remain forever, and would look like a lost message.
       this.#vector.add(record.dot);
-      return this.evidence.applyCovered(record);
+      return this.replacementChecker.handleCoveredRecord(record);
     }
 
     this.#live.add(record, removed);
     always(this.#vector.has(record.dot), 'the version vector has the dot of every live record');
     for (const surplusRecord of surplus) this.#live.remove(surplusRecord);
-    this.#clock = observe(this.#clock, record.stamp, wallMs);
+    this.#clock = advanceClock(this.#clock, record.stamp, wallMs);
     return 'fresh';
   }
 
@@ -350,8 +380,8 @@ export class Replica {
    * @param maxCount The call stops once it has collected at least this many tombstones.
    * @returns The number of tombstones that were collected.
    */
-  collect(stableSerial: number, beforeMs: number, maxCount: number): number {
-    return this.#live.collect({ stableSerial, beforeMs, max: maxCount });
+  collectTombstones(stableSerial: number, beforeMs: number, maxCount: number): number {
+    return this.#live.collectTombstones({ stableSerial, beforeMs, maxCount });
   }
 
   /**
@@ -360,18 +390,18 @@ export class Replica {
    * @returns The new record, or null if the key does not have too many siblings or the winner's bytes were lost.
    */
   resolveConflict(key: string, wallMs: number): SignedRecord | null {
-    const liveRecords = this.live(key);
+    const liveRecords = this.getLiveRecords(key);
     const [winner] = liveRecords;
     // mutation point: settle-crowd
-    if (winner === undefined || liveRecords.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
+    if (winner === undefined || liveRecords.length <= MAX_SIBLINGS || !isBodyAvailable(winner)) return null;
 
     // The tombstone of an expired value is recognised by its timestamp, so its copy needs the same special form.
-    const timestamp = isExpiry(winner)
-      ? expiryStampAfter(winner.stamp)
-      : tickAfter(this.#clock, liveRecords, wallMs, this.#options.aheadMaxMs);
+    const timestamp = isExpiryTombstone(winner)
+      ? computeExpiryTimestamp(winner.stamp)
+      : computeTimestampAfter(this.#clock, liveRecords, wallMs, this.#options.maxTimestampLeadMs);
     this.#incidents.add({ type: 'crowded', key, siblings: liveRecords.length - 1 });
 
-    const context = this.#author.contextOf(liveRecords);
+    const context = this.#author.computeWriteContext(liveRecords);
     const content = { key, value: winner.value, expiresAt: winner.expiresAt, stamp: timestamp };
     return this.#writeMaintenanceRecord(context, content, wallMs);
   }
@@ -382,16 +412,16 @@ export class Replica {
    * @returns The tombstone, or null if the record is no longer live.
    */
   expire({ id }: Deadline, wallMs: number): SignedRecord | null {
-    const record = this.#live.records.recordOrStub(id, 'stub');
+    const record = this.#live.records.findRecordOrStub(id, 'stub');
     if (record === null) return null;
 
-    const context = contextOf([record]);
-    const content = { key: record.key, value: null, stamp: expiryStampAfter(record.stamp) };
+    const context = computeContext([record]);
+    const content = { key: record.key, value: null, stamp: computeExpiryTimestamp(record.stamp) };
     return this.#writeMaintenanceRecord(context, content, wallMs);
   }
 
   /** Gives access to the large records, whose bodies are on disk, so that they can be checked for damage. */
-  get large(): Pick<LiveRecords['records'], 'hasLarge' | 'largeFrom'> {
+  get largeRecords(): Pick<LiveRecords['records'], 'hasLargeRecords' | 'scanLargeRecords'> {
     return this.#live.records;
   }
 
@@ -412,9 +442,9 @@ export class Replica {
    */
   resetClock(wallMs: number): number {
     let ownFutureRecordCount = 0;
-    let clock = STAMP_ZERO;
-    for (const { dot, stamp: timestamp } of this.#live.records.heads()) {
-      if (!this.#isTooFarAhead(timestamp, wallMs)) clock = observe(clock, timestamp, 0);
+    let clock = ZERO_TIMESTAMP;
+    for (const { dot, stamp: timestamp } of this.#live.records.iterateSummaries()) {
+      if (!this.#isTooFarAhead(timestamp, wallMs)) clock = advanceClock(clock, timestamp, 0);
       else if (dot.author === this.#self) ownFutureRecordCount += 1;
     }
 
@@ -429,18 +459,21 @@ export class Replica {
    *
    * @returns Up to `maxRecords` new records. Call the method again until the result is empty.
    */
-  restamp(wallMs: number, maxRecords: number): readonly SignedRecord[] {
-    const isAhead = (timestamp: Stamp): boolean => this.#isTooFarAhead(timestamp, wallMs);
-    const corrections = toRestamp(this.#live.records, this.#self, isAhead, { wallMs, maxRecords });
+  correctTimestamps(wallMs: number, maxRecords: number): readonly SignedRecord[] {
+    const isAhead = (timestamp: Timestamp): boolean => this.#isTooFarAhead(timestamp, wallMs);
+    const corrections = planTimestampCorrections(this.#live.records, this.#self, isAhead, {
+      wallMs,
+      maxRecords,
+    });
 
     const newRecords: SignedRecord[] = [];
     for (const { record: oldRecord, timestamp } of corrections) {
       // The new record replaces whatever the old record replaced, because a peer may never have accepted the old
       // record. It does not replace the old record's siblings, because no client has resolved that conflict.
-      const context = isExpiry(oldRecord) ? oldRecord.context : contextOf([oldRecord]);
+      const context = isExpiryTombstone(oldRecord) ? oldRecord.context : computeContext([oldRecord]);
       const { key, value, expiresAt } = oldRecord;
       const content = { key, value, expiresAt, stamp: timestamp };
-      const newRecord = this.#author.write(content, context, this.#sequence.last + 1);
+      const newRecord = this.#author.createDraft(content, context, this.#sequence.last + 1);
       sometimes(true, 'a record with a stamp from the future is rewritten');
 
       this.#sequence.set(newRecord.dot.sequence);
@@ -466,13 +499,19 @@ export class Replica {
    *
    * @param vector A snapshot of this replica's version vector.
    */
-  remembered(vector: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
-    const dotsToStore = rememberedOf(vector, (author) => this.#live.records.dots.countOf(author));
-    return { head: this.#log.head, forgottenMs: this.#live.collected.forgottenMs, ...dotsToStore };
+  getMetadataToStore(vector: VersionVector): Omit<CurrentMetadata, 'members' | 'membersRevision'> {
+    const dotsToStore = selectDotsToStore(vector, (author) =>
+      this.#live.records.liveDots.countByAuthor(author),
+    );
+    return {
+      lastCommitHash: this.#log.lastCommitHash,
+      newestForgottenWallMs: this.#live.collectedTombstones.newestForgottenWallMs,
+      ...dotsToStore,
+    };
   }
 
   /** The log of this node's commits. It does not include the records that are not yet signed. */
-  get log(): Pick<AuthorLog, 'head' | 'end'> {
+  get log(): Pick<AuthorLog, 'lastCommitHash' | 'end'> {
     return this.#log;
   }
 
@@ -490,38 +529,38 @@ export class Replica {
   }
 
   /** Returns the Merkle root of all live records. */
-  root(): Digest {
-    return this.#live.trie.root();
+  getRoot(): Digest {
+    return this.#live.trie.getRoot();
   }
 
   /** Computes the Merkle root that the state would have without these live records. */
-  rootWithout(records: readonly SignedRecord[]): Digest {
-    return this.#live.rootWithout(records);
+  computeRootWithout(records: readonly SignedRecord[]): Digest {
+    return this.#live.computeRootWithout(records);
   }
 
   /** The keys that belong to the cluster itself, and that clients do not normally see (reserved.ts). */
-  get reserved(): ReservedKeys {
-    return this.#live.reserved;
+  get reservedKeys(): ReservedKeys {
+    return this.#live.reservedKeys;
   }
 
   /** Counts the keys that have a value, not including the reserved keys. */
-  size(): number {
+  countKeys(): number {
     return this.#live.keyCount;
   }
 
   /** Counts the live records, including tombstones and siblings. */
-  recordCount(): number {
+  countRecords(): number {
     return this.#live.records.count;
   }
 
   /** Counts the live records that have lost to another record of their key, in conflicts that no write has ended. */
-  siblingCount(): number {
+  countSiblings(): number {
     return this.#live.records.count - this.#live.records.keyCount;
   }
 
   /** Returns the key's winner, which may be a tombstone, and its siblings. Returns null if the key has no records. */
   get(key: string): KeyView | null {
-    return viewOf(key, this.live(key));
+    return toKeyView(key, this.getLiveRecords(key));
   }
 
   /**
@@ -529,18 +568,20 @@ export class Replica {
    *
    * @param form With `stub`, a large record may lack its value, which saves reading the value from disk.
    */
-  live(key: string, form: Form = 'whole'): readonly SignedRecord[] {
-    return form === 'stub' ? this.#getLiveStubs(key) : this.#live.records.live(key);
+  getLiveRecords(key: string, form: RecordForm = 'whole'): readonly SignedRecord[] {
+    return form === 'stub' ? this.#getLiveStubs(key) : this.#live.records.getLiveRecords(key);
   }
 
   /** Returns the version of a key, which clients receive as the ETag. Returns null if the key has no value. */
-  versionOf(key: string): string | null {
-    return versionOf(this.live(key));
+  getKeyVersion(key: string): string | null {
+    return computeKeyVersion(this.getLiveRecords(key));
   }
 
   /** Returns the live record with this id, or null if there is none. Without `stub`, a lost body also gives null. */
-  record(id: RecordId, form: Form = 'whole'): SignedRecord | null {
-    return form === 'stub' ? this.#live.records.recordOrStub(id, 'stub') : this.#live.records.record(id);
+  findRecord(id: RecordId, form: RecordForm = 'whole'): SignedRecord | null {
+    return form === 'stub'
+      ? this.#live.records.findRecordOrStub(id, 'stub')
+      : this.#live.records.findRecord(id);
   }
 
   /**
@@ -548,26 +589,26 @@ export class Replica {
    *
    * @param cursor The dot after which to begin, or null to begin with the first dot.
    */
-  liveDots(vector: VersionVector, cursor: Dot | null): Iterable<Dot> {
-    return this.#live.records.dots.among(vector, cursor);
+  iterateLiveDots(vector: VersionVector, cursor: Dot | null): Iterable<Dot> {
+    return this.#live.records.liveDots.iterateWithinVector(vector, cursor);
   }
 
   /** Returns the live records with this dot. There are several only if the author has signed the dot more than once. */
-  recordsOf(dot: Dot, form?: Form): readonly SignedRecord[] {
-    return this.#live.records.ofDot(dot, form);
+  getRecordsByDot(dot: Dot, form?: RecordForm): readonly SignedRecord[] {
+    return this.#live.records.getRecordsByDot(dot, form);
   }
 
   /**
    * Lists up to `limit` keys that have a value, with their records, in the order of the keys' UTF-8 bytes.
    *
    * @param cursor The key after which to begin, which need not exist, or null to begin with the first key.
-   * @param areReserved Whether to list the reserved keys instead of the clients' keys.
+   * @param selectsReservedKeys Whether to list the reserved keys instead of the clients' keys.
    */
-  entriesAfter(cursor: string | null, limit: number, areReserved = false): readonly KeyView[] {
-    const range = cursor === null ? ALL_KEYS : keysBehind(cursor);
+  listEntriesAfter(cursor: string | null, limit: number, selectsReservedKeys = false): readonly KeyView[] {
+    const range = cursor === null ? ALL_KEYS : createRangeAfterKey(cursor);
 
     const views: KeyView[] = [];
-    for (const key of this.keysIn(range, { areReserved })) {
+    for (const key of this.iterateKeys(range, { selectsReservedKeys })) {
       if (views.length >= limit) break;
       const view = this.get(key);
       if (view !== null && view.winner.value !== null) views.push(view);
@@ -579,11 +620,11 @@ export class Replica {
    * Yields the keys in the range that have live records, by default including the keys that have only tombstones. The
    * iteration must not be continued after the replica has changed.
    */
-  *keysIn(range: KeyRange = ALL_KEYS, options: Walk = {}): Iterable<string> {
-    const { isReverse = false, areReserved = false, skipsDeleted = false } = options;
-    const scannedRange = areReserved ? inBoth(range, RESERVED) : range;
-    for (const key of this.#live.records.keysIn(scannedRange, isReverse, skipsDeleted)) {
-      if (isReserved(key) === areReserved) yield key;
+  *iterateKeys(range: KeyRange = ALL_KEYS, options: KeyScanOptions = {}): Iterable<string> {
+    const { isReverse = false, selectsReservedKeys = false, skipsDeleted = false } = options;
+    const scannedRange = selectsReservedKeys ? intersectKeyRanges(range, RESERVED_KEY_RANGE) : range;
+    for (const key of this.#live.records.iterateKeys(scannedRange, isReverse, skipsDeleted)) {
+      if (isReserved(key) === selectsReservedKeys) yield key;
     }
   }
 
@@ -597,9 +638,9 @@ export class Replica {
    *
    * @param isFlushRequired Pass true if something outside the replica must be stored. The result is then never null.
    */
-  drainChanges(isFlushRequired = false): Changes | null {
+  drainChanges(isFlushRequired = false): ReplicaChanges | null {
     this.seal();
-    forgetHoles(this.#vector, this.#live.records);
+    forgetDeadRanges(this.#vector, this.#live.records);
 
     const sequence = this.#sequence.last;
     always(sequence >= this.#lastDrainedSequence, 'the stored sequence never goes back');
@@ -624,15 +665,15 @@ export class Replica {
 
     this.#log.seal(this.#drafts);
     this.#drafts = [];
-    this.#live.sealed();
+    this.#live.onDraftsSealed();
   }
 
   /** Takes the fast path for a received record whose key has no live record yet. */
   #addFirstOfKey(record: ReceivedRecord, wallMs: number): 'fresh' {
-    this.#sequence.learnFrom(record, wallMs);
+    this.#sequence.observeRecord(record, wallMs);
     this.#vector.add(record.dot);
-    this.#live.addFirst(record);
-    this.#clock = observe(this.#clock, record.stamp, wallMs);
+    this.#live.addFirstOfKey(record);
+    this.#clock = advanceClock(this.#clock, record.stamp, wallMs);
     return 'fresh';
   }
 
@@ -644,12 +685,13 @@ export class Replica {
    * @param isLocalWrite Whether this node has just written the record.
    */
   #prepareMerge(record: SignedRecord, wallMs: number | null, isLocalWrite = false): MergeDecision {
-    this.#sequence.learnFrom(record, wallMs ?? 0);
+    this.#sequence.observeRecord(record, wallMs ?? 0);
     const liveRecords = this.#getLiveStubs(record.key);
     const mergeResult = mergeKey(liveRecords, record);
     if (mergeResult.outcome !== 'fresh') return mergeResult;
 
-    if (this.#vector.has(record.dot)) this.#incidents.look(record, this.recordsOf(record.dot));
+    if (this.#vector.has(record.dot))
+      this.#incidents.checkForDuplicateDot(record, this.getRecordsByDot(record.dot));
     this.#vector.add(record.dot);
 
     // A record that arrived while the clocks were ahead has a greater timestamp than any current write, so `mergeKey`
@@ -657,18 +699,22 @@ export class Replica {
     let removed = mergeResult.removed;
     for (const liveRecord of liveRecords) {
       const isFromFuture = wallMs !== null && this.#isTooFarAhead(liveRecord.stamp, wallMs);
-      if (isFromFuture && knows(record, liveRecord)) removed = [...removed, liveRecord];
+      if (isFromFuture && claimsToReplace(record, liveRecord)) removed = [...removed, liveRecord];
     }
 
-    if (!isLocalWrite) this.#incidents.lookAtRemoved(record, removed);
+    if (!isLocalWrite) this.#incidents.checkReplacedRecords(record, removed);
     return removed === mergeResult.removed ? mergeResult : { ...mergeResult, removed };
   }
 
   /** Writes a record that no client has requested, such as the tombstone of an expired value. */
-  #writeMaintenanceRecord(context: readonly DotRange[], content: Fields, wallMs: number): SignedRecord {
-    const record = this.#author.write(content, context, this.#sequence.last + 1);
+  #writeMaintenanceRecord(
+    context: readonly DotRange[],
+    content: RecordContent,
+    wallMs: number,
+  ): SignedRecord {
+    const record = this.#author.createDraft(content, context, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);
-    this.#clock = observe(this.#clock, record.stamp, 0);
+    this.#clock = advanceClock(this.#clock, record.stamp, 0);
     this.#addLocalRecord(record, wallMs);
     return record;
   }
@@ -683,7 +729,7 @@ export class Replica {
     if (outcome === 'fresh') this.#live.addDraft(record, removed);
   }
 
-  #isTooFarAhead(timestamp: Stamp, wallMs: number): boolean {
-    return isTooFarAhead(timestamp, wallMs, this.#options.aheadMaxMs);
+  #isTooFarAhead(timestamp: Timestamp, wallMs: number): boolean {
+    return isTooFarAhead(timestamp, wallMs, this.#options.maxTimestampLeadMs);
   }
 }

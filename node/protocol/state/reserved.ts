@@ -9,11 +9,11 @@
  */
 import { CodecError } from '../codec.ts';
 import type { NodeId } from '../ids.ts';
-import { keysWithPrefix } from './key-range.ts';
+import { createPrefixRange } from './key-range.ts';
 import type { SignedRecord } from './record.ts';
 
 const RESERVED_PREFIX = '\0aethel/';
-export const RESERVED = keysWithPrefix(RESERVED_PREFIX);
+export const RESERVED_KEY_RANGE = createPrefixRange(RESERVED_PREFIX);
 
 export function isReserved(key: string): boolean {
   // This runs for every key that changes. Testing the first character is a fast way to rule out most keys.
@@ -21,13 +21,13 @@ export function isReserved(key: string): boolean {
 }
 
 /** Returns the prefix of the reserved keys that only this node may write. */
-export function partOf(owner: NodeId): string {
+export function getReservedPrefix(owner: NodeId): string {
   return `${RESERVED_PREFIX}${owner}/`;
 }
 
 /** Returns whether the record's author may write the record's key. */
-export function isInPlace(record: Pick<SignedRecord, 'key' | 'dot'>): boolean {
-  return !isReserved(record.key) || record.key.startsWith(partOf(record.dot.author));
+export function isAuthorAllowed(record: Pick<SignedRecord, 'key' | 'dot'>): boolean {
+  return !isReserved(record.key) || record.key.startsWith(getReservedPrefix(record.dot.author));
 }
 
 /**
@@ -35,7 +35,9 @@ export function isInPlace(record: Pick<SignedRecord, 'key' | 'dot'>): boolean {
  *
  * @throws CodecError if one of the keys is reserved.
  */
-export function fromClient<T extends { readonly key: string }>(entries: readonly T[]): readonly T[] {
+export function validateClientEntries<T extends { readonly key: string }>(
+  entries: readonly T[],
+): readonly T[] {
   if (entries.some(({ key }) => isReserved(key))) throw new CodecError('the key is reserved for the cluster');
   return entries;
 }
@@ -51,7 +53,7 @@ export class ReservedKeys {
   }
 
   /** Notes that the records of a reserved key have changed, or were loaded from the store. */
-  set(key: string, hasValue: boolean): void {
+  markChanged(key: string, hasValue: boolean): void {
     if (hasValue) this.#keysWithValue.add(key);
     else this.#keysWithValue.delete(key);
     this.#changedKeys.add(key);

@@ -1,6 +1,12 @@
 import fc from 'fast-check';
 import { testIdentity } from '../../../test/support/records.ts';
-import { areEqual, copyOf, covers, differenceOf, recentOf } from './sequences.ts';
+import {
+  areSequencesEqual,
+  copySequences,
+  containsSequences,
+  subtractSequences,
+  getRecentRanges,
+} from './sequences.ts';
 import { VersionVector } from './version-vector.ts';
 
 const author = testIdentity(1).id;
@@ -26,21 +32,24 @@ it('long vectors and their clones behave like separate sets', () => {
       for (const [pick, back, count, isClone] of changes) {
         const one = all[pick % all.length] ?? first;
         all.push({
-          vector: isClone ? one.vector.clone() : one.vector.ofAuthors(() => true),
+          vector: isClone ? one.vector.clone() : one.vector.filterAuthors(() => true),
           set: new Set(one.set),
         });
-        add(one, one.vector.last(author) - back, count);
+        add(one, one.vector.getLastSequence(author) - back, count);
       }
       for (const { vector, set } of all) {
         const sorted = [...set].toSorted((a, b) => a - b);
-        const probes = Array.from({ length: vector.last(author) + 2 }, (_, n) => n);
+        const probes = Array.from({ length: vector.getLastSequence(author) + 2 }, (_, n) => n);
         expect(probes.filter((sequence) => vector.has({ author, sequence })).join()).toBe(sorted.join());
-        expect([vector.count, vector.size]).toEqual([set.size, sorted.filter((n) => !set.has(n - 1)).length]);
+        expect([vector.dotCount, vector.rangeCount]).toEqual([
+          set.size,
+          sorted.filter((n) => !set.has(n - 1)).length,
+        ]);
         for (const other of all) {
           const rest = sorted.filter((n) => !other.set.has(n));
-          const dots = [...vector.without(other.vector).dots(null)];
+          const dots = [...vector.subtract(other.vector).iterateDots(null)];
           expect(dots.map(({ sequence }) => sequence).join()).toBe(rest.join());
-          expect(vector.isWithin(other.vector)).toBe(rest.length === 0);
+          expect(vector.isSubsetOf(other.vector)).toBe(rest.length === 0);
           expect(vector.equals(other.vector)).toBe(rest.length === 0 && set.size === other.set.size);
         }
       }
@@ -50,7 +59,7 @@ it('long vectors and their clones behave like separate sets', () => {
 
 it('a commit reads hardly any of the old ranges', () => {
   const ranges = Array.from({ length: 20_000 }, (_, n) => 1 + 2 * n);
-  expect(recentOf(copyOf(ranges)).length).toBeLessThan(200);
+  expect(getRecentRanges(copySequences(ranges)).length).toBeLessThan(200);
   let reads = 0;
   const old = new Proxy(ranges, {
     get: (target, key): unknown => {
@@ -59,10 +68,10 @@ it('a commit reads hardly any of the old ranges', () => {
     },
   });
   const before = { old, recent: [50_000, 50_000] };
-  const after = copyOf(before);
-  recentOf(after)[1] = 50_001;
-  expect(covers(after, 50_001, 50_001)).toBe(true);
-  expect(differenceOf(after, before)).toEqual([50_001, 50_001]);
-  expect(areEqual(after, before)).toBe(false);
+  const after = copySequences(before);
+  getRecentRanges(after)[1] = 50_001;
+  expect(containsSequences(after, 50_001, 50_001)).toBe(true);
+  expect(subtractSequences(after, before)).toEqual([50_001, 50_001]);
+  expect(areSequencesEqual(after, before)).toBe(false);
   expect(reads).toBeLessThan(50);
 });

@@ -7,9 +7,9 @@
  * clone with the previous clone. To make that cheap, a long list is split in two: all copies share the old ranges, and
  * only the recent ranges are copied and compared.
  */
-import { cutOut, firstTouching, holds, NONE, type Ranges } from './ranges.ts';
+import { subtractRanges, findFirstTouchingIndex, containsRange, NO_RANGES, type Ranges } from './ranges.ts';
 
-export type Sequences = Ranges | SplitRanges;
+export type SequenceSet = Ranges | SplitRanges;
 
 /** Neither part is empty, and there is a gap between the last old range and the first recent range. */
 interface SplitRanges {
@@ -25,9 +25,9 @@ interface SplitRanges {
 const MAX_RECENT_RANGES = 64;
 
 /** Returns a copy whose recent ranges may be modified without affecting the original. */
-export function copyOf(sequences: Sequences): Sequences {
+export function copySequences(sequences: SequenceSet): SequenceSet {
   const oldRanges = getOldRanges(sequences);
-  const recentRanges = recentOf(sequences);
+  const recentRanges = getRecentRanges(sequences);
 
   // Each range takes two elements of its list.
   const recentRangeCount = recentRanges.length / 2;
@@ -39,21 +39,21 @@ export function copyOf(sequences: Sequences): Sequences {
       recent: recentRanges.slice(splitIndex),
     };
   }
-  return oldRanges === NONE ? [...recentRanges] : { old: oldRanges, recent: [...recentRanges] };
+  return oldRanges === NO_RANGES ? [...recentRanges] : { old: oldRanges, recent: [...recentRanges] };
 }
 
 /** Returns the recent ranges without copying them. In a set that is not split, all ranges are recent. */
-export function recentOf(sequences: Sequences): Ranges {
+export function getRecentRanges(sequences: SequenceSet): Ranges {
   return Array.isArray(sequences) ? sequences : sequences.recent;
 }
 
 /** Returns all ranges in one list, which is a new list only if the set is split. */
-export function allOf(sequences: Sequences): Ranges {
+export function getAllRanges(sequences: SequenceSet): Ranges {
   return Array.isArray(sequences) ? sequences : sequences.old.concat(sequences.recent);
 }
 
 /** Returns whether the sequence number lies before the end of the old ranges, or directly after it. */
-export function touchesOld(sequences: Sequences, sequence: number): boolean {
+export function touchesOldRanges(sequences: SequenceSet, sequence: number): boolean {
   if (Array.isArray(sequences)) return false;
 
   const lastOldSequence = sequences.old.at(-1) ?? 0;
@@ -61,31 +61,31 @@ export function touchesOld(sequences: Sequences, sequence: number): boolean {
 }
 
 /** Returns whether the set contains all sequence numbers from `from` to `to`. */
-export function covers(sequences: Sequences, from: number, to: number): boolean {
-  if (Array.isArray(sequences)) return holds(sequences, from, to);
+export function containsSequences(sequences: SequenceSet, from: number, to: number): boolean {
+  if (Array.isArray(sequences)) return containsRange(sequences, from, to);
 
-  const ranges = touchesOld(sequences, from) ? sequences.old : sequences.recent;
-  return holds(ranges, from, to);
+  const ranges = touchesOldRanges(sequences, from) ? sequences.old : sequences.recent;
+  return containsRange(ranges, from, to);
 }
 
 /** Returns the start of the range that contains the sequence number, or the number itself if no range contains it. */
-export function startOf(sequences: Sequences, sequence: number): number {
-  const ranges = touchesOld(sequences, sequence) ? getOldRanges(sequences) : recentOf(sequences);
+export function findRangeStart(sequences: SequenceSet, sequence: number): number {
+  const ranges = touchesOldRanges(sequences, sequence) ? getOldRanges(sequences) : getRecentRanges(sequences);
 
   // This finds the first range that ends at the number or later. If the number is in a gap, that range starts later.
-  const index = firstTouching(ranges, sequence + 1);
+  const index = findFirstTouchingIndex(ranges, sequence + 1);
   return Math.min(ranges[index] ?? sequence, sequence);
 }
 
-export function sizeOf(sequences: Sequences): number {
-  const boundCount = getOldRanges(sequences).length + recentOf(sequences).length;
+export function countRanges(sequences: SequenceSet): number {
+  const boundCount = getOldRanges(sequences).length + getRecentRanges(sequences).length;
   return boundCount / 2;
 }
 
 /** Counts the sequence numbers in the set that are at least `minSequence`. */
-export function countFrom(sequences: Sequences, minSequence: number): number {
+export function countSequencesFrom(sequences: SequenceSet, minSequence: number): number {
   if (!Array.isArray(sequences)) {
-    return countFrom(sequences.old, minSequence) + countFrom(sequences.recent, minSequence);
+    return countSequencesFrom(sequences.old, minSequence) + countSequencesFrom(sequences.recent, minSequence);
   }
 
   let count = 0;
@@ -98,35 +98,37 @@ export function countFrom(sequences: Sequences, minSequence: number): number {
 }
 
 /** Returns the numbers that are in `sequences` but not in `excluded`. The result is a new list unless it is empty. */
-export function differenceOf(sequences: Sequences, excluded: Sequences): Ranges {
-  if (sequences === excluded) return NONE;
+export function subtractSequences(sequences: SequenceSet, excluded: SequenceSet): Ranges {
+  if (sequences === excluded) return NO_RANGES;
 
   // The old ranges are examined one by one only if a quick check cannot show that all of them are excluded.
   const oldRanges = getOldRanges(sequences);
-  const recentRanges = recentOf(sequences);
+  const recentRanges = getRecentRanges(sequences);
   const areOldRangesExcluded = oldRanges === getOldRanges(excluded) || isSpanContained(oldRanges, excluded);
-  if (areOldRangesExcluded && isSpanContained(recentRanges, excluded)) return NONE;
+  if (areOldRangesExcluded && isSpanContained(recentRanges, excluded)) return NO_RANGES;
 
-  const ranges = areOldRangesExcluded ? recentRanges : allOf(sequences);
+  const ranges = areOldRangesExcluded ? recentRanges : getAllRanges(sequences);
   const firstSequence = ranges[0] ?? 0;
-  const excludedRanges = touchesOld(excluded, firstSequence) ? allOf(excluded) : recentOf(excluded);
-  return cutOut(ranges, excludedRanges);
+  const excludedRanges = touchesOldRanges(excluded, firstSequence)
+    ? getAllRanges(excluded)
+    : getRecentRanges(excluded);
+  return subtractRanges(ranges, excludedRanges);
 }
 
-export function areEqual(a: Sequences, b: Sequences): boolean {
-  if (sizeOf(a) !== sizeOf(b)) return false;
+export function areSequencesEqual(a: SequenceSet, b: SequenceSet): boolean {
+  if (countRanges(a) !== countRanges(b)) return false;
 
   const areOldRangesShared = getOldRanges(a) === getOldRanges(b);
-  const boundsOfA = areOldRangesShared ? recentOf(a) : allOf(a);
-  const boundsOfB = areOldRangesShared ? recentOf(b) : allOf(b);
+  const boundsOfA = areOldRangesShared ? getRecentRanges(a) : getAllRanges(a);
+  const boundsOfB = areOldRangesShared ? getRecentRanges(b) : getAllRanges(b);
   return boundsOfA.every((bound, index) => bound === boundsOfB[index]);
 }
 
 /** Returns whether the set contains all of the ranges, and also the gaps between them. */
-function isSpanContained(ranges: Ranges, sequences: Sequences): boolean {
-  return ranges.length === 0 || covers(sequences, ranges[0] ?? 0, ranges.at(-1) ?? 0);
+function isSpanContained(ranges: Ranges, sequences: SequenceSet): boolean {
+  return ranges.length === 0 || containsSequences(sequences, ranges[0] ?? 0, ranges.at(-1) ?? 0);
 }
 
-function getOldRanges(sequences: Sequences): Ranges {
-  return Array.isArray(sequences) ? NONE : sequences.old;
+function getOldRanges(sequences: SequenceSet): Ranges {
+  return Array.isArray(sequences) ? NO_RANGES : sequences.old;
 }

@@ -4,7 +4,7 @@
  * libraries, they would disagree about which records are valid, and their states would diverge.
  */
 import sodium from 'sodium-native';
-import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
 
 export const SEED_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
@@ -29,7 +29,7 @@ export type Signer = Pick<SigningIdentity, 'id' | 'sign'>;
  *
  * @param seed The private key of RFC 8032, which is 32 random bytes.
  */
-export function identityFromSeed(seed: Uint8Array): SigningIdentity {
+export function createIdentityFromSeed(seed: Uint8Array): SigningIdentity {
   if (seed.length !== SEED_BYTES) throw new RangeError(`seed of ${seed.length} bytes`);
 
   const publicKey = new Uint8Array(PUBLIC_KEY_BYTES);
@@ -37,7 +37,7 @@ export function identityFromSeed(seed: Uint8Array): SigningIdentity {
   sodium.crypto_sign_seed_keypair(publicKey, secretKey, seed);
 
   return {
-    id: nodeIdOf(publicKey),
+    id: toNodeId(publicKey),
     publicKey,
     seed,
     sign(bytes) {

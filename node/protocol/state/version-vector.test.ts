@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
-import { publicKeyOf } from '../ids.ts';
+import { toPublicKey } from '../ids.ts';
 import type { Dot } from './record.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from './version-vector.ts';
@@ -29,7 +29,7 @@ describe('a version vector', () => {
         const vector = vectorOf(added);
         const isBefore = (one: Dot): boolean =>
           one.author < probe.author || (one.author === probe.author && one.sequence < probe.sequence);
-        expect(vector.before(probe)).toEqual([...vector.dots(null)].findLast(isBefore) ?? null);
+        expect(vector.findDotBefore(probe)).toEqual([...vector.iterateDots(null)].findLast(isBefore) ?? null);
       }),
     );
   });
@@ -57,7 +57,7 @@ describe('a version vector', () => {
         expect(first.equals(vectorOf([...a, ...c]))).toBe(true);
         expect(second.equals(vectorOf([...a, ...b]))).toBe(true);
         expect(third.equals(vectorOf([...a, ...b, ...d]))).toBe(true);
-        expect(third.authors()).toEqual(vectorOf([...a, ...b, ...d]).authors());
+        expect(third.listAuthors()).toEqual(vectorOf([...a, ...b, ...d]).listAuthors());
       }),
     );
   });
@@ -67,10 +67,10 @@ describe('a version vector', () => {
       fc.property(dots, dots, dot, (a, b, probe) => {
         const left = vectorOf(a);
         const right = vectorOf(b);
-        const rest = left.without(right);
+        const rest = left.subtract(right);
         expect(rest.has(probe)).toBe(left.has(probe) && !right.has(probe));
-        expect(left.isWithin(right)).toBe(rest.size === 0);
-        expect(left.isWithin(left.clone())).toBe(true);
+        expect(left.isSubsetOf(right)).toBe(rest.rangeCount === 0);
+        expect(left.isSubsetOf(left.clone())).toBe(true);
         rest.add(probe);
         expect(left.equals(vectorOf(a))).toBe(true);
       }),
@@ -83,7 +83,7 @@ describe('a version vector', () => {
         const bytes = bytesOf(vectorOf(added));
         const reader = new ByteReader(bytes);
         const back = VersionVector.read(reader);
-        reader.end();
+        reader.expectEnd();
         expect(back.equals(vectorOf(added))).toBe(true);
         expect(bytesOf(back)).toEqual(bytes);
       }),
@@ -92,14 +92,14 @@ describe('a version vector', () => {
 
   it('costs one range for a history without holes', () => {
     const vector = vectorOf(Array.from({ length: 10_000 }, (_, i) => ({ author: must(0), sequence: i + 1 })));
-    expect(vector.size).toBe(1);
-    expect(vector.last(must(0))).toBe(10_000);
-    expect(vector.last(must(1))).toBe(0);
+    expect(vector.rangeCount).toBe(1);
+    expect(vector.getLastSequence(must(0))).toBe(10_000);
+    expect(vector.getLastSequence(must(1))).toBe(0);
   });
 
   it('is refused when an author in it has no ranges', () => {
-    const author = publicKeyOf(must(0));
-    const short = new ByteWriter(99).varint(1).bytes(author).varint(0).finish();
+    const author = toPublicKey(must(0));
+    const short = new ByteWriter(99).writeVarint(1).writeBytes(author).writeVarint(0).finish();
     expect(() => VersionVector.read(new ByteReader(short))).toThrow('without ranges');
   });
 
@@ -112,7 +112,7 @@ describe('a version vector', () => {
         try {
           const reader = new ByteReader(bytes);
           const read = VersionVector.read(reader);
-          reader.end();
+          reader.expectEnd();
           expect(bytesOf(read)).toEqual(bytes);
         } catch (error) {
           expect(error).toBeInstanceOf(CodecError);

@@ -15,28 +15,34 @@
  */
 import { always } from '../assertions.ts';
 import { ByteReader, CodecError, type ByteWriter } from '../codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
-import { firstTouching, insert, longestOf, NONE, type Ranges } from './ranges.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../ids.ts';
+import {
+  findFirstTouchingIndex,
+  insertRange,
+  selectLongestRanges,
+  NO_RANGES,
+  type Ranges,
+} from './ranges.ts';
 import type { Dot } from './record.ts';
 import {
-  allOf,
-  areEqual,
-  copyOf,
-  countFrom,
-  covers,
-  differenceOf,
-  recentOf,
-  sizeOf,
-  startOf,
-  touchesOld,
-  type Sequences,
+  getAllRanges,
+  areSequencesEqual,
+  copySequences,
+  countSequencesFrom,
+  containsSequences,
+  subtractSequences,
+  getRecentRanges,
+  countRanges,
+  findRangeStart,
+  touchesOldRanges,
+  type SequenceSet,
 } from './sequences.ts';
 
 /** The limits of an encoded vector. A vector in memory may be larger. */
 const MAX_ENCODED_AUTHORS = 4_096;
 const MAX_ENCODED_RANGES = 24_576;
 
-const EMPTY_MAP: ReadonlyMap<NodeId, Sequences> = new Map();
+const EMPTY_MAP: ReadonlyMap<NodeId, SequenceSet> = new Map();
 
 /** The dots of one author with the sequence numbers from `from` to `to`, inclusive. */
 interface AuthorRange {
@@ -54,9 +60,9 @@ interface AuthorRange {
  * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts).
  */
 export class VersionVector {
-  #sequencesByAuthor: ReadonlyMap<NodeId, Sequences> = EMPTY_MAP;
+  #sequencesByAuthor: ReadonlyMap<NodeId, SequenceSet> = EMPTY_MAP;
   /** The same map as `#sequencesByAuthor` if it may be modified. Null while another vector may share that map. */
-  #writableMap: Map<NodeId, Sequences> | null = null;
+  #writableMap: Map<NodeId, SequenceSet> | null = null;
   /**
    * The authors whose ranges no other vector shares, or null if that is true of all authors. This field is valid only
    * while there is a writable map.
@@ -75,7 +81,7 @@ export class VersionVector {
   /** Returns whether the vector contains all of the author's sequence numbers from `from` to `to`, inclusive. */
   hasAll(author: NodeId, from: number, to: number): boolean {
     const sequences = this.#sequencesByAuthor.get(author);
-    return sequences !== undefined && covers(sequences, from, to);
+    return sequences !== undefined && containsSequences(sequences, from, to);
   }
 
   add({ author, sequence }: Dot): void {
@@ -83,15 +89,15 @@ export class VersionVector {
   }
 
   /** Creates a vector with the author's sequence numbers from `from` to `to`. It is empty if `from` exceeds `to`. */
-  static ofRange(author: NodeId, from: number, to: number): VersionVector {
+  static fromRange(author: NodeId, from: number, to: number): VersionVector {
     const vector = new VersionVector();
     if (from <= to) vector.#addRange(author, from, to);
     return vector;
   }
 
   /** Returns the first sequence number of the range that contains the dot, or the dot's own number if no range does. */
-  startOfRange({ author, sequence }: Dot): number {
-    return startOf(this.#getSequences(author), sequence);
+  getRangeStart({ author, sequence }: Dot): number {
+    return findRangeStart(this.#getSequences(author), sequence);
   }
 
   /** Adds all dots of the other vector to this vector. */
@@ -99,7 +105,7 @@ export class VersionVector {
     if (other.#sequencesByAuthor === this.#sequencesByAuthor) return;
 
     for (const [author, sequences] of other.#sequencesByAuthor) {
-      const ranges = allOf(sequences);
+      const ranges = getAllRanges(sequences);
       for (let index = 0; index < ranges.length; index += 2) {
         this.#addRange(author, ranges[index] ?? 0, ranges[index + 1] ?? 0);
       }
@@ -107,12 +113,12 @@ export class VersionVector {
   }
 
   /** Returns the author's greatest sequence number, or 0 if the vector has no dot of that author. */
-  last(author: NodeId): number {
-    return recentOf(this.#getSequences(author)).at(-1) ?? 0;
+  getLastSequence(author: NodeId): number {
+    return getRecentRanges(this.#getSequences(author)).at(-1) ?? 0;
   }
 
   /** Returns the authors, sorted by id. */
-  authors(): readonly NodeId[] {
+  listAuthors(): readonly NodeId[] {
     this.#cachedSortedAuthors ??= [...this.#sequencesByAuthor.keys()].toSorted();
     return this.#cachedSortedAuthors;
   }
@@ -122,30 +128,30 @@ export class VersionVector {
   }
 
   /** The number of ranges of all authors together. Each range takes up to 16 bytes in a message. */
-  get size(): number {
+  get rangeCount(): number {
     return this.#rangeCount;
   }
 
-  rangesOf(author: NodeId): number {
-    return sizeOf(this.#getSequences(author));
+  countAuthorRanges(author: NodeId): number {
+    return countRanges(this.#getSequences(author));
   }
 
-  countOf(author: NodeId): number {
-    return countFrom(this.#getSequences(author), 1);
+  countAuthorDots(author: NodeId): number {
+    return countSequencesFrom(this.#getSequences(author), 1);
   }
 
-  get count(): number {
-    this.#cachedDotCount ??= this.countAfter(null);
+  get dotCount(): number {
+    this.#cachedDotCount ??= this.countDotsAfter(null);
     return this.#cachedDotCount;
   }
 
   /** Counts the dots that follow the cursor, or all dots if the cursor is null. */
-  countAfter(cursor: Dot | null): number {
+  countDotsAfter(cursor: Dot | null): number {
     let dotCount = 0;
     for (const [author, sequences] of this.#sequencesByAuthor) {
       if (cursor !== null && author < cursor.author) continue;
       const minSequence = cursor?.author === author ? cursor.sequence + 1 : 1;
-      dotCount += countFrom(sequences, minSequence);
+      dotCount += countSequencesFrom(sequences, minSequence);
     }
     return dotCount;
   }
@@ -156,8 +162,12 @@ export class VersionVector {
    * @param canForget Returns whether a range may be removed.
    * @returns The number of ranges that were removed.
    */
-  forgetOldest(author: NodeId, maxRanges: number, canForget: (from: number, to: number) => boolean): number {
-    const ranges = allOf(this.#getSequences(author));
+  forgetOldestRanges(
+    author: NodeId,
+    maxRanges: number,
+    canForget: (from: number, to: number) => boolean,
+  ): number {
+    const ranges = getAllRanges(this.#getSequences(author));
     const remainingRanges: Ranges = [];
     let forgottenCount = 0;
 
@@ -182,50 +192,50 @@ export class VersionVector {
   }
 
   /** Returns a new vector with the dots that this vector has and the other vector lacks. */
-  without(other: VersionVector): VersionVector {
+  subtract(other: VersionVector): VersionVector {
     if (other.#sequencesByAuthor.size === 0) return this.clone();
 
     const difference = new VersionVector();
     if (other.#sequencesByAuthor === this.#sequencesByAuthor) return difference;
 
     for (const [author, sequences] of this.#sequencesByAuthor) {
-      const remainingRanges = differenceOf(sequences, other.#getSequences(author));
+      const remainingRanges = subtractSequences(sequences, other.#getSequences(author));
       if (remainingRanges.length > 0) difference.#addAuthor(author, remainingRanges);
     }
     return difference;
   }
 
   /** Returns a new vector with the dots that both vectors have. */
-  intersection(other: VersionVector): VersionVector {
-    const dotsOnlyInThis = this.without(other);
-    return this.without(dotsOnlyInThis);
+  intersect(other: VersionVector): VersionVector {
+    const dotsOnlyInThis = this.subtract(other);
+    return this.subtract(dotsOnlyInThis);
   }
 
   /** Returns a new vector with the first `maxRanges` ranges of this vector. */
-  firstRanges(maxRanges: number): VersionVector {
+  takeFirstRanges(maxRanges: number): VersionVector {
     const result = new VersionVector();
-    for (const { author, from, to } of this.ranges(null)) {
-      if (result.size >= maxRanges) break;
+    for (const { author, from, to } of this.iterateRanges(null)) {
+      if (result.rangeCount >= maxRanges) break;
       result.#addRange(author, from, to);
     }
     return result;
   }
 
   /** Returns a new vector with the dots of the authors that pass the filter. */
-  ofAuthors(shouldInclude: (author: NodeId) => boolean): VersionVector {
+  filterAuthors(shouldInclude: (author: NodeId) => boolean): VersionVector {
     const result = new VersionVector();
     for (const [author, sequences] of this.#sequencesByAuthor) {
-      if (shouldInclude(author)) result.#addAuthor(author, copyOf(sequences));
+      if (shouldInclude(author)) result.#addAuthor(author, copySequences(sequences));
     }
     return result;
   }
 
   /** Returns whether the other vector has all dots of this vector. */
-  isWithin(other: VersionVector): boolean {
+  isSubsetOf(other: VersionVector): boolean {
     if (other.#sequencesByAuthor === this.#sequencesByAuthor) return true;
 
     for (const [author, sequences] of this.#sequencesByAuthor) {
-      const missingRanges = differenceOf(sequences, other.#getSequences(author));
+      const missingRanges = subtractSequences(sequences, other.#getSequences(author));
       if (missingRanges.length > 0) return false;
     }
     return true;
@@ -236,22 +246,22 @@ export class VersionVector {
    *
    * @param cursor The dot after which to begin, or null to begin with the first dot. The vector need not contain it.
    */
-  *dots(cursor: Dot | null): Generator<Dot, void, undefined> {
-    for (const { author, from, to } of this.ranges(cursor)) {
+  *iterateDots(cursor: Dot | null): Generator<Dot, void, undefined> {
+    for (const { author, from, to } of this.iterateRanges(cursor)) {
       for (let sequence = from; sequence <= to; sequence += 1) yield { author, sequence };
     }
   }
 
   /** Works like `iterateDots`, but yields consecutive dots as one range. */
-  *ranges(cursor: Dot | null): Generator<AuthorRange, void, undefined> {
-    for (const author of this.authors()) {
+  *iterateRanges(cursor: Dot | null): Generator<AuthorRange, void, undefined> {
+    for (const author of this.listAuthors()) {
       if (cursor !== null && author < cursor.author) continue;
 
-      const ranges = allOf(this.#getSequences(author));
+      const ranges = getAllRanges(this.#getSequences(author));
       const isCursorAuthor = cursor?.author === author;
       const minSequence = isCursorAuthor ? cursor.sequence + 1 : 1;
       // The ranges that end before `minSequence` are skipped.
-      const startIndex = isCursorAuthor ? firstTouching(ranges, minSequence + 1) : 0;
+      const startIndex = isCursorAuthor ? findFirstTouchingIndex(ranges, minSequence + 1) : 0;
 
       for (let index = startIndex; index < ranges.length; index += 2) {
         const from = Math.max(minSequence, ranges[index] ?? 0);
@@ -262,9 +272,9 @@ export class VersionVector {
   }
 
   /** Returns the vector's last dot that precedes the given dot, or null if there is none. */
-  before({ author, sequence }: Dot): Dot | null {
-    const ranges = allOf(this.#getSequences(author));
-    const index = firstTouching(ranges, sequence);
+  findDotBefore({ author, sequence }: Dot): Dot | null {
+    const ranges = getAllRanges(this.#getSequences(author));
+    const index = findFirstTouchingIndex(ranges, sequence);
 
     // The preceding dot is in the range that was found, if that range begins before the given dot.
     const rangeFrom = ranges[index] ?? Infinity;
@@ -275,16 +285,16 @@ export class VersionVector {
     const previousRangeTo = ranges[index - 1];
     if (previousRangeTo !== undefined) return { author, sequence: previousRangeTo };
 
-    const previousAuthor = this.authors().findLast((otherAuthor) => otherAuthor < author);
+    const previousAuthor = this.listAuthors().findLast((otherAuthor) => otherAuthor < author);
     if (previousAuthor === undefined) return null;
-    return { author: previousAuthor, sequence: this.last(previousAuthor) };
+    return { author: previousAuthor, sequence: this.getLastSequence(previousAuthor) };
   }
 
   equals(other: VersionVector): boolean {
     if (this.#sequencesByAuthor.size !== other.#sequencesByAuthor.size) return false;
 
     for (const [author, sequences] of this.#sequencesByAuthor) {
-      if (!areEqual(sequences, other.#getSequences(author))) return false;
+      if (!areSequencesEqual(sequences, other.#getSequences(author))) return false;
     }
     return true;
   }
@@ -326,14 +336,14 @@ export class VersionVector {
     isAuthorRequired: ((author: NodeId) => boolean) | null = null,
   ): ByteWriter {
     const authors = this.#selectAuthorsToWrite(preferredAuthors, isAuthorRequired);
-    const rangeCounts = authors.map((author) => this.rangesOf(author));
+    const rangeCounts = authors.map((author) => this.countAuthorRanges(author));
     const maxRangesPerAuthor = computeFairShare(rangeCounts, MAX_ENCODED_RANGES);
 
-    writer.varint(authors.length);
+    writer.writeVarint(authors.length);
     for (const author of authors) {
-      const allRanges = allOf(this.#getSequences(author));
-      const ranges = longestOf(allRanges, maxRangesPerAuthor);
-      writer.bytes(publicKeyOf(author)).varint(ranges.length / 2);
+      const allRanges = getAllRanges(this.#getSequences(author));
+      const ranges = selectLongestRanges(allRanges, maxRangesPerAuthor);
+      writer.writeBytes(toPublicKey(author)).writeVarint(ranges.length / 2);
       writeRanges(writer, ranges);
     }
     return writer;
@@ -347,7 +357,7 @@ export class VersionVector {
   static decode(bytes: Uint8Array): VersionVector {
     const reader = new ByteReader(bytes);
     const vector = VersionVector.read(reader);
-    reader.end();
+    reader.expectEnd();
     return vector;
   }
 
@@ -356,7 +366,7 @@ export class VersionVector {
     isAuthorRequired: ((author: NodeId) => boolean) | null,
   ): readonly NodeId[] {
     if (this.#sequencesByAuthor.size <= MAX_ENCODED_AUTHORS && isAuthorRequired === null)
-      return this.authors();
+      return this.listAuthors();
 
     const authorsByPriority = new Set<NodeId>();
     for (const author of preferredAuthors) {
@@ -374,18 +384,18 @@ export class VersionVector {
    * @throws CodecError unless the reader is at a complete vector in its canonical encoding.
    */
   static read(reader: ByteReader): VersionVector {
-    const authorCount = reader.varint();
+    const authorCount = reader.readVarint();
     if (authorCount > MAX_ENCODED_AUTHORS) throw new CodecError(`vector of ${authorCount} authors`);
 
     const vector = new VersionVector();
     let totalRangeCount = 0;
     let previousAuthor = '';
     for (let authorIndex = 0; authorIndex < authorCount; authorIndex += 1) {
-      const author = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+      const author = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
       if (author <= previousAuthor) throw new CodecError('vector not sorted by author, or an author twice');
       previousAuthor = author;
 
-      const rangeCount = reader.varint();
+      const rangeCount = reader.readVarint();
       if (rangeCount === 0) throw new CodecError('vector with an author without ranges');
       totalRangeCount += rangeCount;
       if (totalRangeCount > MAX_ENCODED_RANGES) {
@@ -399,7 +409,7 @@ export class VersionVector {
 
   #addRange(author: NodeId, from: number, to: number): void {
     const existingSequences = this.#sequencesByAuthor.get(author);
-    if (existingSequences !== undefined && covers(existingSequences, from, to)) return;
+    if (existingSequences !== undefined && containsSequences(existingSequences, from, to)) return;
 
     const writableMap = this.#ensureWritableMap();
     this.#cachedDotCount = null;
@@ -412,29 +422,29 @@ export class VersionVector {
     }
 
     const sequences = this.#ensureWritableSequences(writableMap, author, existingSequences);
-    if (touchesOld(sequences, from)) {
+    if (touchesOldRanges(sequences, from)) {
       // An author's old ranges are always shared (sequences.ts), so changing them requires a new list of all ranges.
-      const ranges = allOf(sequences);
+      const ranges = getAllRanges(sequences);
       writableMap.set(author, ranges);
-      this.#rangeCount += insert(ranges, from, to);
+      this.#rangeCount += insertRange(ranges, from, to);
     } else {
-      this.#rangeCount += insert(recentOf(sequences), from, to);
+      this.#rangeCount += insertRange(getRecentRanges(sequences), from, to);
     }
     always(this.#rangeCount >= writableMap.size, 'each author of a version vector has a range');
   }
 
-  #getSequences(author: NodeId): Sequences {
-    return this.#sequencesByAuthor.get(author) ?? NONE;
+  #getSequences(author: NodeId): SequenceSet {
+    return this.#sequencesByAuthor.get(author) ?? NO_RANGES;
   }
 
-  #addAuthor(author: NodeId, sequences: Sequences): void {
+  #addAuthor(author: NodeId, sequences: SequenceSet): void {
     always(!this.#sequencesByAuthor.has(author), 'a version vector has each author once');
     this.#ensureWritableMap().set(author, sequences);
-    this.#rangeCount += sizeOf(sequences);
+    this.#rangeCount += countRanges(sequences);
   }
 
   /** Returns this vector's map for modification, and copies the map first if another vector may share it. */
-  #ensureWritableMap(): Map<NodeId, Sequences> {
+  #ensureWritableMap(): Map<NodeId, SequenceSet> {
     if (this.#writableMap !== null) return this.#writableMap;
 
     // The copy still shares the ranges of all existing authors. An empty map has no ranges to share.
@@ -446,13 +456,13 @@ export class VersionVector {
 
   /** Returns an author's sequences for modification, and copies them first if another vector may share them. */
   #ensureWritableSequences(
-    writableMap: Map<NodeId, Sequences>,
+    writableMap: Map<NodeId, SequenceSet>,
     author: NodeId,
-    sequences: Sequences,
-  ): Sequences {
+    sequences: SequenceSet,
+  ): SequenceSet {
     if (this.#unsharedAuthors === null || this.#unsharedAuthors.has(author)) return sequences;
 
-    const copy = copyOf(sequences);
+    const copy = copySequences(sequences);
     writableMap.set(author, copy);
     this.#unsharedAuthors.add(author);
     return copy;
@@ -464,8 +474,8 @@ function writeRanges(writer: ByteWriter, ranges: Ranges): void {
   for (let index = 0; index < ranges.length; index += 2) {
     const from = ranges[index] ?? 0;
     const to = ranges[index + 1] ?? 0;
-    writer.varint(from - previousTo);
-    writer.varint(to - from);
+    writer.writeVarint(from - previousTo);
+    writer.writeVarint(to - from);
     previousTo = to;
   }
 }
@@ -475,8 +485,8 @@ function readRanges(reader: ByteReader, rangeCount: number): Ranges {
   let minFrom = 1;
   for (let rangeIndex = 0; rangeIndex < rangeCount; rangeIndex += 1) {
     const previousTo = ranges.at(-1) ?? 0;
-    const from = previousTo + reader.varint();
-    const to = from + reader.varint();
+    const from = previousTo + reader.readVarint();
+    const to = from + reader.readVarint();
     if (from < minFrom || !Number.isSafeInteger(to)) throw new CodecError('vector with ranges out of order');
 
     ranges.push(from, to);

@@ -15,7 +15,7 @@ export interface WriteEntry {
   /** The value's time to live. The core converts it to `expiresAt` before the write (upkeep/expiries.ts). */
   readonly ttlMs?: number;
   /** If this is set, the entry is left out of the write when its key has no value. */
-  readonly skipsAbsent?: true;
+  readonly skipIfAbsent?: true;
 }
 
 /** The conditions of an HTTP request (RFC 9110 section 13) on one key. Each is a list of versions, or `*` for any. */
@@ -36,7 +36,7 @@ export interface RecordSummary {
 }
 
 /** The result of one entry of a successful write. */
-export interface Written {
+export interface WriteEntryResult {
   readonly key: string;
   /** The id of the new record. A delete also creates a record. */
   readonly version: string;
@@ -52,7 +52,7 @@ export interface Written {
  * Reports that nothing was written because of the current state of a key. In both variants, `winner` describes the
  * key's winning record, which may be a delete. It is null if the key has no records.
  */
-export type Mismatch =
+export type WriteMismatch =
   | {
       readonly ok: false;
       /** The write's `Precondition` is not met. */
@@ -85,14 +85,14 @@ export interface StoredDraft extends StoredRecord {
 }
 
 /** The space that the records take in memory or in the store. */
-export interface Usage {
+export interface QuotaUsage {
   readonly bytes: number;
   /** The limit, which is Infinity if there is none. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
 }
 
 /** Keeps only the last entry for each key, and puts it at the position of the key's first entry. */
-export function lastOfEach(entries: readonly WriteEntry[]): Iterable<WriteEntry> {
+export function keepLastEntryPerKey(entries: readonly WriteEntry[]): Iterable<WriteEntry> {
   if (entries.length === 1) return entries;
 
   const entriesByKey = new Map(entries.map((entry) => [entry.key, entry]));

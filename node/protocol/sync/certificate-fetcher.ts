@@ -18,9 +18,9 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { Exchanges } from './exchanges.ts';
-import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
+import { getMessageRecords, type SyncResponse, type SyncRequest } from './messages.ts';
 
-export interface CertificateFetcherModules {
+export interface CertificateFetcherDependencies {
   readonly step: Step;
   readonly self: NodeId;
   /** The author whose certificates decide the member list. */
@@ -28,11 +28,11 @@ export interface CertificateFetcherModules {
   /** Returns the key under which the authority stores its certificates about the given node. */
   readonly getCertificateKey: (id: NodeId) => string;
   readonly replica: Replica;
-  readonly exchanges: Pick<Exchanges, 'ask' | 'limitsFor'>;
+  readonly exchanges: Pick<Exchanges, 'sendRequest' | 'getLimits'>;
   /** Returns the lung (transport) over which the peer can be reached, or null if it cannot be reached. */
-  readonly lungFor: (id: NodeId) => LungName | null;
+  readonly chooseLung: (id: NodeId) => LungName | null;
   /** Merges records, and returns how many of them were refused. */
-  readonly merge: (records: readonly VerifiedRecord[], from: NodeId, lung: LungName) => number;
+  readonly mergeRecords: (records: readonly VerifiedRecord[], from: NodeId, lung: LungName) => number;
 }
 
 /** What a peer's heartbeat reported when a fetch from that peer began. */
@@ -78,7 +78,7 @@ const MAX_VECTOR_RANGES = 256;
 
 /** Runs one fetch at a time with each peer, and remembers which peers have completed a fetch. */
 export class CertificateFetcher {
-  readonly #dependencies: CertificateFetcherModules;
+  readonly #dependencies: CertificateFetcherDependencies;
   readonly #fetches = new Map<NodeId, CertificateFetch>();
   readonly #outboundOnlyPeers = new Map<NodeId, OutboundOnlyPeer>();
   readonly #completedPeers = new Map<NodeId, Pick<PeerStatus, 'isIntact'>>();
@@ -90,12 +90,12 @@ export class CertificateFetcher {
   /** The latest new certificate about this node, and the peer that delivered it first. */
   #admission: { readonly id: RecordId; readonly sender: NodeId } | null = null;
 
-  constructor(dependencies: CertificateFetcherModules) {
+  constructor(dependencies: CertificateFetcherDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** The peers whose certificates this node has received in full, and whether each peer was intact at that time. */
-  get completed(): ReadonlyMap<NodeId, Pick<PeerStatus, 'isIntact'>> {
+  get completedPeers(): ReadonlyMap<NodeId, Pick<PeerStatus, 'isIntact'>> {
     return this.#completedPeers;
   }
 
@@ -116,7 +116,7 @@ export class CertificateFetcher {
    *
    * @param response The response, or null if the request failed.
    */
-  onResponse(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
+  onResponse(id: NodeId, lung: LungName, response: SyncResponse<VerifiedRecord> | null): void {
     const { authority } = this.#dependencies;
     const fetch = this.#fetches.get(id);
     if (fetch?.state !== 'running') return;
@@ -124,7 +124,7 @@ export class CertificateFetcher {
     // The fetch counts as failed unless the response passes all of the following checks.
     fetch.state = 'failed';
     if (response?.type !== 'missing') return;
-    const refusedCount = this.mergeCertificates(id, lung, recordsOf(response));
+    const refusedCount = this.mergeCertificates(id, lung, getMessageRecords(response));
     if (refusedCount > 0) return;
 
     const { after } = response;
@@ -154,23 +154,24 @@ export class CertificateFetcher {
    * Marks a peer that sends no heartbeats as completed once it has supplied all of its certificates. The peer does not
    * count as intact, because only a heartbeat could show that.
    */
-  checkCaller(id: NodeId, root: Digest): void {
+  checkOutboundOnlyPeer(id: NodeId, root: Digest): void {
     if (this.#completedPeers.has(id)) return;
 
-    const hasSuppliedAll = root === this.#dependencies.replica.root() || this.#hasPushedAllCertificates(id);
+    const hasSuppliedAll =
+      root === this.#dependencies.replica.getRoot() || this.#hasPushedAllCertificates(id);
     if (hasSuppliedAll) this.#completedPeers.set(id, { isIntact: false });
   }
 
   /** Merges the records that the authority has signed, and ignores all others. Returns how many were refused. */
   mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
-    const { self, authority, getCertificateKey, replica, merge } = this.#dependencies;
+    const { self, authority, getCertificateKey, replica, mergeRecords } = this.#dependencies;
     const certificates = records.filter(({ dot }) => dot.author === authority);
 
     const ownKey = getCertificateKey(self);
     const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
-    const refusedCount = merge(certificates, id, lung);
+    const refusedCount = mergeRecords(certificates, id, lung);
 
-    const isNewlyAdmitted = admission !== undefined && replica.record(admission.id, 'stub') !== null;
+    const isNewlyAdmitted = admission !== undefined && replica.findRecord(admission.id, 'stub') !== null;
     if (isNewlyAdmitted) {
       this.#admission = { id: admission.id, sender: id };
       // The peer's member list has changed since the last fetch, so the list has to be fetched again.
@@ -196,16 +197,16 @@ export class CertificateFetcher {
     const peer = this.#outboundOnlyPeers.get(id);
     if (peer === undefined || peer.dots === null) return false;
 
-    let missingDots = peer.dots.without(replica.vector);
+    let missingDots = peer.dots.subtract(replica.vector);
     const hasWaitedLongEnough = step.now - peer.firstRequestAt >= PUSH_WAIT_MS;
     if (hasWaitedLongEnough) {
-      for (const fetchedDots of this.#fetchedDots.values()) missingDots = missingDots.without(fetchedDots);
+      for (const fetchedDots of this.#fetchedDots.values()) missingDots = missingDots.subtract(fetchedDots);
     }
-    return missingDots.size === 0;
+    return missingDots.rangeCount === 0;
   }
 
   #selectAuthorityDots(vector: VersionVector): VersionVector {
-    return vector.ofAuthors((author) => author === this.#dependencies.authority);
+    return vector.filterAuthors((author) => author === this.#dependencies.authority);
   }
 
   #isNewFetchDue(previousFetch: CertificateFetch, { root, beaconAt, isIntact }: PeerStatus): boolean {
@@ -224,17 +225,17 @@ export class CertificateFetcher {
   }
 
   #requestPage(id: NodeId, fetch: CertificateFetch): void {
-    const { replica, exchanges, lungFor } = this.#dependencies;
-    const lung = lungFor(id);
+    const { replica, exchanges, chooseLung } = this.#dependencies;
+    const lung = chooseLung(id);
     if (lung === null) {
       fetch.state = 'failed';
       return;
     }
 
     const knownDots = this.#selectAuthorityDots(replica.vector);
-    const vector = knownDots.size <= MAX_VECTOR_RANGES ? knownDots : new VersionVector();
-    const maxBytes = Math.min(MAX_PAGE_BYTES, exchanges.limitsFor(id, lung).pull);
-    const request = { root: replica.root(), vector, after: fetch.after, bytesMax: maxBytes, records: [] };
-    exchanges.ask(id, lung, { type: 'delta', ...request }, { kind: 'certificates' });
+    const vector = knownDots.rangeCount <= MAX_VECTOR_RANGES ? knownDots : new VersionVector();
+    const maxBytes = Math.min(MAX_PAGE_BYTES, exchanges.getLimits(id, lung).maxPullBytes);
+    const request = { root: replica.getRoot(), vector, after: fetch.after, bytesMax: maxBytes, records: [] };
+    exchanges.sendRequest(id, lung, { type: 'delta', ...request }, { kind: 'certificates' });
   }
 }

@@ -4,10 +4,17 @@ import { decodeBatch, encodeBatch } from '../gossip/batch.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { vectors } from '../../test/support/version-vectors.ts';
-import { keptForm } from '../state/kept-record.ts';
-import { signedOf } from '../state/record.ts';
-import { decodeReply, decodeRequest, encodeReply, encodeRequest, replyBytes, requestBytes } from './codec.ts';
-import type { SyncReply, SyncRequest } from './messages.ts';
+import { toStoredForm } from '../state/stored-form.ts';
+import { getSignedStatement } from '../state/record.ts';
+import {
+  decodeSyncResponse,
+  decodeSyncRequest,
+  encodeSyncResponse,
+  encodeSyncRequest,
+  computeSyncResponseBytes,
+  computeSyncRequestBytes,
+} from './codec.ts';
+import type { SyncResponse, SyncRequest } from './messages.ts';
 
 const digest = fc.stringMatching(/^[0-9a-f]{64}$/).map((text) => text as Digest);
 const id = digest.map((text) => text as string as RecordId);
@@ -19,7 +26,11 @@ const records = fc
       .map((sequence) =>
         testRecord({ author: testIdentity(1), key: `k${sequence}`, value: String(sequence), sequence }),
       )
-      .map((record) => ({ ...record, signed: signedOf(record), kept: Buffer.from(keptForm(record)) })),
+      .map((record) => ({
+        ...record,
+        signedStatement: getSignedStatement(record),
+        storedForm: Buffer.from(toStoredForm(record)),
+      })),
   );
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -60,7 +71,7 @@ const difference = fc.oneof(
 const positions = fc
   .uniqueArray(fc.nat(2_000), { maxLength: 5 })
   .map((some) => some.toSorted((a, b) => a - b));
-const reply: fc.Arbitrary<SyncReply> = fc.oneof(
+const reply: fc.Arbitrary<SyncResponse> = fc.oneof(
   fc.record({
     type: fc.constant('missing' as const),
     root: digest,
@@ -90,16 +101,22 @@ const reply: fc.Arbitrary<SyncReply> = fc.oneof(
 describe('messages of anti-entropy', () => {
   it('come back as they were sent', () => {
     fc.assert(
-      fc.property(request, (message) => expect(decodeRequest(encodeRequest(message))).toEqual(message)),
+      fc.property(request, (message) =>
+        expect(decodeSyncRequest(encodeSyncRequest(message))).toEqual(message),
+      ),
     );
-    fc.assert(fc.property(reply, (message) => expect(decodeReply(encodeReply(message))).toEqual(message)));
+    fc.assert(
+      fc.property(reply, (message) =>
+        expect(decodeSyncResponse(encodeSyncResponse(message))).toEqual(message),
+      ),
+    );
   });
 
   it('are as long as is told without making them', () => {
     fc.assert(
       fc.property(request, reply, (asked, told) => {
-        expect(requestBytes(asked)).toBe(encodeRequest(asked).length);
-        expect(replyBytes(told)).toBe(encodeReply(told).length);
+        expect(computeSyncRequestBytes(asked)).toBe(encodeSyncRequest(asked).length);
+        expect(computeSyncResponseBytes(told)).toBe(encodeSyncResponse(told).length);
       }),
     );
   });
@@ -107,7 +124,8 @@ describe('messages of anti-entropy', () => {
   it('are refused with a CodecError when they are anything else', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
-        for (const decode of [decodeRequest, decodeReply, decodeBatch]) onlyCodecErrors(() => decode(bytes));
+        for (const decode of [decodeSyncRequest, decodeSyncResponse, decodeBatch])
+          onlyCodecErrors(() => decode(bytes));
       }),
     );
   });
@@ -116,8 +134,16 @@ describe('messages of anti-entropy', () => {
     fc.assert(
       fc.property(request, reply, fc.nat(), fc.integer({ min: 1, max: 255 }), (asked, replied, at, flip) => {
         for (const [bytes, decode, again] of [
-          [encodeRequest(asked), decodeRequest, (broken: Uint8Array) => encodeRequest(decodeRequest(broken))],
-          [encodeReply(replied), decodeReply, (broken: Uint8Array) => encodeReply(decodeReply(broken))],
+          [
+            encodeSyncRequest(asked),
+            decodeSyncRequest,
+            (broken: Uint8Array) => encodeSyncRequest(decodeSyncRequest(broken)),
+          ],
+          [
+            encodeSyncResponse(replied),
+            decodeSyncResponse,
+            (broken: Uint8Array) => encodeSyncResponse(decodeSyncResponse(broken)),
+          ],
         ] as const) {
           const broken = Uint8Array.from(bytes);
           const i = at % broken.length;

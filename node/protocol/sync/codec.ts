@@ -30,17 +30,22 @@
  * other work while a large message is processed.
  */
 import { ByteCounter, ByteReader, ByteWriter, CodecError } from '../codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type Digest, type RecordId } from '../ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type Digest, type RecordId } from '../ids.ts';
 import { runToEnd, type CooperativeTask } from '../cooperative-task.ts';
-import { readingRecords, writeRecords, writingRecords, WRITTEN_MAX } from '../record-list.ts';
+import {
+  readRecordsCooperatively,
+  writeRecords,
+  writeRecordsCooperatively,
+  MAX_RECORDS_PER_MESSAGE,
+} from '../record-list.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import {
-  EXCHANGE_BYTES_MAX,
-  type Difference,
+  MAX_EXCHANGE_BYTES,
+  type SubtreeDifference,
   type Subtree,
-  type SyncReply,
+  type SyncResponse,
   type SyncRequest,
 } from './messages.ts';
 
@@ -80,12 +85,12 @@ const DOT_ABSENT = 0;
 const DOT_PRESENT = 1;
 
 /** @throws CodecError if the message exceeds `MAX_EXCHANGE_BYTES`. */
-export function encodeRequest(request: SyncRequest): Uint8Array {
-  return writeRequest(new ByteWriter(EXCHANGE_BYTES_MAX), request).finish();
+export function encodeSyncRequest(request: SyncRequest): Uint8Array {
+  return writeRequest(new ByteWriter(MAX_EXCHANGE_BYTES), request).finish();
 }
 
 /** Computes the encoded size of a request without encoding it. The result may exceed `MAX_EXCHANGE_BYTES`. */
-export function requestBytes(request: SyncRequest): number {
+export function computeSyncRequestBytes(request: SyncRequest): number {
   return writeRequest(new ByteCounter(), request).length;
 }
 
@@ -95,21 +100,21 @@ function writeRequest(writer: ByteWriter, request: SyncRequest): ByteWriter {
     case 'delta':
       request.vector.write(writer);
       writeOptionalDot(writer, request.after);
-      writer.varint(request.bytesMax);
+      writer.writeVarint(request.bytesMax);
       writeRecords(writer, request.records);
       break;
     case 'compare':
-      writer.varint(request.subtrees.length);
+      writer.writeVarint(request.subtrees.length);
       for (const { prefix, digest } of request.subtrees) {
         writePrefix(writer, prefix);
-        writer.hex32(digest);
+        writer.writeHex32(digest);
       }
       break;
     case 'transfer':
-      writer.varint(request.want.length);
-      for (const id of request.want) writer.hex32(id);
+      writer.writeVarint(request.want.length);
+      for (const id of request.want) writer.writeHex32(id);
       // This byte is reserved.
-      writer.u8(0);
+      writer.writeU8(0);
       writeRecords(writer, request.records);
       break;
   }
@@ -117,46 +122,46 @@ function writeRequest(writer: ByteWriter, request: SyncRequest): ByteWriter {
 }
 
 /** @throws CodecError if the message exceeds `MAX_EXCHANGE_BYTES`. */
-export function encodeReply(response: SyncReply): Uint8Array {
-  return runToEnd(encodingReply(response));
+export function encodeSyncResponse(response: SyncResponse): Uint8Array {
+  return runToEnd(encodeSyncResponseCooperatively(response));
 }
 
 /** The cooperative form of `encodeSyncResponse`. */
-export function* encodingReply(response: SyncReply): CooperativeTask<Uint8Array> {
-  const writer = new ByteWriter(EXCHANGE_BYTES_MAX);
+export function* encodeSyncResponseCooperatively(response: SyncResponse): CooperativeTask<Uint8Array> {
+  const writer = new ByteWriter(MAX_EXCHANGE_BYTES);
   yield* writeResponseCooperatively(writer, response);
   return writer.finish();
 }
 
 /** Computes the encoded size of a response without encoding it. The result may exceed `MAX_EXCHANGE_BYTES`. */
-export function replyBytes(response: SyncReply): number {
+export function computeSyncResponseBytes(response: SyncResponse): number {
   const counter = new ByteCounter();
   runToEnd(writeResponseCooperatively(counter, response));
   return counter.length;
 }
 
-function* writeResponseCooperatively(writer: ByteWriter, response: SyncReply): CooperativeTask<void> {
+function* writeResponseCooperatively(writer: ByteWriter, response: SyncResponse): CooperativeTask<void> {
   const root = response.type === 'refused' ? ZERO_ROOT : response.root;
   writeHeader(writer, KIND[response.type], root);
   switch (response.type) {
     case 'missing':
       response.vector.write(writer);
       writeOptionalDot(writer, response.after);
-      writer.varint(response.left);
-      yield* writingRecords(writer, response.records);
+      writer.writeVarint(response.left);
+      yield* writeRecordsCooperatively(writer, response.records);
       break;
     case 'differences':
-      writer.varint(response.answered).varint(response.differences.length);
+      writer.writeVarint(response.answered).writeVarint(response.differences.length);
       for (const difference of response.differences) writeDifference(writer, difference);
       break;
     case 'transferred':
-      writer.varint(response.answered).varint(response.refused);
+      writer.writeVarint(response.answered).writeVarint(response.refused);
       writePositions(writer, response.covered);
-      writer.block(response.acknowledgement);
-      yield* writingRecords(writer, response.records);
+      writer.writeBlock(response.acknowledgement);
+      yield* writeRecordsCooperatively(writer, response.records);
       break;
     case 'refused':
-      writer.text16(response.reason.slice(0, MAX_REASON_LENGTH));
+      writer.writeText16(response.reason.slice(0, MAX_REASON_LENGTH));
   }
 }
 
@@ -166,39 +171,42 @@ function* writeResponseCooperatively(writer: ByteWriter, response: SyncReply): C
  *
  * @returns The refusal, or null if the request has the current version or is not an anti-entropy message at all.
  */
-export function versionRefusal(encodedRequest: Uint8Array): Uint8Array | null {
+export function encodeVersionRefusal(encodedRequest: Uint8Array): Uint8Array | null {
   const [version = 0, kind = 0] = encodedRequest;
   const hasPlausibleVersion = version > 0 && version <= MAX_PLAUSIBLE_VERSION;
   const isSyncMessage = hasPlausibleVersion && Object.values<number>(KIND).includes(kind);
   if (version === VERSION || !isSyncMessage) return null;
 
-  const writer = new ByteWriter(EXCHANGE_BYTES_MAX).u8(version).u8(KIND.refused).hex32(ZERO_ROOT);
-  return writer.text16(`other_version_${VERSION}_not_${version}`).finish();
+  const writer = new ByteWriter(MAX_EXCHANGE_BYTES)
+    .writeU8(version)
+    .writeU8(KIND.refused)
+    .writeHex32(ZERO_ROOT);
+  return writer.writeText16(`other_version_${VERSION}_not_${version}`).finish();
 }
 
 /** @throws CodecError unless the bytes are exactly one valid request. */
-export function decodeRequest(bytes: Uint8Array): SyncRequest {
-  return runToEnd(decodingRequest(bytes));
+export function decodeSyncRequest(bytes: Uint8Array): SyncRequest {
+  return runToEnd(decodeSyncRequestCooperatively(bytes));
 }
 
 /** The cooperative form of `decodeSyncRequest`. */
-export function* decodingRequest(bytes: Uint8Array): CooperativeTask<SyncRequest> {
+export function* decodeSyncRequestCooperatively(bytes: Uint8Array): CooperativeTask<SyncRequest> {
   const { reader, kind, root } = readHeader(bytes);
   const request = yield* readRequestCooperatively(reader, kind, root);
-  reader.end();
+  reader.expectEnd();
   return request;
 }
 
 /** @throws CodecError unless the bytes are exactly one valid response. */
-export function decodeReply(bytes: Uint8Array): SyncReply {
-  return runToEnd(decodingReply(bytes));
+export function decodeSyncResponse(bytes: Uint8Array): SyncResponse {
+  return runToEnd(decodeSyncResponseCooperatively(bytes));
 }
 
 /** The cooperative form of `decodeSyncResponse`. */
-export function* decodingReply(bytes: Uint8Array): CooperativeTask<SyncReply> {
+export function* decodeSyncResponseCooperatively(bytes: Uint8Array): CooperativeTask<SyncResponse> {
   const { reader, kind, root } = readHeader(bytes);
   const response = yield* readResponseCooperatively(reader, kind, root);
-  reader.end();
+  reader.expectEnd();
   return response;
 }
 
@@ -211,20 +219,20 @@ function* readRequestCooperatively(
     case KIND.delta: {
       const vector = VersionVector.read(reader);
       const after = readOptionalDot(reader);
-      const maxBytes = reader.varint();
+      const maxBytes = reader.readVarint();
       const records = yield* readRequestRecordsCooperatively(reader);
       return { type: 'delta', root, vector, after, bytesMax: maxBytes, records };
     }
     case KIND.compare: {
       const subtrees = readList(reader, MAX_SUBTREES, (): Subtree => ({
         prefix: readPrefix(reader),
-        digest: reader.hex32() as Digest,
+        digest: reader.readHex32() as Digest,
       }));
       return { type: 'compare', root, subtrees };
     }
     case KIND.transfer: {
-      const requestedIds = readList(reader, MAX_REQUESTED_IDS, () => reader.hex32() as RecordId);
-      if (reader.u8() !== 0) throw new CodecError('reserved byte is not zero');
+      const requestedIds = readList(reader, MAX_REQUESTED_IDS, () => reader.readHex32() as RecordId);
+      if (reader.readU8() !== 0) throw new CodecError('reserved byte is not zero');
       const records = yield* readRequestRecordsCooperatively(reader);
       return { type: 'transfer', root, want: requestedIds, records };
     }
@@ -234,33 +242,33 @@ function* readRequestCooperatively(
 }
 
 function readRequestRecordsCooperatively(reader: ByteReader): CooperativeTask<readonly SignedRecord[]> {
-  return readingRecords(reader, EXCHANGE_BYTES_MAX, WRITTEN_MAX);
+  return readRecordsCooperatively(reader, MAX_EXCHANGE_BYTES, MAX_RECORDS_PER_MESSAGE);
 }
 
 function* readResponseCooperatively(
   reader: ByteReader,
   kind: number,
   root: Digest,
-): CooperativeTask<SyncReply> {
+): CooperativeTask<SyncResponse> {
   switch (kind) {
     case KIND.missing: {
       const vector = VersionVector.read(reader);
       const after = readOptionalDot(reader);
-      const remainingDotCount = reader.varint();
-      const records = yield* readingRecords(reader, EXCHANGE_BYTES_MAX);
+      const remainingDotCount = reader.readVarint();
+      const records = yield* readRecordsCooperatively(reader, MAX_EXCHANGE_BYTES);
       return { type: 'missing', root, vector, after, left: remainingDotCount, records };
     }
     case KIND.differences: {
-      const comparedCount = reader.varint();
+      const comparedCount = reader.readVarint();
       const differences = readList(reader, MAX_SUBTREES, () => readDifference(reader));
       return { type: 'differences', root, answered: comparedCount, differences };
     }
     case KIND.transferred: {
-      const lookedUpCount = reader.varint();
-      const refusedCount = reader.varint();
+      const lookedUpCount = reader.readVarint();
+      const refusedCount = reader.readVarint();
       const coveredPositions = readPositions(reader);
       const acknowledgement = readAcknowledgement(reader);
-      const records = yield* readingRecords(reader, EXCHANGE_BYTES_MAX);
+      const records = yield* readRecordsCooperatively(reader, MAX_EXCHANGE_BYTES);
       return {
         type: 'transferred',
         root,
@@ -272,7 +280,7 @@ function* readResponseCooperatively(
       };
     }
     case KIND.refused: {
-      const reason = reader.text16(MAX_UTF8_BYTES_PER_CODE_UNIT * MAX_REASON_LENGTH);
+      const reason = reader.readText16(MAX_UTF8_BYTES_PER_CODE_UNIT * MAX_REASON_LENGTH);
       if (root !== ZERO_ROOT || reason.length > MAX_REASON_LENGTH) throw new CodecError('malformed refusal');
       return { type: 'refused', reason };
     }
@@ -283,14 +291,14 @@ function* readResponseCooperatively(
 
 /** Reads an acknowledgement, which must be either empty or exactly one signature. */
 function readAcknowledgement(reader: ByteReader): Uint8Array {
-  const acknowledgement = reader.block(SIGNATURE_BYTES);
+  const acknowledgement = reader.readBlock(SIGNATURE_BYTES);
   if (acknowledgement.length % SIGNATURE_BYTES !== 0)
     throw new CodecError(`acknowledgement of ${acknowledgement.length} bytes`);
   return acknowledgement;
 }
 
 function writeHeader(writer: ByteWriter, kind: number, root: string): void {
-  writer.u8(VERSION).u8(kind).hex32(root);
+  writer.writeU8(VERSION).writeU8(kind).writeHex32(root);
 }
 
 /** Checks the size and version of a message. Returns its header, and a reader that is positioned after the header. */
@@ -299,51 +307,51 @@ function readHeader(bytes: Uint8Array): {
   readonly kind: number;
   readonly root: Digest;
 } {
-  if (bytes.length > EXCHANGE_BYTES_MAX)
-    throw new CodecError(`message of ${bytes.length} bytes, at most ${EXCHANGE_BYTES_MAX}`);
+  if (bytes.length > MAX_EXCHANGE_BYTES)
+    throw new CodecError(`message of ${bytes.length} bytes, at most ${MAX_EXCHANGE_BYTES}`);
 
   const reader = new ByteReader(bytes);
-  const version = reader.u8();
+  const version = reader.readU8();
   if (version !== VERSION) throw new CodecError(`version ${version} of anti-entropy, not ${VERSION}`);
-  return { reader, kind: reader.u8(), root: reader.hex32() as Digest };
+  return { reader, kind: reader.readU8(), root: reader.readHex32() as Digest };
 }
 
 function writePrefix(writer: ByteWriter, prefix: string): void {
-  writer.u8(prefix.length).bytes(Buffer.from(prefix, 'latin1'));
+  writer.writeU8(prefix.length).writeBytes(Buffer.from(prefix, 'latin1'));
 }
 
 function readPrefix(reader: ByteReader): string {
-  const digitCount = reader.u8();
+  const digitCount = reader.readU8();
   if (digitCount > MAX_PREFIX_DIGITS) throw new CodecError(`prefix of ${digitCount} nibbles`);
 
-  const prefix = Buffer.from(reader.bytes(digitCount)).toString('latin1');
+  const prefix = Buffer.from(reader.readBytes(digitCount)).toString('latin1');
   if (!PREFIX_PATTERN.test(prefix)) throw new CodecError('prefix is not lower-case hex');
   return prefix;
 }
 
-function writeDifference(writer: ByteWriter, difference: Difference): void {
+function writeDifference(writer: ByteWriter, difference: SubtreeDifference): void {
   writePrefix(writer, difference.prefix);
   switch (difference.kind) {
     case 'children':
-      writer.u8(CHILD_DIGESTS_TAG);
-      for (const digest of difference.digests) writer.hex32(digest);
+      writer.writeU8(CHILD_DIGESTS_TAG);
+      for (const digest of difference.digests) writer.writeHex32(digest);
       return;
     case 'entries':
-      writer.u8(RECORD_IDS_TAG).varint(difference.ids.length);
-      for (const id of difference.ids) writer.hex32(id);
+      writer.writeU8(RECORD_IDS_TAG).writeVarint(difference.ids.length);
+      for (const id of difference.ids) writer.writeHex32(id);
   }
 }
 
-function readDifference(reader: ByteReader): Difference {
+function readDifference(reader: ByteReader): SubtreeDifference {
   const prefix = readPrefix(reader);
-  const tag = reader.u8();
+  const tag = reader.readU8();
   switch (tag) {
     case CHILD_DIGESTS_TAG: {
-      const digests = Array.from({ length: CHILDREN_PER_TRIE_NODE }, () => reader.hex32() as Digest);
+      const digests = Array.from({ length: CHILDREN_PER_TRIE_NODE }, () => reader.readHex32() as Digest);
       return { kind: 'children', prefix, digests };
     }
     case RECORD_IDS_TAG: {
-      const ids = readList(reader, MAX_IDS_PER_SUBTREE, () => reader.hex32() as RecordId);
+      const ids = readList(reader, MAX_IDS_PER_SUBTREE, () => reader.readHex32() as RecordId);
       return { kind: 'entries', prefix, ids };
     }
     default:
@@ -352,31 +360,31 @@ function readDifference(reader: ByteReader): Difference {
 }
 
 function writeOptionalDot(writer: ByteWriter, dot: Dot | null): void {
-  if (dot === null) writer.u8(DOT_ABSENT);
-  else writer.u8(DOT_PRESENT).bytes(publicKeyOf(dot.author)).varint(dot.sequence);
+  if (dot === null) writer.writeU8(DOT_ABSENT);
+  else writer.writeU8(DOT_PRESENT).writeBytes(toPublicKey(dot.author)).writeVarint(dot.sequence);
 }
 
 function readOptionalDot(reader: ByteReader): Dot | null {
-  const tag = reader.u8();
+  const tag = reader.readU8();
   if (tag === DOT_ABSENT) return null;
   if (tag !== DOT_PRESENT) throw new CodecError(`dot kind ${tag}`);
-  return { author: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), sequence: reader.varint() };
+  return { author: toNodeId(reader.readBytes(PUBLIC_KEY_BYTES)), sequence: reader.readVarint() };
 }
 
 /** Writes ascending positions as the gaps between them. For example, the positions 0, 1, 5 become 0, 0, 3. */
 function writePositions(writer: ByteWriter, positions: readonly number[]): void {
-  writer.varint(positions.length);
+  writer.writeVarint(positions.length);
   let previousPosition = -1;
   for (const position of positions) {
-    writer.varint(position - previousPosition - 1);
+    writer.writeVarint(position - previousPosition - 1);
     previousPosition = position;
   }
 }
 
 function readPositions(reader: ByteReader): readonly number[] {
   let position = -1;
-  return readList(reader, WRITTEN_MAX, () => {
-    const gap = reader.varint();
+  return readList(reader, MAX_RECORDS_PER_MESSAGE, () => {
+    const gap = reader.readVarint();
     position += gap + 1;
     if (!Number.isSafeInteger(position)) throw new CodecError('position above 2^53-1');
     return position;
@@ -385,7 +393,7 @@ function readPositions(reader: ByteReader): readonly number[] {
 
 /** Reads a count and then that many items. Nothing is allocated in advance, so a forged count costs no memory. */
 function readList<T>(reader: ByteReader, maxCount: number, readItem: () => T): readonly T[] {
-  const count = reader.varint();
+  const count = reader.readVarint();
   if (count > maxCount) throw new CodecError(`list of ${count}, at most ${maxCount}`);
 
   const items: T[] = [];

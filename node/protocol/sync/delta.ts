@@ -14,15 +14,15 @@
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Digest } from '../ids.ts';
-import { isWhole } from '../state/memory/bodies.ts';
+import { isBodyAvailable } from '../state/memory/record-bodies.ts';
 import { hashLeaf } from '../state/merkle.ts';
-import { ListBytes } from '../record-list.ts';
+import { RecordListSizeEstimator } from '../record-list.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { TransferLimits } from './transfer-limits.ts';
 import type { DeltaOptions } from './options.ts';
-import type { SyncReply, SyncRequest } from './messages.ts';
+import type { SyncResponse, SyncRequest } from './messages.ts';
 import { PushRejections } from './push-rejections.ts';
 
 /**
@@ -31,22 +31,22 @@ import { PushRejections } from './push-rejections.ts';
  * The methods subtract the exchanged dots before they subtract a version vector. Only recent dots remain after that, so
  * the many old gaps in a long vector cost no time.
  */
-export class Exchanged {
+export class ExchangedDots {
   #peerVector: VersionVector | null = null;
   /** The peer's Merkle root at the time when it reported `#peerVector`. */
   #peerRoot: Digest | null = null;
   /** The dots that the peer has seen and whose live records it has sent to this node. */
-  pulled = new VersionVector();
+  pulledDots = new VersionVector();
   /**
    * The dots that count as pulled only because the two Merkle roots were equal. Messages can arrive out of order, so
    * that root may be older than the peer's vector, and this node may still lack these records.
    */
   #assumedDots = new VersionVector();
   /** The dots that this node has seen and whose live records the peer has accepted. */
-  pushed = new VersionVector();
+  pushedDots = new VersionVector();
 
   /** The version vector that the peer last reported, or null if the peer currently reports none. */
-  get seen(): VersionVector | null {
+  get peerVector(): VersionVector | null {
     return this.#peerVector;
   }
 
@@ -55,7 +55,7 @@ export class Exchanged {
    *
    * @param latestPeerRoot The Merkle root that the peer reported most recently.
    */
-  isCurrent(latestPeerRoot: Digest | null): boolean {
+  isPeerVectorCurrent(latestPeerRoot: Digest | null): boolean {
     return this.#peerRoot !== null && this.#peerRoot === latestPeerRoot;
   }
 
@@ -64,35 +64,37 @@ export class Exchanged {
    * node has merged it, or if a complete pass omitted it because it had been replaced. The other anti-entropy modules
    * all use this rule.
    */
-  outstanding(peerDots: VersionVector, localVector: VersionVector): VersionVector {
-    return peerDots.without(this.pulled).without(localVector);
+  computeUnreceived(peerDots: VersionVector, localVector: VersionVector): VersionVector {
+    return peerDots.subtract(this.pulledDots).subtract(localVector);
   }
 
   /** Returns the dots that the peer has and this node lacks, or null if the peer's vector is unknown. */
-  lackingHere(localVector: VersionVector): VersionVector | null {
+  computeMissingLocally(localVector: VersionVector): VersionVector | null {
     if (this.#peerVector === null) return null;
-    return this.outstanding(this.#peerVector, localVector);
+    return this.computeUnreceived(this.#peerVector, localVector);
   }
 
   /** Returns the dots among `localDots` that the peer lacks. The result is empty if the peer's vector is unknown. */
-  lackingThere(localDots: VersionVector): VersionVector {
+  computeMissingOnPeer(localDots: VersionVector): VersionVector {
     if (this.#peerVector === null) return new VersionVector();
-    return localDots.without(this.pushed).without(this.#peerVector);
+    return localDots.subtract(this.pushedDots).subtract(this.#peerVector);
   }
 
   /** Marks all dots as exchanged, because equal Merkle roots show that both nodes have the same live records. */
   onEqualRoots(localVector: VersionVector, root: Digest): void {
-    this.pushed = localVector.clone();
+    this.pushedDots = localVector.clone();
     if (this.#peerVector === null) return;
 
-    const certainDots = this.isCurrent(root) ? this.#peerVector : this.pulled.without(this.#assumedDots);
-    this.#assumedDots = this.#peerVector.without(certainDots).without(localVector);
-    this.pulled = this.#peerVector.clone();
+    const certainDots = this.isPeerVectorCurrent(root)
+      ? this.#peerVector
+      : this.pulledDots.subtract(this.#assumedDots);
+    this.#assumedDots = this.#peerVector.subtract(certainDots).subtract(localVector);
+    this.pulledDots = this.#peerVector.clone();
   }
 
   /** Whether the peer has certainly sent the live records of all these dots. */
   hasPulled(dots: VersionVector): boolean {
-    return dots.isWithin(this.pulled) && dots.intersection(this.#assumedDots).size === 0;
+    return dots.isSubsetOf(this.pulledDots) && dots.intersect(this.#assumedDots).rangeCount === 0;
   }
 
   /**
@@ -100,10 +102,10 @@ export class Exchanged {
    *
    * @returns Whether there were any such dots.
    */
-  forgetAssumed(): boolean {
-    if (this.#assumedDots.size === 0) return false;
+  forgetAssumedDots(): boolean {
+    if (this.#assumedDots.rangeCount === 0) return false;
 
-    this.pulled = this.pulled.without(this.#assumedDots);
+    this.pulledDots = this.pulledDots.subtract(this.#assumedDots);
     this.#assumedDots = new VersionVector();
     return true;
   }
@@ -114,13 +116,13 @@ export class Exchanged {
    * @param peerVector The vector, or null if the peer has reported none.
    * @param peerRoot The peer's Merkle root in the same report.
    */
-  onVector(peerVector: VersionVector | null, peerRoot: Digest): void {
+  onPeerVector(peerVector: VersionVector | null, peerRoot: Digest): void {
     sometimes(peerVector === null, 'a member states no version vector');
 
     // A vector shrinks if the peer has restored a backup. The peer may then have lost the records that were pushed.
     const hasShrunk =
-      peerVector !== null && this.#peerVector !== null && !this.#peerVector.isWithin(peerVector);
-    if (hasShrunk) this.pushed = new VersionVector();
+      peerVector !== null && this.#peerVector !== null && !this.#peerVector.isSubsetOf(peerVector);
+    if (hasShrunk) this.pushedDots = new VersionVector();
 
     this.#peerVector = peerVector;
     this.#peerRoot = peerRoot;
@@ -128,27 +130,27 @@ export class Exchanged {
 }
 
 /** The part of the missing records that fits into one message. */
-export interface Page {
+export interface DeltaPage {
   /** The records, sorted by author and then by sequence number. */
   readonly records: readonly SignedRecord[];
   /** The dot after which the next page starts, or null if this is the last page. */
-  readonly after: Dot | null;
+  readonly continueAfter: Dot | null;
   /** How many missing dots follow this page, including the dots of replaced records. */
-  readonly left: number;
+  readonly remainingDotCount: number;
   /** True if the page omits records because they may not be sent now, or because their bytes are unreadable. */
-  readonly isWithheld: boolean;
+  readonly hasWithheldRecords: boolean;
 }
 
-export interface PageLimits {
+export interface DeltaPageLimits {
   /** Maximum total size of the records. The first record is included even if it is larger. */
-  readonly bytesMax: number;
+  readonly maxBytes: number;
   /** How many records are looked up at most, including withheld records. 10,000 lookups take up to 0.1 s. */
-  readonly recordsMax: number;
+  readonly maxRecords: number;
 }
 
 /** Determines which records a page withholds. By default, all readable records are included. */
 interface PageFilter {
-  readonly mayPush?: TransferLimits['mayPush'];
+  readonly canPush?: TransferLimits['canPush'];
   readonly rejections?: PushRejections;
 }
 
@@ -157,75 +159,85 @@ interface PageFilter {
  *
  * @param after The dot at which the previous page ended, or null for the first page.
  */
-export function pageOf(
+export function readDeltaPage(
   replica: Replica,
   missingDots: VersionVector,
   after: Dot | null,
-  { bytesMax, recordsMax }: PageLimits,
+  { maxBytes, maxRecords }: DeltaPageLimits,
   filter: PageFilter = {},
-): Page {
-  const { mayPush = () => true, rejections } = filter;
+): DeltaPage {
+  const { canPush = () => true, rejections } = filter;
   const records: SignedRecord[] = [];
-  const sizeCounter = new ListBytes();
+  const sizeCounter = new RecordListSizeEstimator();
   let totalBytes = 0;
   let lookupCount = 0;
-  let isWithheld = false;
+  let hasWithheldRecords = false;
 
   // A dot normally has one record. It has several if its author has signed conflicting records.
-  for (const dot of replica.liveDots(missingDots, after)) {
+  for (const dot of replica.iterateLiveDots(missingDots, after)) {
     always(missingDots.has(dot), 'a page has only records that the member lacks');
 
     // A stub is a record without its value, so this check does not read a large value from the disk.
     const isExcluded =
       rejections?.isEmpty === false &&
-      replica.recordsOf(dot, 'stub').every((stub) => rejections.excludes(stub));
-    const candidates = isExcluded ? [] : replica.recordsOf(dot);
-    const sendableRecords = candidates.filter((record) => isWhole(record) && mayPush(record));
+      replica.getRecordsByDot(dot, 'stub').every((stub) => rejections.shouldSkip(stub));
+    const candidates = isExcluded ? [] : replica.getRecordsByDot(dot);
+    const sendableRecords = candidates.filter((record) => isBodyAvailable(record) && canPush(record));
     for (const record of sendableRecords) totalBytes += sizeCounter.add(record);
 
-    const isPageFull = lookupCount >= recordsMax || (records.length > 0 && totalBytes > bytesMax);
+    const isPageFull = lookupCount >= maxRecords || (records.length > 0 && totalBytes > maxBytes);
     if (isPageFull) {
-      const lastDot = missingDots.before(dot);
+      const lastDot = missingDots.findDotBefore(dot);
       always(lastDot !== null || lookupCount === 0, 'a full page says where the next one begins');
       sometimes(true, 'a page is full');
-      return { records, after: lastDot, left: missingDots.countAfter(lastDot), isWithheld };
+      return {
+        records,
+        continueAfter: lastDot,
+        remainingDotCount: missingDots.countDotsAfter(lastDot),
+        hasWithheldRecords,
+      };
     }
 
     records.push(...sendableRecords);
-    if (isExcluded || sendableRecords.length < candidates.length) isWithheld = true;
+    if (isExcluded || sendableRecords.length < candidates.length) hasWithheldRecords = true;
     lookupCount += 1;
   }
-  return { records, after: null, left: 0, isWithheld };
+  return { records, continueAfter: null, remainingDotCount: 0, hasWithheldRecords };
 }
 
 const EMPTY_STATE_ROOT = hashLeaf([]);
-const EMPTY_PAGE: Page = { records: [], after: null, left: 0, isWithheld: false };
+const EMPTY_PAGE: DeltaPage = {
+  records: [],
+  continueAfter: null,
+  remainingDotCount: 0,
+  hasWithheldRecords: false,
+};
 const NO_DOTS = new VersionVector();
 
 /** One session's share of the work if sessions with several peers run at the same time (see donor-selector.ts). */
-export interface Share {
+export interface SessionShare {
   /** This node's version vector when the session began. */
-  readonly vector: VersionVector;
+  readonly initialVector: VersionVector;
   /** True if the peer's state is unchanged since the peer reported its version vector. */
-  readonly isCurrent: boolean;
+  readonly isPeerVectorCurrent: boolean;
   /** Returns the dots that other peers are delivering, which this peer therefore need not send. */
-  readonly elsewhere: () => VersionVector;
+  readonly getDotsFromOtherPeers: () => VersionVector;
   /** Returns whether other peers are delivering a large number of records. */
-  readonly isBesideFetch: () => boolean;
+  readonly isLargeFetchRunning: () => boolean;
   /** Returns the maximum total size of the records in the next page, given how many pages were requested before. */
-  readonly pageBytes: (requestedPageCount: number) => number;
+  readonly getMaxPageBytes: (requestedPageCount: number) => number;
   /** Returns how many records the session may push. A peer that lacks more records has to fetch them itself. */
-  readonly pushMax: () => number;
+  readonly getMaxPushCount: () => number;
 }
 
 /** The share of a session if no other session is running. */
-export const WHOLE_SHARE: Share = {
-  vector: NO_DOTS,
-  isCurrent: true,
-  elsewhere: () => NO_DOTS,
-  isBesideFetch: () => false,
-  pageBytes: () => Number.POSITIVE_INFINITY,
-  pushMax: () => Number.POSITIVE_INFINITY,
+export const SOLE_SESSION_SHARE: SessionShare = {
+  initialVector: NO_DOTS,
+  isPeerVectorCurrent: true,
+  getDotsFromOtherPeers: () => NO_DOTS,
+  isLargeFetchRunning: () => false,
+  getMaxPageBytes: () => Number.POSITIVE_INFINITY,
+  getMaxPushCount: () => Number.POSITIVE_INFINITY,
 };
 
 /**
@@ -234,9 +246,9 @@ export const WHOLE_SHARE: Share = {
  */
 export class Delta {
   readonly #options: DeltaOptions;
-  readonly #exchangedDots: Exchanged;
+  readonly #exchangedDots: ExchangedDots;
   readonly #limits: TransferLimits;
-  readonly #share: Share;
+  readonly #share: SessionShare;
   readonly #rejections = new PushRejections();
   #passCount = 0;
   /** The dot after which the peer's next page starts, or null at the start of a pass. */
@@ -245,7 +257,7 @@ export class Delta {
   /** The peer's vector in the first response of this pass. It becomes empty if a later response has no vector. */
   #peerVectorAtPassStart: VersionVector | null = null;
   /** The next page to push, if it has already been read. */
-  #cachedPushPage: Page | null = null;
+  #cachedPushPage: DeltaPage | null = null;
   /** The dot after which this node's next page starts, or null at the start of a pass. */
   #pushCursor: Dot | null = null;
   #isPushFinished = false;
@@ -259,17 +271,22 @@ export class Delta {
   /** The dots that this pass has not requested because other peers are delivering them. */
   #dotsFromOtherPeers = NO_DOTS;
   /** True if the peer lacks too many records for this pass to push, and is expected to fetch them itself. */
-  isLeftToPeer = false;
+  isPushLeftToPeer = false;
   /** True if this pass has changed the state of either node. */
   #hasMadeProgress = false;
   /** This node's Merkle root when the pass began. Known or refused records do not change the root. */
   #rootAtPassStart: Digest | null = null;
   /** True if either node has withheld or refused a record. The session then marks no dots as exchanged. */
-  hasGaps = false;
-  pushed = 0;
-  pulled = 0;
+  hasSkippedRecords = false;
+  pushedCount = 0;
+  pulledCount = 0;
 
-  constructor(options: DeltaOptions, exchangedDots: Exchanged, limits: TransferLimits, share: Share) {
+  constructor(
+    options: DeltaOptions,
+    exchangedDots: ExchangedDots,
+    limits: TransferLimits,
+    share: SessionShare,
+  ) {
     this.#options = options;
     this.#exchangedDots = exchangedDots;
     this.#limits = limits;
@@ -278,14 +295,14 @@ export class Delta {
 
   /** The peer's version vector, or null if the vector is unknown or out of date. */
   get #currentPeerVector(): VersionVector | null {
-    const isUpToDate = this.#share.isCurrent || this.#hasReceivedResponse;
-    return isUpToDate ? this.#exchangedDots.seen : null;
+    const isUpToDate = this.#share.isPeerVectorCurrent || this.#hasReceivedResponse;
+    return isUpToDate ? this.#exchangedDots.peerVector : null;
   }
 
   /** The dots that the peer is expected to deliver, or null if the peer's version vector is not known yet. */
-  get coming(): VersionVector | null {
+  get incomingDots(): VersionVector | null {
     if (this.#isPullFinished) return NO_DOTS;
-    return this.#currentPeerVector?.without(this.#lastSentVector) ?? null;
+    return this.#currentPeerVector?.subtract(this.#lastSentVector) ?? null;
   }
 
   /**
@@ -295,11 +312,11 @@ export class Delta {
    * Records that conflict with a tombstone (the record of a delete) are not included. The pending request may get lost,
    * and the peer must know of such records before it garbage-collects the tombstone (see stability.ts).
    */
-  onTheirWay(replica: Replica): VersionVector {
+  getOutgoingDots(replica: Replica): VersionVector {
     const dots = new VersionVector();
-    const canHaveTombstoneConflict = replica.tombstoneCount > 0 && replica.siblingCount() > 0;
+    const canHaveTombstoneConflict = replica.tombstoneCount > 0 && replica.countSiblings() > 0;
     for (const { dot, key } of this.#outgoingRecords) {
-      const liveRecords = canHaveTombstoneConflict ? replica.live(key, 'stub') : [];
+      const liveRecords = canHaveTombstoneConflict ? replica.getLiveRecords(key, 'stub') : [];
       const hasTombstoneConflict = liveRecords.length >= 2 && liveRecords.some(({ value }) => value === null);
       if (!hasTombstoneConflict) dots.add(dot);
     }
@@ -307,50 +324,53 @@ export class Delta {
   }
 
   /** Whether the version vectors show that neither node lacks a record, apart from records that this node refuses. */
-  isComplete(replica: Replica): boolean {
+  areVectorsInSync(replica: Replica): boolean {
     const peerVector = this.#currentPeerVector;
     if (peerVector === null) return false;
 
-    const missingDots = this.#exchangedDots.outstanding(peerVector, replica.vector);
-    if (!missingDots.isWithin(this.#limits.unwanted)) return false;
+    const missingDots = this.#exchangedDots.computeUnreceived(peerVector, replica.vector);
+    if (!missingDots.isSubsetOf(this.#limits.unwantedDots)) return false;
 
-    return this.#exchangedDots.lackingThere(replica.vector).size === 0;
+    return this.#exchangedDots.computeMissingOnPeer(replica.vector).rangeCount === 0;
   }
 
   /** Whether this node's version vector has too many ranges to be sent in a request. */
-  isTooLong(replica: Replica): boolean {
-    const { rangesMax } = this.#options;
-    return replica.vector.size > rangesMax && this.#computeUnneededDots(replica).size > rangesMax;
+  isVectorTooLong(replica: Replica): boolean {
+    const { maxVectorRanges } = this.#options;
+    return (
+      replica.vector.rangeCount > maxVectorRanges &&
+      this.#computeUnneededDots(replica).rangeCount > maxVectorRanges
+    );
   }
 
   /** Whether the last pass achieved nothing, which means that version vectors do not explain why the roots differ. */
   isExhausted(replica: Replica): boolean {
-    return !this.#hasMadeProgress && !this.hasLeft(replica);
+    return !this.#hasMadeProgress && !this.hasDelegatedRecords(replica);
   }
 
   /** Whether either node still lacks records that this session has left to other sessions. */
-  hasLeft(replica: Replica): boolean {
-    if (this.isLeftToPeer) return true;
+  hasDelegatedRecords(replica: Replica): boolean {
+    if (this.isPushLeftToPeer) return true;
 
-    const missingDots = this.#exchangedDots.lackingHere(replica.vector);
-    return missingDots !== null && missingDots.intersection(this.#dotsFromOtherPeers).size > 0;
+    const missingDots = this.#exchangedDots.computeMissingLocally(replica.vector);
+    return missingDots !== null && missingDots.intersect(this.#dotsFromOtherPeers).rangeCount > 0;
   }
 
   /** Returns the next request, or null if the last pass has ended and no further pass is worthwhile. */
-  next(replica: Replica): SyncRequest | null {
+  createNextRequest(replica: Replica): SyncRequest | null {
     if (this.#passCount === 0) {
       this.#beginPass(replica);
     } else if (this.#tryFinishPass(replica)) {
-      if (replica.root() !== this.#rootAtPassStart) this.#hasMadeProgress = true;
+      if (replica.getRoot() !== this.#rootAtPassStart) this.#hasMadeProgress = true;
       if (!this.#isAnotherPassUseful(replica)) return null;
       this.#beginPass(replica);
     }
 
     const page = this.#readPushPage(replica);
-    if (page.isWithheld) this.hasGaps = true;
+    if (page.hasWithheldRecords) this.hasSkippedRecords = true;
     this.#cachedPushPage = null;
-    this.#pushCursor = page.after;
-    this.#isPushFinished = page.after === null && this.#currentPeerVector !== null;
+    this.#pushCursor = page.continueAfter;
+    this.#isPushFinished = page.continueAfter === null && this.#currentPeerVector !== null;
     this.#outgoingRecords = page.records;
     return this.#createRequest(replica, this.#pullCursor, page.records);
   }
@@ -361,15 +381,15 @@ export class Delta {
    * @param after The dot at which the current page ends. The next page starts there, so no record is sent twice.
    * @returns Null if there are still records to push, because each push has to wait for the previous response.
    */
-  nextAhead(after: Dot, replica: Replica): SyncRequest | null {
+  createPrefetchRequest(after: Dot, replica: Replica): SyncRequest | null {
     if (this.#outgoingRecords.length > 0 || !isAfterCursor(after, this.#pullCursor)) return null;
 
     const hasNothingToPush = this.#currentPeerVector === null || this.#tryFinishPush(replica);
     return hasNothingToPush ? this.#createRequest(replica, after, []) : null;
   }
 
-  countArrived(recordCount: number): void {
-    this.pulled += recordCount;
+  countPulledRecords(recordCount: number): void {
+    this.pulledCount += recordCount;
   }
 
   /**
@@ -377,28 +397,28 @@ export class Delta {
    *
    * @returns A code for what is wrong with the response, or null if the response is valid.
    */
-  onReply(response: SyncReply): string | null {
+  onResponse(response: SyncResponse): string | null {
     if (response.type !== 'missing') return 'wrong_reply_type';
     const { vector, records, after, root } = response;
     if (after !== null && !isAfterCursor(after, this.#pullCursor)) return 'no_progress';
 
     // A peer omits its vector if its store accepts no writes, if it cannot read a record, or if the vector is too long.
-    const isVectorOmitted = vector.size === 0 && root !== EMPTY_STATE_ROOT;
+    const isVectorOmitted = vector.rangeCount === 0 && root !== EMPTY_STATE_ROOT;
     const peerVector = isVectorOmitted ? null : vector;
-    this.#exchangedDots.onVector(peerVector, root);
+    this.#exchangedDots.onPeerVector(peerVector, root);
     this.#hasReceivedResponse = true;
 
     this.#recordPushOutcome(peerVector);
-    this.countArrived(records.length);
+    this.countPulledRecords(records.length);
 
     // A page without a vector may have omitted records, so the vector of the first page no longer shows what was
     // pulled.
     if (this.#peerVectorAtPassStart === null || isVectorOmitted) this.#peerVectorAtPassStart = vector;
     this.#pullCursor = after;
     this.#isPullFinished = after === null;
-    if (this.#isPullFinished && !this.hasGaps) {
+    if (this.#isPullFinished && !this.hasSkippedRecords) {
       // The pulled dots are replaced rather than extended, so that dots invented by a faulty peer do not accumulate.
-      this.#exchangedDots.pulled = this.#peerVectorAtPassStart.without(this.#dotsFromOtherPeers);
+      this.#exchangedDots.pulledDots = this.#peerVectorAtPassStart.subtract(this.#dotsFromOtherPeers);
     }
     return null;
   }
@@ -408,17 +428,17 @@ export class Delta {
     const refusedRecords = this.#outgoingRecords.filter(({ dot }) => peerVector?.has(dot) !== true);
     const acceptedCount = this.#outgoingRecords.length - refusedRecords.length;
 
-    if (refusedRecords.length > 0) this.hasGaps = true;
+    if (refusedRecords.length > 0) this.hasSkippedRecords = true;
     sometimes(refusedRecords.length > 0, 'a member does not take a record of a session');
-    if (peerVector !== null) this.#rejections.record(refusedRecords);
+    if (peerVector !== null) this.#rejections.add(refusedRecords);
 
     this.#outgoingRecords = [];
-    this.pushed += acceptedCount;
+    this.pushedCount += acceptedCount;
     if (acceptedCount > 0) this.#hasMadeProgress = true;
   }
 
   #createRequest(replica: Replica, after: Dot | null, records: readonly SignedRecord[]): SyncRequest {
-    const dotsFromOtherPeers = this.#share.elsewhere();
+    const dotsFromOtherPeers = this.#share.getDotsFromOtherPeers();
     this.#dotsFromOtherPeers.join(dotsFromOtherPeers);
 
     const vector = this.#computeUnneededDots(replica);
@@ -426,12 +446,12 @@ export class Delta {
     this.#lastSentVector = vector.clone();
 
     const maxBytes = Math.min(
-      this.#options.pullBytesMax,
-      this.#limits.pull,
-      this.#share.pageBytes(this.#requestedPageCount),
+      this.#options.maxPullBytes,
+      this.#limits.maxPullBytes,
+      this.#share.getMaxPageBytes(this.#requestedPageCount),
     );
     this.#requestedPageCount += 1;
-    return { type: 'delta', root: replica.root(), vector, after, bytesMax: maxBytes, records };
+    return { type: 'delta', root: replica.getRoot(), vector, after, bytesMax: maxBytes, records };
   }
 
   #beginPass(replica: Replica): void {
@@ -447,16 +467,16 @@ export class Delta {
     this.#localVectorAtPassStart = replica.vector.clone();
 
     this.#dotsFromOtherPeers = new VersionVector();
-    this.isLeftToPeer = false;
-    this.#rootAtPassStart = replica.root();
+    this.isPushLeftToPeer = false;
+    this.#rootAtPassStart = replica.getRoot();
     this.#hasMadeProgress = false;
   }
 
   #isAnotherPassUseful(replica: Replica): boolean {
-    if (!this.#hasMadeProgress || this.#passCount >= this.#options.passesMax) return false;
+    if (!this.#hasMadeProgress || this.#passCount >= this.#options.maxPasses) return false;
 
     // While other peers deliver a large backlog, another pass would only repeat the records that gossip delivers.
-    const isWaitingForLargeFetch = this.hasLeft(replica) && this.#share.isBesideFetch();
+    const isWaitingForLargeFetch = this.hasDelegatedRecords(replica) && this.#share.isLargeFetchRunning();
     return !isWaitingForLargeFetch;
   }
 
@@ -467,8 +487,8 @@ export class Delta {
     if (this.#currentPeerVector === null) return true;
     if (!this.#tryFinishPush(replica)) return false;
 
-    const hasPushedEverything = !this.hasGaps && !this.isLeftToPeer;
-    if (hasPushedEverything) this.#exchangedDots.pushed.join(this.#localVectorAtPassStart);
+    const hasPushedEverything = !this.hasSkippedRecords && !this.isPushLeftToPeer;
+    if (hasPushedEverything) this.#exchangedDots.pushedDots.join(this.#localVectorAtPassStart);
     return true;
   }
 
@@ -478,36 +498,36 @@ export class Delta {
 
     const page = this.#readPushPage(replica);
     this.#cachedPushPage = page;
-    if (page.records.length > 0 || page.after !== null) return false;
+    if (page.records.length > 0 || page.continueAfter !== null) return false;
 
-    if (page.isWithheld) this.hasGaps = true;
+    if (page.hasWithheldRecords) this.hasSkippedRecords = true;
     this.#isPushFinished = true;
     return true;
   }
 
-  #readPushPage(replica: Replica): Page {
+  #readPushPage(replica: Replica): DeltaPage {
     if (this.#cachedPushPage !== null) return this.#cachedPushPage;
     if (this.#currentPeerVector === null || this.#isPushFinished) return EMPTY_PAGE;
 
-    const maxBytes = Math.min(this.#options.pushBytesMax, this.#limits.push);
+    const maxBytes = Math.min(this.#options.maxPushBytes, this.#limits.maxPushBytes);
 
     // Writes that arrive during the pass are not pushed. Otherwise a pass would last for as long as clients write.
-    const missingOnPeer = this.#exchangedDots.lackingThere(this.#localVectorAtPassStart);
-    if (missingOnPeer.count > this.#share.pushMax()) {
-      this.isLeftToPeer = true;
+    const missingOnPeer = this.#exchangedDots.computeMissingOnPeer(this.#localVectorAtPassStart);
+    if (missingOnPeer.dotCount > this.#share.getMaxPushCount()) {
+      this.isPushLeftToPeer = true;
       return EMPTY_PAGE;
     }
 
-    const pageLimits = { bytesMax: maxBytes, recordsMax: this.#options.pushRecordsMax };
-    const filter = { mayPush: this.#limits.mayPush, rejections: this.#rejections };
-    return pageOf(replica, missingOnPeer, this.#pushCursor, pageLimits, filter);
+    const pageLimits = { maxBytes, maxRecords: this.#options.maxPushRecords };
+    const filter = { canPush: this.#limits.canPush, rejections: this.#rejections };
+    return readDeltaPage(replica, missingOnPeer, this.#pushCursor, pageLimits, filter);
   }
 
   /** Returns the dots that this node has seen, has already pulled, or would refuse. */
   #computeUnneededDots(replica: Replica): VersionVector {
     const dots = replica.vector.clone();
-    dots.join(this.#exchangedDots.pulled);
-    dots.join(this.#limits.unwanted);
+    dots.join(this.#exchangedDots.pulledDots);
+    dots.join(this.#limits.unwantedDots);
     return dots;
   }
 }

@@ -3,8 +3,8 @@ import type { Digest, RecordId } from '../ids.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { Descent } from './descent.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
-import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS, SESSION_DEFAULTS } from './options.ts';
-import type { Difference } from './messages.ts';
+import { MAX_DESCENT_LIST_LENGTH, MAX_DESCENT_KEYS_PER_RESPONSE, SESSION_DEFAULTS } from './options.ts';
+import type { SubtreeDifference } from './messages.ts';
 import { Transfers } from './transfers.ts';
 
 const IDS_A_REPLY = 30_000;
@@ -15,21 +15,21 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
   const descent = new Descent(transfers, 2);
   const root = 'f'.repeat(64) as Digest;
   let listed = 0;
-  const lie = ({ prefix }: { readonly prefix: string }, n: number): Difference => {
+  const lie = ({ prefix }: { readonly prefix: string }, n: number): SubtreeDifference => {
     if (n === 0) return { kind: 'children', prefix, digests: Array.from({ length: 16 }, () => root) };
     const ids = Array.from({ length: IDS_A_REPLY }, (_, index) => `${listed + index + 1}` as RecordId);
     listed += IDS_A_REPLY;
     return { kind: 'entries', prefix, ids };
   };
   for (let round = 0; round < 10; round += 1) {
-    const question = descent.next(replica);
+    const question = descent.createNextRequest(replica);
     if (question?.type !== 'compare') break;
     const differences = question.subtrees.map(lie);
     const reply = { type: 'differences', root, answered: differences.length, differences } as const;
-    expect(descent.onReply(reply, replica)).toBeNull();
+    expect(descent.onResponse(reply, replica)).toBeNull();
   }
-  expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
-  expect([transfers.hasGaps, descent.isCutShort]).toEqual([true, true]);
+  expect(listed).toBeLessThanOrEqual(MAX_DESCENT_LIST_LENGTH + IDS_A_REPLY);
+  expect([transfers.hasSkippedRecords, descent.isCutShort]).toEqual([true, true]);
 });
 
 it('does not fetch listed records that gossip has brought meanwhile', () => {
@@ -39,35 +39,38 @@ it('does not fetch listed records that gossip has brought meanwhile', () => {
   const arrived = recordOf(1);
   const lacking = recordOf(2);
   const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
-  for (const { id } of [arrived, lacking]) transfers.listTheirs(id);
+  for (const { id } of [arrived, lacking]) transfers.queuePull(id);
   replica.merge(arrived, arrived.stamp.wallMs);
-  expect(transfers.next(replica)).toMatchObject({ want: [lacking.id] });
+  expect(transfers.createNextRequest(replica)).toMatchObject({ want: [lacking.id] });
 });
 
 it('lists all records for an empty peer, but not in one step', () => {
   const replica = newReplica();
-  const entries = Array.from({ length: DESCENT_STEP_KEYS + 1 }, (_, n) => ({ key: `k${n}`, value: '1' }));
+  const entries = Array.from({ length: MAX_DESCENT_KEYS_PER_RESPONSE + 1 }, (_, n) => ({
+    key: `k${n}`,
+    value: '1',
+  }));
   replica.write(entries, null, 1_000);
   const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   const listed = new Set<RecordId>();
-  transfers.listOurs = (id) => {
+  transfers.queuePush = (id) => {
     listed.add(id);
   };
   const descent = new Descent(transfers, 256);
   for (let round = 0; round < 10; round += 1) {
-    const question = descent.next(replica);
+    const question = descent.createNextRequest(replica);
     if (question?.type !== 'compare') break;
     const differences = question.subtrees.map(
       ({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const,
     );
     const before = listed.size;
-    descent.onReply(
+    descent.onResponse(
       { type: 'differences', root: question.root, answered: differences.length, differences },
       replica,
     );
-    expect(listed.size - before).toBeLessThanOrEqual(DESCENT_STEP_KEYS);
+    expect(listed.size - before).toBeLessThanOrEqual(MAX_DESCENT_KEYS_PER_RESPONSE);
   }
-  expect([listed.size, transfers.hasGaps]).toEqual([entries.length, false]);
+  expect([listed.size, transfers.hasSkippedRecords]).toEqual([entries.length, false]);
 });
 
 function newReplica(): Replica {

@@ -10,8 +10,8 @@
 import { sometimes } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
-import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './options.ts';
-import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
+import { MAX_DESCENT_LIST_LENGTH, MAX_DESCENT_KEYS_PER_RESPONSE } from './options.ts';
+import type { SubtreeDifference, Subtree, SyncResponse, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 
 /** A SHA-256 hash has 64 hex digits, so a peer that reports children below that depth is faulty. */
@@ -39,17 +39,20 @@ export class Descent {
   }
 
   /** Returns the next request, or null if all subtrees have been compared. */
-  next(replica: Replica): SyncRequest | null {
+  createNextRequest(replica: Replica): SyncRequest | null {
     if (this.#queuedPrefixes.length === 0) return null;
 
     const prefixes = this.#queuedPrefixes.slice(0, this.#maxSubtreesPerRequest);
     this.#requestedPrefixes = prefixes;
-    const subtrees: Subtree[] = prefixes.map((prefix) => ({ prefix, digest: replica.trie.digest(prefix) }));
-    return { type: 'compare', root: replica.root(), subtrees };
+    const subtrees: Subtree[] = prefixes.map((prefix) => ({
+      prefix,
+      digest: replica.trie.getDigest(prefix),
+    }));
+    return { type: 'compare', root: replica.getRoot(), subtrees };
   }
 
   /** Processes a response. Returns a code for what is wrong with the response, or null if the response is valid. */
-  onReply(response: SyncReply, replica: Replica): string | null {
+  onResponse(response: SyncResponse, replica: Replica): string | null {
     const requestedPrefixes = this.#requestedPrefixes;
     this.#requestedPrefixes = null;
     if (requestedPrefixes === null || response.type !== 'differences') return 'wrong_reply_type';
@@ -78,23 +81,23 @@ export class Descent {
    * than the limit allows, the next session finds the rest.
    */
   #truncateQueue(): void {
-    const hasTooManyMissingIds = this.#missingIdCount > DESCENT_LISTED_MAX;
-    const maxQueueLength = hasTooManyMissingIds ? 0 : DESCENT_LISTED_MAX;
+    const hasTooManyMissingIds = this.#missingIdCount > MAX_DESCENT_LIST_LENGTH;
+    const maxQueueLength = hasTooManyMissingIds ? 0 : MAX_DESCENT_LIST_LENGTH;
     const droppedPrefixes = this.#queuedPrefixes.splice(maxQueueLength);
 
     if (droppedPrefixes.length > 0) this.isCutShort = true;
-    if (this.isCutShort) this.#transfers.hasGaps = true;
+    if (this.isCutShort) this.#transfers.hasSkippedRecords = true;
   }
 
   /** Returns a code for what is wrong with the difference, or null if the difference is valid. */
-  #processDifference(difference: Difference, replica: Replica): string | null {
+  #processDifference(difference: SubtreeDifference, replica: Replica): string | null {
     const { prefix } = difference;
     switch (difference.kind) {
       case 'children':
         if (prefix.length >= MAX_PREFIX_DIGITS) return 'prefix_too_deep';
         difference.digests.forEach((peerDigest, childIndex) => {
           const childPrefix = prefix + HEX_DIGITS.charAt(childIndex);
-          if (replica.trie.digest(childPrefix) !== peerDigest) this.#queuedPrefixes.push(childPrefix);
+          if (replica.trie.getDigest(childPrefix) !== peerDigest) this.#queuedPrefixes.push(childPrefix);
         });
         return null;
       case 'entries':
@@ -106,15 +109,15 @@ export class Descent {
   #compareRecordIds(prefix: string, peerIds: readonly RecordId[], replica: Replica): void {
     // A nearly empty peer lists a whole subtree in a few bytes, but this node may have too many keys in the same
     // subtree to list them without blocking other work.
-    const surplusKeyCount = Math.max(0, replica.trie.count(prefix) - peerIds.length);
-    if (this.#surplusKeyCount + surplusKeyCount > DESCENT_STEP_KEYS) {
+    const surplusKeyCount = Math.max(0, replica.trie.countKeys(prefix) - peerIds.length);
+    if (this.#surplusKeyCount + surplusKeyCount > MAX_DESCENT_KEYS_PER_RESPONSE) {
       this.#postponeSubtree(prefix, surplusKeyCount);
       return;
     }
     this.#surplusKeyCount += surplusKeyCount;
 
     const peerIdSet = new Set(peerIds);
-    const localIdSet = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
+    const localIdSet = new Set(replica.trie.listRecordIds(prefix, Number.MAX_SAFE_INTEGER));
     const missingIds = peerIds.filter((id) => !localIdSet.has(id));
     this.#missingIdCount += missingIds.length;
     sometimes(
@@ -122,15 +125,15 @@ export class Descent {
       'a descent finds a missing record below the top of the trie',
     );
 
-    for (const id of missingIds) this.#transfers.listTheirs(id);
+    for (const id of missingIds) this.#transfers.queuePull(id);
     for (const id of localIdSet) {
-      if (!peerIdSet.has(id)) this.#transfers.listOurs(id);
+      if (!peerIdSet.has(id)) this.#transfers.queuePush(id);
     }
   }
 
   /** Queues the subtree again, or queues its children if the subtree alone exceeds the limit. */
   #postponeSubtree(prefix: string, surplusKeyCount: number): void {
-    if (surplusKeyCount > DESCENT_STEP_KEYS) {
+    if (surplusKeyCount > MAX_DESCENT_KEYS_PER_RESPONSE) {
       for (const digit of HEX_DIGITS) this.#queuedPrefixes.push(prefix + digit);
     } else {
       this.#queuedPrefixes.push(prefix);

@@ -2,7 +2,7 @@ import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { RecordId } from '../ids.ts';
 import { Step } from '../step.ts';
 import { Disputes } from './disputes.ts';
-import { DISPUTED_MAX } from './options.ts';
+import { MAX_DISPUTED_RECORDS } from './options.ts';
 
 const author = testIdentity(1);
 
@@ -17,14 +17,17 @@ it('reports nothing if every session catches another overwrite in transit', () =
 it('remembers a new value while there is room beside the old ones', () => {
   const step = new Step();
   const disputes = new Disputes(step);
-  const old = Array.from({ length: DISPUTED_MAX - 1 }, (_, i) => ({ id: `${i}` as RecordId, key: 'old' }));
+  const old = Array.from({ length: MAX_DISPUTED_RECORDS - 1 }, (_, i) => ({
+    id: `${i}` as RecordId,
+    key: 'old',
+  }));
   const fresh = testRecord({ author, key: 'new' });
   step.begin({ monotonicMs: 0, wallMs: 0 });
-  disputes.record(author.id, old);
-  disputes.record(author.id, [...old, fresh]);
+  disputes.update(author.id, old);
+  disputes.update(author.id, [...old, fresh]);
   step.end();
   step.begin({ monotonicMs: 5_000, wallMs: 0 });
-  disputes.record(author.id, [fresh]);
+  disputes.update(author.id, [fresh]);
   expect(step.end()).toMatchObject([{ event: { type: 'disputed', keys: ['new'] } }]);
 });
 
@@ -34,7 +37,7 @@ function reportsAfter(sequences: readonly number[]) {
   const disputes = new Disputes(step);
   return sequences.flatMap((sequence, session) => {
     step.begin({ monotonicMs: 5_000 * session, wallMs: 0 });
-    disputes.record(author.id, [testRecord({ author, sequence, key: 'k' })]);
+    disputes.update(author.id, [testRecord({ author, sequence, key: 'k' })]);
     return step.end();
   });
 }

@@ -8,10 +8,15 @@
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';
-import { DISPUTE_PATIENCE_MS, DISPUTED_MAX, KEYS_NAMED, REPORT_EVERY_MS } from './options.ts';
+import {
+  DISPUTE_REPORT_DELAY_MS,
+  MAX_DISPUTED_RECORDS,
+  MAX_REPORTED_DISPUTE_KEYS,
+  DISPUTE_REPORT_INTERVAL_MS,
+} from './options.ts';
 
 /** A record that a peer claims to have replaced. */
-export interface Disputed {
+export interface DisputedRecord {
   readonly id: RecordId;
   readonly key: string;
 }
@@ -31,26 +36,26 @@ export class Disputes {
   }
 
   /** Replaces the tracked disputes with those that remain at the end of a session, and reports them if they last. */
-  record(peer: NodeId, disputedRecords: readonly Disputed[]): void {
+  update(peer: NodeId, disputedRecords: readonly DisputedRecord[]): void {
     const { now } = this.#step;
     const previouslyDisputedSince = this.#disputedSince;
 
     // If there are too many disputes to track, the older disputes take precedence.
     const olderDisputes = disputedRecords.filter(({ id }) => previouslyDisputedSince.has(id));
     const newDisputes = disputedRecords.filter(({ id }) => !previouslyDisputedSince.has(id));
-    const trackedDisputes = [...olderDisputes, ...newDisputes].slice(0, DISPUTED_MAX);
+    const trackedDisputes = [...olderDisputes, ...newDisputes].slice(0, MAX_DISPUTED_RECORDS);
     this.#disputedSince = new Map(
       trackedDisputes.map(({ id }) => [id, previouslyDisputedSince.get(id) ?? now]),
     );
 
     const startTimes = [...this.#disputedSince.values()];
-    const hasLastingDispute = startTimes.some((startedAt) => now - startedAt >= DISPUTE_PATIENCE_MS);
-    const wasRecentlyReported = now - this.#lastReportedAt < REPORT_EVERY_MS;
+    const hasLastingDispute = startTimes.some((startedAt) => now - startedAt >= DISPUTE_REPORT_DELAY_MS);
+    const wasRecentlyReported = now - this.#lastReportedAt < DISPUTE_REPORT_INTERVAL_MS;
     if (!hasLastingDispute || wasRecentlyReported) return;
 
     this.#lastReportedAt = now;
     const distinctKeys = new Set(trackedDisputes.map(({ key }) => key));
-    const keys = [...distinctKeys].slice(0, KEYS_NAMED);
+    const keys = [...distinctKeys].slice(0, MAX_REPORTED_DISPUTE_KEYS);
     this.#step.emit({ type: 'disputed', peer, records: disputedRecords.length, keys });
   }
 }

@@ -14,34 +14,34 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
-import type { CatchUp } from './catch-up.ts';
-import type { Exchanged, Share } from './delta.ts';
-import { FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncOptions } from './options.ts';
+import type { CatchUpMonitor } from './catch-up-monitor.ts';
+import type { ExchangedDots, SessionShare } from './delta.ts';
+import { FIRST_PAGE_BYTES, PAGE_GROWTH_FACTOR, type SyncOptions } from './options.ts';
 import type { Session } from './session.ts';
 
-export interface DonorSelectorModules {
+export interface DonorSelectorDependencies {
   readonly step: Step;
   readonly replica: Replica;
   /** Returns the running sessions that this node has started. */
-  readonly sessions: () => Iterable<Fetching>;
+  readonly listSessions: () => Iterable<RunningSession>;
   /** Returns the usual round-trip time to the peer over a lung (transport), or 0 if none has been measured. */
-  readonly rttMs: (id: NodeId, lung: LungName) => number;
+  readonly getRttMs: (id: NodeId, lung: LungName) => number;
 }
 
 /** The parts of a running session that the selector reads. */
-export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming' | 'throughput'> & {
-  readonly start: Pick<Session['start'], 'peer' | 'lung' | 'at' | 'roots'> & {
-    readonly share: Pick<Share, 'vector'>;
+export type RunningSession = Pick<Session, 'lastResponseAt' | 'peerRoot' | 'incomingDots' | 'throughput'> & {
+  readonly start: Pick<Session['start'], 'peer' | 'lung' | 'startedAt' | 'roots'> & {
+    readonly share: Pick<SessionShare, 'initialVector'>;
   };
 };
 
 /** A peer with which a session may be started. */
-export interface Partner {
+export interface DonorCandidate {
   readonly id: NodeId;
   /** The Merkle root that the peer last reported, or null if it has reported none. */
   readonly root: Digest | null;
-  readonly exchanged: Exchanged;
-  readonly catchUp?: CatchUp | null;
+  readonly exchangedDots: ExchangedDots;
+  readonly catchUpMonitor?: CatchUpMonitor | null;
 }
 
 /**
@@ -52,38 +52,38 @@ export interface Partner {
  * - `wait`: Other peers are already delivering all the records that this node lacks.
  * - `either`: The difference is small or unknown, so either node may start the session.
  */
-export type Task = 'fetch' | 'leave' | 'wait' | 'either';
+export type SyncTask = 'fetch' | 'leave' | 'wait' | 'either';
 
 /** Every time limit for a donor is extended by this many round-trip times. */
 const ALLOWED_ROUND_TRIPS = 2;
 
 /** Decides which peer sends which of the missing records. */
 export class DonorSelector {
-  readonly #dependencies: DonorSelectorModules;
+  readonly #dependencies: DonorSelectorDependencies;
   readonly #options: SyncOptions;
 
-  constructor(dependencies: DonorSelectorModules, options: SyncOptions) {
+  constructor(dependencies: DonorSelectorDependencies, options: SyncOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  taskWith(peer: Partner): Task {
-    const { exchanged } = peer;
+  chooseTask(peer: DonorCandidate): SyncTask {
+    const { exchangedDots } = peer;
     const localVector = this.#dependencies.replica.vector;
     if (this.#isFetchingSameState(peer)) return 'wait';
 
-    const missingDots = exchanged.lackingHere(localVector);
+    const missingDots = exchangedDots.computeMissingLocally(localVector);
     if (missingDots === null) return 'either';
 
-    const { fetchMin } = this.#options;
-    const dotsWithoutDonor = missingDots.without(this.elsewhere(peer));
-    if (dotsWithoutDonor.count > fetchMin) return 'fetch';
+    const { largeDifferenceThreshold } = this.#options;
+    const dotsWithoutDonor = missingDots.subtract(this.getDotsFromOtherPeers(peer));
+    if (dotsWithoutDonor.dotCount > largeDifferenceThreshold) return 'fetch';
 
-    const missingOnPeerCount = exchanged.lackingThere(localVector).count;
-    if (missingOnPeerCount > fetchMin) return 'leave';
+    const missingOnPeerCount = exchangedDots.computeMissingOnPeer(localVector).dotCount;
+    if (missingOnPeerCount > largeDifferenceThreshold) return 'leave';
 
-    const hasNothingToExchange = dotsWithoutDonor.count === 0 && missingOnPeerCount === 0;
-    return hasNothingToExchange && missingDots.count > 0 ? 'wait' : 'either';
+    const hasNothingToExchange = dotsWithoutDonor.dotCount === 0 && missingOnPeerCount === 0;
+    return hasNothingToExchange && missingDots.dotCount > 0 ? 'wait' : 'either';
   }
 
   /**
@@ -91,8 +91,8 @@ export class DonorSelector {
    *
    * @param isOnlyPeer True if there is no other peer that could send the records.
    */
-  shareOf(peer: Partner, task: Task, isOnlyPeer: boolean): Share {
-    const isVectorCurrent = peer.exchanged.isCurrent(peer.root);
+  createShare(peer: DonorCandidate, task: SyncTask, isOnlyPeer: boolean): SessionShare {
+    const isVectorCurrent = peer.exchangedDots.isPeerVectorCurrent(peer.root);
     const shouldProbeFirst = this.#mayOverlapRunningFetch(isVectorCurrent);
 
     const getMaxPageBytes = (requestedPageCount: number): number => {
@@ -100,7 +100,7 @@ export class DonorSelector {
       // A limit of 0 yields a single record and the peer's version vector, which shows what remains for this peer to
       // send.
       if (shouldProbeFirst && requestedPageCount === 0) return 0;
-      return FIRST_PAGE_BYTES * PAGE_GROWTH ** requestedPageCount;
+      return FIRST_PAGE_BYTES * PAGE_GROWTH_FACTOR ** requestedPageCount;
     };
 
     // With the task `leave`, the peer has already had its time to fetch the records. The session then pushes all of
@@ -108,19 +108,20 @@ export class DonorSelector {
     // only the peer's first response shows its progress.
     let shouldPushAll: boolean | undefined;
     const getMaxPushCount = (): number => {
-      shouldPushAll ??= task === 'leave' && peer.catchUp?.hasAdvanced(peer.exchanged) !== true;
-      return shouldPushAll ? Number.POSITIVE_INFINITY : this.#options.fetchMin;
+      shouldPushAll ??= task === 'leave' && peer.catchUpMonitor?.checkProgress(peer.exchangedDots) !== true;
+      return shouldPushAll ? Number.POSITIVE_INFINITY : this.#options.largeDifferenceThreshold;
     };
 
     return {
       // A peer that was expected to fetch the records may have done so by now. Its vector is therefore treated as
       // outdated, so that the session requests a new vector before it sends many records.
-      isCurrent: isVectorCurrent && task !== 'leave',
-      vector: this.#dependencies.replica.vector.clone(),
-      elsewhere: () => this.elsewhere(peer),
-      isBesideFetch: () => this.elsewhere(peer).count > this.#options.fetchMin,
-      pageBytes: getMaxPageBytes,
-      pushMax: getMaxPushCount,
+      isPeerVectorCurrent: isVectorCurrent && task !== 'leave',
+      initialVector: this.#dependencies.replica.vector.clone(),
+      getDotsFromOtherPeers: () => this.getDotsFromOtherPeers(peer),
+      isLargeFetchRunning: () =>
+        this.getDotsFromOtherPeers(peer).dotCount > this.#options.largeDifferenceThreshold,
+      getMaxPageBytes,
+      getMaxPushCount,
     };
   }
 
@@ -131,8 +132,9 @@ export class DonorSelector {
    * @param isVectorCurrent Whether the vector of the new session's peer is known and up to date.
    */
   #mayOverlapRunningFetch(isVectorCurrent: boolean): boolean {
-    for (const session of this.#dependencies.sessions()) {
-      const mayOverlap = session.coming === null || (!isVectorCurrent && session.coming.size > 0);
+    for (const session of this.#dependencies.listSessions()) {
+      const mayOverlap =
+        session.incomingDots === null || (!isVectorCurrent && session.incomingDots.rangeCount > 0);
       if (mayOverlap && !this.#isDonorTooSlow(session, null)) return true;
     }
     return false;
@@ -142,27 +144,27 @@ export class DonorSelector {
    * Whether this peer's version vector is unknown, while another peer with the same Merkle root, and therefore the same
    * records, is already sending its records.
    */
-  #isFetchingSameState({ id, root, exchanged }: Partner): boolean {
-    if (exchanged.isCurrent(root)) return false;
+  #isFetchingSameState({ id, root, exchangedDots }: DonorCandidate): boolean {
+    if (exchangedDots.isPeerVectorCurrent(root)) return false;
 
-    for (const session of this.#dependencies.sessions()) {
+    for (const session of this.#dependencies.listSessions()) {
       const donorRoot = session.peerRoot ?? session.start.roots.remote;
       if (session.start.peer === id || donorRoot !== root) continue;
       if (this.#isDonorTooSlow(session, null)) continue;
 
-      const mayDeliverMore = session.coming?.size !== 0;
+      const mayDeliverMore = session.incomingDots?.rangeCount !== 0;
       if (mayDeliverMore) return true;
     }
     return false;
   }
 
   /** Returns the dots that this peer need not send, because other peers are delivering them fast enough. */
-  elsewhere(peer: Partner): VersionVector {
-    const peerVector = peer.exchanged.seen;
+  getDotsFromOtherPeers(peer: DonorCandidate): VersionVector {
+    const peerVector = peer.exchangedDots.peerVector;
     const dots = new VersionVector();
-    for (const session of this.#dependencies.sessions()) {
-      if (session.start.peer === peer.id || session.coming === null) continue;
-      if (!this.#isDonorTooSlow(session, peerVector)) dots.join(session.coming);
+    for (const session of this.#dependencies.listSessions()) {
+      if (session.start.peer === peer.id || session.incomingDots === null) continue;
+      if (!this.#isDonorTooSlow(session, peerVector)) dots.join(session.incomingDots);
     }
     return dots;
   }
@@ -173,31 +175,38 @@ export class DonorSelector {
    * @param alternativeDots The version vector of another peer that could send records instead. The donor earns extra
    *   time by delivering records that this other peer has. With null, the donor earns no extra time.
    */
-  #isDonorTooSlow(session: Fetching, alternativeDots: VersionVector | null): boolean {
-    const { step, rttMs, replica } = this.#dependencies;
-    const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#options;
-    const { start, heardAt, throughput } = session;
+  #isDonorTooSlow(session: RunningSession, alternativeDots: VersionVector | null): boolean {
+    const { step, getRttMs, replica } = this.#dependencies;
+    const {
+      fetchBaseTimeoutMs,
+      donorFirstResponseTimeoutMs,
+      donorSilenceTimeoutMs,
+      fetchTimePerRecordMs,
+      minFetchBytesPerMs,
+    } = this.#options;
+    const { start, lastResponseAt, throughput } = session;
     const { now } = step;
     // An overloaded node lengthens its time limits by this factor, because the delay may be its own fault.
     const loadFactor = step.health.multiplier;
-    const networkDelayMs = ALLOWED_ROUND_TRIPS * rttMs(start.peer, start.lung);
+    const networkDelayMs = ALLOWED_ROUND_TRIPS * getRttMs(start.peer, start.lung);
 
-    const silenceTimeoutMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
-    const silentForMs = now - (heardAt ?? start.at);
+    const silenceTimeoutMs = lastResponseAt === null ? donorFirstResponseTimeoutMs : donorSilenceTimeoutMs;
+    const silentForMs = now - (lastResponseAt ?? start.startedAt);
     if (silentForMs > loadFactor * silenceTimeoutMs + networkDelayMs) return true;
 
-    const deadline = start.at + loadFactor * fetchPatienceMs + networkDelayMs;
+    const deadline = start.startedAt + loadFactor * fetchBaseTimeoutMs + networkDelayMs;
     const overdueMs = now - deadline;
     if (overdueMs <= 0) return false;
     if (alternativeDots === null) return true;
 
-    const hasEnoughThroughput = loadFactor * throughput.bytesPerMs(alternativeDots, now) >= fetchBytesPerMs;
+    const hasEnoughThroughput =
+      loadFactor * throughput.computeBytesPerMs(alternativeDots, now) >= minFetchBytesPerMs;
     if (hasEnoughThroughput) return false;
 
-    const missingAtStartCount = alternativeDots.without(start.share.vector).count;
-    const missingNowCount = alternativeDots.without(replica.vector).count;
+    const missingAtStartCount = alternativeDots.subtract(start.share.initialVector).dotCount;
+    const missingNowCount = alternativeDots.subtract(replica.vector).dotCount;
     const receivedCount = missingAtStartCount - missingNowCount;
-    const extraTimeMs = loadFactor * receivedCount * fetchRecordMs;
+    const extraTimeMs = loadFactor * receivedCount * fetchTimePerRecordMs;
     return overdueMs > extraTimeMs;
   }
 }

@@ -8,17 +8,17 @@
  */
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
-import { listBytes } from '../record-list.ts';
+import { estimateRecordListBytes } from '../record-list.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { StateView } from '../read-view.ts';
 import type { Step } from '../step.ts';
-import type { TransferLimits, Unwanted } from './transfer-limits.ts';
-import { AdaptivePageSize, type Load, type SizeFailure } from './page-size.ts';
-import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
+import type { TransferLimits, UnwantedRecords } from './transfer-limits.ts';
+import { AdaptivePageSize, type PayloadSize, type SizeFailure } from './page-size.ts';
+import { getMessageRecords, type SyncResponse, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
 /** Why a request was sent. */
-export type Purpose =
+export type RequestPurpose =
   /** The request is part of an anti-entropy session. */
   | { readonly kind: 'session'; readonly session: Session }
   /** The request delivers new records to a member that gossip does not reach. */
@@ -30,33 +30,33 @@ export type Purpose =
   /** The request fetches the certificates of a lost member list. */
   | { readonly kind: 'certificates' };
 
-export type PendingExchange = Purpose & {
+export type PendingExchange = RequestPurpose & {
   readonly peer: NodeId;
   readonly lung: LungName;
   /** The number and total size of the records in the request. */
-  readonly sent: Load;
+  readonly requestPayload: PayloadSize;
 };
 
-export interface ExchangesModules {
+export interface SyncExchangesDependencies {
   readonly step: Step;
-  readonly state: Pick<StateView, 'root'>;
-  readonly unwanted: Unwanted;
+  readonly state: Pick<StateView, 'getRoot'>;
+  readonly unwantedRecords: UnwantedRecords;
   /** Whether the peer would accept the record, which it does unless the timestamp is too far ahead of its clock. */
-  readonly isTaken: (id: NodeId, record: SignedRecord) => boolean;
+  readonly isAcceptedByPeer: (id: NodeId, record: SignedRecord) => boolean;
 }
 
 /** Assigns a number to each outgoing request, and matches responses and failures to their requests by that number. */
 export class Exchanges {
-  readonly #dependencies: ExchangesModules;
+  readonly #dependencies: SyncExchangesDependencies;
   readonly #pageSizes = new Map<NodeId, Readonly<Record<LungName, AdaptivePageSize>>>();
   readonly #pendingById = new Map<number, PendingExchange>();
   #nextExchangeId = 1;
 
-  constructor(dependencies: ExchangesModules) {
+  constructor(dependencies: SyncExchangesDependencies) {
     this.#dependencies = dependencies;
   }
 
-  meet(id: NodeId): void {
+  addPeer(id: NodeId): void {
     this.#pageSizes.set(id, { p2p: new AdaptivePageSize(), http: new AdaptivePageSize() });
   }
 
@@ -64,57 +64,62 @@ export class Exchanges {
     this.#pageSizes.delete(id);
   }
 
-  ask(peer: NodeId, lung: LungName, message: SyncRequest, purpose: Purpose): void {
+  sendRequest(peer: NodeId, lung: LungName, message: SyncRequest, purpose: RequestPurpose): void {
     const { step } = this.#dependencies;
     const exchangeId = this.#nextExchangeId;
     this.#nextExchangeId += 1;
 
-    this.#pendingById.set(exchangeId, { ...purpose, peer, lung, sent: measurePayload(message) });
+    this.#pendingById.set(exchangeId, { ...purpose, peer, lung, requestPayload: measurePayload(message) });
     // mutation point: ask-peer
-    step.output({ type: 'send-request', peer, lung, exchange: exchangeId, message });
+    step.addEffect({ type: 'send-request', peer, lung, exchange: exchangeId, message });
   }
 
   /** Sends records to a peer without requesting any in return. */
-  offer(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
-    const root = this.#dependencies.state.root();
-    this.ask(peer, lung, { type: 'transfer', root, want: [], records }, { kind });
+  sendRecords(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
+    const root = this.#dependencies.state.getRoot();
+    this.sendRequest(peer, lung, { type: 'transfer', root, want: [], records }, { kind });
   }
 
   /** Requests records whose bytes the local store has lost. */
-  fetch(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void {
-    const root = this.#dependencies.state.root();
-    this.ask(peer, lung, { type: 'transfer', root, want: ids, records: [] }, { kind: 'repair' });
+  requestRecords(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void {
+    const root = this.#dependencies.state.getRoot();
+    this.sendRequest(peer, lung, { type: 'transfer', root, want: ids, records: [] }, { kind: 'repair' });
   }
 
   /** Returns null if the exchange has ended or was abandoned. */
-  get(exchangeId: number): PendingExchange | null {
+  findPending(exchangeId: number): PendingExchange | null {
     return this.#pendingById.get(exchangeId) ?? null;
   }
 
   /** Ends an exchange that has succeeded. Returns the exchange, or null if it had already ended or was abandoned. */
-  answered(exchangeId: number, peer: NodeId, lung: LungName, response: SyncReply): PendingExchange | null {
+  onResponse(
+    exchangeId: number,
+    peer: NodeId,
+    lung: LungName,
+    response: SyncResponse,
+  ): PendingExchange | null {
     const exchange = this.#removePending(exchangeId);
     if (exchange === null) return null;
 
     const pageSize = this.#pageSizes.get(peer)?.[lung];
-    pageSize?.passed(exchange.sent, measurePayload(response).bytes, this.#dependencies.step.now);
+    pageSize?.onSuccess(exchange.requestPayload, measurePayload(response).bytes, this.#dependencies.step.now);
     return exchange;
   }
 
   /** Ends an exchange that has failed. Returns the exchange, or null if it had already ended or was abandoned. */
-  failed(exchangeId: number, peer: NodeId, lung: LungName, failure: SizeFailure): PendingExchange | null {
+  onFailure(exchangeId: number, peer: NodeId, lung: LungName, failure: SizeFailure): PendingExchange | null {
     const exchange = this.#removePending(exchangeId);
     if (exchange === null) return null;
 
     const { step } = this.#dependencies;
     const pageSize = this.#pageSizes.get(peer)?.[lung];
-    const sizeLimitReport = pageSize?.failed(exchange.sent, failure, step.now) ?? null;
+    const sizeLimitReport = pageSize?.onFailure(exchange.requestPayload, failure, step.now) ?? null;
     if (sizeLimitReport !== null) step.emit({ type: 'limited', peer, lung, ...sizeLimitReport });
     return exchange;
   }
 
   /** Stops waiting for the responses to this session's pending requests. */
-  abandon(session: Session): void {
+  abandonSession(session: Session): void {
     for (const [exchangeId, exchange] of this.#pendingById) {
       if (exchange.kind === 'session' && exchange.session === session) this.#pendingById.delete(exchangeId);
     }
@@ -132,26 +137,27 @@ export class Exchanges {
   }
 
   /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
-  renew(id: NodeId, lung: LungName): void {
-    this.#pageSizes.get(id)?.[lung].renew();
+  onLungRecovered(id: NodeId, lung: LungName): void {
+    this.#pageSizes.get(id)?.[lung].onLungRecovered();
   }
 
   /** Returns a live view of the limits for exchanges with this peer. Each access returns the current value. */
-  limitsFor(id: NodeId, lung: LungName): TransferLimits {
+  getLimits(id: NodeId, lung: LungName): TransferLimits {
     const pageSize = this.#pageSizes.get(id)?.[lung] ?? new AdaptivePageSize();
-    const { unwanted, isTaken } = this.#dependencies;
+    const { unwantedRecords, isAcceptedByPeer } = this.#dependencies;
     return {
-      get pull() {
-        return pageSize.pull;
+      get maxPullBytes() {
+        return pageSize.maxPullBytes;
       },
-      get push() {
-        return pageSize.push;
+      get maxPushBytes() {
+        return pageSize.maxPushBytes;
       },
-      get unwanted() {
-        return unwanted.dots;
+      get unwantedDots() {
+        return unwantedRecords.dots;
       },
-      mayPush: (record) => pageSize.mayCarry(listBytes([record])) && isTaken(id, record),
-      isUnwanted: (recordId) => unwanted.has(recordId),
+      canPush: (record) =>
+        pageSize.canCarryRecord(estimateRecordListBytes([record])) && isAcceptedByPeer(id, record),
+      isUnwanted: (recordId) => unwantedRecords.has(recordId),
     };
   }
 
@@ -162,7 +168,7 @@ export class Exchanges {
   }
 }
 
-function measurePayload(message: SyncRequest | SyncReply): Load {
-  const records = recordsOf(message);
-  return { records: records.length, bytes: listBytes(records) };
+function measurePayload(message: SyncRequest | SyncResponse): PayloadSize {
+  const records = getMessageRecords(message);
+  return { recordCount: records.length, bytes: estimateRecordListBytes(records) };
 }

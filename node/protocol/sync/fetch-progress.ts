@@ -6,13 +6,13 @@
  */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
-import type { Exchanged } from './delta.ts';
+import type { ExchangedDots } from './delta.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 /** The progress of fetching one peer's records. */
 export class FetchProgress {
   /** How many records the peer had when the tracking began. */
-  readonly records: number;
+  readonly peerRecordCount: number;
   readonly #replica: Replica;
   /** The writes that this node has to fetch, or null until the peer has reported an up-to-date version vector. */
   #targetVector: VersionVector | null = null;
@@ -21,32 +21,34 @@ export class FetchProgress {
 
   constructor(replica: Replica, peerRecordCount: number) {
     this.#replica = replica;
-    this.records = peerRecordCount;
+    this.peerRecordCount = peerRecordCount;
   }
 
   /**
    * Returns a version vector that describes the peer's state if this node has fetched that state, and otherwise null.
    */
-  findFetchedVector({ root, exchanged }: PeerSyncState): VersionVector | null {
+  findFetchedVector({ root, exchangedDots }: PeerSyncState): VersionVector | null {
     // The target is the peer's first vector, because this node never reaches the latest vector while clients write.
-    if (exchanged.isCurrent(root)) this.#targetVector ??= exchanged.seen?.clone() ?? null;
+    if (exchangedDots.isPeerVectorCurrent(root))
+      this.#targetVector ??= exchangedDots.peerVector?.clone() ?? null;
 
-    if (root === this.#replica.root()) return this.#replica.vector;
-    return this.#hasReachedTarget(exchanged) ? this.#targetVector : null;
+    if (root === this.#replica.getRoot()) return this.#replica.vector;
+    return this.#hasReachedTarget(exchangedDots) ? this.#targetVector : null;
   }
 
-  #hasReachedTarget(exchangedDots: Exchanged): boolean {
+  #hasReachedTarget(exchangedDots: ExchangedDots): boolean {
     const replica = this.#replica;
     const target = this.#targetVector;
-    if (target === null || exchangedDots.outstanding(target, replica.vector).size > 0) return false;
-    if (target.isWithin(replica.vector)) return true;
+    if (target === null || exchangedDots.computeUnreceived(target, replica.vector).rangeCount > 0)
+      return false;
+    if (target.isSubsetOf(replica.vector)) return true;
 
     // The peer has sent no records for some writes in the target. Those writes were either overwritten, which is
     // harmless, or were deletes whose tombstones the peer has garbage-collected. In the second case this node still has
     // the deleted values, and so has more values than the peer's records and the later writes can account for.
-    const localValueCount = replica.recordCount() - replica.tombstoneCount;
+    const localValueCount = replica.countRecords() - replica.tombstoneCount;
     this.#minLocalValueCount = Math.min(this.#minLocalValueCount, localValueCount);
-    const laterWriteCount = replica.vector.without(target).count;
-    return this.#minLocalValueCount <= this.records + laterWriteCount;
+    const laterWriteCount = replica.vector.subtract(target).dotCount;
+    return this.#minLocalValueCount <= this.peerRecordCount + laterWriteCount;
   }
 }

@@ -6,12 +6,12 @@
  * brought back. A session normally looks for such differences once that exchange transfers no more records. While
  * clients keep writing, that moment never comes, so comparisons also have to run on a schedule.
  */
-import { RARE_TIMES, type SyncOptions } from './options.ts';
+import { RARE_COMPARISON_PAUSE_FACTOR, type SyncOptions } from './options.ts';
 
-type PauseOptions = Pick<SyncOptions, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
+type PauseOptions = Pick<SyncOptions, 'minFullComparisonPauseMs' | 'maxFullComparisonPauseMs'>;
 
 /** Decides when the next full comparison with one peer is due. All times are milliseconds on the monotonic clock. */
-export class FullComparison {
+export class FullComparisonSchedule {
   readonly #options: PauseOptions;
   readonly #staggerFraction: number;
   /** When the last finished comparison started. */
@@ -45,7 +45,7 @@ export class FullComparison {
   }
 
   /** Starts again with short pauses, because a peer that was unreachable may have restarted with another state. */
-  startOver(now: number): void {
+  onPeerReconnected(now: number): void {
     this.#reconnectedAt = now;
   }
 
@@ -73,16 +73,17 @@ export class FullComparison {
   }
 
   #computePauseMs(pauseStartedAt: number, rootsDifferSince: number, isComparedFrequently: boolean): number {
-    const { fullPauseMinMs, fullPauseMaxMs } = this.#options;
+    const { minFullComparisonPauseMs, maxFullComparisonPauseMs } = this.#options;
 
     const timeSinceReconnectMs = pauseStartedAt - this.#reconnectedAt;
-    if (timeSinceReconnectMs < fullPauseMaxMs) return Math.max(fullPauseMinMs, timeSinceReconnectMs);
+    if (timeSinceReconnectMs < maxFullComparisonPauseMs)
+      return Math.max(minFullComparisonPauseMs, timeSinceReconnectMs);
 
     if (isComparedFrequently) {
       const isFirstComparison = this.#lastComparisonAt < rootsDifferSince;
-      return isFirstComparison ? fullPauseMinMs : fullPauseMaxMs;
+      return isFirstComparison ? minFullComparisonPauseMs : maxFullComparisonPauseMs;
     }
 
-    return fullPauseMaxMs * RARE_TIMES * (1 + this.#staggerFraction);
+    return maxFullComparisonPauseMs * RARE_COMPARISON_PAUSE_FACTOR * (1 + this.#staggerFraction);
   }
 }

@@ -1,7 +1,7 @@
 import { testIdentity } from '../../../test/support/records.ts';
 import { hashLeaf } from '../state/merkle.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Exchanged } from './delta.ts';
+import { ExchangedDots } from './delta.ts';
 import { GossipProgress } from './gossip-progress.ts';
 
 const author = testIdentity(1).id;
@@ -17,11 +17,17 @@ function seen(count: number): VersionVector {
 /** Asks at 0, 100, 200 … ms; roots differ from the start. @returns when a session is due, ms; null: not within 8 s */
 function dueAt(own: (now: number) => number, theirs: (now: number) => number | null): number | null {
   const flow = new GossipProgress();
-  const exchanged = new Exchanged();
+  const exchanged = new ExchangedDots();
   for (let now = 0; now <= 8_000; now += 100) {
     const told = theirs(now);
-    exchanged.onVector(told === null ? null : seen(told), hashLeaf([]));
-    if (!flow.carries({ ...OPTIONS, now, beaconAt: now, unlikeSince: 0 }, seen(own(now)), exchanged))
+    exchanged.onPeerVector(told === null ? null : seen(told), hashLeaf([]));
+    if (
+      !flow.checkIsKeepingUp(
+        { ...OPTIONS, now, beaconAt: now, rootsDifferSince: 0 },
+        seen(own(now)),
+        exchanged,
+      )
+    )
       return now;
   }
   return null;
@@ -79,21 +85,21 @@ describe('a flow of writes', () => {
 
 it('does not conclude from an old report that the member lacks a record', () => {
   const flow = new GossipProgress();
-  const exchanged = new Exchanged();
-  exchanged.onVector(seen(5), hashLeaf([]));
+  const exchanged = new ExchangedDots();
+  exchanged.onPeerVector(seen(5), hashLeaf([]));
   const carries = (now: number, beaconAt: number): boolean =>
-    flow.carries({ ...OPTIONS, now, beaconAt, unlikeSince: 0 }, seen(10), exchanged);
+    flow.checkIsKeepingUp({ ...OPTIONS, now, beaconAt, rootsDifferSince: 0 }, seen(10), exchanged);
   expect([carries(0, 0), carries(450, 50), carries(500, 500)]).toEqual([true, true, false]);
 });
 
 describe('a node that is far behind', () => {
   function behind() {
     const flow = new GossipProgress();
-    const exchanged = new Exchanged();
+    const exchanged = new ExchangedDots();
     const look = (now: number, own: number, theirs: number, coming = 0) => {
-      exchanged.onVector(seen(theirs), hashLeaf([]));
-      const carries = flow.carries(
-        { ...OPTIONS, now, beaconAt: now, unlikeSince: 0 },
+      exchanged.onPeerVector(seen(theirs), hashLeaf([]));
+      const carries = flow.checkIsKeepingUp(
+        { ...OPTIONS, now, beaconAt: now, rootsDifferSince: 0 },
         seen(own),
         exchanged,
         () => seen(coming),

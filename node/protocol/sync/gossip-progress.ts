@@ -8,14 +8,19 @@
  * receives everything that the other node had at the checkpoint.
  */
 import { VersionVector } from '../state/version-vector.ts';
-import type { Exchanged } from './delta.ts';
-import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, REPORT_WAIT_TIMES, STALE_DELIVERIES } from './options.ts';
+import type { ExchangedDots } from './delta.ts';
+import {
+  MAX_POLL_VECTOR_AUTHORS,
+  MAX_POLL_VECTOR_RANGES,
+  BEACON_WAIT_FACTOR,
+  STALE_CHECKPOINT_FACTOR,
+} from './options.ts';
 
 /** All times are in milliseconds, and points in time are on the monotonic clock. */
 export interface ProgressTimes {
   readonly now: number;
   /** When the Merkle roots of the two nodes began to differ. */
-  readonly unlikeSince: number;
+  readonly rootsDifferSince: number;
   /** When the peer last reported its state in a beacon, which is part of each heartbeat and poll. */
   readonly beaconAt: number;
   /** How long the delivery of a record may take. */
@@ -46,7 +51,7 @@ export class GossipProgress {
    */
   get mayBeBehind(): boolean {
     if (this.#checkpoint === null) return false;
-    return this.#checkpoint.isAfterLongPause || this.#checkpoint.overdueDots.size > 0;
+    return this.#checkpoint.isAfterLongPause || this.#checkpoint.overdueDots.rangeCount > 0;
   }
 
   /**
@@ -56,24 +61,24 @@ export class GossipProgress {
    *   donor-selector.ts).
    * @returns False if there is evidence that gossip and those sessions do not keep both nodes up to date.
    */
-  carries(
+  checkIsKeepingUp(
     times: ProgressTimes,
     localVector: VersionVector,
-    exchangedDots: Exchanged,
+    exchangedDots: ExchangedDots,
     getDotsFromOtherPeers: () => VersionVector = () => NO_DOTS,
   ): boolean {
-    const { now, unlikeSince, deliveryMs } = times;
-    const peerVector = exchangedDots.seen;
-    const checkpoint = this.#findCheckpointSince(unlikeSince);
+    const { now, rootsDifferSince, deliveryMs } = times;
+    const peerVector = exchangedDots.peerVector;
+    const checkpoint = this.#findCheckpointSince(rootsDifferSince);
     const hasDeadlinePassed = checkpoint !== null && now - checkpoint.createdAt >= deliveryMs;
 
     // First check that this node has received the peer's records. A record that was replaced before it arrived leaves a
     // permanent gap in the local vector, but stops being overdue once a session has dealt with its dot.
     const expectedDots = hasDeadlinePassed ? checkpoint.peerVector : checkpoint?.overdueDots;
     let overdueDots = NO_DOTS;
-    if (expectedDots && expectedDots.size > 0)
-      overdueDots = exchangedDots.outstanding(expectedDots, localVector);
-    if (overdueDots.size > 0 && !overdueDots.isWithin(getDotsFromOtherPeers())) return false;
+    if (expectedDots && expectedDots.rangeCount > 0)
+      overdueDots = exchangedDots.computeUnreceived(expectedDots, localVector);
+    if (overdueDots.rangeCount > 0 && !overdueDots.isSubsetOf(getDotsFromOtherPeers())) return false;
 
     // Then check that the peer has received this node's records.
     if (checkpoint !== null) {
@@ -84,12 +89,12 @@ export class GossipProgress {
       const hasAnyVectorChanged =
         !checkpoint.localVector.equals(localVector) || checkpoint.peerVector?.equals(peerVector) === false;
       const isKeepingUp =
-        hasAnyVectorChanged && exchangedDots.lackingThere(checkpoint.localVector).size === 0;
+        hasAnyVectorChanged && exchangedDots.computeMissingOnPeer(checkpoint.localVector).rangeCount === 0;
       if (!isKeepingUp) return isWaitingForNewerBeacon(checkpoint, times);
     }
 
     const isAfterLongPause =
-      checkpoint !== null && now - checkpoint.createdAt >= STALE_DELIVERIES * deliveryMs;
+      checkpoint !== null && now - checkpoint.createdAt >= STALE_CHECKPOINT_FACTOR * deliveryMs;
     this.#checkpoint = {
       createdAt: now,
       localVector: localVector.clone(),
@@ -116,11 +121,12 @@ function isWaitingForNewerBeacon(
   { now, beaconAt, deliveryMs }: ProgressTimes,
 ): boolean {
   const isBeaconTooEarly = beaconAt - checkpoint.createdAt < deliveryMs;
-  return isBeaconTooEarly && now - checkpoint.createdAt < REPORT_WAIT_TIMES * deliveryMs;
+  return isBeaconTooEarly && now - checkpoint.createdAt < BEACON_WAIT_FACTOR * deliveryMs;
 }
 
 /** Returns a copy of the vector for the response to an HTTP poll, or null if the vector is too long for that. */
-export function polledVector(vector: VersionVector): VersionVector | null {
-  const fitsInResponse = vector.authorCount <= POLLED_AUTHORS_MAX && vector.size <= POLLED_RANGES_MAX;
+export function copyVectorForPoll(vector: VersionVector): VersionVector | null {
+  const fitsInResponse =
+    vector.authorCount <= MAX_POLL_VECTOR_AUTHORS && vector.rangeCount <= MAX_POLL_VECTOR_RANGES;
   return fitsInResponse ? vector.clone() : null;
 }

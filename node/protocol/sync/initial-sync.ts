@@ -10,7 +10,7 @@
  * A node whose store has lost records is called "healing". It can catch up only with a member that knew it before the
  * loss, because any other member may never have had the lost records (ADR 19).
  */
-import type { Beacon, Loss } from '../inputs-effects.ts';
+import type { Beacon, RecordLoss } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
@@ -26,24 +26,24 @@ import type { PeerSyncState } from './peer-state.ts';
  */
 export type InitialSyncState = 'running' | 'alone' | 'done';
 
-export interface InitialSyncModules {
+export interface InitialSyncDependencies {
   readonly step: Step;
   readonly self: NodeId;
   /** Returns the certificates that the operator has signed for this node. */
-  readonly admissions: () => readonly SignedRecord[];
+  readonly listAdmissions: () => readonly SignedRecord[];
   readonly replica: Replica;
   readonly members: {
     /** How many other members count for quorums. */
-    readonly counting: number;
+    readonly countedMemberCount: number;
     /** How many other members this node has met, whether or not they count for quorums. */
     readonly size: number;
-    counts(id: NodeId): boolean;
+    isCounted(id: NodeId): boolean;
   };
   readonly refusals: { readonly lacksSpace: boolean };
   readonly recovery: { readonly hasMemberList: boolean; readonly countsForQuorum: boolean };
   /** Whether a message from the peer has arrived recently. This file calls such a peer online. */
-  readonly isHeard: (id: NodeId) => boolean;
-  readonly peers: () => Iterable<PeerSyncState>;
+  readonly wasSeenRecently: (id: NodeId) => boolean;
+  readonly listPeers: () => Iterable<PeerSyncState>;
 }
 
 /**
@@ -92,12 +92,12 @@ interface StartInfo {
 
 /** Tracks whether this node has caught up since its start. */
 export class InitialSync {
-  readonly #dependencies: InitialSyncModules;
+  readonly #dependencies: InitialSyncDependencies;
   readonly #sources = new Map<NodeId, SourcePeer>();
   #state: InitialSyncState = 'running';
   #startInfo: StartInfo = { monotonicMs: 0, wallMs: 0, isReturningMember: false, isNewNode: false };
   /** What is known about the loss of records, or null if the node is not healing. */
-  #loss: Loss | null = null;
+  #loss: RecordLoss | null = null;
   /** When a record that was written before this node's start last arrived, on the monotonic clock. */
   #lastOldRecordAt = -Infinity;
   /** When this node last had no online peer, on the monotonic clock. */
@@ -110,7 +110,7 @@ export class InitialSync {
    */
   #hasUnsharedRecords = false;
 
-  constructor(dependencies: InitialSyncModules) {
+  constructor(dependencies: InitialSyncDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -123,7 +123,7 @@ export class InitialSync {
   }
 
   /** The flags that this node sends in its beacon, the summary of its state in each heartbeat and poll. */
-  get told(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
+  get beaconFlags(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
     const { isHealing } = this;
     if (this.#state !== 'done')
       return { isHealing, isCatchingUp: true, isWaiting: this.#isWaitingForOfflineNode };
@@ -140,20 +140,20 @@ export class InitialSync {
    * @param loss What is known about a loss of records, or null if the store is intact.
    * @param isJoining True if the node has never caught up before.
    */
-  start(loss: Loss | null, isJoining = false): void {
+  start(loss: RecordLoss | null, isJoining = false): void {
     const { self, step, members, replica } = this.#dependencies;
 
     // A node that was still joining may not have met any member before the loss. Its empty list of members is then
     // treated as unknown, and only signed records can show which members knew the node.
     const hasMetNobody = isJoining && loss?.members?.length === 0;
     this.#loss = hasMetNobody ? { ...loss, members: null } : loss;
-    this.#hasUnsharedRecords = hasMetNobody && replica.vector.last(self) > 0;
+    this.#hasUnsharedRecords = hasMetNobody && replica.vector.getLastSequence(self) > 0;
 
     this.#startInfo = {
       monotonicMs: step.now,
       wallMs: step.wallMs,
       isReturningMember: members.size > 0,
-      isNewNode: isJoining || replica.size() === 0,
+      isNewNode: isJoining || replica.countKeys() === 0,
     };
     this.update();
   }
@@ -164,7 +164,7 @@ export class InitialSync {
     // A node that has no addresses of peers assumes that it starts a new cluster, and is done at once. If the first
     // peer that contacts it has many more records, the node actually replaces a lost member of an existing cluster.
     const isFirstBeacon = !this.#hasReceivedBeacon;
-    if (isFirstBeacon && beacon.records > replica.recordCount() + MAX_RECORD_LEAD_IN_NEW_CLUSTER) {
+    if (isFirstBeacon && beacon.records > replica.countRecords() + MAX_RECORD_LEAD_IN_NEW_CLUSTER) {
       this.#state = 'running';
       this.#lastAloneAt = step.now;
     }
@@ -176,7 +176,7 @@ export class InitialSync {
   }
 
   /** Call this with the records of other nodes that have just been merged and were new to this node. */
-  learn(newRecords: readonly SignedRecord[]): void {
+  onNewRecords(newRecords: readonly SignedRecord[]): void {
     if (this.#state === 'done') return;
 
     // Reserved keys hold the cluster's own data, such as certificates, and do not count.
@@ -190,12 +190,12 @@ export class InitialSync {
   update(): void {
     if (this.#state === 'done') return;
 
-    const { step, isHeard, members } = this.#dependencies;
+    const { step, wasSeenRecently, members } = this.#dependencies;
     const onlinePeers = this.#listUsableOnlinePeers();
     for (const id of this.#sources.keys()) {
-      if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
+      if (!wasSeenRecently(id) && !members.isCounted(id)) this.#sources.delete(id);
     }
-    const expectedPeerCount = Math.max(step.seeds, members.counting);
+    const expectedPeerCount = Math.max(step.seedNodeCount, members.countedMemberCount);
     this.#isWaitingForOfflineNode = onlinePeers.length < expectedPeerCount;
 
     let recoveredFrom: NodeId | null = null;
@@ -240,18 +240,18 @@ export class InitialSync {
 
   /** A node without the member list fetches no records, so it normally cannot catch up with any online peer. */
   #listUsableOnlinePeers(): readonly PeerSyncState[] {
-    const { peers, isHeard, recovery, replica } = this.#dependencies;
-    const onlinePeers = [...peers()].filter(({ id }) => isHeard(id));
+    const { listPeers, wasSeenRecently, recovery, replica } = this.#dependencies;
+    const onlinePeers = [...listPeers()].filter(({ id }) => wasSeenRecently(id));
     if (recovery.hasMemberList) return onlinePeers;
 
     // The nodes of a new cluster have nothing to fetch, and need not wait for the operator's first member list.
     const isNewCluster =
-      replica.recordCount() === 0 && onlinePeers.every(({ root }) => root === replica.root());
+      replica.countRecords() === 0 && onlinePeers.every(({ root }) => root === replica.getRoot());
     return isNewCluster && recovery.countsForQuorum ? onlinePeers : [];
   }
 
   /** Finds a peer that has caught up, that knew this node before the loss, and whose records this node has fetched. */
-  #findHealingSource(loss: Loss, onlinePeers: readonly PeerSyncState[]): NodeId | null {
+  #findHealingSource(loss: RecordLoss, onlinePeers: readonly PeerSyncState[]): NodeId | null {
     for (const peer of onlinePeers) {
       const source = this.#sources.get(peer.id);
       if (source?.hasCaughtUp !== true) continue;
@@ -273,17 +273,18 @@ export class InitialSync {
    * before the loss. A healing node signs nothing, so every record by this node is from before the loss. In a cluster
    * with an operator, the node may never have signed a record, but the operator has signed its admission.
    */
-  #hasRecordsFromBeforeLoss(peerVector: VersionVector, loss: Loss): boolean {
-    const { self, admissions, replica } = this.#dependencies;
-    const hasRecordsByThisNode = replica.vector.last(self) > 0 && peerVector.last(self) > 0;
+  #hasRecordsFromBeforeLoss(peerVector: VersionVector, loss: RecordLoss): boolean {
+    const { self, listAdmissions, replica } = this.#dependencies;
+    const hasRecordsByThisNode =
+      replica.vector.getLastSequence(self) > 0 && peerVector.getLastSequence(self) > 0;
     if (hasRecordsByThisNode && !this.#hasUnsharedRecords) return true;
 
-    return admissions().some(({ dot, stamp }) => stamp.wallMs < loss.atMs && peerVector.has(dot));
+    return listAdmissions().some(({ dot, stamp }) => stamp.wallMs < loss.atMs && peerVector.has(dot));
   }
 
   #computeStateWithoutPeers(): InitialSyncState {
     const { step, members } = this.#dependencies;
-    const isSingleNodeCluster = members.counting === 0 && step.seeds === 0;
+    const isSingleNodeCluster = members.countedMemberCount === 0 && step.seedNodeCount === 0;
     if (isSingleNodeCluster) return 'done';
     if (!this.#startInfo.isReturningMember) return 'running';
 
@@ -291,7 +292,7 @@ export class InitialSync {
     if (step.now - quietSince < QUIET_PERIOD_MS.returningMember) return 'running';
 
     // If no other member counts any longer, all of them have left, or an operator has removed them.
-    return members.counting === 0 ? 'done' : 'alone';
+    return members.countedMemberCount === 0 ? 'done' : 'alone';
   }
 
   #hasCaughtUp(onlinePeers: readonly PeerSyncState[]): boolean {
@@ -311,14 +312,14 @@ export class InitialSync {
       return step.now - this.#lastOldRecordAt >= QUIET_PERIOD_MS.allOnline;
 
     // A quiet period proves nothing if no records arrive only because all sessions fail or are slow.
-    if (fetchedPeers.length === 0 && onlinePeers.every((peer) => peer.isUnfinished)) return false;
+    if (fetchedPeers.length === 0 && onlinePeers.every((peer) => peer.hasUnfinishedSession)) return false;
 
     const quietPeriodMs =
       hasFetchedAllOnlinePeers && isReturningMember
         ? QUIET_PERIOD_MS.returningMember
         : QUIET_PERIOD_MS.uncertain;
     const quietSince = Math.max(this.#lastOldRecordAt, this.#lastAloneAt);
-    return step.now - quietSince >= step.scaledMs(quietPeriodMs);
+    return step.now - quietSince >= step.scaleByLoad(quietPeriodMs);
   }
 
   /** Whether this node or any online peer knows of a node that is offline. */
@@ -333,7 +334,7 @@ export class InitialSync {
    */
   #checkIsFetched(peer: PeerSyncState): boolean {
     const source = this.#sources.get(peer.id);
-    if (source === undefined) return peer.root === this.#dependencies.replica.root();
+    if (source === undefined) return peer.root === this.#dependencies.replica.getRoot();
 
     if (!source.isFetched) source.isFetched = source.progress.findFetchedVector(peer) !== null;
     return source.isFetched;
@@ -341,10 +342,11 @@ export class InitialSync {
 
   /** Whether a peer with more records than this node went offline before this node had fetched them. */
   #hasUnfetchedOfflineSource(): boolean {
-    const { replica, isHeard } = this.#dependencies;
+    const { replica, wasSeenRecently } = this.#dependencies;
     for (const [id, source] of this.#sources) {
-      const hasUnfetchedRecords = !source.isFetched && source.progress.records > replica.recordCount();
-      if (hasUnfetchedRecords && !isHeard(id)) return true;
+      const hasUnfetchedRecords =
+        !source.isFetched && source.progress.peerRecordCount > replica.countRecords();
+      if (hasUnfetchedRecords && !wasSeenRecently(id)) return true;
     }
     return false;
   }

@@ -18,19 +18,19 @@ import type { Dot, SignedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 
 /** Maximum size of a message on either transport. 4 MiB is enough for 10,000 records in one round trip. */
-export const EXCHANGE_BYTES_MAX = 4_194_304;
+export const MAX_EXCHANGE_BYTES = 4_194_304;
 
 /**
  * Maximum total size of the records in a response. 3.5 MiB holds about 12,000 records of 300 bytes, and leaves room in
  * the message for a long version vector.
  */
-export const PULL_BYTES_MAX = 3_670_016;
+export const MAX_PULL_BYTES = 3_670_016;
 
 /**
  * Maximum total size of the records in a request. 512 KiB holds about 2,000 records, all of which the responder
  * verifies before it responds.
  */
-export const PUSH_BYTES_MAX = 524_288;
+export const MAX_PUSH_BYTES = 524_288;
 
 /** A subtree of the Merkle trie. */
 export interface Subtree {
@@ -43,7 +43,7 @@ export interface Subtree {
  * The responder's content of a subtree that differs between the two nodes: the digests of its 16 children or, if the
  * subtree is small, the ids of its records.
  */
-export type Difference =
+export type SubtreeDifference =
   | { readonly kind: 'children'; readonly prefix: string; readonly digests: readonly Digest[] }
   | { readonly kind: 'entries'; readonly prefix: string; readonly ids: readonly RecordId[] };
 
@@ -78,7 +78,7 @@ export type SyncRequest<R extends SignedRecord = SignedRecord> =
     };
 
 /** An anti-entropy response. The type parameter has the same meaning as in `SyncRequest`. */
-export type SyncReply<R extends SignedRecord = SignedRecord> =
+export type SyncResponse<R extends SignedRecord = SignedRecord> =
   /** The response to `delta`, with one page of the records that the requester lacks. */
   | {
       readonly type: 'missing';
@@ -103,7 +103,7 @@ export type SyncReply<R extends SignedRecord = SignedRecord> =
        * is not in `differences` is equal on both nodes.
        */
       readonly answered: number;
-      readonly differences: readonly Difference[];
+      readonly differences: readonly SubtreeDifference[];
     }
   /** The response to `transfer`. */
   | {
@@ -132,7 +132,7 @@ export type SyncReply<R extends SignedRecord = SignedRecord> =
  * The result of merging the records that came with a request. Records that are neither refused nor replaced were
  * accepted, or were already known.
  */
-export interface Offered {
+export interface OfferedRecordsOutcome {
   /** How many records were refused. */
   readonly refused: number;
   /** The positions, in ascending order, of the records that newer records had already replaced. */
@@ -140,7 +140,9 @@ export interface Offered {
 }
 
 /** Returns the records in a message, or an empty list if this type of message has none. */
-export function recordsOf<R extends SignedRecord>(message: SyncRequest<R> | SyncReply<R>): readonly R[] {
+export function getMessageRecords<R extends SignedRecord>(
+  message: SyncRequest<R> | SyncResponse<R>,
+): readonly R[] {
   return 'records' in message ? message.records : [];
 }
 

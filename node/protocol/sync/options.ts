@@ -8,8 +8,8 @@
  * Each heading below names the file that uses and explains the values under it. "An estimate" marks a value that was
  * not derived from a measurement.
  */
-import { WRITTEN_MAX } from '../record-list.ts';
-import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
+import { MAX_RECORDS_PER_MESSAGE } from '../record-list.ts';
+import { MAX_PULL_BYTES, MAX_PUSH_BYTES } from './messages.ts';
 
 /** Options that determine when sessions start, which peer they fetch from, and how they back off. */
 export interface SyncOptions {
@@ -24,94 +24,94 @@ export interface SyncOptions {
    * that version vectors do not show. Lowering it costs traffic, because each comparison sends the records that are in
    * transit a second time.
    */
-  readonly fullPauseMinMs: number;
+  readonly minFullComparisonPauseMs: number;
   /** The limit up to which the pause between full comparisons doubles. Default 30 s, an estimate. */
-  readonly fullPauseMaxMs: number;
+  readonly maxFullComparisonPauseMs: number;
   /** Replaces `deliveryMs` for a record that probably no peer pushes to this node. Default 100 ms. */
   readonly polledDeliveryMs: number;
   /**
    * How long this node waits if it is the peer's turn to start the session. Default 150 ms, which is ample because a
    * request over HTTP takes a few milliseconds.
    */
-  readonly yieldMs: number;
+  readonly peerStartWaitMs: number;
   /**
    * How long this node waits for a peer that lacks more than `largeDifferenceThreshold` records to fetch them. Default
    * 1000 ms, by which time the peer has the records or has sent another request. A peer whose requests reach no node
    * gets the records this much later.
    */
-  readonly yieldFetchMs: number;
+  readonly peerFetchWaitMs: number;
   /**
    * If a node lacks more than this many records, it fetches them itself, each from one peer at a time. Default 100,
    * which is as many records as gossip announces. Raising it sends more records twice. Lowering it adds a round trip to
    * the repair of small differences.
    */
-  readonly fetchMin: number;
+  readonly largeDifferenceThreshold: number;
   /**
    * How long a donor (a peer from which this node fetches records) may take for its first response before the records
    * are also requested from other peers. Two round-trip times are added. Default 30 ms, because the first page of
    * records is small. Lowering it sends some records twice when a machine is busy.
    */
-  readonly fetchSignMs: number;
+  readonly donorFirstResponseTimeoutMs: number;
   /**
    * Replaces `donorFirstResponseTimeoutMs` after the first response. Default 250 ms, because later pages were measured
    * to take 70 ms. Lowering it sends some records twice when a machine is busy.
    */
-  readonly fetchSilenceMs: number;
+  readonly donorSilenceTimeoutMs: number;
   /** How long a fetch from one donor may take in total if no records arrive. Default 400 ms. */
-  readonly fetchPatienceMs: number;
+  readonly fetchBaseTimeoutMs: number;
   /**
    * The time that each received record adds to `fetchBaseTimeoutMs`. Default 0.25 ms. For comparison, fetching a whole
    * state takes 0.1 ms per record.
    */
-  readonly fetchRecordMs: number;
+  readonly fetchTimePerRecordMs: number;
   /**
    * A fetch may exceed its time limit while large records arrive at this rate or faster (see throughput-window.ts).
    * Default 2500 bytes per millisecond (20 Mbit/s), an estimate. Lowering it lets a slow peer delay the repair after a
    * partition. Raising it sends records twice on slow links.
    */
-  readonly fetchBytesPerMs: number;
+  readonly minFetchBytesPerMs: number;
   /**
    * For this long after a peer's last request, this node assumes that the peer's own session is still running. Default
    * 400 ms, after which the peer's next heartbeat shows the outcome.
    */
-  readonly askedHoldMs: number;
+  readonly peerSessionTimeoutMs: number;
   /**
    * The first pause after a session that did not end with equal Merkle roots. The pause doubles after each such
    * session, and varies randomly by ±30 %. Default 250 ms.
    */
-  readonly sessionBackoffMinMs: number;
+  readonly minSessionBackoffMs: number;
   /** The limit up to which the pause between sessions doubles. Default 4000 ms. */
-  readonly sessionBackoffMaxMs: number;
+  readonly maxSessionBackoffMs: number;
   /**
    * How many sessions this node may run at the same time. Default 3. Each session holds a page of records in memory.
    */
-  readonly sessionsMax: number;
+  readonly maxSessions: number;
   /**
    * How many requests one peer may send per second, and also in one burst. Default 256. A descent sends about 50
    * requests per second, and fetching a whole state sends fewer, because each page takes longer to verify. Raising it
    * lets a faulty peer take more of this node's time.
    */
-  readonly questionsMax: number;
+  readonly maxPeerRequestsPerSecond: number;
 }
 
 export const SYNC_DEFAULTS: SyncOptions = {
   deliveryMs: 400,
-  fullPauseMinMs: 5_000,
-  fullPauseMaxMs: 30_000,
+  minFullComparisonPauseMs: 5_000,
+  maxFullComparisonPauseMs: 30_000,
   polledDeliveryMs: 100,
-  yieldMs: 150,
-  yieldFetchMs: 1_000,
-  fetchMin: 100,
-  fetchSignMs: 30,
-  fetchSilenceMs: 250,
-  fetchPatienceMs: 400,
-  fetchRecordMs: 0.25,
-  fetchBytesPerMs: 2_500,
-  askedHoldMs: 400,
-  sessionBackoffMinMs: 250,
-  sessionBackoffMaxMs: 4_000,
-  sessionsMax: 3,
-  questionsMax: 256,
+  peerStartWaitMs: 150,
+  peerFetchWaitMs: 1_000,
+  largeDifferenceThreshold: 100,
+  donorFirstResponseTimeoutMs: 30,
+  donorSilenceTimeoutMs: 250,
+  fetchBaseTimeoutMs: 400,
+  fetchTimePerRecordMs: 0.25,
+  minFetchBytesPerMs: 2_500,
+  peerSessionTimeoutMs: 400,
+  minSessionBackoffMs: 250,
+  maxSessionBackoffMs: 4_000,
+  maxSessions: 3,
+  maxPeerRequestsPerSecond: 256,
 };
 
 // ── reconciler.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -123,14 +123,14 @@ export const SESSION_JITTER = 0.3;
  * numbers. A long vector is sent in parts. Peers reject larger vectors, so raising these limits changes the protocol.
  * Above the limits, sessions resend some of the records that gossip delivers.
  */
-export const BEACON_AUTHORS_MAX = 1_024;
-export const BEACON_RANGES_MAX = 4_096;
+export const MAX_BEACON_AUTHORS = 1_024;
+export const MAX_BEACON_RANGES = 4_096;
 /**
  * How many actively writing authors fit into one heartbeat. Each adds 45 bytes, whereas an author that has stopped
  * writing adds none. A vector with more authors is sent only if the cluster has at most this many members and all of
  * them are linked with each other.
  */
-export const BEACON_WRITERS_MAX = 64;
+export const MAX_BEACON_WRITERS = 64;
 /**
  * After the Merkle roots have differed for this long, version vectors are used to determine which records a peer has
  * (see stability.ts).
@@ -151,12 +151,12 @@ export const STABILITY_OVERDUE_MS = 30_000;
  * value must exceed `maxSessionBackoffMs` plus its jitter. Raising it keeps the roots different for longer after
  * tombstones have been collected.
  */
-export const UNASKED_MS = 10_000;
+export const NO_REQUEST_TIMEOUT_MS = 10_000;
 
 // ── superseded-pruner.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /** How many tombstones are removed in one step because a peer has already collected them. This takes about 20 ms. */
-export const PRUNED_MAX = 500;
+export const MAX_PRUNED_PER_STEP = 500;
 
 // ── full-comparison.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -164,120 +164,120 @@ export const PRUNED_MAX = 500;
  * With most peers, the pause between full comparisons is `maxFullComparisonPauseMs` times this factor, or up to twice
  * that. These comparisons matter only if the peer that is compared frequently is malicious. An estimate.
  */
-export const RARE_TIMES = 4;
+export const RARE_COMPARISON_PAUSE_FACTOR = 4;
 
 // ── mass-collection.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A node whose record count drops by this much between two heartbeats is collecting many tombstones. An estimate. */
-export const SHRINK_RECORDS_MIN = 250;
+export const MIN_MASS_COLLECTION_RECORDS = 250;
 /**
  * How long descents are postponed after such a drop. The value equals `collectEveryMs`, the length of a collection
  * round, because the collection pauses for half of each round.
  */
-export const SHRINK_HOLD_MS = 4_000;
+export const MASS_COLLECTION_WAIT_MS = 4_000;
 /**
  * The longest total time for which descents are postponed. An estimate. Raising it delays the repair of differences
  * that version vectors do not show.
  */
-export const SHRINK_HOLD_MAX_MS = 60_000;
+export const MAX_MASS_COLLECTION_WAIT_MS = 60_000;
 
 // ── responder.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Limits on the size of the responses that this node sends. */
-export interface AnswerOptions {
+export interface ResponderOptions {
   /**
    * If a subtree has fewer keys than this, the response lists its record ids instead of the digests of its children,
    * which saves a round trip. Default 32, which is two full leaves of the trie.
    */
-  readonly idsBelowKeys: number;
+  readonly idListingThreshold: number;
   /** Maximum number of record ids and digests in a response. Default 8192, which is 256 KiB. */
-  readonly hashesMax: number;
+  readonly maxHashes: number;
   /**
    * Maximum total size of the records in a response. Default 3.5 MiB, which leaves room in the message for a long
    * version vector.
    */
-  readonly recordBytesMax: number;
+  readonly maxRecordBytes: number;
   /**
    * Maximum number of records in a response. Default 10,000, the most that a message may contain. A running node passes
    * a lower limit, so that it looks up fewer records at once.
    */
-  readonly recordsMax: number;
+  readonly maxRecords: number;
   /** A version vector with more ranges than this is omitted from the response. Default 4096, which is about 20 KiB. */
-  readonly rangesMax: number;
+  readonly maxVectorRanges: number;
 }
 
-export const ANSWER_DEFAULTS: AnswerOptions = {
-  idsBelowKeys: 32,
-  hashesMax: 8_192,
-  recordBytesMax: PULL_BYTES_MAX,
-  recordsMax: WRITTEN_MAX,
-  rangesMax: 4_096,
+export const RESPONDER_DEFAULTS: ResponderOptions = {
+  idListingThreshold: 32,
+  maxHashes: 8_192,
+  maxRecordBytes: MAX_PULL_BYTES,
+  maxRecords: MAX_RECORDS_PER_MESSAGE,
+  maxVectorRanges: 4_096,
 };
 
 // ── delta.ts, transfers.ts ───────────────────────────────────────────────────────────────────────────────────────────
 
 export interface DeltaOptions {
   /** Maximum total size of the records that are requested in one page. Default 3.5 MiB, the limit of a response. */
-  readonly pullBytesMax: number;
+  readonly maxPullBytes: number;
   /**
    * Maximum total size of the records that are sent in one request. Default 512 KiB, or about 2,000 records, all of
    * which the peer verifies before it responds.
    */
-  readonly pushBytesMax: number;
+  readonly maxPushBytes: number;
   /** Maximum number of records that are sent in one request. Default 2048. Looking them up takes up to 30 ms. */
-  readonly pushRecordsMax: number;
+  readonly maxPushRecords: number;
   /**
    * How many times one session goes through all missing records. Default 3. Both nodes keep accepting writes, so
    * without this limit a session would last as long as the write load. Later writes are left to the next session.
    */
-  readonly passesMax: number;
+  readonly maxPasses: number;
   /** A version vector with more ranges than this is too long to send. Default 4096, about 20 KiB in every request. */
-  readonly rangesMax: number;
+  readonly maxVectorRanges: number;
 }
 
 export interface TransferOptions {
   /** Maximum number of record ids that one transfer requests. Default 8192, which makes a request of 256 KiB. */
-  readonly wantMax: number;
+  readonly maxRequestedIds: number;
   /**
    * Maximum total size of the records that are sent in one transfer. Default 512 KiB, or about 2,000 records, all of
    * which the peer verifies before it responds.
    */
-  readonly pushBytesMax: number;
+  readonly maxPushBytes: number;
 }
 
 // ── session.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface SessionOptions extends DeltaOptions, TransferOptions {
   /** Maximum number of subtrees that one request compares. Default 256, which makes a request of 10 KiB. */
-  readonly subtreesMax: number;
+  readonly maxSubtreesPerRequest: number;
   /**
    * A session is reported as a snapshot if this node lacks more writes than this, and also more than the number of
    * records that it has. Default 1000.
    */
-  readonly snapshotMin: number;
+  readonly snapshotThreshold: number;
   /**
    * A session ends after this many round trips, which limits the work that a malicious peer can cause. Default 4096.
    */
-  readonly roundTripsMax: number;
+  readonly maxRoundTrips: number;
 }
 
 export const SESSION_DEFAULTS: SessionOptions = {
-  pullBytesMax: PULL_BYTES_MAX,
-  pushBytesMax: PUSH_BYTES_MAX,
-  pushRecordsMax: 2_048,
-  passesMax: 3,
-  rangesMax: ANSWER_DEFAULTS.rangesMax,
-  wantMax: 8_192,
-  subtreesMax: 256,
-  snapshotMin: 1_000,
-  roundTripsMax: 4_096,
+  maxPullBytes: MAX_PULL_BYTES,
+  maxPushBytes: MAX_PUSH_BYTES,
+  maxPushRecords: 2_048,
+  maxPasses: 3,
+  maxVectorRanges: RESPONDER_DEFAULTS.maxVectorRanges,
+  maxRequestedIds: 8_192,
+  maxSubtreesPerRequest: 256,
+  snapshotThreshold: 1_000,
+  maxRoundTrips: 4_096,
 };
 
 /**
  * How many new records a session remembers in order to announce them to other members. Gossip does not announce larger
  * sets (see its option `announceMax`).
  */
-export const LEARNT_MAX = 100;
+export const MAX_RECORDS_TO_ANNOUNCE = 100;
 
 // ── donor-selector.ts ────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -287,7 +287,7 @@ export const LEARNT_MAX = 100;
  */
 export const FIRST_PAGE_BYTES = 16_384;
 /** Each further page may be this many times as large as the previous page. */
-export const PAGE_GROWTH = 8;
+export const PAGE_GROWTH_FACTOR = 8;
 
 // ── catch-up-monitor.ts ──────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -296,15 +296,15 @@ export const PAGE_GROWTH = 8;
  * The values are estimates. For comparison, 25 values of 60 KB per check are 12 Mbit/s. Raising the required number
  * sends records twice.
  */
-export const CATCH_UP = {
+export const CATCH_UP_THRESHOLDS = {
   /** The required number of records, as a fraction of the records that the peer lacked at first. */
-  share: 1 / 100,
+  backlogFraction: 1 / 100,
   /** The lower bound of the required number. */
-  recordsMin: 25,
+  minRecords: 25,
   /** The upper bound of the required number. */
-  recordsMax: 500,
+  maxRecords: 500,
   /** One large burst of records satisfies at most this many checks. */
-  looksMax: 3,
+  maxChecksPerBurst: 3,
 } as const;
 
 // ── gossip-progress.ts ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -313,18 +313,18 @@ export const CATCH_UP = {
  * A checkpoint that is this many times `deliveryMs` old is too old to show that gossip is keeping up now. An estimate,
  * based on checks that are 0.5 s apart.
  */
-export const STALE_DELIVERIES = 4;
+export const STALE_CHECKPOINT_FACTOR = 4;
 /**
  * This node waits this many times `deliveryMs` for a peer to report its version vector again. The wait must be longer
  * than the interval between two HTTP polls.
  */
-export const REPORT_WAIT_TIMES = 3;
+export const BEACON_WAIT_FACTOR = 3;
 /**
  * The response to an HTTP poll includes a version vector only if it has at most this many authors and ranges, which is
  * less than 60 KB as text. Above the limits, sessions resend some of the records that pushes deliver.
  */
-export const POLLED_AUTHORS_MAX = 256;
-export const POLLED_RANGES_MAX = 2_048;
+export const MAX_POLL_VECTOR_AUTHORS = 256;
+export const MAX_POLL_VECTOR_RANGES = 2_048;
 
 // ── throughput-window.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -345,45 +345,45 @@ export const THROUGHPUT_WINDOW_MS = 400;
  * How many missing record ids, and how many subtrees that still have to be compared, one descent remembers. They take
  * about 15 MB. Raising it lets fewer sessions repair a large difference.
  */
-export const DESCENT_LISTED_MAX = 100_000;
+export const MAX_DESCENT_LIST_LENGTH = 100_000;
 /**
  * How many keys that only this node has are listed while one response is processed. This takes about 40 ms. Lowering it
  * causes more round trips.
  */
-export const DESCENT_STEP_KEYS = 16_384;
+export const MAX_DESCENT_KEYS_PER_RESPONSE = 16_384;
 
 const RECORD_ID_BYTES = 32;
 /** The largest size of the response about one subtree, unless its keys have several concurrent records. */
-export const SUBTREE_BYTES = RECORD_ID_BYTES * ANSWER_DEFAULTS.idsBelowKeys;
+export const SUBTREE_RESPONSE_BYTES = RECORD_ID_BYTES * RESPONDER_DEFAULTS.idListingThreshold;
 
 // ── page-size.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Every network link is assumed to deliver this much (64 KiB) before a request times out. */
-export const LINE_MIN = 65_536;
+export const MIN_LINK_CAPACITY_BYTES = 65_536;
 /** One session's share of that capacity if sessions with two peers run in both directions. */
-export const SHARED_LINE_MIN = LINE_MIN / 4;
+export const MIN_SHARED_LINK_CAPACITY_BYTES = MIN_LINK_CAPACITY_BYTES / 4;
 /** The smallest page size, which fits a record of typical size. An estimate. No known proxy has a lower limit. */
-export const LOAD_MIN = 4_096;
+export const MIN_PAGE_BYTES = 4_096;
 /** How long a reduced page size is kept before larger pages are tried again. The time doubles up to the maximum. */
-export const HOLD_MIN_MS = 60_000;
-export const HOLD_MAX_MS = 600_000;
+export const MIN_PAGE_SIZE_FREEZE_MS = 60_000;
+export const MAX_PAGE_SIZE_FREEZE_MS = 600_000;
 /**
  * A record counts as too large once messages with a single record have been cut off this many times in a row, over at
  * least this time. If the transport itself were broken, the failure detector would have noticed by then.
  */
-export const SINGLE_CUTS = 3;
-export const SINGLE_CUTS_MS = 2_000;
+export const MIN_SINGLE_RECORD_CUTOFFS = 3;
+export const MIN_SINGLE_RECORD_CUTOFF_SPAN_MS = 2_000;
 
 // ── disputes.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A dispute is reported once it has lasted this long. An honest peer's proof arrives by the next session. */
-export const DISPUTE_PATIENCE_MS = 2_000;
+export const DISPUTE_REPORT_DELAY_MS = 2_000;
 /** How often a continuing dispute is reported again. */
-export const REPORT_EVERY_MS = 60_000;
+export const DISPUTE_REPORT_INTERVAL_MS = 60_000;
 /** How many disputed records are remembered for each peer, in order to see whether a dispute lasts. An estimate. */
-export const DISPUTED_MAX = 1_024;
+export const MAX_DISPUTED_RECORDS = 1_024;
 /** How many keys one report lists. */
-export const KEYS_NAMED = 10;
+export const MAX_REPORTED_DISPUTE_KEYS = 10;
 
 // ── push-rejections.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -391,6 +391,6 @@ export const KEYS_NAMED = 10;
  * Once a peer has refused this many bytes of one category of records, this node stops sending that category. The value
  * is half a page, an estimate. A peer whose store is full receives and refuses at least this much in each session.
  */
-export const REJECTED_BYTES_MAX = 262_144;
+export const MAX_REJECTED_BYTES = 262_144;
 /** Overwrites up to this size are always sent, because they are cheap to send. An estimate. */
 export const SMALL_OVERWRITE_BYTES = 1_024;

@@ -20,20 +20,20 @@
  */
 import { always } from '../assertions.ts';
 import {
-  HOLD_MAX_MS,
-  HOLD_MIN_MS,
-  LINE_MIN,
-  LOAD_MIN,
-  SHARED_LINE_MIN,
-  SINGLE_CUTS,
-  SINGLE_CUTS_MS,
+  MAX_PAGE_SIZE_FREEZE_MS,
+  MIN_PAGE_SIZE_FREEZE_MS,
+  MIN_LINK_CAPACITY_BYTES,
+  MIN_PAGE_BYTES,
+  MIN_SHARED_LINK_CAPACITY_BYTES,
+  MIN_SINGLE_RECORD_CUTOFFS,
+  MIN_SINGLE_RECORD_CUTOFF_SPAN_MS,
 } from './options.ts';
-import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
+import { MAX_PULL_BYTES, MAX_PUSH_BYTES } from './messages.ts';
 
 /** The total size and the number of the records in one message. */
-export interface Load {
+export interface PayloadSize {
   readonly bytes: number;
-  readonly records: number;
+  readonly recordCount: number;
 }
 
 /**
@@ -46,7 +46,7 @@ export interface Load {
 export type SizeFailure = 'refused' | 'cut' | null;
 
 /** A report for the operator that messages of some size do not reach the peer. */
-export interface Limited {
+export interface SizeLimitReport {
   /** The total size of the records in the failed message. */
   readonly bytes: number;
   /** True if the message contained a single record, which is now being skipped. */
@@ -59,12 +59,12 @@ const SHRINK_DIVISOR_AFTER_OTHER_FAILURE = 4;
 
 /** The page sizes for one peer and lung. Times are milliseconds on the monotonic clock. */
 export class AdaptivePageSize {
-  #maxPullBytes = PULL_BYTES_MAX;
-  #maxPushBytes = PUSH_BYTES_MAX;
+  #maxPullBytes = MAX_PULL_BYTES;
+  #maxPushBytes = MAX_PUSH_BYTES;
   /** Records that are larger than this are skipped. */
   #maxRecordBytes = Infinity;
   #frozenUntil = 0;
-  #nextFreezeMs = HOLD_MIN_MS;
+  #nextFreezeMs = MIN_PAGE_SIZE_FREEZE_MS;
   #hasSucceededSinceFailure = false;
   /** The consecutive cutoffs of messages that contained a single record. */
   #singleRecordCutoffs = { count: 0, firstAt: 0 };
@@ -72,16 +72,16 @@ export class AdaptivePageSize {
   #wasReported = { message: false, record: false };
 
   /** How many bytes of records to request in one message. */
-  get pull(): number {
+  get maxPullBytes(): number {
     return this.#maxPullBytes;
   }
 
   /** How many bytes of records to send in one message. A message may always contain at least one record. */
-  get push(): number {
+  get maxPushBytes(): number {
     return this.#maxPushBytes;
   }
 
-  mayCarry(recordBytes: number): boolean {
+  canCarryRecord(recordBytes: number): boolean {
     return recordBytes <= this.#maxRecordBytes;
   }
 
@@ -90,20 +90,20 @@ export class AdaptivePageSize {
    *
    * @param pulledBytes The total size of the records in the response.
    */
-  passed(request: Load, pulledBytes: number, now: number): void {
+  onSuccess(request: PayloadSize, pulledBytes: number, now: number): void {
     this.#hasSucceededSinceFailure = true;
-    if (request.records > 0) this.#singleRecordCutoffs.count = 0;
+    if (request.recordCount > 0) this.#singleRecordCutoffs.count = 0;
     if (now < this.#frozenUntil) return;
 
     this.#maxRecordBytes = Infinity;
     if (request.bytes >= this.#maxPushBytes / 2)
-      this.#maxPushBytes = Math.min(GROWTH_FACTOR * this.#maxPushBytes, PUSH_BYTES_MAX);
+      this.#maxPushBytes = Math.min(GROWTH_FACTOR * this.#maxPushBytes, MAX_PUSH_BYTES);
     if (pulledBytes >= this.#maxPullBytes / 2)
-      this.#maxPullBytes = Math.min(GROWTH_FACTOR * this.#maxPullBytes, PULL_BYTES_MAX);
+      this.#maxPullBytes = Math.min(GROWTH_FACTOR * this.#maxPullBytes, MAX_PULL_BYTES);
 
-    const hasReachedFullSize = this.#maxPushBytes >= PUSH_BYTES_MAX;
+    const hasReachedFullSize = this.#maxPushBytes >= MAX_PUSH_BYTES;
     if (hasReachedFullSize) {
-      this.#nextFreezeMs = HOLD_MIN_MS;
+      this.#nextFreezeMs = MIN_PAGE_SIZE_FREEZE_MS;
       this.#wasReported = { message: false, record: false };
     }
   }
@@ -113,23 +113,25 @@ export class AdaptivePageSize {
    *
    * @returns A report for the operator, or null if there is nothing new to report.
    */
-  failed(request: Load, failure: SizeFailure, now: number): Limited | null {
+  onFailure(request: PayloadSize, failure: SizeFailure, now: number): SizeLimitReport | null {
     const hadSucceeded = this.#hasSucceededSinceFailure;
     this.#hasSucceededSinceFailure = false;
 
-    const hasTimedOutAtSafeSize = failure === null && this.#maxPullBytes <= LINE_MIN;
-    const isLinkCongested = hasTimedOutAtSafeSize && hadSucceeded && request.bytes > SHARED_LINE_MIN;
+    const hasTimedOutAtSafeSize = failure === null && this.#maxPullBytes <= MIN_LINK_CAPACITY_BYTES;
+    const isLinkCongested =
+      hasTimedOutAtSafeSize && hadSucceeded && request.bytes > MIN_SHARED_LINK_CAPACITY_BYTES;
     this.#shrink(request, failure, getMinPageBytes(failure, isLinkCongested));
 
     const shouldFreeze = isLinkCongested || failure === 'refused' || (failure === 'cut' && hadSucceeded);
     if (shouldFreeze) this.#freeze(now);
 
     // The rest applies only if the size of the request's records can have caused the failure.
-    if (request.records === 0 || failure === null) return null;
-    if (failure === 'cut' && request.bytes <= LOAD_MIN) return null;
+    if (request.recordCount === 0 || failure === null) return null;
+    if (failure === 'cut' && request.bytes <= MIN_PAGE_BYTES) return null;
 
     let isRecordTooLarge = false;
-    if (request.records === 1) isRecordTooLarge = failure === 'refused' || this.#countSingleRecordCutoff(now);
+    if (request.recordCount === 1)
+      isRecordTooLarge = failure === 'refused' || this.#countSingleRecordCutoff(now);
     if (isRecordTooLarge) {
       this.#freeze(now);
       this.#maxRecordBytes = Math.min(this.#maxRecordBytes, request.bytes - 1);
@@ -140,13 +142,13 @@ export class AdaptivePageSize {
   }
 
   /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
-  renew(): void {
+  onLungRecovered(): void {
     this.#singleRecordCutoffs.count = 0;
     this.#maxRecordBytes = Infinity;
     this.#frozenUntil = 0;
   }
 
-  #shrink(request: Load, failure: SizeFailure, minBytes: number): void {
+  #shrink(request: PayloadSize, failure: SizeFailure, minBytes: number): void {
     const divisor = failure === 'refused' ? SHRINK_DIVISOR_AFTER_REFUSAL : SHRINK_DIVISOR_AFTER_OTHER_FAILURE;
 
     // A refused request reveals nothing about the size of responses.
@@ -166,7 +168,9 @@ export class AdaptivePageSize {
     const cutoffs = this.#singleRecordCutoffs;
     if (cutoffs.count === 0) cutoffs.firstAt = now;
     cutoffs.count += 1;
-    return cutoffs.count >= SINGLE_CUTS && now - cutoffs.firstAt >= SINGLE_CUTS_MS;
+    return (
+      cutoffs.count >= MIN_SINGLE_RECORD_CUTOFFS && now - cutoffs.firstAt >= MIN_SINGLE_RECORD_CUTOFF_SPAN_MS
+    );
   }
 
   #freeze(now: number): void {
@@ -174,11 +178,11 @@ export class AdaptivePageSize {
     if (now < this.#frozenUntil) return;
 
     this.#frozenUntil = now + this.#nextFreezeMs;
-    this.#nextFreezeMs = Math.min(2 * this.#nextFreezeMs, HOLD_MAX_MS);
+    this.#nextFreezeMs = Math.min(2 * this.#nextFreezeMs, MAX_PAGE_SIZE_FREEZE_MS);
   }
 
   /** Returns the report, or null if a problem of the same kind has already been reported. */
-  #reportOnce(report: Limited): Limited | null {
+  #reportOnce(report: SizeLimitReport): SizeLimitReport | null {
     const kind = report.isRecord ? 'record' : 'message';
     if (this.#wasReported[kind]) return null;
 
@@ -189,6 +193,6 @@ export class AdaptivePageSize {
 
 /** Returns the size below which this kind of failure does not shrink a page. */
 function getMinPageBytes(failure: SizeFailure, isLinkCongested: boolean): number {
-  if (isLinkCongested) return SHARED_LINE_MIN;
-  return failure === null ? LINE_MIN : LOAD_MIN;
+  if (isLinkCongested) return MIN_SHARED_LINK_CAPACITY_BYTES;
+  return failure === null ? MIN_LINK_CAPACITY_BYTES : MIN_PAGE_BYTES;
 }

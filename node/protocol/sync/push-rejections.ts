@@ -6,10 +6,10 @@
  * Each author has two categories: its new keys and its large overwrites. The unacceptable records of a malicious author
  * therefore do not block the records of other authors, and new keys do not block overwrites, which often fit.
  */
-import { unsealedBytes, type FormerRecord } from '../state/former-record.ts';
+import { getUnsealedLength, type FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { isReserved } from '../state/reserved.ts';
-import { REJECTED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './options.ts';
+import { MAX_REJECTED_BYTES, SMALL_OVERWRITE_BYTES } from './options.ts';
 
 /** Counts the bytes that a peer has refused in one session, by category of record. */
 export class PushRejections {
@@ -20,7 +20,7 @@ export class PushRejections {
   }
 
   /** Counts records that this node has sent and the peer has refused. */
-  record(refusedRecords: readonly SignedRecord[]): void {
+  add(refusedRecords: readonly SignedRecord[]): void {
     for (const record of refusedRecords.filter(needsSpace)) {
       const totalBytes = this.#getRefusedBytesInCategory(record) + record.bytes.length;
       this.#refusedBytesByCategory.set(getCategory(record), totalBytes);
@@ -28,9 +28,9 @@ export class PushRejections {
   }
 
   /** Whether the rest of the session should skip this record. The record's value need not be loaded. */
-  excludes(record: SignedRecord): boolean {
+  shouldSkip(record: SignedRecord): boolean {
     return (
-      !this.isEmpty && needsSpace(record) && this.#getRefusedBytesInCategory(record) >= REJECTED_BYTES_MAX
+      !this.isEmpty && needsSpace(record) && this.#getRefusedBytesInCategory(record) >= MAX_REJECTED_BYTES
     );
   }
 
@@ -46,7 +46,7 @@ export class PushRejections {
 export function needsSpace(record: FormerRecord): boolean {
   const { key, value, context } = record;
   // A record's context lists the records that it replaces.
-  const isSmallOverwrite = context.length > 0 && unsealedBytes(record) <= SMALL_OVERWRITE_BYTES;
+  const isSmallOverwrite = context.length > 0 && getUnsealedLength(record) <= SMALL_OVERWRITE_BYTES;
   return value !== null && !isReserved(key) && !isSmallOverwrite;
 }
 

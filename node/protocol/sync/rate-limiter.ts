@@ -23,7 +23,7 @@ export class RateLimiter {
     this.#maxRequestsPerSecond = maxRequestsPerSecond;
   }
 
-  meet(id: NodeId): void {
+  addPeer(id: NodeId): void {
     this.#buckets.set(id, { tokens: this.#maxRequestsPerSecond, updatedAt: this.#step.now });
   }
 

@@ -20,26 +20,26 @@ import type { PeerReport } from '../read-view.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { jitter, type Step } from '../step.ts';
-import { CatchUp } from './catch-up.ts';
+import { addJitter, type Step } from '../step.ts';
+import { CatchUpMonitor } from './catch-up-monitor.ts';
 import { SupersededPruner } from './superseded-pruner.ts';
-import { newPeerSyncState, type PeerSyncState } from './peer-state.ts';
+import { createPeerSyncState, type PeerSyncState } from './peer-state.ts';
 import type { Exchanges } from './exchanges.ts';
 import {
-  BEACON_AUTHORS_MAX,
-  BEACON_RANGES_MAX,
-  BEACON_WRITERS_MAX,
+  MAX_BEACON_AUTHORS,
+  MAX_BEACON_RANGES,
+  MAX_BEACON_WRITERS,
   EQUAL_ROOTS_WAIT_MS,
   type SessionOptions,
   SESSION_JITTER,
-  UNASKED_MS,
+  NO_REQUEST_TIMEOUT_MS,
   type SyncOptions,
 } from './options.ts';
-import type { SyncReply, SyncRequest } from './messages.ts';
+import type { SyncResponse, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
-import { DonorSelector, type Task } from './donor-selector.ts';
+import { DonorSelector, type SyncTask } from './donor-selector.ts';
 
-export interface ReconcilerModules {
+export interface ReconcilerDependencies {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
@@ -47,9 +47,9 @@ export interface ReconcilerModules {
   readonly exchanges: Exchanges;
   readonly reach: {
     /** Returns the lung over which the peer can be reached, or null if it cannot be reached. */
-    lungFor(id: NodeId): LungName | null;
+    chooseLung(id: NodeId): LungName | null;
     /** Whether records travel to and from this peer over HTTP instead of by gossip. */
-    isAssisted(id: NodeId): boolean;
+    isServedByHttp(id: NodeId): boolean;
   };
   /** Whether this node monitors the member closely. In a large cluster, only some members are neighbours. */
   readonly isNeighbour: (id: NodeId) => boolean;
@@ -59,14 +59,14 @@ export interface ReconcilerModules {
    */
   readonly isFullMesh: () => boolean;
   /** Returns the usual round-trip time to the peer, or 0 if none has been measured. */
-  readonly rttMs: (id: NodeId, lung: LungName) => number;
+  readonly getRttMs: (id: NodeId, lung: LungName) => number;
   /** The records that this node has refused for now, for example for lack of space (see ../upkeep/refusals.ts). */
   readonly refusals: {
     readonly dots: VersionVector;
     readonly lacksSpace: boolean;
-    forgetNoSpace(): void;
-    markCleared(id: NodeId): void;
-    isCleared(id: NodeId): boolean;
+    forgetSpaceRefusals(): void;
+    markPeerFreeOfRefusedRecords(id: NodeId): void;
+    isPeerFreeOfRefusedRecords(id: NodeId): boolean;
   };
   readonly recovery: { readonly hasMemberList: boolean; needsRecordsFrom(id: NodeId): boolean };
   /** Announces the records that a session has fetched to the other members, which may lack them too. */
@@ -82,23 +82,23 @@ const NO_DOTS = new VersionVector();
 type ReconcilerOptions = SyncOptions & { readonly session: SessionOptions };
 
 /** Whether a due session includes a full comparison of the Merkle tries. An empty object means that it does not. */
-type SessionPlan = Pick<SessionStart, 'full'>;
+type SessionPlan = Pick<SessionStart, 'fullComparison'>;
 
 /** Starts, continues and ends the anti-entropy sessions in which this node is the requester. */
 export class Reconciler {
-  readonly #dependencies: ReconcilerModules;
+  readonly #dependencies: ReconcilerDependencies;
   readonly #options: ReconcilerOptions;
   readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
   readonly #donorSelector: DonorSelector;
   readonly pruner: SupersededPruner;
 
-  constructor(dependencies: ReconcilerModules, options: ReconcilerOptions) {
+  constructor(dependencies: ReconcilerDependencies, options: ReconcilerOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.pruner = new SupersededPruner(dependencies.replica);
     this.#donorSelector = new DonorSelector(
-      { ...dependencies, sessions: () => this.#sessions.values() },
+      { ...dependencies, listSessions: () => this.#sessions.values() },
       options,
     );
   }
@@ -107,30 +107,30 @@ export class Reconciler {
     return this.#peers.values();
   }
 
-  meet(id: NodeId): void {
-    this.#peers.set(id, newPeerSyncState(id, this.#dependencies.step, this.#options));
+  addPeer(id: NodeId): void {
+    this.#peers.set(id, createPeerSyncState(id, this.#dependencies.step, this.#options));
   }
 
   forget(id: NodeId): void {
     this.#peers.delete(id);
-    for (const lung of ['p2p', 'http'] as const) this.giveUp(id, lung, 'forgotten');
+    for (const lung of ['p2p', 'http'] as const) this.abortSession(id, lung, 'forgotten');
   }
 
   /**
    * Returns the summary of this node's state for a heartbeat to this peer. The version vector is omitted if it is too
    * long, or if the peer has the same root.
    */
-  beaconFor(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
+  createBeaconState(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
     const { replica } = this.#dependencies;
     const { vector } = replica;
-    const root = replica.root();
+    const root = replica.getRoot();
 
-    const isSmallCluster = this.#dependencies.isFullMesh() && this.#peers.size < BEACON_WRITERS_MAX;
-    const maxAuthors = isSmallCluster ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
-    const isVectorShortEnough = vector.authorCount <= maxAuthors && vector.size <= BEACON_RANGES_MAX;
+    const isSmallCluster = this.#dependencies.isFullMesh() && this.#peers.size < MAX_BEACON_WRITERS;
+    const maxAuthors = isSmallCluster ? MAX_BEACON_AUTHORS : MAX_BEACON_WRITERS;
+    const isVectorShortEnough = vector.authorCount <= maxAuthors && vector.rangeCount <= MAX_BEACON_RANGES;
     const shouldSendVector = isVectorShortEnough && this.#peers.get(id)?.root !== root;
 
-    return { root, records: replica.recordCount(), vector: shouldSendVector ? vector.clone() : null };
+    return { root, records: replica.countRecords(), vector: shouldSendVector ? vector.clone() : null };
   }
 
   /** True if none of the sessions that this node has started is running. */
@@ -139,12 +139,12 @@ export class Reconciler {
   }
 
   /** Returns what is known about the peer's state, for status reports. */
-  reportOf(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
+  getPeerReport(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
     const peer = this.#peers.get(id);
     return {
       root: peer?.root ?? null,
       isHealing: peer?.isHealing ?? null,
-      stableSerial: this.stableSerialOf(id),
+      stableSerial: this.getStableSerial(id),
     };
   }
 
@@ -155,33 +155,33 @@ export class Reconciler {
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean {
     const { replica, refusals } = this.#dependencies;
     const peer = this.#peers.get(author);
-    const firstUncertainSequence = Math.max(firstSequence, (peer?.equalSequence ?? 0) + 1);
-    const unseenDots = VersionVector.ofRange(author, firstUncertainSequence, lastSequence).without(
+    const firstUncertainSequence = Math.max(firstSequence, (peer?.peerSequenceAtEqualRoots ?? 0) + 1);
+    const unseenDots = VersionVector.fromRange(author, firstUncertainSequence, lastSequence).subtract(
       replica.vector,
     );
-    if (unseenDots.size === 0) return true;
+    if (unseenDots.rangeCount === 0) return true;
 
     // Refused records count as pulled although this node lacks them, so `hasPulled` is reliable only without refusals.
-    return refusals.dots.size === 0 && peer?.exchanged.hasPulled(unseenDots) === true;
+    return refusals.dots.rangeCount === 0 && peer?.exchangedDots.hasPulled(unseenDots) === true;
   }
 
   /** Returns the serial number (a position in the local store) up to which the peer has all of this node's records. */
-  stableSerialOf(id: NodeId): number {
-    return this.#peers.get(id)?.stability.serial ?? 0;
+  getStableSerial(id: NodeId): number {
+    return this.#peers.get(id)?.stability.stableSerial ?? 0;
   }
 
   /** Whether any peer may lack the record with this dot, according to the peer's last root and version vector. */
-  isLacked(dot: Dot): boolean {
-    const localRoot = this.#dependencies.replica.root();
+  isMissingOnAnyPeer(dot: Dot): boolean {
+    const localRoot = this.#dependencies.replica.getRoot();
     for (const peer of this.#peers.values()) {
-      if (peer.root !== localRoot && peer.exchanged.seen?.has(dot) !== true) return true;
+      if (peer.root !== localRoot && peer.exchangedDots.peerVector?.has(dot) !== true) return true;
     }
     return false;
   }
 
   /** Returns the dots of the records that this node's session with the peer is sending right now. */
-  onTheirWayTo(id: NodeId): VersionVector {
-    return this.#sessions.get(id)?.onTheirWay(this.#dependencies.replica) ?? NO_DOTS;
+  getOutgoingDots(id: NodeId): VersionVector {
+    return this.#sessions.get(id)?.getOutgoingDots(this.#dependencies.replica) ?? NO_DOTS;
   }
 
   onBeacon(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
@@ -191,21 +191,21 @@ export class Reconciler {
 
     peer.isHealing = isHealing ?? false;
     peer.beaconAt = step.now;
-    peer.massCollection.onRecordCount(records, replica, step.now);
+    peer.massCollection.onPeerRecordCount(records, replica, step.now);
     if (vector !== null) {
-      peer.exchanged.onVector(vector, root);
-      this.checkOwnSequence(id, vector);
+      peer.exchangedDots.onPeerVector(vector, root);
+      this.detectRestoredBackup(id, vector);
     }
-    this.onRoot(id, root);
+    this.onPeerRoot(id, root);
   }
 
   /** Call this whenever a peer reports its Merkle root, whether in a beacon, a request or a response. */
-  onRoot(id: NodeId, root: Digest): void {
+  onPeerRoot(id: NodeId, root: Digest): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
     peer.root = root;
-    if (root === this.#dependencies.replica.root()) this.#onEqualRoots(peer, root);
+    if (root === this.#dependencies.replica.getRoot()) this.#onEqualRoots(peer, root);
     else this.#updateStabilityFromVectors(peer);
   }
 
@@ -213,35 +213,36 @@ export class Reconciler {
     const { replica } = this.#dependencies;
     this.#endSpaceShortageIfResolved();
 
-    const hasStoredNewRecords = peer.equalSerial < replica.lastSerial;
-    if (hasStoredNewRecords) peer.exchanged.onEqualRoots(replica.vector, root);
-    peer.equalSerial = replica.lastSerial;
-    peer.equalSequence = replica.vector.last(peer.id);
+    const hasStoredNewRecords = peer.serialAtEqualRoots < replica.lastSerial;
+    if (hasStoredNewRecords) peer.exchangedDots.onEqualRoots(replica.vector, root);
+    peer.serialAtEqualRoots = replica.lastSerial;
+    peer.peerSequenceAtEqualRoots = replica.vector.getLastSequence(peer.id);
     peer.stability.onEqualRoots(replica.lastSerial);
-    peer.full.onEqualRoots();
+    peer.fullComparison.onEqualRoots();
 
     peer.isUrgent = false;
-    peer.unlikeSince = null;
-    peer.catchUp = null;
-    peer.backoffMs = this.#options.sessionBackoffMinMs;
+    peer.rootsDifferSince = null;
+    peer.catchUpMonitor = null;
+    peer.backoffMs = this.#options.minSessionBackoffMs;
   }
 
   /** While the roots differ, uses the version vectors to determine which of this node's records the peer has. */
-  #updateStabilityFromVectors({ id, unlikeSince, stability, exchanged }: PeerSyncState): void {
+  #updateStabilityFromVectors({ id, rootsDifferSince, stability, exchangedDots }: PeerSyncState): void {
     const { step, replica, refusals, isNeighbour, isFullMesh } = this.#dependencies;
 
     // A neighbour first gets time to reach an equal root. Other members matter only in a full mesh.
-    const hasWaitedForEqualRoots = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
+    const hasWaitedForEqualRoots =
+      rootsDifferSince !== null && step.now - rootsDifferSince >= EQUAL_ROOTS_WAIT_MS;
     const shouldUseVectors = isNeighbour(id) ? hasWaitedForEqualRoots : isFullMesh();
     if (!shouldUseVectors) return;
 
     // Refused records count as pulled until `retryRefusedRecords` is called, and one of them may conflict with a
     // tombstone that would otherwise be collected.
-    if (refusals.dots.size > 0) return;
+    if (refusals.dots.rangeCount > 0) return;
 
-    const hadAssumedDots = exchanged.forgetAssumed();
-    if (hadAssumedDots) this.#sessions.get(id)?.markWantedAgain();
-    stability.onDifferentRoots(replica, exchanged, step.now);
+    const hadAssumedDots = exchangedDots.forgetAssumedDots();
+    if (hadAssumedDots) this.#sessions.get(id)?.markIncomplete();
+    stability.onDifferentRoots(replica, exchangedDots, step.now);
   }
 
   /**
@@ -253,21 +254,21 @@ export class Reconciler {
     if (!refusals.lacksSpace) return;
 
     for (const { id, root } of this.#peers.values()) {
-      const mayHaveRefusedRecords = root !== replica.root() && !refusals.isCleared(id);
-      if (mayHaveRefusedRecords && isNeighbour(id) && reach.lungFor(id) !== null) return;
+      const mayHaveRefusedRecords = root !== replica.getRoot() && !refusals.isPeerFreeOfRefusedRecords(id);
+      if (mayHaveRefusedRecords && isNeighbour(id) && reach.chooseLung(id) !== null) return;
     }
 
-    refusals.forgetNoSpace();
-    this.retryAll();
+    refusals.forgetSpaceRefusals();
+    this.retryRefusedRecords();
   }
 
   /**
    * Emits `restored` if the peer has seen writes by this node that this node does not remember, which means that the
    * local store has been restored from a backup.
    */
-  checkOwnSequence(id: NodeId, peerVector: VersionVector): void {
+  detectRestoredBackup(id: NodeId, peerVector: VersionVector): void {
     const { replica, self, step } = this.#dependencies;
-    const sequence = peerVector.last(self);
+    const sequence = peerVector.getLastSequence(self);
     const wasRestored = replica.observeOwnSequence(sequence, step.wallMs);
     if (wasRestored) step.emit({ type: 'restored', sequence, peer: id });
   }
@@ -282,19 +283,22 @@ export class Reconciler {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
-    peer.askedAt = this.#dependencies.step.now;
+    peer.lastRequestAt = this.#dependencies.step.now;
     if (request?.type !== 'delta') return;
 
-    const missingDots = peer.exchanged.outstanding(request.vector, this.#dependencies.replica.vector);
-    peer.isAhead = missingDots.count > this.#options.fetchMin;
-    if (!peer.isAhead) return;
+    const missingDots = peer.exchangedDots.computeUnreceived(
+      request.vector,
+      this.#dependencies.replica.vector,
+    );
+    peer.isFarAhead = missingDots.dotCount > this.#options.largeDifferenceThreshold;
+    if (!peer.isFarAhead) return;
 
     peer.isUrgent = true;
-    this.consider(id);
+    this.startSessionIfDue(id);
   }
 
   /** Makes a session with this peer due as soon as the roots differ, without the usual delay. */
-  hurry(id: NodeId): void {
+  markUrgent(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer !== undefined) peer.isUrgent = true;
   }
@@ -303,14 +307,14 @@ export class Reconciler {
    * Call this when the peer lacks a tombstone although the version vectors show no difference. The comparison has to
    * deliver the tombstone before this node collects it again.
    */
-  compareSoon(id: NodeId): void {
+  requestFullComparison(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
     const { now } = this.#dependencies.step;
-    peer.full.request(now);
-    peer.backoffMs = this.#options.sessionBackoffMinMs;
-    peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
+    peer.fullComparison.request(now);
+    peer.backoffMs = this.#options.minSessionBackoffMs;
+    peer.nextSessionAllowedAt = Math.min(peer.nextSessionAllowedAt, now + peer.backoffMs);
   }
 
   /**
@@ -319,47 +323,47 @@ export class Reconciler {
    *
    * @param wasUnreachable True if the peer was unreachable before, and so may have restarted with another state.
    */
-  startOver(id: NodeId, wasUnreachable: boolean): void {
+  resetSchedule(id: NodeId, wasUnreachable: boolean): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
 
     const { now } = this.#dependencies.step;
     peer.isUrgent = true;
-    peer.dueSince = null;
-    peer.catchUp = null;
-    peer.backoffMs = this.#options.sessionBackoffMinMs;
-    peer.notBefore = now;
-    if (wasUnreachable) peer.full.startOver(now);
+    peer.waitingForPeerSince = null;
+    peer.catchUpMonitor = null;
+    peer.backoffMs = this.#options.minSessionBackoffMs;
+    peer.nextSessionAllowedAt = now;
+    if (wasUnreachable) peer.fullComparison.onPeerReconnected(now);
   }
 
   /** Makes the next sessions request previously refused records from all peers, because they may be accepted now. */
-  retryAll(): void {
-    for (const session of this.#sessions.values()) session.markWantedAgain();
+  retryRefusedRecords(): void {
+    for (const session of this.#sessions.values()) session.markIncomplete();
     for (const peer of this.#peers.values()) {
-      peer.stuck = null;
-      peer.exchanged.pulled = new VersionVector();
+      peer.stuckRoots = null;
+      peer.exchangedDots.pulledDots = new VersionVector();
       peer.isUrgent = true;
     }
   }
 
-  consider(id: NodeId): void {
+  startSessionIfDue(id: NodeId): void {
     const { step, replica, reach, recovery, onDifferentRoot } = this.#dependencies;
     const peer = this.#peers.get(id);
     if (peer === undefined || !recovery.hasMemberList) return;
 
     const peerRoot = peer.root;
-    if (!this.#isSyncPartner(peer) || peerRoot === null || peerRoot === replica.root()) {
-      peer.unlikeSince = null;
+    if (!this.#isSyncPartner(peer) || peerRoot === null || peerRoot === replica.getRoot()) {
+      peer.rootsDifferSince = null;
       return;
     }
-    peer.unlikeSince ??= step.now;
-    onDifferentRoot(peer.isUrgent ? Infinity : step.now - peer.unlikeSince);
+    peer.rootsDifferSince ??= step.now;
+    onDifferentRoot(peer.isUrgent ? Infinity : step.now - peer.rootsDifferSince);
 
-    const lung = reach.lungFor(id);
-    const plan = lung === null ? null : this.#planSessionIfDue(peer, peer.unlikeSince);
+    const lung = reach.chooseLung(id);
+    const plan = lung === null ? null : this.#planSessionIfDue(peer, peer.rootsDifferSince);
     const task = plan === null ? null : this.#chooseTask(peer);
     if (lung === null || plan === null || task === null) {
-      peer.dueSince = null;
+      peer.waitingForPeerSince = null;
       return;
     }
 
@@ -368,19 +372,19 @@ export class Reconciler {
   }
 
   /** Processes the response to a session's request. The caller must already have merged the records in it. */
-  onReply(session: Session, response: SyncReply): void {
+  onResponse(session: Session, response: SyncResponse): void {
     const { replica, step } = this.#dependencies;
-    session.heardAt = step.now;
+    session.lastResponseAt = step.now;
 
     if (response.type === 'transferred' && this.#shouldReviveTombstones(session.start)) {
       for (const record of response.records) {
-        const wasRevived = replica.evidence.revive(record);
-        if (wasRevived) session.mustTellRoot = true;
+        const wasRevived = replica.replacementChecker.revive(record);
+        if (wasRevived) session.mustSendRoot = true;
       }
     }
 
     // mutation point: session-response
-    const problem = session.onReply(response, replica);
+    const problem = session.onResponse(response, replica);
     if (problem === null) this.#continueSession(session);
     else this.#endSession(session, problem);
   }
@@ -391,9 +395,9 @@ export class Reconciler {
    * @param wasTooLarge True if the request was refused for its size. A new session with smaller requests may then start
    *   at once.
    */
-  fail(session: Session, reason: string, wasTooLarge: boolean): void {
-    if (session.isAhead) {
-      session.forgetAhead();
+  onRequestFailed(session: Session, reason: string, wasTooLarge: boolean): void {
+    if (session.hasPendingPrefetch) {
+      session.onPrefetchFailed();
       return;
     }
 
@@ -402,14 +406,14 @@ export class Reconciler {
     if (!wasTooLarge || peer === undefined) return;
 
     peer.isUrgent = true;
-    peer.notBefore = this.#dependencies.step.now;
+    peer.nextSessionAllowedAt = this.#dependencies.step.now;
   }
 
   /**
    * Ends the session with this peer if it uses the given lung. A session over a failing lung would delay a new session
    * over the other lung.
    */
-  giveUp(id: NodeId, lung: LungName, reason: string): void {
+  abortSession(id: NodeId, lung: LungName, reason: string): void {
     const session = this.#sessions.get(id);
     if (session === undefined || session.start.lung !== lung) return;
     this.#endSession(session, reason);
@@ -433,26 +437,29 @@ export class Reconciler {
    */
   #shouldReviveTombstones(start: SessionStart): boolean {
     const peer = this.#peers.get(start.peer);
-    const noRequestSince = Math.max(peer?.unlikeSince ?? start.at, peer?.askedAt ?? -Infinity);
-    return start.isStuck && start.at - noRequestSince >= UNASKED_MS;
+    const noRequestSince = Math.max(
+      peer?.rootsDifferSince ?? start.startedAt,
+      peer?.lastRequestAt ?? -Infinity,
+    );
+    return start.isStuck && start.startedAt - noRequestSince >= NO_REQUEST_TIMEOUT_MS;
   }
 
   /** Returns what the next session with the peer has to do, or null if no session is due or none may start now. */
-  #planSessionIfDue(peer: PeerSyncState, unlikeSince: number): SessionPlan | null {
+  #planSessionIfDue(peer: PeerSyncState, rootsDifferSince: number): SessionPlan | null {
     const { step, replica, isNeighbour } = this.#dependencies;
-    const { polledDeliveryMs, sessionsMax } = this.#options;
+    const { polledDeliveryMs, maxSessions } = this.#options;
     const { now } = step;
 
     // This early return avoids comparing long vectors, which would take milliseconds in every tick.
-    const isBackingOff = now < peer.notBefore;
-    if (isBackingOff && replica.vector.size > BEACON_RANGES_MAX) return null;
+    const isBackingOff = now < peer.nextSessionAllowedAt;
+    if (isBackingOff && replica.vector.rangeCount > MAX_BEACON_RANGES) return null;
 
-    const deliveryMs = step.scaledMs(this.#options.deliveryMs);
-    const isGossipKeepingUp = peer.progress.carries(
-      { now, unlikeSince, beaconAt: peer.beaconAt, deliveryMs },
+    const deliveryMs = step.scaleByLoad(this.#options.deliveryMs);
+    const isGossipKeepingUp = peer.gossipProgress.checkIsKeepingUp(
+      { now, rootsDifferSince, beaconAt: peer.beaconAt, deliveryMs },
       replica.vector,
-      peer.exchanged,
-      () => this.#donorSelector.elsewhere(peer),
+      peer.exchangedDots,
+      () => this.#donorSelector.getDotsFromOtherPeers(peer),
     );
 
     // A member that is not a neighbour gets only an occasional session, such as when it blocks the collection of
@@ -462,28 +469,31 @@ export class Reconciler {
     const needsDelta = !isGossipKeepingUp || mustFetch || peer.isUrgent || isOneOffSession;
 
     const isComparedFrequently = this.#needsFrequentComparisons(peer);
-    const isComparisonDue = isOneOffSession || peer.full.isDue(now, unlikeSince, isComparedFrequently);
-    const needsComparison = isComparisonDue && !peer.massCollection.isUnderWay(replica, now);
+    const isComparisonDue =
+      isOneOffSession || peer.fullComparison.isDue(now, rootsDifferSince, isComparedFrequently);
+    const needsComparison = isComparisonDue && !peer.massCollection.isInProgress(replica, now);
 
-    const canRunComparisonAlone = needsComparison && !peer.progress.mayBeBehind;
+    const canRunComparisonAlone = needsComparison && !peer.gossipProgress.mayBeBehind;
     if (!needsDelta && !canRunComparisonAlone) return null;
 
-    const usualDelayMs = mustFetch ? step.scaledMs(polledDeliveryMs) : deliveryMs;
+    const usualDelayMs = mustFetch ? step.scaleByLoad(polledDeliveryMs) : deliveryMs;
     const delayMs = peer.isUrgent ? 0 : usualDelayMs;
-    if (now - unlikeSince < delayMs || isBackingOff) return null;
-    if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
+    if (now - rootsDifferSince < delayMs || isBackingOff) return null;
+    if (this.#sessions.has(peer.id) || this.#sessions.size >= maxSessions) return null;
 
     if (!needsComparison) return {};
-    return { full: needsDelta ? 'after_delta' : 'at_once' };
+    return { fullComparison: needsDelta ? 'after_delta' : 'at_once' };
   }
 
   /** Whether the peer has records that probably reach this node only if this node fetches them. */
-  #hasRecordsThatNobodyPushes({ id, exchanged }: PeerSyncState): boolean {
+  #hasRecordsThatNobodyPushes({ id, exchangedDots }: PeerSyncState): boolean {
     const { reach, replica, dependsOnPolls } = this.#dependencies;
-    if (!reach.isAssisted(id)) return false;
+    if (!reach.isServedByHttp(id)) return false;
 
     // Without the peer's version vector, the missing records are assumed to be the peer's own writes.
-    const authorsOfMissingRecords = exchanged.lackingHere(replica.vector)?.authors() ?? [id];
+    const authorsOfMissingRecords = exchangedDots.computeMissingLocally(replica.vector)?.listAuthors() ?? [
+      id,
+    ];
     return authorsOfMissingRecords.some(dependsOnPolls);
   }
 
@@ -493,7 +503,9 @@ export class Reconciler {
    */
   #needsFrequentComparisons(peer: PeerSyncState): boolean {
     return (
-      peer.exchanged.seen === null || this.#dependencies.refusals.lacksSpace || this.#isSuccessor(peer.id)
+      peer.exchangedDots.peerVector === null ||
+      this.#dependencies.refusals.lacksSpace ||
+      this.#isSuccessor(peer.id)
     );
   }
 
@@ -503,19 +515,20 @@ export class Reconciler {
     const wrapsAround = candidate <= self;
     for (const id of this.#peers.keys()) {
       const isBetween = wrapsAround ? self < id || id < candidate : self < id && id < candidate;
-      if (isBetween && isNeighbour(id) && reach.lungFor(id) !== null) return false;
+      if (isBetween && isNeighbour(id) && reach.chooseLung(id) !== null) return false;
     }
     return true;
   }
 
   /** Returns null while the peer is running its own session, unless this node lacks more than the peer would push. */
-  #chooseTask(peer: PeerSyncState): Task | null {
-    const suggestedTask = this.#donorSelector.taskWith(peer);
-    const task = suggestedTask === 'either' && peer.isAhead ? 'fetch' : suggestedTask;
+  #chooseTask(peer: PeerSyncState): SyncTask | null {
+    const suggestedTask = this.#donorSelector.chooseTask(peer);
+    const task = suggestedTask === 'either' && peer.isFarAhead ? 'fetch' : suggestedTask;
     if (task === 'fetch') return task;
 
     const { now } = this.#dependencies.step;
-    const isPeerRunningSession = peer.askedAt !== null && now - peer.askedAt < this.#options.askedHoldMs;
+    const isPeerRunningSession =
+      peer.lastRequestAt !== null && now - peer.lastRequestAt < this.#options.peerSessionTimeoutMs;
     return isPeerRunningSession ? null : task;
   }
 
@@ -523,29 +536,30 @@ export class Reconciler {
    * Checks whether to postpone a due session, because the peer may start a session itself or is fetching the records
    * from another node. Also updates the state that tracks this wait.
    */
-  #checkShouldWaitForPeer(peer: PeerSyncState, task: Task, lung: LungName): boolean {
+  #checkShouldWaitForPeer(peer: PeerSyncState, task: SyncTask, lung: LungName): boolean {
     const { step, replica } = this.#dependencies;
     const isPeerFarBehind = task === 'leave';
     // The peer does not know of a difference for which this node has requested a comparison.
-    const hasRequestedComparison = peer.full.isRequested(peer.unlikeSince ?? step.now);
+    const hasRequestedComparison = peer.fullComparison.isRequested(peer.rootsDifferSince ?? step.now);
     // A peer that cannot send requests has no means to replace a slow source of records, so it is not monitored.
-    const canPeerSendRequests = lung === 'p2p' || step.now - (peer.askedAt ?? -Infinity) < UNASKED_MS;
+    const canPeerSendRequests =
+      lung === 'p2p' || step.now - (peer.lastRequestAt ?? -Infinity) < NO_REQUEST_TIMEOUT_MS;
 
-    if (task === 'either' || hasRequestedComparison || !canPeerSendRequests) peer.catchUp = null;
+    if (task === 'either' || hasRequestedComparison || !canPeerSendRequests) peer.catchUpMonitor = null;
     if (isPeerFarBehind && hasRequestedComparison) return false;
     if (isPeerFarBehind && canPeerSendRequests)
-      peer.catchUp ??= new CatchUp(peer.exchanged.lackingThere(replica.vector));
+      peer.catchUpMonitor ??= new CatchUpMonitor(peer.exchangedDots.computeMissingOnPeer(replica.vector));
 
     // Unless a link has just changed, which makes the session urgent, the peer has seen the difference for as long as
     // this node has. If the peer has still sent no request, it gets only the short wait.
     const hasPeerMissedItsTurn = isPeerFarBehind && !canPeerSendRequests && !peer.isUrgent;
     const waitMs = this.#getWaitForPeerMs(peer.id, hasPeerMissedItsTurn ? 'either' : task);
-    peer.dueSince ??= step.now;
-    if (step.now - peer.dueSince < waitMs) return true;
+    peer.waitingForPeerSince ??= step.now;
+    if (step.now - peer.waitingForPeerSince < waitMs) return true;
 
     // The wait is over, but starts again if the peer is catching up.
-    peer.dueSince = step.now;
-    return isPeerFarBehind && peer.catchUp?.hasAdvanced(peer.exchanged) === true;
+    peer.waitingForPeerSince = step.now;
+    return isPeerFarBehind && peer.catchUpMonitor?.checkProgress(peer.exchangedDots) === true;
   }
 
   /**
@@ -553,50 +567,56 @@ export class Reconciler {
    * directions, so only the node with the smaller id needs to start one. A large difference is fetched by the node that
    * lacks the records.
    */
-  #getWaitForPeerMs(id: NodeId, task: Task): number {
-    const { yieldMs, yieldFetchMs } = this.#options;
+  #getWaitForPeerMs(id: NodeId, task: SyncTask): number {
+    const { peerStartWaitMs, peerFetchWaitMs } = this.#options;
     switch (task) {
       case 'fetch':
         return 0;
       case 'leave':
       case 'wait':
-        return yieldFetchMs;
+        return peerFetchWaitMs;
       case 'either':
-        return this.#dependencies.self > id ? yieldMs : 0;
+        return this.#dependencies.self > id ? peerStartWaitMs : 0;
     }
   }
 
-  #startSession(peer: PeerSyncState, peerRoot: Digest, lung: LungName, task: Task, plan: SessionPlan): void {
+  #startSession(
+    peer: PeerSyncState,
+    peerRoot: Digest,
+    lung: LungName,
+    task: SyncTask,
+    plan: SessionPlan,
+  ): void {
     const { step, replica, exchanges } = this.#dependencies;
-    const { id, stuck } = peer;
-    peer.dueSince = null;
+    const { id, stuckRoots } = peer;
+    peer.waitingForPeerSince = null;
     peer.isUrgent = false;
-    peer.isAhead = false;
-    peer.isUnfinished = true;
+    peer.isFarAhead = false;
+    peer.hasUnfinishedSession = true;
 
-    const localRoot = replica.root();
+    const localRoot = replica.getRoot();
     const isOnlyPeer = this.#peers.size === 1;
     const start: SessionStart = {
       peer: id,
       lung,
-      at: step.now,
+      startedAt: step.now,
       roots: { local: localRoot, remote: peerRoot },
-      exchanged: peer.exchanged,
-      limits: exchanges.limitsFor(id, lung),
-      share: this.#donorSelector.shareOf(peer, task, isOnlyPeer),
-      isStuck: stuck !== null && stuck.local === localRoot && stuck.remote === peerRoot,
-      isMassCollecting: () => peer.massCollection.isUnderWay(replica, step.now),
+      exchangedDots: peer.exchangedDots,
+      limits: exchanges.getLimits(id, lung),
+      share: this.#donorSelector.createShare(peer, task, isOnlyPeer),
+      isStuck: stuckRoots !== null && stuckRoots.local === localRoot && stuckRoots.remote === peerRoot,
+      isMassCollecting: () => peer.massCollection.isInProgress(replica, step.now),
       ...plan,
     };
     const session = new Session(start, this.#options.session);
 
     always(!this.#sessions.has(id), 'a node has one session with a member at a time');
-    always(this.#sessions.size < this.#options.sessionsMax, 'the number of sessions is limited');
+    always(this.#sessions.size < this.#options.maxSessions, 'the number of sessions is limited');
     sometimes(this.#sessions.size > 0, 'a node has sessions with several members at once');
     this.#sessions.set(id, session);
 
     // A routine comparison is no sign that any record is missing, so it is not reported as a divergence.
-    const isRoutineComparison = plan.full === 'at_once';
+    const isRoutineComparison = plan.fullComparison === 'at_once';
     if (!isRoutineComparison)
       step.emit({ type: 'divergence', peer: id, lung, local: localRoot, remote: peerRoot });
     this.#continueSession(session);
@@ -607,12 +627,12 @@ export class Reconciler {
     const { step, replica, exchanges } = this.#dependencies;
     const { peer, lung } = session.start;
 
-    const request = session.isAsking ? null : session.next(replica);
-    for (const { strategy, reason } of session.drainSteps())
+    const request = session.hasPendingRequest ? null : session.createNextRequest(replica);
+    for (const { strategy, reason } of session.drainStrategyChoices())
       step.emit({ type: 'strategy', peer, lung, strategy, reason });
 
-    if (request !== null) exchanges.ask(peer, lung, request, { kind: 'session', session });
-    else if (!session.isAsking) this.#endSession(session, null);
+    if (request !== null) exchanges.sendRequest(peer, lung, request, { kind: 'session', session });
+    else if (!session.hasPendingRequest) this.#endSession(session, null);
   }
 
   /** @param failure A code for why the session has failed, or null if it has ended normally. */
@@ -626,20 +646,20 @@ export class Reconciler {
     );
 
     this.#sessions.delete(id);
-    exchanges.abandon(session);
-    if (failure === null && !session.transfers.hasRefused) this.#pruneReplacedRecords(session);
+    exchanges.abandonSession(session);
+    if (failure === null && !session.transfers.hasRefusedRecords) this.#pruneReplacedRecords(session);
 
-    const localRoot = replica.root();
+    const localRoot = replica.getRoot();
     // The transferred records may all have been known already, so only a changed root shows that the session helped.
     const hasAnyRootChanged = localRoot !== rootsAtStart.local || session.peerRoot !== rootsAtStart.remote;
     const result: SessionResult = {
       failure,
       localRoot,
       areRootsEqual: session.peerRoot === localRoot,
-      hasMadeProgress: hasAnyRootChanged || session.hasLeft(replica),
+      hasMadeProgress: hasAnyRootChanged || session.hasDelegatedRecords(replica),
     };
 
-    this.#dependencies.announce(session.learnt, id);
+    this.#dependencies.announce(session.recordsToAnnounce, id);
     const peer = this.#peers.get(id);
     if (peer !== undefined) this.#updatePeerAfterSession(peer, session, result);
     this.#emitSessionResult(session, result);
@@ -650,27 +670,27 @@ export class Reconciler {
     const { failure, localRoot, areRootsEqual, hasMadeProgress } = result;
 
     if (failure === null && session.strategy === 'descent') this.#onComparisonFinished(peer, session);
-    peer.isUnfinished = failure !== null;
+    peer.hasUnfinishedSession = failure !== null;
     peer.stability.onSessionEnd(step.now);
 
     // The monitor would mistake the records that this session has pushed for records from another node.
-    if (!session.isLeftToPeer) peer.catchUp = null;
+    if (!session.isPushLeftToPeer) peer.catchUpMonitor = null;
 
     // If the session has left records to other sessions, the next check has to come soon, because they may fail.
-    const shouldResetBackoff = areRootsEqual || (failure === null && session.hasLeft(replica));
+    const shouldResetBackoff = areRootsEqual || (failure === null && session.hasDelegatedRecords(replica));
     this.#scheduleNextSession(peer, shouldResetBackoff);
 
     const isMassCollecting = session.start.isMassCollecting?.() === true;
     const { peerRoot } = session;
     const isStuck = !hasMadeProgress && !isMassCollecting && !areRootsEqual;
-    peer.stuck = isStuck && peerRoot !== null ? { local: localRoot, remote: peerRoot } : null;
+    peer.stuckRoots = isStuck && peerRoot !== null ? { local: localRoot, remote: peerRoot } : null;
   }
 
   #emitSessionResult(session: Session, result: SessionResult): void {
     const { step } = this.#dependencies;
     const { start } = session;
     const { failure, areRootsEqual } = result;
-    const wasAlreadyInSync = areRootsEqual && session.pulled + session.pushed === 0;
+    const wasAlreadyInSync = areRootsEqual && session.pulledCount + session.pushedCount === 0;
     const reasonWithoutFailure = areRootsEqual ? 'roots_equal' : 'state_moved';
 
     step.emit({
@@ -678,10 +698,10 @@ export class Reconciler {
       peer: start.peer,
       lung: start.lung,
       strategy: wasAlreadyInSync ? 'equal' : session.strategy,
-      pulled: session.pulled,
-      pushed: session.pushed,
+      pulled: session.pulledCount,
+      pushed: session.pushedCount,
       roundTrips: session.roundTrips,
-      tookMs: Math.round(step.now - start.at),
+      tookMs: Math.round(step.now - start.startedAt),
       outcome: getOutcomeLabel(result),
       reason: failure ?? reasonWithoutFailure,
     });
@@ -689,31 +709,31 @@ export class Reconciler {
 
   /** Records that a session has ended with a descent, which compares the two Merkle tries. */
   #onComparisonFinished(peer: PeerSyncState, session: Session): void {
-    peer.full.onFinished(session.start.at);
-    peer.stability.onComparison(session.comparison);
+    peer.fullComparison.onFinished(session.start.startedAt);
+    peer.stability.onComparison(session.finishedComparison);
 
-    const hasAllRecordsOfPeer = !session.transfers.hasRefused && !session.isCutShort;
-    if (hasAllRecordsOfPeer) this.#dependencies.refusals.markCleared(peer.id);
+    const hasAllRecordsOfPeer = !session.transfers.hasRefusedRecords && !session.isCutShort;
+    if (hasAllRecordsOfPeer) this.#dependencies.refusals.markPeerFreeOfRefusedRecords(peer.id);
     this.#endSpaceShortageIfResolved();
   }
 
   /** Starts the pause before the next session, and resets or doubles the length of the pause after that. */
   #scheduleNextSession(peer: PeerSyncState, shouldResetBackoff: boolean): void {
-    const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
+    const { minSessionBackoffMs, maxSessionBackoffMs } = this.#options;
     const { step, rng } = this.#dependencies;
-    peer.notBefore = step.now + jitter(step.scaledMs(peer.backoffMs), SESSION_JITTER, rng);
+    peer.nextSessionAllowedAt = step.now + addJitter(step.scaleByLoad(peer.backoffMs), SESSION_JITTER, rng);
     peer.backoffMs = shouldResetBackoff
-      ? sessionBackoffMinMs
-      : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
+      ? minSessionBackoffMs
+      : Math.min(peer.backoffMs * 2, maxSessionBackoffMs);
   }
 
   /** Removes the records that the peer reports as replaced if a signed record proves it, and disputes the others. */
   #pruneReplacedRecords({ start, transfers }: Session): void {
-    const disputedRecords = this.pruner.concede(transfers.absent);
+    const disputedRecords = this.pruner.prune(transfers.idsReplacedOnPeer);
 
     // If some records did not arrive, the proof may be among them, so nothing counts as disputed.
-    const hasReceivedEverything = !transfers.hasGaps && transfers.missed.size === 0;
-    if (hasReceivedEverything) this.#peers.get(start.peer)?.disputes.record(start.peer, disputedRecords);
+    const hasReceivedEverything = !transfers.hasSkippedRecords && transfers.undeliveredIds.size === 0;
+    if (hasReceivedEverything) this.#peers.get(start.peer)?.disputes.update(start.peer, disputedRecords);
   }
 }
 

@@ -25,12 +25,12 @@ import type { Beacon, RecoveryPlan, WriteRequest } from '../inputs-effects.ts';
 import type { RecoveryReport } from '../read-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
-import { CertificateFetcher, type CertificateFetcherModules } from './certificate-fetcher.ts';
+import { CertificateFetcher, type CertificateFetcherDependencies } from './certificate-fetcher.ts';
 import { FetchProgress } from './fetch-progress.ts';
-import type { Offered, SyncReply, SyncRequest } from './messages.ts';
+import type { OfferedRecordsOutcome, SyncResponse, SyncRequest } from './messages.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
-export interface RecoveryModules extends CertificateFetcherModules {
+export interface RecoveryDependencies extends CertificateFetcherDependencies {
   readonly roster: {
     readonly isMember: boolean;
     /** True if the operator has signed a member list that does not include this node. */
@@ -40,15 +40,15 @@ export interface RecoveryModules extends CertificateFetcherModules {
     /** Whether the member has been revoked or removed from the member list, or has left. */
     isRemoved(id: NodeId): boolean;
     /** Makes the roster reject every node that is not on the operator's list, if it does not do so already. */
-    enforceList(): void;
+    enforcePendingList(): void;
   };
   /** Returns the other members that currently count for quorums. */
   readonly getCountingMembers: () => readonly NodeId[];
   /** Whether the member has been offline for so long that it no longer counts for quorums. */
   readonly isAbsent: (id: NodeId) => boolean;
   /** Whether a message from the peer has arrived recently. */
-  readonly isHeard: (id: NodeId) => boolean;
-  readonly peers: () => Iterable<PeerSyncState>;
+  readonly wasSeenRecently: (id: NodeId) => boolean;
+  readonly listPeers: () => Iterable<PeerSyncState>;
   /** The dots (author and sequence number) of the records that this node has refused for now. */
   readonly refusals: { readonly dots: VersionVector };
   readonly isInitialSyncDone: () => boolean;
@@ -67,7 +67,7 @@ interface SourcePeer {
 /** The members whose data can end a stage, and how many intact members among them are enough. */
 interface StageRequirement {
   readonly members: readonly NodeId[];
-  readonly needed: number;
+  readonly requiredCount: number;
   /** True if the cluster probably has more members than `members` lists. */
   readonly isIncomplete?: boolean;
 }
@@ -101,7 +101,7 @@ export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'ac
 
 /** Decides whether this node trusts its peers, and whether it counts for a quorum. */
 export class Recovery {
-  readonly #dependencies: RecoveryModules;
+  readonly #dependencies: RecoveryDependencies;
   readonly #certificateFetcher: CertificateFetcher;
   readonly #sources = new Map<NodeId, SourcePeer>();
   /** The members whose records this node has fetched in the second stage. */
@@ -112,7 +112,7 @@ export class Recovery {
   #startedAtMs = 0;
   #lastInvitedAt = -Infinity;
 
-  constructor(dependencies: RecoveryModules) {
+  constructor(dependencies: RecoveryDependencies) {
     this.#dependencies = dependencies;
     this.#certificateFetcher = new CertificateFetcher(dependencies);
   }
@@ -142,13 +142,13 @@ export class Recovery {
    * @param savedCertificates The copy of the member list that was kept outside the store.
    */
   start(plan: RecoveryPlan | null, savedCertificates: readonly VerifiedRecord[]): void {
-    const { step, self, merge } = this.#dependencies;
+    const { step, self, mergeRecords } = this.#dependencies;
     this.#startedAtMs = step.wallMs;
     this.#plan = plan;
 
     // The certificates come from the local disk. The sender and the transport only label the events about refusals.
     // mutation point: saved-certificates
-    const refusedCount = merge(savedCertificates, self, 'http');
+    const refusedCount = mergeRecords(savedCertificates, self, 'http');
     if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refusedCount === 0;
   }
 
@@ -188,7 +188,7 @@ export class Recovery {
   }
 
   /** Processes the response to a request for certificates. `response` is null if the request failed. */
-  onCertificates(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
+  onCertificateResponse(id: NodeId, lung: LungName, response: SyncResponse<VerifiedRecord> | null): void {
     this.#certificateFetcher.onResponse(id, lung, response);
   }
 
@@ -208,7 +208,10 @@ export class Recovery {
    * them as refused. Senders of all versions then request the acknowledgement again later, and do not suspect that this
    * node has failed.
    */
-  withholdAcknowledgement(outcome: Offered, recordCount: number): Offered {
+  withholdAcknowledgementIfRecovering(
+    outcome: OfferedRecordsOutcome,
+    recordCount: number,
+  ): OfferedRecordsOutcome {
     return this.countsForQuorum ? outcome : { refused: recordCount, covered: [] };
   }
 
@@ -231,7 +234,7 @@ export class Recovery {
   }
 
   /** Returns the current stage and its progress, or null if the node is under no restriction. */
-  report(): RecoveryReport | null {
+  getReport(): RecoveryReport | null {
     if (!this.#hasMemberList) {
       const progress = describeProgress(this.#getMemberListRequirement(), this.#getMemberListContributions());
       return { stage: 'member_list', ...progress };
@@ -243,12 +246,12 @@ export class Recovery {
   }
 
   #recoverMemberList(): void {
-    const { step, roster, peers, isHeard } = this.#dependencies;
-    for (const { id, root, beaconAt } of peers()) {
+    const { step, roster, listPeers, wasSeenRecently } = this.#dependencies;
+    for (const { id, root, beaconAt } of listPeers()) {
       if (root === null) continue;
       const source = this.#sources.get(id);
-      if (source === undefined) this.#certificateFetcher.checkCaller(id, root);
-      else if (isHeard(id))
+      if (source === undefined) this.#certificateFetcher.checkOutboundOnlyPeer(id, root);
+      else if (wasSeenRecently(id))
         this.#certificateFetcher.refresh(id, { root, beaconAt, isIntact: source.isIntact });
     }
 
@@ -259,18 +262,18 @@ export class Recovery {
     // A list that lacks this node is older than the node's admission, and may lack revocations too.
     if (this.#hasOperator && !roster.isMember) return;
     // A node that has the addresses of peers must get a list from at least one peer, even if it knows no members.
-    const expectsPeers = requirement.members.length === 0 && step.seeds > 0;
+    const expectsPeers = requirement.members.length === 0 && step.seedNodeCount > 0;
     if (expectsPeers && contributions.size === 0) return;
     if (!isSatisfied(requirement, contributions)) return;
 
     sometimes(true, 'a node recovers the member list from its peers');
     this.#hasMemberList = true;
-    roster.enforceList();
+    roster.enforcePendingList();
   }
 
   #recoverRecords(plan: RecoveryPlan): void {
-    const { step, peers, isInitialSyncDone } = this.#dependencies;
-    for (const peer of peers()) this.#updateFetchProgress(peer);
+    const { step, listPeers, isInitialSyncDone } = this.#dependencies;
+    for (const peer of listPeers()) this.#updateFetchProgress(peer);
 
     const requirement = this.#getRecordsRequirement(plan);
     this.#inviteMissingMembers(requirement, this.#fetchedMembers);
@@ -291,14 +294,14 @@ export class Recovery {
     const source = this.#sources.get(peer.id);
     if (source === undefined) {
       // A member that can only make outgoing connections sends no heartbeats, so only its Merkle root is known.
-      if (peer.root === replica.root()) this.#fetchedMembers.set(peer.id, { isIntact: false });
+      if (peer.root === replica.getRoot()) this.#fetchedMembers.set(peer.id, { isIntact: false });
       return;
     }
     if (!this.needsRecordsFrom(peer.id)) return;
 
     // A session counts a refused record as fetched although this node lacks it, so refusals are checked separately.
     const fetchedVector = source.progress.findFetchedVector(peer);
-    const hasAllRecords = fetchedVector !== null && fetchedVector.intersection(refusals.dots).size === 0;
+    const hasAllRecords = fetchedVector !== null && fetchedVector.intersect(refusals.dots).rangeCount === 0;
     if (hasAllRecords) this.#fetchedMembers.set(peer.id, source);
   }
 
@@ -309,31 +312,32 @@ export class Recovery {
     // Any peer could present a list that names no other member. Such a list is therefore never enough for a node that
     // has the addresses of other nodes.
     const isUnconfirmable =
-      this.#hasOperator && requirement.members.length === 0 && this.#dependencies.step.seeds > 0;
+      this.#hasOperator && requirement.members.length === 0 && this.#dependencies.step.seedNodeCount > 0;
     if (!isUnconfirmable) return requirement;
 
-    return { members: [], needed: Math.max(1, requirement.needed), isIncomplete: true };
+    return { members: [], requiredCount: Math.max(1, requirement.requiredCount), isIncomplete: true };
   }
 
   #getLossRequirement(plan: RecoveryPlan): StageRequirement {
     if (plan.formerMembers.length === 0) return this.#estimateMemberListRequirement();
 
     const members = this.#getFormerMembers(plan).filter((id) => this.#canContribute(id));
-    return { members, needed: computeRecoveryQuorum(members.length) };
+    return { members, requiredCount: computeRecoveryQuorum(members.length) };
   }
 
   #getNewcomerRequirement(): StageRequirement {
     const { step, roster } = this.#dependencies;
     const members = this.#getFormerMembers(null).filter((id) => this.#canContribute(id));
-    if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, needed: 1 };
+    if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, requiredCount: 1 };
 
     // A single peer may be a revoked member that presents only its own admission and that of this node.
-    const expectedPeerCount = step.seeds - roster.removedCount;
-    if (members.length === 1 && expectedPeerCount > 1) return { members, needed: 2, isIncomplete: true };
+    const expectedPeerCount = step.seedNodeCount - roster.removedCount;
+    if (members.length === 1 && expectedPeerCount > 1)
+      return { members, requiredCount: 2, isIncomplete: true };
 
     // A new node has forgotten nothing, so it only has to form a majority together with the members that it fetches
     // from.
-    return { members, needed: Math.floor((members.length + 1) / 2) };
+    return { members, requiredCount: Math.floor((members.length + 1) / 2) };
   }
 
   /**
@@ -346,7 +350,7 @@ export class Recovery {
    * Any other member may have been revoked without knowing it.
    */
   #hasSuppliedCurrentList(id: NodeId): boolean {
-    if (!this.#certificateFetcher.completed.has(id)) return false;
+    if (!this.#certificateFetcher.completedPeers.has(id)) return false;
 
     const admission = this.#findRecentAdmission(this.#dependencies.self);
     if (admission === undefined) return false;
@@ -359,7 +363,7 @@ export class Recovery {
   /** Finds a certificate about the given node that was signed after this node's start. */
   #findRecentAdmission(id: NodeId): SignedRecord | undefined {
     const { replica, getCertificateKey } = this.#dependencies;
-    const certificates = replica.live(getCertificateKey(id));
+    const certificates = replica.getLiveRecords(getCertificateKey(id));
     return certificates.find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
   }
 
@@ -373,23 +377,27 @@ export class Recovery {
    */
   #estimateMemberListRequirement(): StageRequirement {
     const { step, roster, getCountingMembers } = this.#dependencies;
-    const unlistedPeers = this.#hasOperator ? [] : this.#certificateFetcher.completed.keys();
+    const unlistedPeers = this.#hasOperator ? [] : this.#certificateFetcher.completedPeers.keys();
     const candidates = new Set([...getCountingMembers(), ...unlistedPeers]);
     const members = [...candidates].filter((id) => this.#canContribute(id));
 
-    const expectedPeerCount = step.seeds - roster.removedCount;
+    const expectedPeerCount = step.seedNodeCount - roster.removedCount;
     const minPeerCount = this.#hasOperator ? Math.min(expectedPeerCount, 2) : expectedPeerCount;
     const peerCount = Math.max(members.length, minPeerCount);
-    return { members, needed: computeRecoveryQuorum(peerCount), isIncomplete: members.length < peerCount };
+    return {
+      members,
+      requiredCount: computeRecoveryQuorum(peerCount),
+      isIncomplete: members.length < peerCount,
+    };
   }
 
   #getMemberListContributions(): Contributions {
-    const { completed } = this.#certificateFetcher;
-    if (this.#plan !== null) return completed;
+    const { completedPeers } = this.#certificateFetcher;
+    if (this.#plan !== null) return completedPeers;
 
     // For a new node, every peer counts as intact. Otherwise a whole cluster could not start for the first time,
     // because all of its nodes would still be catching up.
-    return new Map(Array.from(completed.keys(), (id) => [id, { isIntact: true }]));
+    return new Map(Array.from(completedPeers.keys(), (id) => [id, { isIntact: true }]));
   }
 
   /** A member that was removed after the loss does not lower the quorum, because earlier majorities included it. */
@@ -397,7 +405,7 @@ export class Recovery {
     const formerMembers = this.#getFormerMembers(plan);
     const members = formerMembers.filter((id) => this.#canContribute(id));
     const requiredCount = Math.min(members.length, computeRecoveryQuorum(formerMembers.length));
-    return { members, needed: requiredCount };
+    return { members, requiredCount };
   }
 
   /**
@@ -432,13 +440,13 @@ export class Recovery {
 function isSatisfied(requirement: StageRequirement, contributions: Contributions): boolean {
   const { members, isIncomplete = false } = requirement;
   const hasAllMembers = !isIncomplete && members.every((id) => contributions.has(id));
-  return hasAllMembers || describeProgress(requirement, contributions).received >= requirement.needed;
+  return hasAllMembers || describeProgress(requirement, contributions).received >= requirement.requiredCount;
 }
 
 function describeProgress(
-  { members, needed }: StageRequirement,
+  { members, requiredCount }: StageRequirement,
   contributions: Contributions,
 ): Omit<RecoveryReport, 'stage'> {
   const awaited = members.filter((id) => contributions.get(id)?.isIntact !== true);
-  return { received: members.length - awaited.length, needed, awaited };
+  return { received: members.length - awaited.length, needed: requiredCount, awaited };
 }

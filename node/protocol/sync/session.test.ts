@@ -1,15 +1,25 @@
 import fc from 'fast-check';
 import type { Digest, NodeId } from '../ids.ts';
-import { trustStored, type VerifiedRecord } from '../state/record.ts';
+import { trustStoredRecord, type VerifiedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS, type ReplicaOptions } from '../state/replica.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { answer } from './answer.ts';
-import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
-import { Exchanged, WHOLE_SHARE } from './delta.ts';
+import { createSyncResponse } from './responder.ts';
+import { decodeSyncResponse, decodeSyncRequest, encodeSyncResponse, encodeSyncRequest } from './codec.ts';
+import { ExchangedDots, SOLE_SESSION_SHARE } from './delta.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
-import { ANSWER_DEFAULTS, SESSION_DEFAULTS, type AnswerOptions, type SessionOptions } from './options.ts';
-import { recordsOf, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
+import {
+  RESPONDER_DEFAULTS,
+  SESSION_DEFAULTS,
+  type ResponderOptions,
+  type SessionOptions,
+} from './options.ts';
+import {
+  getMessageRecords,
+  type OfferedRecordsOutcome,
+  type SyncResponse,
+  type SyncRequest,
+} from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
 
 const NOW = 1_767_225_600_000;
@@ -24,7 +34,7 @@ describe('a session between two replicas', () => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
         const end = reconcile(ours, theirs);
         expect(end.wrong).toBeNull();
-        expect(ours.root()).toBe(theirs.root());
+        expect(ours.getRoot()).toBe(theirs.getRoot());
       }),
       { numRuns: 60 },
     );
@@ -34,9 +44,9 @@ describe('a session between two replicas', () => {
     fc.assert(
       fc.property(keys(), keys(), keys(), (onlyOurs, onlyTheirs, shared) => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
-        const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
+        const end = reconcile(ours, theirs, { start: { exchangedDots: unexplained(ours, theirs) } });
         expect(end.wrong).toBeNull();
-        expect(ours.root()).toBe(theirs.root());
+        expect(ours.getRoot()).toBe(theirs.getRoot());
         if (onlyOurs.length + onlyTheirs.length > 0) expect(end.strategies).toContain('descent');
       }),
       { numRuns: 60 },
@@ -46,17 +56,22 @@ describe('a session between two replicas', () => {
   it('makes them equal however small the messages may be', () => {
     for (const isUnexplained of [false, true]) {
       const [ours, theirs] = twoReplicas(range('a', 90), range('b', 120), range('c', 200));
-      const tight: AnswerOptions = {
-        ...ANSWER_DEFAULTS,
-        idsBelowKeys: 4,
-        hashesMax: 40,
-        recordBytesMax: 600,
+      const tight: ResponderOptions = {
+        ...RESPONDER_DEFAULTS,
+        idListingThreshold: 4,
+        maxHashes: 40,
+        maxRecordBytes: 600,
       };
-      const narrow: SessionOptions = { ...SESSION_DEFAULTS, subtreesMax: 3, wantMax: 5, pushBytesMax: 700 };
-      const exchanged = isUnexplained ? unexplained(ours, theirs) : new Exchanged();
-      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { exchanged } });
+      const narrow: SessionOptions = {
+        ...SESSION_DEFAULTS,
+        maxSubtreesPerRequest: 3,
+        maxRequestedIds: 5,
+        maxPushBytes: 700,
+      };
+      const exchangedDots = isUnexplained ? unexplained(ours, theirs) : new ExchangedDots();
+      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { exchangedDots } });
       expect(end.wrong).toBeNull();
-      expect(ours.root()).toBe(theirs.root());
+      expect(ours.getRoot()).toBe(theirs.getRoot());
     }
   });
 
@@ -64,7 +79,7 @@ describe('a session between two replicas', () => {
     'pushes few values to a full member, but every delete and overwrite: %s',
     (strategy) => {
       const [ours] = twoReplicas([], [], []);
-      const [, full] = twoReplicas([], [], [], { ...REPLICA_DEFAULTS, storeBytesMax: 30_000 });
+      const [, full] = twoReplicas([], [], [], { ...REPLICA_DEFAULTS, maxStoreBytes: 30_000 });
       const small = range('small', 20);
       for (const key of small) for (const record of write(ours, key, '1')) full.merge(record, NOW);
       const large = JSON.stringify('v'.repeat(50_000));
@@ -75,12 +90,14 @@ describe('a session between two replicas', () => {
         NOW,
       );
       ours.seal();
-      const exchanged = strategy === 'delta' ? new Exchanged() : unexplained(ours, full);
+      const exchangedDots = strategy === 'delta' ? new ExchangedDots() : unexplained(ours, full);
 
-      const end = reconcile(ours, full, { start: { exchanged } });
+      const end = reconcile(ours, full, { start: { exchangedDots } });
 
       expect([end.wrong, end.strategies[0]]).toEqual([null, strategy]);
-      expect(small.map((key) => full.versionOf(key))).toEqual(small.map((key) => ours.versionOf(key)));
+      expect(small.map((key) => full.getKeyVersion(key))).toEqual(
+        small.map((key) => ours.getKeyVersion(key)),
+      );
       expect(end.bytes).toBeLessThan(30 * large.length);
     },
   );
@@ -95,38 +112,38 @@ describe('a session between two replicas', () => {
     write(theirs, 'k', '"newer"');
     reconcile(ours, theirs);
     expect(ours.get('k')?.winner.value).toBe('"newer"');
-    expect(ours.root()).toBe(theirs.root());
+    expect(ours.getRoot()).toBe(theirs.getRoot());
   });
 });
 
 describe('a page asked ahead', () => {
-  const tight: AnswerOptions = { ...ANSWER_DEFAULTS, recordBytesMax: 2_000 };
+  const tight: ResponderOptions = { ...RESPONDER_DEFAULTS, maxRecordBytes: 2_000 };
 
   /** Every page is merged one question late, as where the next one is fetched while it is verified. */
   function pull(ours: Replica, theirs: Replica, isLost: (question: number) => boolean = () => false) {
     const session = new Session(startOf({}), SESSION_DEFAULTS);
-    const ask = (question: SyncRequest | null): (SyncReply & { type: 'missing' }) | null => {
+    const ask = (question: SyncRequest | null): (SyncResponse & { type: 'missing' }) | null => {
       if (question === null) return null;
-      const reply = decodeReply(
-        encodeReply(answer(question, { refused: 0, covered: [] }, VECTOR, theirs, tight)),
+      const reply = decodeSyncResponse(
+        encodeSyncResponse(createSyncResponse(question, { refused: 0, covered: [] }, VECTOR, theirs, tight)),
       );
       if (reply.type !== 'missing') throw new Error(`answered by ${reply.type}`);
       return reply;
     };
     let ahead = 0;
-    let page = ask(session.next(ours));
+    let page = ask(session.createNextRequest(ours));
     while (page !== null) {
-      const question = page.after === null ? null : session.nextAhead(page.after, ours);
+      const question = page.after === null ? null : session.createPrefetchRequest(page.after, ours);
       if (question !== null) ahead += 1;
       let next = question !== null && isLost(ahead) ? null : ask(question);
-      if (question !== null && next === null) session.forgetAhead();
+      if (question !== null && next === null) session.onPrefetchFailed();
       const part = page.records.slice(0, 3);
       const rest = page.records.slice(3);
       mergeAll(ours, { ...page, records: part });
-      session.countArrived(part.length);
+      session.countEarlyRecords(part.length);
       mergeAll(ours, { ...page, records: rest });
-      expect(session.onReply({ ...page, records: rest }, ours)).toBeNull();
-      if (!session.isAsking) next = ask(session.next(ours));
+      expect(session.onResponse({ ...page, records: rest }, ours)).toBeNull();
+      if (!session.hasPendingRequest) next = ask(session.createNextRequest(ours));
       page = next;
     }
     return { session, ahead };
@@ -135,31 +152,31 @@ describe('a page asked ahead', () => {
   it('brings every record once, in as many round trips', () => {
     const [ours, theirs] = twoReplicas([], range('b', 300), []);
     const { session, ahead } = pull(ours, theirs);
-    expect(ours.root()).toBe(theirs.root());
-    expect(session).toMatchObject({ pulled: 300, roundTrips: ahead + 1 });
+    expect(ours.getRoot()).toBe(theirs.getRoot());
+    expect(session).toMatchObject({ pulledCount: 300, roundTrips: ahead + 1 });
     expect(ahead).toBeGreaterThan(10);
   });
 
   it('is asked again in its turn where it was not answered', () => {
     const [ours, theirs] = twoReplicas([], range('b', 300), []);
     const { session } = pull(ours, theirs, (question) => question % 3 === 0);
-    expect(ours.root()).toBe(theirs.root());
-    expect(session.pulled).toBe(300);
+    expect(ours.getRoot()).toBe(theirs.getRoot());
+    expect(session.pulledCount).toBe(300);
   });
 
   it('is one at most, goes on behind the page that came, and waits while there is something to push', () => {
     const [ours, theirs] = twoReplicas(range('a', 300), range('b', 300), []);
-    const after = { author: [...theirs.vector.dots(null)][0]?.author ?? PEER, sequence: 2 };
+    const after = { author: [...theirs.vector.iterateDots(null)][0]?.author ?? PEER, sequence: 2 };
     const session = new Session(startOf({}), SESSION_DEFAULTS);
-    expect(session.nextAhead(after, ours)).toBeNull();
-    session.next(ours);
-    expect(session.nextAhead(after, ours)).toMatchObject({ type: 'delta', after, records: [] });
-    expect(session.nextAhead({ ...after, sequence: 3 }, ours)).toBeNull();
-    const exchanged = new Exchanged();
-    exchanged.onVector(theirs.vector.clone(), theirs.root());
-    const pushing = new Session(startOf({ exchanged }), SESSION_DEFAULTS);
-    pushing.next(ours);
-    expect(pushing.nextAhead(after, ours)).toBeNull();
+    expect(session.createPrefetchRequest(after, ours)).toBeNull();
+    session.createNextRequest(ours);
+    expect(session.createPrefetchRequest(after, ours)).toMatchObject({ type: 'delta', after, records: [] });
+    expect(session.createPrefetchRequest({ ...after, sequence: 3 }, ours)).toBeNull();
+    const exchangedDots = new ExchangedDots();
+    exchangedDots.onPeerVector(theirs.vector.clone(), theirs.getRoot());
+    const pushing = new Session(startOf({ exchangedDots }), SESSION_DEFAULTS);
+    pushing.createNextRequest(ours);
+    expect(pushing.createPrefetchRequest(after, ours)).toBeNull();
   });
 });
 
@@ -173,16 +190,16 @@ describe('a delta of version vectors', () => {
       pulled: 2_000,
       strategies: ['delta', 'snapshot'],
     });
-    expect(ours.root()).toBe(theirs.root());
+    expect(ours.getRoot()).toBe(theirs.getRoot());
   });
 
   it('moves records both ways in one round trip when the peer has said what it has seen', () => {
     const [ours, theirs] = twoReplicas(range('a', 20), range('b', 30), range('c', 100));
-    const exchanged = new Exchanged();
-    exchanged.onVector(theirs.vector.clone(), theirs.root());
-    const end = reconcile(ours, theirs, { start: { exchanged } });
+    const exchangedDots = new ExchangedDots();
+    exchangedDots.onPeerVector(theirs.vector.clone(), theirs.getRoot());
+    const end = reconcile(ours, theirs, { start: { exchangedDots } });
     expect(end).toMatchObject({ wrong: null, roundTrips: 1, pulled: 30, pushed: 20, strategies: ['delta'] });
-    expect(ours.root()).toBe(theirs.root());
+    expect(ours.getRoot()).toBe(theirs.getRoot());
   });
 
   it('says little beside the records', () => {
@@ -197,23 +214,23 @@ describe('a delta of version vectors', () => {
 
   it('goes on where a cut ended the session', () => {
     const [ours, theirs] = twoReplicas([], range('b', 500), []);
-    const answering = { ...ANSWER_DEFAULTS, recordBytesMax: 20_000 };
-    const exchanged = new Exchanged();
-    const cut = reconcile(ours, theirs, { answering, start: { exchanged }, roundTripsMax: 3 });
+    const answering = { ...RESPONDER_DEFAULTS, maxRecordBytes: 20_000 };
+    const exchangedDots = new ExchangedDots();
+    const cut = reconcile(ours, theirs, { answering, start: { exchangedDots }, roundTripsMax: 3 });
     expect(cut.pulled).toBeGreaterThan(50);
-    const rest = reconcile(ours, theirs, { answering, start: { exchanged: new Exchanged() } });
+    const rest = reconcile(ours, theirs, { answering, start: { exchangedDots: new ExchangedDots() } });
     expect(rest.pulled).toBe(500 - cut.pulled);
-    expect(ours.root()).toBe(theirs.root());
+    expect(ours.getRoot()).toBe(theirs.getRoot());
   });
 
   it('looks a dead dot up once, not in every session', () => {
     const [ours, theirs] = twoReplicas([], [], range('c', 10));
     for (let n = 0; n < 50; n += 1) write(theirs, 'c1', String(n));
-    const exchanged = new Exchanged();
-    reconcile(ours, theirs, { start: { exchanged } });
-    expect(ours.root()).toBe(theirs.root());
-    expect(theirs.vector.without(ours.vector).countAfter(null)).toBe(49);
-    expect(theirs.vector.without(ours.vector).without(exchanged.pulled).size).toBe(0);
+    const exchangedDots = new ExchangedDots();
+    reconcile(ours, theirs, { start: { exchangedDots } });
+    expect(ours.getRoot()).toBe(theirs.getRoot());
+    expect(theirs.vector.subtract(ours.vector).countDotsAfter(null)).toBe(49);
+    expect(theirs.vector.subtract(ours.vector).subtract(exchangedDots.pulledDots).rangeCount).toBe(0);
   });
 
   it('goes on to a descent when what comes is known, or not taken', () => {
@@ -222,25 +239,38 @@ describe('a delta of version vectors', () => {
     if (ahead === undefined) throw new Error('it was written');
     const session = new Session(startOf({}), SESSION_DEFAULTS);
     const strategies: string[] = [];
-    for (let question = session.next(ours); question !== null; question = session.next(ours)) {
-      strategies.push(...session.drainSteps().map(({ strategy }) => strategy));
-      const reply = answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS);
+    for (
+      let question = session.createNextRequest(ours);
+      question !== null;
+      question = session.createNextRequest(ours)
+    ) {
+      strategies.push(...session.drainStrategyChoices().map(({ strategy }) => strategy));
+      const reply = createSyncResponse(
+        question,
+        { refused: 0, covered: [] },
+        VECTOR,
+        theirs,
+        RESPONDER_DEFAULTS,
+      );
       // Refused: a stamp beyond our clock.
-      if (recordsOf(reply).length > 0) session.markGap();
-      expect(session.onReply(reply, ours)).toBeNull();
+      if (getMessageRecords(reply).length > 0) session.onRecordRefused();
+      expect(session.onResponse(reply, ours)).toBeNull();
     }
     expect(strategies).toContain('descent');
   });
 
   it.each([false, true])('counts a refused record as pulled unless it is wanted again (%s)', (isWanted) => {
     const [ours, theirs] = twoReplicas([], ['refused'], []);
-    const start = startOf({ limits: { ...NO_TRANSFER_LIMITS, unwanted: theirs.vector.clone() } });
+    const start = startOf({ limits: { ...NO_TRANSFER_LIMITS, unwantedDots: theirs.vector.clone() } });
     const session = new Session(start, SESSION_DEFAULTS);
-    const question = session.next(ours);
+    const question = session.createNextRequest(ours);
     if (question === null) throw new Error('a session asks at least once');
-    if (isWanted) session.markWantedAgain();
-    session.onReply(answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS), ours);
-    expect(start.exchanged.pulled.count).toBe(isWanted ? 0 : 1);
+    if (isWanted) session.markIncomplete();
+    session.onResponse(
+      createSyncResponse(question, { refused: 0, covered: [] }, VECTOR, theirs, RESPONDER_DEFAULTS),
+      ours,
+    );
+    expect(start.exchangedDots.pulledDots.dotCount).toBe(isWanted ? 0 : 1);
   });
 
   it('ends although both sides go on writing', () => {
@@ -260,26 +290,26 @@ describe('a delta of version vectors', () => {
 
   it('pushes nothing to a peer that does not say what it has seen', () => {
     const [ours, theirs] = twoReplicas(range('a', 5), [], ['c']);
-    const mute: AnswerOptions = { ...ANSWER_DEFAULTS, rangesMax: -1 };
+    const mute: ResponderOptions = { ...RESPONDER_DEFAULTS, maxVectorRanges: -1 };
     const end = reconcile(ours, theirs, { answering: mute });
     expect(end.strategies).toEqual(['delta', 'descent']);
-    expect(ours.root()).toBe(theirs.root());
+    expect(ours.getRoot()).toBe(theirs.getRoot());
   });
 });
 
 describe('a descent of the Merkle tries', () => {
   it('finds a hundred differences among 5000 records in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(range('a', 50), range('b', 50), range('c', 5_000));
-    const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
-    expect(ours.root()).toBe(theirs.root());
+    const end = reconcile(ours, theirs, { start: { exchangedDots: unexplained(ours, theirs) } });
+    expect(ours.getRoot()).toBe(theirs.getRoot());
     expect(end).toMatchObject({ pulled: 50, pushed: 50, strategies: ['descent'] });
     expect(end.roundTrips).toBeLessThanOrEqual(5);
   });
 
   it('finds one difference in 5000 keys in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(['one'], [], range('c', 5_000));
-    const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
-    expect(ours.root()).toBe(theirs.root());
+    const end = reconcile(ours, theirs, { start: { exchangedDots: unexplained(ours, theirs) } });
+    expect(ours.getRoot()).toBe(theirs.getRoot());
     expect(end.roundTrips).toBeLessThanOrEqual(5);
     expect(end.pushed).toBe(1);
   });
@@ -291,7 +321,7 @@ describe('a record that the peer has replaced', () => {
     const record = theirs.get('k')?.winner;
     if (record === undefined) throw new Error('it is there');
     theirs.write([{ key: 'k', value: null }], null, record.stamp.wallMs);
-    expect(theirs.collect(theirs.lastSerial, Infinity, 1)).toBe(1);
+    expect(theirs.collectTombstones(theirs.lastSerial, Infinity, 1)).toBe(1);
     const end = reconcile(ours, theirs);
     expect(end.absent).toEqual([record.id]);
     expect(end.pushed).toBe(0);
@@ -300,7 +330,7 @@ describe('a record that the peer has replaced', () => {
 });
 
 describe('a session with a lying or broken peer', () => {
-  const wrongs: readonly (readonly [string, SyncReply])[] = [
+  const wrongs: readonly (readonly [string, SyncResponse])[] = [
     [
       'wrong_reply_type',
       {
@@ -320,29 +350,29 @@ describe('a session with a lying or broken peer', () => {
   it.each(wrongs)('ends with %s', (reason, reply) => {
     const [ours] = twoReplicas(['a'], [], []);
     const session = new Session(startOf({}), SESSION_DEFAULTS);
-    session.next(ours);
-    expect(session.onReply(reply, ours)).toBe(reason);
+    session.createNextRequest(ours);
+    expect(session.onResponse(reply, ours)).toBe(reason);
   });
 
   it('ends when pages do not go on', () => {
     const [ours, theirs] = twoReplicas(['a'], [], []);
     const session = new Session(startOf({}), SESSION_DEFAULTS);
     const after = { author: testIdentity(1).id, sequence: 5 };
-    const page: SyncReply = {
+    const page: SyncResponse = {
       type: 'missing',
-      root: theirs.root(),
+      root: theirs.getRoot(),
       vector: VECTOR,
       after,
       left: 9,
       records: [],
     };
-    session.next(ours);
-    expect(session.onReply(page, ours)).toBeNull();
-    session.next(ours);
-    expect(session.onReply(page, ours)).toBe('no_progress');
+    session.createNextRequest(ours);
+    expect(session.onResponse(page, ours)).toBeNull();
+    session.createNextRequest(ours);
+    expect(session.onResponse(page, ours)).toBe('no_progress');
   });
 
-  const lies: readonly (readonly [string, SyncReply])[] = [
+  const lies: readonly (readonly [string, SyncResponse])[] = [
     ['wrong_answered_count', { type: 'differences', root: ROOT, answered: 0, differences: [] }],
     ['wrong_answered_count', { type: 'differences', root: ROOT, answered: 2, differences: [] }],
     [
@@ -358,9 +388,9 @@ describe('a session with a lying or broken peer', () => {
 
   it.each(lies)('ends a descent with %s', (reason, reply) => {
     const [ours, theirs] = twoReplicas(['a'], [], []);
-    const session = new Session(startOf({ exchanged: unexplained(ours, theirs) }), SESSION_DEFAULTS);
-    session.next(ours);
-    expect(session.onReply(reply, ours)).toBe(reason);
+    const session = new Session(startOf({ exchangedDots: unexplained(ours, theirs) }), SESSION_DEFAULTS);
+    session.createNextRequest(ours);
+    expect(session.onResponse(reply, ours)).toBe(reason);
   });
 
   it.each([
@@ -368,33 +398,42 @@ describe('a session with a lying or broken peer', () => {
     ['an offered record, and one beyond the offer', [0, 1]],
   ])('believes nothing of a response that calls %s covered', (_title, covered) => {
     const [ours, theirs] = twoReplicas(['a'], [], []);
-    const session = new Session(startOf({ exchanged: unexplained(ours, theirs) }), SESSION_DEFAULTS);
-    session.next(ours);
+    const session = new Session(startOf({ exchangedDots: unexplained(ours, theirs) }), SESSION_DEFAULTS);
+    session.createNextRequest(ours);
     const differences = [{ kind: 'entries', prefix: '', ids: [] }] as const;
-    session.onReply({ type: 'differences', root: ROOT, answered: 1, differences }, ours);
-    expect(session.next(ours)).toMatchObject({ type: 'transfer', records: [expect.anything()] });
+    session.onResponse({ type: 'differences', root: ROOT, answered: 1, differences }, ours);
+    expect(session.createNextRequest(ours)).toMatchObject({ type: 'transfer', records: [expect.anything()] });
 
     const rest = { root: ROOT, answered: 0, refused: 0, acknowledgement: new Uint8Array(), records: [] };
-    const problem = session.onReply({ type: 'transferred', covered, ...rest }, ours);
+    const problem = session.onResponse({ type: 'transferred', covered, ...rest }, ours);
 
     expect(problem).toBe('wrong_covered_position');
-    expect(session.pushed).toBe(0);
-    expect(session.transfers.absent).toEqual([]);
+    expect(session.pushedCount).toBe(0);
+    expect(session.transfers.idsReplacedOnPeer).toEqual([]);
   });
 
   it('ends a descent that never ends', () => {
     const [ours, theirs] = twoReplicas(range('a', 100), [], []);
-    const start = startOf({ exchanged: unexplained(ours, theirs) });
-    const session = new Session(start, { ...SESSION_DEFAULTS, roundTripsMax: 50 });
+    const start = startOf({ exchangedDots: unexplained(ours, theirs) });
+    const session = new Session(start, { ...SESSION_DEFAULTS, maxRoundTrips: 50 });
     let rounds = 0;
-    for (let question = session.next(ours); question?.type === 'compare'; question = session.next(ours)) {
+    for (
+      let question = session.createNextRequest(ours);
+      question?.type === 'compare';
+      question = session.createNextRequest(ours)
+    ) {
       const digests = Array.from({ length: 16 }, () => ROOT);
       const differences = question.subtrees.map(
         ({ prefix }) => ({ kind: 'children', prefix, digests }) as const,
       );
       rounds += 1;
-      const reply: SyncReply = { type: 'differences', root: ROOT, answered: differences.length, differences };
-      if (session.onReply(reply, ours) !== null) break;
+      const reply: SyncResponse = {
+        type: 'differences',
+        root: ROOT,
+        answered: differences.length,
+        differences,
+      };
+      if (session.onResponse(reply, ours) !== null) break;
     }
     expect(rounds).toBeLessThanOrEqual(50);
   });
@@ -402,7 +441,7 @@ describe('a session with a lying or broken peer', () => {
 
 interface Scene {
   readonly options?: SessionOptions;
-  readonly answering?: AnswerOptions;
+  readonly answering?: ResponderOptions;
   readonly start?: Partial<SessionStart>;
   readonly roundTripsMax?: number;
   /** what happens while a question is under way */
@@ -414,53 +453,61 @@ function startOf(start: Partial<SessionStart>): SessionStart {
   return {
     peer: PEER,
     lung: 'http',
-    at: 0,
+    startedAt: 0,
     roots,
-    exchanged: new Exchanged(),
+    exchangedDots: new ExchangedDots(),
     limits: NO_TRANSFER_LIMITS,
-    share: WHOLE_SHARE,
+    share: SOLE_SESSION_SHARE,
     isStuck: false,
     ...start,
   };
 }
 
 /** Both have exchanged all that their vectors say: what differs is for a descent. */
-function unexplained(ours: Replica, theirs: Replica): Exchanged {
-  const exchanged = new Exchanged();
-  exchanged.onVector(theirs.vector.clone(), theirs.root());
-  exchanged.pulled.join(theirs.vector);
-  exchanged.pushed.join(ours.vector);
+function unexplained(ours: Replica, theirs: Replica): ExchangedDots {
+  const exchanged = new ExchangedDots();
+  exchanged.onPeerVector(theirs.vector.clone(), theirs.getRoot());
+  exchanged.pulledDots.join(theirs.vector);
+  exchanged.pushedDots.join(ours.vector);
   return exchanged;
 }
 
 function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
-  const { options = SESSION_DEFAULTS, answering = ANSWER_DEFAULTS, roundTripsMax = 1_000 } = scene;
+  const { options = SESSION_DEFAULTS, answering = RESPONDER_DEFAULTS, roundTripsMax = 1_000 } = scene;
   const session = new Session(startOf(scene.start ?? {}), options);
   const strategies: string[] = [];
   let bytes = 0;
   let wrong: string | null = null;
   while (wrong === null && session.roundTrips < roundTripsMax) {
-    const question = session.next(ours);
-    strategies.push(...session.drainSteps().map(({ strategy }) => strategy));
+    const question = session.createNextRequest(ours);
+    strategies.push(...session.drainStrategyChoices().map(({ strategy }) => strategy));
     if (question === null) break;
-    const asked = encodeRequest(question);
-    const request = decodeRequest(asked);
+    const asked = encodeSyncRequest(question);
+    const request = decodeSyncRequest(asked);
     const offered = mergeAll(theirs, request);
-    const answered = encodeReply(answer(request, offered, VECTOR, theirs, answering));
+    const answered = encodeSyncResponse(createSyncResponse(request, offered, VECTOR, theirs, answering));
     scene.between?.();
-    const reply = decodeReply(answered);
+    const reply = decodeSyncResponse(answered);
     mergeAll(ours, reply);
-    wrong = session.onReply(reply, ours);
+    wrong = session.onResponse(reply, ours);
     bytes += asked.length + answered.length;
   }
-  const { roundTrips, pulled, pushed, transfers } = session;
-  return { wrong, roundTrips, pulled, pushed, bytes, strategies, absent: transfers.absent };
+  const { roundTrips, pulledCount, pushedCount, transfers } = session;
+  return {
+    wrong,
+    roundTrips,
+    pulled: pulledCount,
+    pushed: pushedCount,
+    bytes,
+    strategies,
+    absent: transfers.idsReplacedOnPeer,
+  };
 }
 
-function mergeAll(replica: Replica, message: SyncRequest | SyncReply): Offered {
+function mergeAll(replica: Replica, message: SyncRequest | SyncResponse): OfferedRecordsOutcome {
   const covered: number[] = [];
   let refused = 0;
-  for (const [position, record] of recordsOf(message).entries()) {
+  for (const [position, record] of getMessageRecords(message).entries()) {
     const outcome = replica.merge(record as VerifiedRecord, NOW);
     if (outcome === 'covered') covered.push(position);
     if (outcome === 'full') refused += 1;
@@ -488,7 +535,7 @@ function twoReplicas(
 function write(replica: Replica, key: string, value: string): readonly VerifiedRecord[] {
   const result = replica.write([{ key, value }], null, NOW);
   replica.seal();
-  return result.ok ? result.records.map(trustStored) : [];
+  return result.ok ? result.records.map(trustStoredRecord) : [];
 }
 
 function keys(): fc.Arbitrary<readonly string[]> {

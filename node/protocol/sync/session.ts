@@ -20,13 +20,13 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Delta, type Exchanged, type Share } from './delta.ts';
+import { Delta, type ExchangedDots, type SessionShare } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { TransferLimits } from './transfer-limits.ts';
 import { ThroughputWindow } from './throughput-window.ts';
-import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './options.ts';
-import type { SyncReply, SyncRequest } from './messages.ts';
-import type { Comparison } from './stability.ts';
+import { MAX_RECORDS_TO_ANNOUNCE, SUBTREE_RESPONSE_BYTES, type SessionOptions } from './options.ts';
+import type { SyncResponse, SyncRequest } from './messages.ts';
+import type { ComparisonResult } from './stability.ts';
 import { Transfers } from './transfers.ts';
 
 /** The conditions under which a session starts. */
@@ -34,19 +34,19 @@ export interface SessionStart {
   readonly peer: NodeId;
   readonly lung: LungName;
   /** When the session started, in milliseconds on the monotonic clock. */
-  readonly at: number;
+  readonly startedAt: number;
   /** This node's Merkle root at that time, and the root that the peer had last reported. */
   readonly roots: { readonly local: Digest; readonly remote: Digest };
-  readonly exchanged: Exchanged;
+  readonly exchangedDots: ExchangedDots;
   readonly limits: TransferLimits;
-  readonly share: Share;
+  readonly share: SessionShare;
   /** True if the previous session ended with the same two roots, and made no progress. */
   readonly isStuck: boolean;
   /**
    * Present if a full comparison is due (see full-comparison.ts). `at_once` skips the delta, because gossip is
    * delivering the records that the delta would fetch.
    */
-  readonly full?: 'at_once' | 'after_delta';
+  readonly fullComparison?: 'at_once' | 'after_delta';
   /** Returns whether either node is garbage-collecting many tombstones (see mass-collection.ts). Default: never. */
   readonly isMassCollecting?: () => boolean;
 }
@@ -67,7 +67,7 @@ export class Session {
   readonly transfers: Transfers;
   readonly throughput: ThroughputWindow;
   /** The records that were new to this node. The list is empty if there were too many to announce to other members. */
-  readonly learnt: SignedRecord[] = [];
+  readonly recordsToAnnounce: SignedRecord[] = [];
   readonly #options: SessionOptions;
   readonly #delta: Delta;
   /** Null until the session switches to the descent. */
@@ -83,24 +83,24 @@ export class Session {
   /** The last serial number (position in the local store) when the session began. */
   #serialAtStart = 0;
   /** The result of the descent, or null unless a descent has finished without skipping any record. */
-  comparison: Comparison | null = null;
+  finishedComparison: ComparisonResult | null = null;
   /**
    * True if one more request must show the peer that the roots have become equal, because the peer cannot send requests
    * to this node.
    */
-  mustTellRoot = false;
+  mustSendRoot = false;
   roundTrips = 0;
   /** When a response or a part of a response last arrived, on the monotonic clock, or null if none has arrived. */
-  heardAt: number | null = null;
+  lastResponseAt: number | null = null;
   /** The Merkle root in the peer's last response, or null before the first response. */
   peerRoot: Digest | null = null;
 
   constructor(start: SessionStart, options: SessionOptions) {
     this.start = start;
     this.#options = options;
-    this.#delta = new Delta(options, start.exchanged, start.limits, start.share);
+    this.#delta = new Delta(options, start.exchangedDots, start.limits, start.share);
     this.transfers = new Transfers(options, start.limits);
-    this.throughput = new ThroughputWindow(start.share.vector);
+    this.throughput = new ThroughputWindow(start.share.initialVector);
   }
 
   /** The strategy that the session has chosen most recently. */
@@ -108,66 +108,66 @@ export class Session {
     return this.#currentChoice.strategy;
   }
 
-  get isAsking(): boolean {
+  get hasPendingRequest(): boolean {
     return this.#pendingRequestCount > 0;
   }
 
   /** True if the next page has been requested while the current response is still being processed. */
-  get isAhead(): boolean {
+  get hasPendingPrefetch(): boolean {
     return this.#pendingRequestCount > 1;
   }
 
   /** Returns the dots of the records in the pending request, so that this node does not send them a second time. */
-  onTheirWay(replica: Replica): VersionVector {
-    return this.#delta.onTheirWay(replica);
+  getOutgoingDots(replica: Replica): VersionVector {
+    return this.#delta.getOutgoingDots(replica);
   }
 
   /** The dots that the peer is expected to deliver, or null if the peer's version vector is not known yet. */
-  get coming(): VersionVector | null {
-    return this.#descent === null ? this.#delta.coming : NO_DOTS;
+  get incomingDots(): VersionVector | null {
+    return this.#descent === null ? this.#delta.incomingDots : NO_DOTS;
   }
 
   /** Whether this session has left some records to other sessions, so that the roots may still differ. */
-  hasLeft(replica: Replica): boolean {
-    return this.#delta.hasLeft(replica);
+  hasDelegatedRecords(replica: Replica): boolean {
+    return this.#delta.hasDelegatedRecords(replica);
   }
 
   /** True if the peer lacks too many records for this session to push, and is expected to fetch them itself. */
-  get isLeftToPeer(): boolean {
-    return this.#delta.isLeftToPeer;
+  get isPushLeftToPeer(): boolean {
+    return this.#delta.isPushLeftToPeer;
   }
 
   /** True if the session has reached a limit, so that the peer may have records that it has not listed. */
   get isCutShort(): boolean {
-    return this.roundTrips >= this.#options.roundTripsMax || this.#descent?.isCutShort === true;
+    return this.roundTrips >= this.#options.maxRoundTrips || this.#descent?.isCutShort === true;
   }
 
   /** How many records the session has received. */
-  get pulled(): number {
-    return this.#delta.pulled + this.transfers.pulled;
+  get pulledCount(): number {
+    return this.#delta.pulledCount + this.transfers.pulledCount;
   }
 
   /** How many records the session has delivered to the peer. */
-  get pushed(): number {
-    return this.#delta.pushed + this.transfers.pushed;
+  get pushedCount(): number {
+    return this.#delta.pushedCount + this.transfers.pushedCount;
   }
 
   /**
    * Call this when this node refuses one of the peer's records. The refused record may replace a local record that the
    * peer no longer lists, so no local record is removed at the end of this session.
    */
-  markGap(): void {
-    this.transfers.hasGaps = true;
-    this.transfers.hasRefused = true;
-    this.#delta.hasGaps = true;
+  onRecordRefused(): void {
+    this.transfers.hasSkippedRecords = true;
+    this.transfers.hasRefusedRecords = true;
+    this.#delta.hasSkippedRecords = true;
   }
 
   /**
    * Call this when records that this session did not request are needed after all. The session then does not mark their
    * dots as exchanged.
    */
-  markWantedAgain(): void {
-    this.#delta.hasGaps = true;
+  markIncomplete(): void {
+    this.#delta.hasSkippedRecords = true;
   }
 
   /**
@@ -175,34 +175,34 @@ export class Session {
    *
    * @param now Milliseconds on the monotonic clock.
    */
-  learn(records: readonly SignedRecord[], now: number): void {
+  onNewRecords(records: readonly SignedRecord[], now: number): void {
     this.throughput.add(records, now);
 
     this.#newRecordCount += records.length;
-    if (this.#newRecordCount <= LEARNT_MAX) this.learnt.push(...records);
-    else this.learnt.length = 0;
+    if (this.#newRecordCount <= MAX_RECORDS_TO_ANNOUNCE) this.recordsToAnnounce.push(...records);
+    else this.recordsToAnnounce.length = 0;
   }
 
   /** Counts records that were merged before `onResponse` gets the rest of their response. */
-  countArrived(recordCount: number): void {
+  countEarlyRecords(recordCount: number): void {
     this.#earlyRecordCount += recordCount;
-    this.#delta.countArrived(recordCount);
+    this.#delta.countPulledRecords(recordCount);
   }
 
   /** Returns the strategies that the session has chosen since the previous call. */
-  drainSteps(): readonly StrategyChoice[] {
+  drainStrategyChoices(): readonly StrategyChoice[] {
     return this.#unreportedChoices.splice(0);
   }
 
   /** Returns the next request, or null if the session has nothing more to send. */
-  next(replica: Replica): SyncRequest | null {
-    if (this.roundTrips >= this.#options.roundTripsMax) return null;
+  createNextRequest(replica: Replica): SyncRequest | null {
+    if (this.roundTrips >= this.#options.maxRoundTrips) return null;
 
-    if (this.peerRoot === replica.root()) {
-      if (!this.mustTellRoot) return null;
+    if (this.peerRoot === replica.getRoot()) {
+      if (!this.mustSendRoot) return null;
 
       // Every request contains this node's root, so the first request of a descent is enough to inform the peer.
-      this.mustTellRoot = false;
+      this.mustSendRoot = false;
       this.#startDescent('telling_root');
     }
 
@@ -217,20 +217,20 @@ export class Session {
    * @param after The dot at which the current page ends.
    * @returns Null if such a request is already pending, or if a different request must come next.
    */
-  nextAhead(after: Dot, replica: Replica): SyncRequest | null {
+  createPrefetchRequest(after: Dot, replica: Replica): SyncRequest | null {
     const canPrefetch = this.#pendingRequestCount === 1 && this.#descent === null;
     // The pending request and the prefetch each take one round trip.
-    const wouldExceedLimit = this.roundTrips + 2 > this.#options.roundTripsMax;
+    const wouldExceedLimit = this.roundTrips + 2 > this.#options.maxRoundTrips;
     if (!canPrefetch || wouldExceedLimit) return null;
 
-    const request = this.#delta.nextAhead(after, replica);
+    const request = this.#delta.createPrefetchRequest(after, replica);
     if (request !== null) this.#pendingRequestCount += 1;
     return request;
   }
 
   /** Forgets a failed prefetch. The page is requested again once the current page has been processed. */
-  forgetAhead(): void {
-    always(this.isAhead, 'only a request that was sent ahead is forgotten');
+  onPrefetchFailed(): void {
+    always(this.hasPendingPrefetch, 'only a request that was sent ahead is forgotten');
     this.#pendingRequestCount -= 1;
   }
 
@@ -239,29 +239,29 @@ export class Session {
    *
    * @returns A code for why the session must end, or null if the caller should continue with `createNextRequest`.
    */
-  onReply(response: SyncReply, replica: Replica): string | null {
+  onResponse(response: SyncResponse, replica: Replica): string | null {
     if (this.#pendingRequestCount === 0) return 'unasked_reply';
     this.#pendingRequestCount -= 1;
     this.roundTrips += 1;
     always(this.#pendingRequestCount <= 1, 'a session asks at most one page ahead');
-    always(this.roundTrips <= this.#options.roundTripsMax, 'a session has a limited number of round trips');
+    always(this.roundTrips <= this.#options.maxRoundTrips, 'a session has a limited number of round trips');
 
     if (response.type === 'refused') return `refused_${response.reason}`;
     this.peerRoot = response.root;
 
-    if (this.transfers.isAsking) return this.transfers.onReply(response);
-    if (this.#descent !== null) return this.#descent.onReply(response, replica);
+    if (this.transfers.hasPendingRequest) return this.transfers.onResponse(response);
+    if (this.#descent !== null) return this.#descent.onResponse(response, replica);
 
     if (response.type === 'missing' && this.strategy === 'delta') this.#detectSnapshot(response, replica);
-    return this.#delta.onReply(response);
+    return this.#delta.onResponse(response);
   }
 
   /** Reports the delta as a snapshot if it fetches most of the state. The exchange itself stays the same. */
-  #detectSnapshot(response: SyncReply & { type: 'missing' }, replica: Replica): void {
+  #detectSnapshot(response: SyncResponse & { type: 'missing' }, replica: Replica): void {
     const receivedCount = response.records.length + this.#earlyRecordCount;
     const totalMissingCount = receivedCount + response.left;
-    const previousRecordCount = replica.recordCount() - receivedCount;
-    if (totalMissingCount > Math.max(this.#options.snapshotMin, previousRecordCount))
+    const previousRecordCount = replica.countRecords() - receivedCount;
+    if (totalMissingCount > Math.max(this.#options.snapshotThreshold, previousRecordCount))
       this.#setStrategy('snapshot', 'far_behind');
   }
 
@@ -269,7 +269,7 @@ export class Session {
     if (this.strategy === 'equal') this.#chooseFirstStrategy(replica);
 
     if (this.#descent === null) {
-      const deltaRequest = this.#delta.next(replica);
+      const deltaRequest = this.#delta.createNextRequest(replica);
       if (deltaRequest !== null) return deltaRequest;
 
       const descentReason = this.#findReasonForDescent(replica);
@@ -278,18 +278,20 @@ export class Session {
     }
 
     // The records are transferred once the descent has compared all subtrees.
-    const request = this.#descent?.next(replica) ?? this.transfers.next(replica);
-    const { hasGaps, missed } = this.transfers;
-    if (request === null && !hasGaps) this.comparison = { serial: this.#serialAtStart, missed };
+    const request = this.#descent?.createNextRequest(replica) ?? this.transfers.createNextRequest(replica);
+    const { hasSkippedRecords, undeliveredIds } = this.transfers;
+    if (request === null && !hasSkippedRecords)
+      this.finishedComparison = { serial: this.#serialAtStart, undeliveredIds };
     return request;
   }
 
   #chooseFirstStrategy(replica: Replica): void {
     this.#serialAtStart = replica.lastSerial;
 
-    if (this.#delta.isComplete(replica) && !this.#isMassCollecting()) this.#startDescent('vectors_settled');
-    else if (this.#delta.isTooLong(replica)) this.#startDescent('vector_too_long');
-    else if (this.start.full === 'at_once') this.#startDescent('full_comparison');
+    if (this.#delta.areVectorsInSync(replica) && !this.#isMassCollecting())
+      this.#startDescent('vectors_settled');
+    else if (this.#delta.isVectorTooLong(replica)) this.#startDescent('vector_too_long');
+    else if (this.start.fullComparison === 'at_once') this.#startDescent('full_comparison');
     else this.#setStrategy('delta', 'roots_unlike');
   }
 
@@ -300,8 +302,9 @@ export class Session {
 
     // If the peer reports no version vector, the delta has pushed nothing, and has not shown which records the peer has
     // (see stability.ts).
-    const needsFullComparison = this.start.full !== undefined || this.start.exchanged.seen === null;
-    if (needsFullComparison && !this.hasLeft(replica)) return 'full_comparison';
+    const needsFullComparison =
+      this.start.fullComparison !== undefined || this.start.exchangedDots.peerVector === null;
+    if (needsFullComparison && !this.hasDelegatedRecords(replica)) return 'full_comparison';
 
     // The delta has made progress. The roots most likely still differ because both nodes have accepted new writes.
     return null;
@@ -314,8 +317,11 @@ export class Session {
   #startDescent(reason: string): void {
     this.#setStrategy('descent', reason);
 
-    const subtreesThatFitResponse = Math.ceil(this.start.limits.pull / SUBTREE_BYTES);
-    this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, subtreesThatFitResponse));
+    const subtreesThatFitResponse = Math.ceil(this.start.limits.maxPullBytes / SUBTREE_RESPONSE_BYTES);
+    this.#descent = new Descent(
+      this.transfers,
+      Math.min(this.#options.maxSubtreesPerRequest, subtreesThatFitResponse),
+    );
   }
 
   #setStrategy(strategy: SyncStrategy, reason: string): void {

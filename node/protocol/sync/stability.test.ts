@@ -2,8 +2,8 @@ import { testId } from '../../test/support/record-ids.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import type { Digest } from '../ids.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Exchanged } from './delta.ts';
-import { Stability } from './stability.ts';
+import { ExchangedDots } from './delta.ts';
+import { StabilityTracker } from './stability.ts';
 
 it('waits until the member has our records, and then until we have its concurrent ones', () => {
   const serialAfter = listener();
@@ -26,24 +26,24 @@ it.each([
   ['a withheld record confirms nothing', [[], [7], [7], [7]], [0, 0, 0, 0]],
   ['one that left something out begins the count again', [[], [], null, [], [], []], [0, 0, 0, 0, 0, 4]],
 ])('counts full comparisons: %s', (_what, misses, serials) => {
-  const stability = new Stability();
+  const stability = new StabilityTracker();
   const after = misses.map((missed, at) => {
     stability.onComparison(
-      missed && { serial: at + 1, missed: new Set(missed.map((n) => testId('missed', n))) },
+      missed && { serial: at + 1, undeliveredIds: new Set(missed.map((n) => testId('missed', n))) },
     );
-    return stability.serial;
+    return stability.stableSerial;
   });
   expect(after).toEqual(serials);
 });
 
 /** @returns a function that takes both vectors, and returns the stable serial */
 function listener(): (vector: VersionVector, theirs: VersionVector | null) => number {
-  const stability = new Stability();
-  const exchanged = new Exchanged();
+  const stability = new StabilityTracker();
+  const exchanged = new ExchangedDots();
   return (vector, theirs) => {
-    exchanged.onVector(theirs, '0'.repeat(64) as Digest);
-    stability.onDifferentRoots({ lastSerial: vector.count, vector, *liveDots() {} }, exchanged, 0);
-    return stability.serial;
+    exchanged.onPeerVector(theirs, '0'.repeat(64) as Digest);
+    stability.onDifferentRoots({ lastSerial: vector.dotCount, vector, *iterateLiveDots() {} }, exchanged, 0);
+    return stability.stableSerial;
   };
 }
 

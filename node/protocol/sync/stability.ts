@@ -20,7 +20,7 @@ import { always, sometimes } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
-import type { Exchanged } from './delta.ts';
+import type { ExchangedDots } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './options.ts';
 
 /** A serial that becomes stable once both steps are complete. */
@@ -35,26 +35,26 @@ interface Checkpoint {
 }
 
 /** The result of a full comparison in which neither node has refused a record. */
-export interface Comparison {
+export interface ComparisonResult {
   /** This node's last serial when the comparison began. */
   readonly serial: number;
   /** The records that the peer listed but did not send. */
-  readonly missed: ReadonlySet<RecordId>;
+  readonly undeliveredIds: ReadonlySet<RecordId>;
 }
 
-interface ConsecutiveComparison extends Comparison {
+interface ConsecutiveComparison extends ComparisonResult {
   /** The serial of the preceding comparison in the same series, or 0 if this comparison is the first. */
   readonly previousSerial: number;
 }
 
 /** Tracks how much of the local store one peer certainly has. */
-export class Stability {
+export class StabilityTracker {
   #stableSerial = 0;
   #checkpoint: Checkpoint | null = null;
   #lastComparison: ConsecutiveComparison | null = null;
 
   /** The serial up to which the peer has all records, or 0 if nothing is known. */
-  get serial(): number {
+  get stableSerial(): number {
     return this.#stableSerial;
   }
 
@@ -72,7 +72,7 @@ export class Stability {
   }
 
   /** @param comparison The result, or null if the comparison has skipped records, which ends the series. */
-  onComparison(comparison: Comparison | null): void {
+  onComparison(comparison: ComparisonResult | null): void {
     if (comparison === null) {
       this.#lastComparison = null;
       return;
@@ -81,7 +81,7 @@ export class Stability {
     const previous = this.#lastComparison;
     // A record that the peer has listed twice without sending it was withheld rather than replaced.
     const continuesSeries =
-      previous !== null && ![...previous.missed].some((id) => comparison.missed.has(id));
+      previous !== null && ![...previous.undeliveredIds].some((id) => comparison.undeliveredIds.has(id));
 
     // The third comparison of a series makes the serial of the first one stable.
     if (continuesSeries) this.#stableSerial = Math.max(this.#stableSerial, previous.previousSerial);
@@ -97,8 +97,8 @@ export class Stability {
 
   /** Takes a checkpoint if there is none, and checks whether the version vectors complete both steps. */
   onDifferentRoots(
-    replica: Pick<Replica, 'lastSerial' | 'vector' | 'liveDots'>,
-    exchangedDots: Exchanged,
+    replica: Pick<Replica, 'lastSerial' | 'vector' | 'iterateLiveDots'>,
+    exchangedDots: ExchangedDots,
     now: number,
   ): void {
     const { lastSerial, vector } = replica;
@@ -111,19 +111,20 @@ export class Stability {
     const checkpoint = this.#checkpoint;
 
     // Step 1: the peer must have everything that this node had at the checkpoint.
-    const peerVector = exchangedDots.seen;
-    if (peerVector === null || exchangedDots.lackingThere(checkpoint.localVector).count > 0) return;
+    const peerVector = exchangedDots.peerVector;
+    if (peerVector === null || exchangedDots.computeMissingOnPeer(checkpoint.localVector).dotCount > 0)
+      return;
 
     // The check above trusts earlier pushes, but the peer may have restored a backup since then. So every record that
     // has not been replaced must also be in the peer's own vector.
-    const [firstUnseenLiveDot] = replica.liveDots(checkpoint.localVector.without(peerVector), null);
+    const [firstUnseenLiveDot] = replica.iterateLiveDots(checkpoint.localVector.subtract(peerVector), null);
     if (firstUnseenLiveDot !== undefined) return;
 
     // Step 2: this node must have everything that the peer had by then. If the peer's vector has shrunk, the peer has
     // lost records in a crash or a restore. Those records will never arrive, so the step starts again.
-    if (checkpoint.peerVector === null || !checkpoint.peerVector.isWithin(peerVector))
+    if (checkpoint.peerVector === null || !checkpoint.peerVector.isSubsetOf(peerVector))
       checkpoint.peerVector = peerVector.clone();
-    if (exchangedDots.outstanding(checkpoint.peerVector, vector).size > 0) return;
+    if (exchangedDots.computeUnreceived(checkpoint.peerVector, vector).rangeCount > 0) return;
 
     sometimes(true, 'tombstones become stable although the roots differ');
     this.#stableSerial = Math.max(this.#stableSerial, checkpoint.serial);

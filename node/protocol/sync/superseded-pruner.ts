@@ -1,6 +1,6 @@
 /**
  * Removes the local records that a peer reports as replaced at the end of an anti-entropy session. A value is removed
- * only if a signed record proves that it was replaced (ADR 36, see ../state/evidence.ts).
+ * only if a signed record proves that it was replaced (ADR 36, see ../state/replacement-checker.ts).
  *
  * After a mass delete, one session may find that the peer has garbage-collected all tombstones (the records of
  * deletes). The pruner removes them in batches, because each removal takes about 4 KiB of memory until it has been
@@ -8,8 +8,8 @@
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Disputed } from './disputes.ts';
-import { PRUNED_MAX } from './options.ts';
+import type { DisputedRecord } from './disputes.ts';
+import { MAX_PRUNED_PER_STEP } from './options.ts';
 
 /** Removes superseded records, with a limit on the number of tombstones per call. */
 export class SupersededPruner {
@@ -25,34 +25,34 @@ export class SupersededPruner {
    *
    * @returns The records that are kept because there is no proof that they were replaced.
    */
-  concede(ids: Iterable<RecordId>): readonly Disputed[] {
-    const disputedRecords: Disputed[] = [];
+  prune(ids: Iterable<RecordId>): readonly DisputedRecord[] {
+    const disputedRecords: DisputedRecord[] = [];
     let tombstoneCount = 0;
     for (const id of ids) {
-      const record = this.#replica.record(id);
+      const record = this.#replica.findRecord(id);
       if (record === null) continue;
 
       const isTombstone = record.value === null;
       if (isTombstone) tombstoneCount += 1;
-      if (isTombstone && tombstoneCount > PRUNED_MAX) {
+      if (isTombstone && tombstoneCount > MAX_PRUNED_PER_STEP) {
         this.#queuedTombstones.add(id);
         continue;
       }
 
-      const wasRemoved = this.#replica.evidence.concede(id);
+      const wasRemoved = this.#replica.replacementChecker.handleReplacementClaim(id);
       if (!wasRemoved) disputedRecords.push({ id, key: record.key });
     }
     return disputedRecords;
   }
 
   /** Removes the next batch of queued tombstones. Returns whether more tombstones are queued. */
-  resume(): boolean {
+  pruneNextBatch(): boolean {
     let processedCount = 0;
     for (const id of this.#queuedTombstones) {
-      if (processedCount === PRUNED_MAX) return true;
+      if (processedCount === MAX_PRUNED_PER_STEP) return true;
 
       this.#queuedTombstones.delete(id);
-      this.#replica.evidence.concede(id);
+      this.#replica.replacementChecker.handleReplacementClaim(id);
       processedCount += 1;
     }
     return false;

@@ -42,7 +42,7 @@ export class ThroughputWindow {
   }
 
   /** Computes the rate over the last `THROUGHPUT_WINDOW_MS`, counting only the records in `relevantDots`. */
-  bytesPerMs(relevantDots: VersionVector, now: number): number {
+  computeBytesPerMs(relevantDots: VersionVector, now: number): number {
     let totalBytes = 0;
     for (const { arrivedAt, dot, sizeBytes } of this.#recentArrivals) {
       if (now - arrivedAt <= THROUGHPUT_WINDOW_MS && relevantDots.has(dot)) totalBytes += sizeBytes;

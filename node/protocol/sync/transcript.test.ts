@@ -9,12 +9,12 @@ import { decodeRecord, type VerifiedRecord } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { answer } from './answer.ts';
-import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
-import { Exchanged, WHOLE_SHARE } from './delta.ts';
+import { createSyncResponse } from './responder.ts';
+import { decodeSyncResponse, decodeSyncRequest, encodeSyncResponse, encodeSyncRequest } from './codec.ts';
+import { ExchangedDots, SOLE_SESSION_SHARE } from './delta.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
-import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
-import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
+import { RESPONDER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
+import { getMessageRecords, type SyncResponse, type SyncRequest } from './messages.ts';
 import { Session } from './session.ts';
 
 interface Transcript {
@@ -49,7 +49,7 @@ describe('transcripts of anti-entropy', () => {
     expect(one.messages.length).toBeGreaterThan(1);
     for (const [i, [kind, hex]] of one.messages.entries()) {
       const bytes = new Uint8Array(Buffer.from(hex, 'hex'));
-      const message = i % 2 === 0 ? decodeRequest(bytes) : decodeReply(bytes);
+      const message = i % 2 === 0 ? decodeSyncRequest(bytes) : decodeSyncResponse(bytes);
       expect(message.type).toBe(kind);
     }
   });
@@ -70,47 +70,54 @@ describe('transcripts of anti-entropy', () => {
 function transcript(name: string, { isExplained }: { readonly isExplained: boolean }): Transcript {
   const asker = replica(4, onlyAsker);
   const answerer = replica(5, onlyAnswerer);
-  const exchanged = new Exchanged();
+  const exchangedDots = new ExchangedDots();
   if (!isExplained) {
-    exchanged.onVector(answerer.vector.clone(), answerer.root());
-    exchanged.pulled.join(answerer.vector);
-    exchanged.pushed.join(asker.vector);
+    exchangedDots.onPeerVector(answerer.vector.clone(), answerer.getRoot());
+    exchangedDots.pulledDots.join(answerer.vector);
+    exchangedDots.pushedDots.join(asker.vector);
   }
-  const roots = { local: asker.root(), remote: answerer.root() };
+  const roots = { local: asker.getRoot(), remote: answerer.getRoot() };
   const session = new Session(
     {
       peer: 'peer' as NodeId,
       lung: 'http',
-      at: 0,
+      startedAt: 0,
       roots,
-      exchanged,
+      exchangedDots,
       limits: NO_TRANSFER_LIMITS,
-      share: WHOLE_SHARE,
+      share: SOLE_SESSION_SHARE,
       isStuck: false,
     },
     SESSION_DEFAULTS,
   );
   const messages: [string, string][] = [];
-  for (let question = session.next(asker); question !== null; question = session.next(asker)) {
+  for (
+    let question = session.createNextRequest(asker);
+    question !== null;
+    question = session.createNextRequest(asker)
+  ) {
     mergeAll(answerer, question);
-    const reply = answer(
+    const reply = createSyncResponse(
       question,
       { refused: 0, covered: [] },
       new VersionVector(),
       answerer,
-      ANSWER_DEFAULTS,
+      RESPONDER_DEFAULTS,
     );
     mergeAll(asker, reply);
-    messages.push([question.type, hexOf(encodeRequest(question))], [reply.type, hexOf(encodeReply(reply))]);
-    expect(session.onReply(reply, asker)).toBeNull();
+    messages.push(
+      [question.type, hexOf(encodeSyncRequest(question))],
+      [reply.type, hexOf(encodeSyncResponse(reply))],
+    );
+    expect(session.onResponse(reply, asker)).toBeNull();
   }
-  expect(asker.root()).toBe(answerer.root());
+  expect(asker.getRoot()).toBe(answerer.getRoot());
   return {
     name,
     asker: [...shared, ...onlyAsker].map(({ bytes }) => hexOf(bytes)),
     answerer: [...shared, ...onlyAnswerer].map(({ bytes }) => hexOf(bytes)),
     messages,
-    root: asker.root(),
+    root: asker.getRoot(),
   };
 }
 
@@ -134,8 +141,9 @@ function records(author: number, prefix: string, count: number): readonly Verifi
   );
 }
 
-function mergeAll(target: Replica, message: SyncRequest | SyncReply): void {
-  for (const { bytes } of recordsOf(message)) target.merge(decodeRecord(bytes) as VerifiedRecord, NOW);
+function mergeAll(target: Replica, message: SyncRequest | SyncResponse): void {
+  for (const { bytes } of getMessageRecords(message))
+    target.merge(decodeRecord(bytes) as VerifiedRecord, NOW);
 }
 
 function hexOf(bytes: Uint8Array): string {

@@ -8,14 +8,14 @@
  * ends, the reconciler decides whether to remove it.
  */
 import type { RecordId } from '../ids.ts';
-import { ListBytes } from '../record-list.ts';
-import { isWhole } from '../state/memory/bodies.ts';
+import { RecordListSizeEstimator } from '../record-list.ts';
+import { isBodyAvailable } from '../state/memory/record-bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
-import { fitRecords } from './answer.ts';
+import { selectRecordsThatFit } from './responder.ts';
 import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
-import { SHARED_LINE_MIN, type TransferOptions } from './options.ts';
-import type { SyncReply, SyncRequest } from './messages.ts';
+import { MIN_SHARED_LINK_CAPACITY_BYTES, type TransferOptions } from './options.ts';
+import type { SyncResponse, SyncRequest } from './messages.ts';
 import { needsSpace, PushRejections } from './push-rejections.ts';
 
 /** The request that is waiting for its response. The response removes the request's ids from the queues. */
@@ -38,7 +38,7 @@ export class Transfers {
    * Messages never exceed the sizes that applied when the session began. Otherwise they would grow until a request
    * fails, which would end the session and discard its queues.
    */
-  readonly #initialLimits: Pick<TransferLimits, 'pull' | 'push'>;
+  readonly #initialLimits: Pick<TransferLimits, 'maxPullBytes' | 'maxPushBytes'>;
   #pullQueue: RecordId[] = [];
   #pushQueue: RecordId[] = [];
   readonly #rejections = new PushRejections();
@@ -48,33 +48,33 @@ export class Transfers {
   /** How many requested ids the last response covered, and the total size of its records. */
   #lastResponse = { idCount: 0, bytes: 0 };
   /** True if either node has withheld or refused a record. */
-  hasGaps = false;
+  hasSkippedRecords = false;
   /** The records that the peer listed but did not send, because it has replaced them since or cannot read them. */
-  readonly missed = new Set<RecordId>();
+  readonly undeliveredIds = new Set<RecordId>();
   /** True if the peer has a record that this node refuses. */
-  hasRefused = false;
+  hasRefusedRecords = false;
   /** The pushed records that the peer has reported as already replaced. */
-  readonly absent: RecordId[] = [];
-  pulled = 0;
-  pushed = 0;
+  readonly idsReplacedOnPeer: RecordId[] = [];
+  pulledCount = 0;
+  pushedCount = 0;
 
   constructor(options: TransferOptions, limits: TransferLimits) {
     this.#options = options;
     this.#limits = limits;
-    this.#initialLimits = { pull: limits.pull, push: limits.push };
+    this.#initialLimits = { maxPullBytes: limits.maxPullBytes, maxPushBytes: limits.maxPushBytes };
   }
 
   /** Queues a record that only the peer has, unless the record has been queued before. */
-  listTheirs(id: RecordId): void {
+  queuePull(id: RecordId): void {
     this.#enqueueOnce(this.#pullQueue, id);
   }
 
   /** Queues a record that only this node has, unless the record has been queued before. */
-  listOurs(id: RecordId): void {
+  queuePush(id: RecordId): void {
     this.#enqueueOnce(this.#pushQueue, id);
   }
 
-  get isAsking(): boolean {
+  get hasPendingRequest(): boolean {
     return this.#pendingTransfer !== null;
   }
 
@@ -83,33 +83,37 @@ export class Transfers {
   }
 
   /** Returns the next request, or null if nothing remains to be pulled or pushed. */
-  next(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
+  createNextRequest(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
     this.#dequeueReceivedRecords(replica);
     this.#dequeueUnwantedRecords();
     if (this.#areQueuesEmpty) return null;
 
-    const maxIdCount = Math.min(this.#options.wantMax, this.#estimateRecordsPerResponse());
+    const maxIdCount = Math.min(this.#options.maxRequestedIds, this.#estimateRecordsPerResponse());
     const requestedIds = this.#pullQueue.slice(0, maxIdCount);
 
-    const maxBytes = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#initialLimits.push);
-    const selection = fitRecords(this.#readPushCandidates(replica), maxBytes);
-    const records = selection.taken;
+    const maxBytes = Math.min(
+      this.#options.maxPushBytes,
+      this.#limits.maxPushBytes,
+      this.#initialLimits.maxPushBytes,
+    );
+    const selection = selectRecordsThatFit(this.#readPushCandidates(replica), maxBytes);
+    const records = selection.records;
 
     // If none of the queued records may be sent, the queue is cleared, so that no empty request is sent.
-    const hasSkippedWholeQueue = records.length === 0 && selection.answered === this.#pushQueue.length;
-    if (this.hasGaps && hasSkippedWholeQueue) this.#pushQueue = [];
+    const hasSkippedWholeQueue = records.length === 0 && selection.consumedCount === this.#pushQueue.length;
+    if (this.hasSkippedRecords && hasSkippedWholeQueue) this.#pushQueue = [];
     if (this.#areQueuesEmpty) return null;
 
     this.#pendingTransfer = {
       pullCount: requestedIds.length,
-      pushCount: selection.answered,
+      pushCount: selection.consumedCount,
       pushedRecords: records,
     };
-    return { type: 'transfer', root: replica.root(), want: requestedIds, records };
+    return { type: 'transfer', root: replica.getRoot(), want: requestedIds, records };
   }
 
   /** Processes a response. Returns a code for what is wrong with the response, or null if the response is valid. */
-  onReply(response: SyncReply): string | null {
+  onResponse(response: SyncResponse): string | null {
     const transfer = this.#pendingTransfer;
     this.#pendingTransfer = null;
     if (transfer === null || response.type !== 'transferred') return 'wrong_reply_type';
@@ -132,13 +136,13 @@ export class Transfers {
 
   #recordPullOutcome(lookedUpCount: number, receivedRecords: readonly SignedRecord[]): void {
     const lookedUpIds = this.#pullQueue.splice(0, lookedUpCount);
-    for (const id of lookedUpIds) this.missed.add(id);
-    for (const { id } of receivedRecords) this.missed.delete(id);
+    for (const id of lookedUpIds) this.undeliveredIds.add(id);
+    for (const { id } of receivedRecords) this.undeliveredIds.delete(id);
 
-    const sizeCounter = new ListBytes();
+    const sizeCounter = new RecordListSizeEstimator();
     const receivedBytes = receivedRecords.reduce((total, record) => total + sizeCounter.add(record), 0);
     this.#lastResponse = { idCount: lookedUpCount, bytes: receivedBytes };
-    this.pulled += receivedRecords.length;
+    this.pulledCount += receivedRecords.length;
   }
 
   #recordPushOutcome(
@@ -147,15 +151,15 @@ export class Transfers {
     refusedCount: number,
   ): void {
     this.#pushQueue.splice(0, transfer.pushCount);
-    this.pushed += transfer.pushedRecords.length - replacedRecords.length;
-    if (refusedCount > 0) this.hasGaps = true;
+    this.pushedCount += transfer.pushedRecords.length - replacedRecords.length;
+    if (refusedCount > 0) this.hasSkippedRecords = true;
 
     // The response does not identify the refused records. The records that need space therefore count as refused only
     // if there are enough refusals for all of them.
     const recordsNeedingSpace = transfer.pushedRecords.filter(needsSpace);
-    if (refusedCount >= recordsNeedingSpace.length) this.#rejections.record(recordsNeedingSpace);
+    if (refusedCount >= recordsNeedingSpace.length) this.#rejections.add(recordsNeedingSpace);
 
-    for (const { id } of replacedRecords) this.absent.push(id);
+    for (const { id } of replacedRecords) this.idsReplacedOnPeer.push(id);
   }
 
   /**
@@ -164,13 +168,13 @@ export class Transfers {
    * room.
    */
   #estimateRecordsPerResponse(): number {
-    const maxBytes = Math.min(this.#limits.pull, this.#initialLimits.pull);
+    const maxBytes = Math.min(this.#limits.maxPullBytes, this.#initialLimits.maxPullBytes);
     // The responder applies the default limit itself.
-    if (maxBytes >= NO_TRANSFER_LIMITS.pull) return Infinity;
+    if (maxBytes >= NO_TRANSFER_LIMITS.maxPullBytes) return Infinity;
 
-    const worstCaseCount = Math.max(1, maxBytes / RECORD_LIMITS.valueBytesMax);
+    const worstCaseCount = Math.max(1, maxBytes / RECORD_LIMITS.maxValueBytes);
     // The page size is this small only after messages have been cut off, so a larger count would be too risky.
-    if (maxBytes < SHARED_LINE_MIN) return Math.floor(worstCaseCount);
+    if (maxBytes < MIN_SHARED_LINK_CAPACITY_BYTES) return Math.floor(worstCaseCount);
 
     const growthFactor = Math.min(MAX_PULL_GROWTH_FACTOR, maxBytes / this.#lastResponse.bytes);
     const extrapolatedCount = this.#lastResponse.idCount * growthFactor;
@@ -182,9 +186,9 @@ export class Transfers {
    * part of the next request are checked.
    */
   #dequeueReceivedRecords(replica: Replica): void {
-    const { wantMax } = this.#options;
+    const { maxRequestedIds } = this.#options;
     this.#pullQueue = this.#pullQueue.filter(
-      (id, index) => index >= wantMax || replica.record(id, 'stub') === null,
+      (id, index) => index >= maxRequestedIds || replica.findRecord(id, 'stub') === null,
     );
   }
 
@@ -194,32 +198,32 @@ export class Transfers {
     if (!this.#pullQueue.some(isUnwanted)) return;
 
     this.#pullQueue = this.#pullQueue.filter((id) => !isUnwanted(id));
-    this.hasRefused = true;
-    this.hasGaps = true;
+    this.hasRefusedRecords = true;
+    this.hasSkippedRecords = true;
   }
 
   /** Reads the queued records one at a time. Yields null for a record that no longer exists or may not be sent. */
   *#readPushCandidates(replica: Replica): Generator<SignedRecord | null, void, undefined> {
     for (const id of this.#pushQueue) {
       // A stub is a record whose value, if it is large, has not been read from the disk.
-      const stub = replica.record(id, 'stub');
+      const stub = replica.findRecord(id, 'stub');
       if (stub === null) {
         yield null;
         continue;
       }
 
       const record = this.#loadIfSendable(stub, replica);
-      if (record === null) this.hasGaps = true;
+      if (record === null) this.hasSkippedRecords = true;
       yield record;
     }
   }
 
   /** Returns the complete record, or null if it is unreadable, would not arrive, or would not be accepted. */
   #loadIfSendable(stub: SignedRecord, replica: Replica): SignedRecord | null {
-    if (this.#rejections.excludes(stub)) return null;
+    if (this.#rejections.shouldSkip(stub)) return null;
 
-    const record = isWhole(stub) ? stub : replica.record(stub.id);
-    return record !== null && this.#limits.mayPush(record) ? record : null;
+    const record = isBodyAvailable(stub) ? stub : replica.findRecord(stub.id);
+    return record !== null && this.#limits.canPush(record) ? record : null;
   }
 
   #enqueueOnce(queue: RecordId[], id: RecordId): void {

@@ -19,7 +19,7 @@ export class DuplicateIdGuard {
   }
 
   /** Why this node has stopped accepting writes, or null if it still accepts them. */
-  get retirement(): string | null {
+  get writeStopReason(): string | null {
     return this.#writeStopReason;
   }
 
@@ -27,7 +27,7 @@ export class DuplicateIdGuard {
    * Handles the discovery of a second process with the identity of some member, which may be this node. Inputs and
    * events call such a process a `twin`.
    */
-  meet({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
+  onDuplicateDetected({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
     const isOwnIdentity = peer === this.#self;
     // mutation point: twin-stops
     const mustStop = isOwnIdentity && isOlder;

@@ -13,9 +13,14 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { CLOCK_JUMP_MS, EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './options.ts';
+import {
+  CLOCK_JUMP_THRESHOLD_MS,
+  MAX_EXPIRIES_PER_TICK,
+  EXPIRY_TURN_MS,
+  MAX_EXPIRY_TURNS,
+} from './options.ts';
 
-export interface ExpiriesModules {
+export interface ExpiriesDependencies {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
@@ -24,33 +29,33 @@ export interface ExpiriesModules {
    * Returns the median of the members' clocks in milliseconds since the epoch. Returns null if there are other members,
    * but none of them has reported its clock yet.
    */
-  readonly agreedMs: () => number | null;
+  readonly getClusterTimeMs: () => number | null;
   /** Returns the other members that are online. */
-  readonly heard: () => readonly NodeId[];
+  readonly listOnlineMembers: () => readonly NodeId[];
   /** Whether this node accepts writes, and the other members accept its records. */
-  readonly mayWrite: () => boolean;
+  readonly canWrite: () => boolean;
 }
 
 /** Converts TTLs to expiry times, and writes the tombstones when those times have passed. */
 export class Expiries {
-  readonly #dependencies: ExpiriesModules;
+  readonly #dependencies: ExpiriesDependencies;
   /**
    * Since when this node has been able to expire values, on the monotonic clock. Null if it is unable to, or if no
    * value has a TTL.
    */
   #activeSince: number | null = null;
 
-  constructor(dependencies: ExpiriesModules) {
+  constructor(dependencies: ExpiriesDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** Returns the entries of a write with each TTL replaced by an expiry time. */
-  dated(entries: readonly WriteEntry[]): readonly WriteEntry[] {
+  applyTtls(entries: readonly WriteEntry[]): readonly WriteEntry[] {
     if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
 
     // The later of the two times is used, so that a local clock that is behind does not shorten the TTL.
-    const { step, agreedMs } = this.#dependencies;
-    const nowMs = Math.ceil(Math.max(step.wallMs, agreedMs() ?? 0));
+    const { step, getClusterTimeMs } = this.#dependencies;
+    const nowMs = Math.ceil(Math.max(step.wallMs, getClusterTimeMs() ?? 0));
 
     return entries.map(({ ttlMs, ...entry }) => {
       if (entry.value === null || ttlMs === undefined) return entry;
@@ -59,16 +64,17 @@ export class Expiries {
   }
 
   /** Why this node currently does not expire values. Null if it does, or if no value has a TTL. */
-  get suspension(): string | null {
-    const { step, agreedMs, mayWrite, heard } = this.#dependencies;
+  get suspensionReason(): string | null {
+    const { step, getClusterTimeMs, canWrite, listOnlineMembers } = this.#dependencies;
     if (!this.#hasValuesWithTtl()) return null;
-    if (!mayWrite()) return 'this node cannot accept writes at the moment';
+    if (!canWrite()) return 'this node cannot accept writes at the moment';
 
-    const clusterTimeMs = agreedMs();
+    const clusterTimeMs = getClusterTimeMs();
     if (clusterTimeMs === null)
       return 'no other member has confirmed this node’s time since the node started';
 
-    const isAheadAndAlone = step.wallMs - clusterTimeMs > CLOCK_JUMP_MS && heard().length === 0;
+    const isAheadAndAlone =
+      step.wallMs - clusterTimeMs > CLOCK_JUMP_THRESHOLD_MS && listOnlineMembers().length === 0;
     return isAheadAndAlone
       ? 'this node’s clock is ahead of the time that the other members last confirmed'
       : null;
@@ -79,9 +85,9 @@ export class Expiries {
    *
    * @returns The new tombstones, which the caller must replicate like other writes.
    */
-  end(): readonly SignedRecord[] {
-    const { step, replica, rng, agreedMs, mayWrite } = this.#dependencies;
-    const clusterTimeMs = this.#hasValuesWithTtl() && mayWrite() ? agreedMs() : null;
+  expireDueValues(): readonly SignedRecord[] {
+    const { step, replica, rng, getClusterTimeMs, canWrite } = this.#dependencies;
+    const clusterTimeMs = this.#hasValuesWithTtl() && canWrite() ? getClusterTimeMs() : null;
     if (clusterTimeMs === null) {
       this.#activeSince = null;
       return [];
@@ -100,12 +106,12 @@ export class Expiries {
 
     const { deadlines } = replica;
     const tombstones: SignedRecord[] = [];
-    for (let attempt = 0; attempt < EXPIRED_MAX; attempt++) {
+    for (let attempt = 0; attempt < MAX_EXPIRIES_PER_TICK; attempt++) {
       const deadline =
-        deadlines.own.popDue(nowMs) ?? deadlines.others.popAnyDue(cutoffForOtherAuthorsMs, rng);
+        deadlines.own.popEarliestDue(nowMs) ?? deadlines.others.popRandomDue(cutoffForOtherAuthorsMs, rng);
       if (deadline === null) break;
       always(
-        deadline.atMs <= step.wallMs && deadline.atMs <= clusterTimeMs,
+        deadline.expiresAtMs <= step.wallMs && deadline.expiresAtMs <= clusterTimeMs,
         'no value expires before its time',
       );
 
@@ -126,8 +132,8 @@ export class Expiries {
 
   /** Returns this node's position, counted from 1, among the online members sorted by id. */
   #computeTurn(): number {
-    const { self, heard } = this.#dependencies;
-    const earlierMembers = heard().filter((id) => id < self);
-    return Math.min(EXPIRY_TURNS_MAX, 1 + earlierMembers.length);
+    const { self, listOnlineMembers } = this.#dependencies;
+    const earlierMembers = listOnlineMembers().filter((id) => id < self);
+    return Math.min(MAX_EXPIRY_TURNS, 1 + earlierMembers.length);
   }
 }

@@ -9,24 +9,24 @@
  */
 export interface UpkeepOptions {
   /** How long a peer's report of its clock remains valid. Default 30000 ms. */
-  readonly clockFreshMs: number;
+  readonly maxClockReportAgeMs: number;
   /**
    * If the timestamps of the records are ahead of the local clock and no peer confirms that clock, the node trusts the
    * clock after this long. Default 30000 ms. Running peers have reported their clocks by then, and a node that is alone
    * accepts writes within a minute.
    */
-  readonly unprovenMs: number;
+  readonly trustUnconfirmedClockAfterMs: number;
   /**
    * How long the node waits after a clock correction before it rewrites its own records that have future timestamps.
    * Default 5000 ms, because an anti-entropy session takes less than a second, and may be delayed by up to four
    * seconds.
    */
-  readonly restampAfterMs: number;
+  readonly timestampRewriteDelayMs: number;
   /**
    * How many of its own records the node rewrites in one tick. Default 1000, an estimate. This takes about 100 ms, plus
    * 2 µs for each record in the store.
    */
-  readonly restampMax: number;
+  readonly maxTimestampRewritesPerTick: number;
   /**
    * A tombstone that every member has is collected once its timestamp is this old. Default 10000 ms, so that all
    * members collect the tombstone at about the same time.
@@ -43,17 +43,17 @@ export interface UpkeepOptions {
    * requires that no member has been down for `minAllOnlineMs`. Otherwise a tombstone is kept for the grace period
    * (`graceMs`). Default one hour, an estimate.
    */
-  readonly collectUnseenAfterMs: number;
+  readonly largeClusterCollectAfterMs: number;
   /**
    * How long all members of a large cluster must have been online before `largeClusterCollectAfterMs` applies. Default
    * 60000 ms, by which time a returning member has caught up.
    */
-  readonly wholeMs: number;
+  readonly minAllOnlineMs: number;
   /**
    * How many tombstones are collected in one batch. Default 500, which takes about 20 ms. Lowering it makes a busy node
    * fall behind.
    */
-  readonly collectMax: number;
+  readonly collectBatchSize: number;
   /**
    * The pause after a full batch of tombstones. Default 5 ms, an estimate. Raising it leaves more time for requests,
    * but lowers the rate of deletes that a node can sustain.
@@ -69,7 +69,7 @@ export interface UpkeepOptions {
    * 32 values, which is what the rate allows between two ticks of an idle node. Raising it delays heartbeats on a slow
    * disk.
    */
-  readonly scrubTickBytesMax: number;
+  readonly maxScrubBytesPerTick: number;
   /**
    * The pause between two passes of the scrub. Default 60000 ms, an estimate. The pause must be far longer than a flush
    * to disk, or a value that has not been flushed yet counts as damaged.
@@ -78,18 +78,18 @@ export interface UpkeepOptions {
 }
 
 export const UPKEEP_DEFAULTS: UpkeepOptions = {
-  clockFreshMs: 30_000,
-  unprovenMs: 30_000,
-  restampAfterMs: 5_000,
-  restampMax: 1_000,
+  maxClockReportAgeMs: 30_000,
+  trustUnconfirmedClockAfterMs: 30_000,
+  timestampRewriteDelayMs: 5_000,
+  maxTimestampRewritesPerTick: 1_000,
   collectAfterMs: 10_000,
   collectEveryMs: 4_000,
-  collectUnseenAfterMs: 3_600_000,
-  wholeMs: 60_000,
-  collectMax: 500,
+  largeClusterCollectAfterMs: 3_600_000,
+  minAllOnlineMs: 60_000,
+  collectBatchSize: 500,
   collectPauseMs: 5,
   scrubBytesPerSecond: 262_144,
-  scrubTickBytesMax: 131_072,
+  maxScrubBytesPerTick: 131_072,
   scrubPauseMs: 60_000,
 };
 
@@ -99,12 +99,12 @@ export const UPKEEP_DEFAULTS: UpkeepOptions = {
  * The wall clock counts as having jumped if it has moved this far relative to the monotonic clock. An estimate. The
  * adjustments that NTP makes are smaller.
  */
-export const CLOCK_JUMP_MS = 5_000;
+export const CLOCK_JUMP_THRESHOLD_MS = 5_000;
 /**
  * A clock report that arrives this soon after a jump may be outdated, because it may have waited in a socket while the
  * machine was asleep. An estimate. Raising it lets a node whose clock was set incorrectly accept writes for longer.
  */
-export const JUMP_BACKLOG_MS = 1_000;
+export const STALE_CLOCK_REPORT_WINDOW_MS = 1_000;
 
 // ── record-filter.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -112,7 +112,7 @@ export const JUMP_BACKLOG_MS = 1_000;
  * How many authors of records a node tracks. The value is four times the number of members that a node remembers. Each
  * author takes about 300 bytes.
  */
-export const AUTHORS_MAX = 16_384;
+export const MAX_TRACKED_AUTHORS = 16_384;
 
 // ── refusals.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -120,15 +120,15 @@ export const AUTHORS_MAX = 16_384;
  * How many refused records are remembered, which takes about 20 MB. Further records are requested and refused again in
  * every anti-entropy session.
  */
-export const REFUSED_MAX = 100_000;
+export const MAX_REFUSED_RECORDS = 100_000;
 /** How many authors of refused records are remembered. A malicious member can invent any number of authors. */
-export const REFUSED_AUTHORS_MAX = 4_096;
+export const MAX_REFUSED_AUTHORS = 4_096;
 /**
  * While tombstones are waiting to be collected, records that were refused for their timestamp or key are requested
  * again at this interval. An estimate. Raising it delays the collection. Lowering it makes a member with a wrong clock
  * send its records more often.
  */
-export const REFUSED_RETRY_MS = 60_000;
+export const REFUSAL_RETRY_INTERVAL_MS = 60_000;
 
 // ── sibling-limiter.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -136,19 +136,19 @@ export const REFUSED_RETRY_MS = 60_000;
  * The longest random delay before a node resolves a conflict with too many records. Gossip takes about 20 ms, so most
  * nodes receive another node's resolution first. Raising it makes the key refuse further concurrent records for longer.
  */
-export const RESOLVE_WAIT_MAX_MS = 500;
+export const MAX_RESOLUTION_DELAY_MS = 500;
 /**
  * How many keys with too many concurrent records are tracked at once. A key that does not fit is tracked when its next
  * concurrent record arrives.
  */
-export const CROWDED_KEYS_MAX = 10_000;
+export const MAX_PENDING_RESOLUTIONS = 10_000;
 /** How many conflicts are resolved in one tick. This takes about 10 ms. */
-export const RESOLVED_MAX = 100;
+export const MAX_RESOLUTIONS_PER_TICK = 100;
 
 // ── repair.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** How many records one repair request asks for. They take at most 2 MiB. */
-export const REPAIR_WANTED_MAX = 32;
+export const REPAIR_BATCH_SIZE = 32;
 /**
  * The pause after no member could supply the records. An estimate. The members that have the records may be offline for
  * a long time.
@@ -158,9 +158,9 @@ export const REPAIR_PAUSE_MS = 5_000;
 // ── scrub.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A value counts as at least this many bytes, because the disk reads whole pages. */
-export const SCRUB_VALUE_BYTES_MIN = 4_096;
+export const MIN_SCRUB_VALUE_COST_BYTES = 4_096;
 /** Visiting a key counts as reading this many bytes, so that one tick visits at most 1,024 keys with small values. */
-export const SCRUB_KEY_BYTES = 128;
+export const SCRUB_KEY_COST_BYTES = 128;
 
 // ── expiries.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -170,6 +170,6 @@ export const SCRUB_KEY_BYTES = 128;
  */
 export const EXPIRY_TURN_MS = 1_000;
 /** No node waits for more turns than this, however many members a malicious member invents. An estimate. */
-export const EXPIRY_TURNS_MAX = 16;
+export const MAX_EXPIRY_TURNS = 16;
 /** How many values are expired in one tick. This took 25 ms on a busy machine. Raising it delays heartbeats. */
-export const EXPIRED_MAX = 200;
+export const MAX_EXPIRIES_PER_TICK = 200;

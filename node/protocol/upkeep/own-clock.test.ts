@@ -1,4 +1,4 @@
-import { judgeClock } from './own-clock.ts';
+import { evaluateClock } from './own-clock.ts';
 
 describe('the verdict on our own clock', () => {
   const table: readonly (readonly [string, readonly number[], boolean])[] = [
@@ -15,10 +15,10 @@ describe('the verdict on our own clock', () => {
   ];
 
   it.each(table)('%s', (_name, offsets, isSane) => {
-    expect(judgeClock(offsets, 60_000).isSane).toBe(isSane);
+    expect(evaluateClock(offsets, 60_000).isSane).toBe(isSane);
   });
 
   it('says how far we are off', () => {
-    expect(judgeClock([-90_000, -90_010], 60_000).offsetMs).toBe(90_000);
+    expect(evaluateClock([-90_000, -90_010], 60_000).offsetMs).toBe(90_000);
   });
 });

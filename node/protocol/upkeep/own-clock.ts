@@ -22,17 +22,17 @@ import { isTooFarAhead } from '../state/clock.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { CLOCK_JUMP_MS, JUMP_BACKLOG_MS, type UpkeepOptions } from './options.ts';
+import { CLOCK_JUMP_THRESHOLD_MS, STALE_CLOCK_REPORT_WINDOW_MS, type UpkeepOptions } from './options.ts';
 
-export interface OwnClockModules {
+export interface OwnClockDependencies {
   readonly step: Step;
   readonly replica: Replica;
   /** Whether this node has met other members, even if they are offline now. */
   readonly hasMembers: () => boolean;
   /** Whether this peer's clock counts when the local clock is evaluated. */
-  readonly mayJudge: (id: NodeId) => boolean;
+  readonly canVote: (id: NodeId) => boolean;
   /** Whether this node accepts no writes, for a reason other than its clock. */
-  readonly isRetired: () => boolean;
+  readonly areWritesStopped: () => boolean;
 }
 
 /** A reading of a wall clock, in a form that stays valid as time passes. */
@@ -47,7 +47,7 @@ interface ClockReading {
  * milliseconds on the monotonic clock unless stated otherwise.
  */
 export class OwnClock {
-  readonly #dependencies: OwnClockModules;
+  readonly #dependencies: OwnClockDependencies;
   readonly #options: UpkeepOptions;
   readonly #maxSkewMs: number;
   readonly #peerClocks = new Map<NodeId, ClockReading>();
@@ -65,7 +65,7 @@ export class OwnClock {
   #isTied = false;
 
   /** @param maxSkewMs How far clocks may differ. A node refuses a timestamp that is further ahead of its clock. */
-  constructor(dependencies: OwnClockModules, options: UpkeepOptions, maxSkewMs: number) {
+  constructor(dependencies: OwnClockDependencies, options: UpkeepOptions, maxSkewMs: number) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#maxSkewMs = maxSkewMs;
@@ -76,14 +76,14 @@ export class OwnClock {
   }
 
   /** Stores the time that a peer has reported, in milliseconds since the epoch. */
-  onReport(id: NodeId, peerWallMs: number): void {
+  onPeerTime(id: NodeId, peerWallMs: number): void {
     const { now } = this.#dependencies.step;
     this.#detectJump();
     this.#peerClocks.set(id, { monotonicOffsetMs: peerWallMs - now, observedAt: now });
   }
 
   /** Whether the peer would accept the record's timestamp. Returns true if the peer has never reported its clock. */
-  isTakenBy(id: NodeId, { stamp }: SignedRecord): boolean {
+  isAcceptedByPeer(id: NodeId, { stamp }: SignedRecord): boolean {
     const peerClock = this.#peerClocks.get(id);
     const peerWallMs =
       peerClock === undefined ? Infinity : peerClock.monotonicOffsetMs + this.#dependencies.step.now;
@@ -91,14 +91,14 @@ export class OwnClock {
   }
 
   /** Whether the peer's clock agrees with the local clock, or null if the peer has never reported its clock. */
-  isSharedBy(id: NodeId): boolean | null {
+  isInSyncWithPeer(id: NodeId): boolean | null {
     const peerClock = this.#peerClocks.get(id);
     if (peerClock === undefined) return null;
     return Math.abs(this.#computeOffsetFromLocalMs(peerClock)) <= this.#maxSkewMs;
   }
 
   /** Returns the result of the comparison with the peers, unless the only problem is that the timestamps are ahead. */
-  report(): ClockReport {
+  getReport(): ClockReport {
     const timestampLeadMs = this.#getTimestampLeadMs();
     if (!this.#verdict.isSane || timestampLeadMs <= this.#maxSkewMs)
       return { ...this.#verdict, against: 'peers' };
@@ -110,13 +110,13 @@ export class OwnClock {
    *
    * @returns The records that this node has rewritten, which the caller must replicate like other writes.
    */
-  judge(): readonly SignedRecord[] {
+  evaluate(): readonly SignedRecord[] {
     const { step, hasMembers } = this.#dependencies;
     this.#detectJump();
 
     // Reports from before a jump count only if they help to confirm the clock.
     const { allOffsetsMs, offsetsSinceJumpMs } = this.#collectPeerOffsets();
-    const isConfirmed = judgeClock(allOffsetsMs, this.#maxSkewMs).isSane;
+    const isConfirmed = evaluateClock(allOffsetsMs, this.#maxSkewMs).isSane;
     const peerOffsetsMs = isConfirmed ? allOffsetsMs : offsetsSinceJumpMs;
 
     const aheadCount = peerOffsetsMs.filter((offsetMs) => offsetMs > this.#maxSkewMs).length;
@@ -126,7 +126,7 @@ export class OwnClock {
     // While no peer reports its clock, the last verdict stays in force.
     if (peerOffsetsMs.length === 0 && hasMembers()) return this.#repairTimestamps(false);
 
-    this.#setVerdict(judgeClock(peerOffsetsMs, this.#maxSkewMs));
+    this.#setVerdict(evaluateClock(peerOffsetsMs, this.#maxSkewMs));
     const medianWallMs = step.wallMs - this.#verdict.offsetMs;
     this.#clusterTimeOffsetMs = medianWallMs - step.now;
     return this.#repairTimestamps(isConfirmed);
@@ -143,26 +143,26 @@ export class OwnClock {
    *
    * @returns Null if there are other members, but none of them has reported its clock since this node started.
    */
-  agreedMs(): number | null {
+  getClusterTimeMs(): number | null {
     if (this.#clusterTimeOffsetMs === null) return null;
     return this.#clusterTimeOffsetMs + this.#dependencies.step.now;
   }
 
   /** Call this before a write. It calls `evaluate` if the local clock may have been set since the last tick. */
-  judgeIfSet(): readonly SignedRecord[] {
+  evaluateIfNeeded(): readonly SignedRecord[] {
     const mayHaveChanged = this.#isTied || this.#getTimestampLeadMs() > this.#maxSkewMs;
-    return mayHaveChanged ? this.judge() : [];
+    return mayHaveChanged ? this.evaluate() : [];
   }
 
   /** Returns how far each peer's clock is ahead of the local clock, for the peers that have reported recently. */
   #collectPeerOffsets(): { allOffsetsMs: number[]; offsetsSinceJumpMs: number[] } {
-    const { step, mayJudge } = this.#dependencies;
+    const { step, canVote } = this.#dependencies;
     const allOffsetsMs: number[] = [];
     const offsetsSinceJumpMs: number[] = [];
     for (const [id, peerClock] of this.#peerClocks) {
-      if (step.now - peerClock.observedAt >= this.#options.clockFreshMs) continue;
+      if (step.now - peerClock.observedAt >= this.#options.maxClockReportAgeMs) continue;
       // mutation point: clock-votes
-      if (!mayJudge(id)) continue;
+      if (!canVote(id)) continue;
 
       const offsetMs = this.#computeOffsetFromLocalMs(peerClock);
       allOffsetsMs.push(offsetMs);
@@ -183,17 +183,17 @@ export class OwnClock {
     const currentOffsetMs = wallMs - now;
     const previous = this.#localClock ?? { monotonicOffsetMs: currentOffsetMs, observedAt: now };
 
-    const hasOffsetChanged = Math.abs(currentOffsetMs - previous.monotonicOffsetMs) > CLOCK_JUMP_MS;
+    const hasOffsetChanged = Math.abs(currentOffsetMs - previous.monotonicOffsetMs) > CLOCK_JUMP_THRESHOLD_MS;
     // A long pause counts as a jump too. It does not change the offset, because the monotonic clock keeps running while
     // a process is frozen.
-    const hasPausedLong = now - previous.observedAt > this.#options.clockFreshMs;
+    const hasPausedLong = now - previous.observedAt > this.#options.maxClockReportAgeMs;
     if (!hasOffsetChanged && !hasPausedLong) {
       this.#localClock = { monotonicOffsetMs: previous.monotonicOffsetMs, observedAt: now };
       return;
     }
 
     this.#localClock = { monotonicOffsetMs: currentOffsetMs, observedAt: now };
-    this.#reportsReliableSince = now + JUMP_BACKLOG_MS;
+    this.#reportsReliableSince = now + STALE_CLOCK_REPORT_WINDOW_MS;
     this.#setVerdict({ isSane: true, offsetMs: 0 });
   }
 
@@ -209,22 +209,25 @@ export class OwnClock {
    * @returns The records that have been rewritten.
    */
   #repairTimestamps(isClockConfirmed: boolean): readonly SignedRecord[] {
-    const { step, replica, isRetired } = this.#dependencies;
-    if (!this.#verdict.isSane || this.#isTied || isRetired()) return [];
+    const { step, replica, areWritesStopped } = this.#dependencies;
+    if (!this.#verdict.isSane || this.#isTied || areWritesStopped()) return [];
 
     this.#resetLogicalClockIfAhead(isClockConfirmed);
 
     const isRewriteDue = this.#rewriteDueAt !== null && step.now >= this.#rewriteDueAt;
     if (!isRewriteDue || !isClockConfirmed) return [];
 
-    const rewrittenRecords = replica.restamp(step.wallMs, this.#options.restampMax);
+    const rewrittenRecords = replica.correctTimestamps(
+      step.wallMs,
+      this.#options.maxTimestampRewritesPerTick,
+    );
     if (rewrittenRecords.length === 0) this.#rewriteDueAt = null;
     return rewrittenRecords;
   }
 
   #resetLogicalClockIfAhead(isClockConfirmed: boolean): void {
     const { step, replica } = this.#dependencies;
-    const { unprovenMs, restampAfterMs } = this.#options;
+    const { trustUnconfirmedClockAfterMs, timestampRewriteDelayMs } = this.#options;
     const leadMs = this.#getTimestampLeadMs();
     if (leadMs <= this.#maxSkewMs) {
       this.#timestampsAheadSince = null;
@@ -233,13 +236,13 @@ export class OwnClock {
 
     if (!isClockConfirmed) {
       this.#timestampsAheadSince ??= step.now;
-      if (step.now - this.#timestampsAheadSince < unprovenMs) return;
+      if (step.now - this.#timestampsAheadSince < trustUnconfirmedClockAfterMs) return;
     }
 
     const ownFutureRecordCount = replica.resetClock(step.wallMs);
     step.emit({ type: 'stamps', leadMs, own: ownFutureRecordCount });
     this.#timestampsAheadSince = null;
-    if (ownFutureRecordCount > 0) this.#rewriteDueAt = step.now + restampAfterMs;
+    if (ownFutureRecordCount > 0) this.#rewriteDueAt = step.now + timestampRewriteDelayMs;
   }
 
   /** Returns how far the logical clock, which issues the timestamps, is ahead of the wall clock. */
@@ -250,16 +253,17 @@ export class OwnClock {
 }
 
 /** The message for a client whose write with a time-to-live is refused because of a tie. */
-export const TIED_CLOCKS =
+export const TIED_CLOCKS_MESSAGE =
   "half of the members' clocks are ahead of this node's, so a time-to-live could end too early";
 
 /** Describes for an operator what is wrong with the clock. */
-export function describeClock({ offsetMs, against }: ClockReport): string {
+export function describeClockProblem({ offsetMs, against }: ClockReport): string {
   const seconds = Math.round(Math.abs(offsetMs) / 1_000);
   const direction = offsetMs < 0 ? 'behind' : 'ahead of';
   return against === 'peers'
     ? `this node's clock is ${seconds} s ${direction} its peers'`
-    : `this node's clock is ${seconds} s behind the timestamps of its records, and the other members have not confirmed its time`;
+    : `this node's clock is ${seconds} s behind the timestamps of its records, and the other members have not ` +
+        'confirmed its time';
 }
 
 /** The result of comparing the local clock with the median of all clocks. */
@@ -281,7 +285,7 @@ export interface ClockVerdict {
  * @param maxSkewMs How far the local clock may be from the median.
  * @see Lamport and Melliar-Smith, 1985
  */
-export function judgeClock(peerOffsetsMs: readonly number[], maxSkewMs: number): ClockVerdict {
+export function evaluateClock(peerOffsetsMs: readonly number[], maxSkewMs: number): ClockVerdict {
   // The local clock has the offset 0.
   const sortedOffsetsMs = [0, ...peerOffsetsMs].toSorted((a, b) => a - b);
   const lowerMiddleIndex = Math.floor((sortedOffsetsMs.length - 1) / 2);

@@ -9,32 +9,32 @@
 import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
-import { contenders } from '../state/key-view.ts';
+import { listCompetingRecords } from '../state/key-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
-import { isInPlace } from '../state/reserved.ts';
+import { isAuthorAllowed } from '../state/reserved.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import type { SiblingLimiter } from './sibling-limiter.ts';
-import { AUTHORS_MAX, REFUSED_RETRY_MS } from './options.ts';
+import { MAX_TRACKED_AUTHORS, REFUSAL_RETRY_INTERVAL_MS } from './options.ts';
 import type { Refusals } from './refusals.ts';
 
-export interface Merged {
+export interface RecordFilterResult {
   /** The records that have just become part of the local state. */
-  readonly fresh: readonly SignedRecord[];
+  readonly newRecords: readonly SignedRecord[];
   /** How many records were refused for now. */
   readonly refused: number;
   /** The positions, in ascending order, of the records that newer records had already replaced. */
   readonly covered: readonly number[];
 }
 
-export interface RecordFilterModules {
+export interface RecordFilterDependencies {
   /** Whether this node is in contact with the given node, or counts it as a member. */
-  readonly isMet: (id: NodeId) => boolean;
+  readonly isKnownNode: (id: NodeId) => boolean;
   /**
    * Called when a peer has sent a deleted value, which shows that the peer lacks the tombstone (the record of the
    * delete) that this node had already garbage-collected.
    */
-  readonly lacksTombstone: (id: NodeId) => void;
+  readonly onPeerLacksTombstone: (id: NodeId) => void;
 }
 
 /** Every new record of a conflict is reported up to this many records. After that, only each doubling is reported. */
@@ -46,7 +46,7 @@ export class RecordFilter {
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly siblingLimiter: SiblingLimiter;
-  readonly #dependencies: RecordFilterModules;
+  readonly #dependencies: RecordFilterDependencies;
   /**
    * Since when refused records have been blocking the collection of tombstones, in milliseconds on the monotonic clock.
    * Null if they are not blocking it.
@@ -58,7 +58,7 @@ export class RecordFilter {
     replica: Replica,
     refusals: Refusals,
     siblingLimiter: SiblingLimiter,
-    dependencies: RecordFilterModules,
+    dependencies: RecordFilterDependencies,
   ) {
     this.#dependencies = dependencies;
     this.#step = step;
@@ -72,17 +72,17 @@ export class RecordFilter {
    *
    * @param lung The transport over which the records arrived, which the events include.
    */
-  merge(records: readonly VerifiedRecord[], sender: NodeId, lung: LungName): Merged {
+  merge(records: readonly VerifiedRecord[], sender: NodeId, lung: LungName): RecordFilterResult {
     const newRecords: SignedRecord[] = [];
     const replacedPositions: number[] = [];
     let refusedCount = 0;
 
     // mutation point: admit-each
     for (const [position, record] of records.entries()) {
-      const isAuthorAllowedToWriteKey = isInPlace(record);
+      const isAuthorAllowedToWriteKey = isAuthorAllowed(record);
       if (!isAuthorAllowedToWriteKey) {
         refusedCount += 1;
-        const isNewRefusal = this.#refusals.addOutOfPlace(record);
+        const isNewRefusal = this.#refusals.addForbiddenRecord(record);
         if (isNewRefusal) this.#emitRefusal(sender, lung, 'reserved_key');
         continue;
       }
@@ -100,7 +100,7 @@ export class RecordFilter {
           break;
         case 'ahead': {
           refusedCount += 1;
-          const isNewRefusal = this.#refusals.add(record);
+          const isNewRefusal = this.#refusals.addFutureRecord(record);
           if (isNewRefusal) this.#emitRefusal(sender, lung, 'stamp_too_far_ahead');
           break;
         }
@@ -118,11 +118,11 @@ export class RecordFilter {
     }
 
     // Merging a deleted value restores its collected tombstone, because the sender still needs that tombstone.
-    const revivedTombstones = this.#replica.evidence.drainRevived();
-    if (revivedTombstones.length > 0) this.#dependencies.lacksTombstone(sender);
+    const revivedTombstones = this.#replica.replacementChecker.drainRevived();
+    if (revivedTombstones.length > 0) this.#dependencies.onPeerLacksTombstone(sender);
     newRecords.push(...revivedTombstones);
 
-    return { fresh: newRecords, refused: refusedCount, covered: replacedPositions };
+    return { newRecords, refused: refusedCount, covered: replacedPositions };
   }
 
   /**
@@ -130,9 +130,9 @@ export class RecordFilter {
    *
    * @returns Whether previously refused records should be requested again.
    */
-  mayAcceptMore(): boolean {
+  expireRefusals(): boolean {
     const hasSpaceAgain = this.#refusals.lacksSpace && this.#replica.quotas.hasHeadroom();
-    if (hasSpaceAgain) this.#refusals.forgetNoSpace();
+    if (hasSpaceAgain) this.#refusals.forgetSpaceRefusals();
 
     // A retry passes a time far in the future, which expires all refusals except those for lack of space.
     const expiryTimeMs = this.#advanceRetryTimer() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
@@ -146,14 +146,14 @@ export class RecordFilter {
    */
   #advanceRetryTimer(): boolean {
     const { now } = this.#step;
-    const isCollectionBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.size > 0;
+    const isCollectionBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.rangeCount > 0;
     if (!isCollectionBlocked) {
       this.#collectionBlockedSince = null;
       return false;
     }
 
     this.#collectionBlockedSince ??= now;
-    const isRetryDue = now - this.#collectionBlockedSince >= REFUSED_RETRY_MS;
+    const isRetryDue = now - this.#collectionBlockedSince >= REFUSAL_RETRY_INTERVAL_MS;
     if (isRetryDue) this.#collectionBlockedSince = null;
     return isRetryDue;
   }
@@ -169,10 +169,10 @@ export class RecordFilter {
   /** An author is remembered forever, so the number of authors is limited. Known nodes are exempt from the limit. */
   #wouldExceedAuthorLimit(author: NodeId): boolean {
     const { vector } = this.#replica;
-    if (vector.authorCount < AUTHORS_MAX) return false;
+    if (vector.authorCount < MAX_TRACKED_AUTHORS) return false;
 
-    const isNewAuthor = vector.last(author) === 0;
-    return isNewAuthor && !this.#dependencies.isMet(author);
+    const isNewAuthor = vector.getLastSequence(author) === 0;
+    return isNewAuthor && !this.#dependencies.isKnownNode(author);
   }
 
   /** @param cause `full` if the node has no space, or `crowded` if the key has too many concurrent records. */
@@ -184,20 +184,20 @@ export class RecordFilter {
   ): void {
     if (cause === 'crowded') {
       // The limiter may not know the key yet, because the conflict may date from before this node's start.
-      const liveRecords = this.#replica.live(record.key, 'stub');
+      const liveRecords = this.#replica.getLiveRecords(record.key, 'stub');
       this.siblingLimiter.track(record.key, liveRecords.length);
     }
 
-    const isNewRefusal = this.#refusals.addNoSpace(record);
+    const isNewRefusal = this.#refusals.addRecordWithoutSpace(record);
     if (isNewRefusal) this.#emitRefusal(sender, lung, cause === 'full' ? 'state_full' : 'too_many_siblings');
   }
 
   /** If the key has several concurrent records, reports the conflict and informs the sibling limiter. */
   #checkForConflict(key: string): void {
-    const liveRecords = this.#replica.live(key, 'stub');
+    const liveRecords = this.#replica.getLiveRecords(key, 'stub');
     if (liveRecords.length < 2) return;
 
-    const conflictSize = contenders(liveRecords).length;
+    const conflictSize = listCompetingRecords(liveRecords).length;
     const isPowerOfTwo = Number.isInteger(Math.log2(conflictSize));
     const isReportedSize = conflictSize <= MAX_ALWAYS_REPORTED_CONFLICT_SIZE || isPowerOfTwo;
     if (conflictSize >= 2 && isReportedSize)

@@ -8,34 +8,34 @@ const AUTHOR = testIdentity(9).id;
 describe('forgetting a refused record', () => {
   it.each<[string, (refusals: Refusals) => unknown]>([
     ['its time has come', (refusals) => refusals.expire(1)],
-    ['there is room again', (refusals) => refusals.forgetNoSpace()],
+    ['there is room again', (refusals) => refusals.forgetSpaceRefusals()],
   ])('does not add the dots of all others anew when %s', (_, forget) => {
     const refusals = new Refusals(0);
-    for (let n = 1; n <= 1_000; n += 1) refusals.add(recordOf(2 * n, n));
-    refusals.addNoSpace(recordOf(5_000, 0));
+    for (let n = 1; n <= 1_000; n += 1) refusals.addFutureRecord(recordOf(2 * n, n));
+    refusals.addRecordWithoutSpace(recordOf(5_000, 0));
     expect(dotsAddedBy(() => forget(refusals))).toBeLessThan(10);
-    expect(refusals.dots.count).toBe(1_000);
+    expect(refusals.dots.dotCount).toBe(1_000);
   });
 
   it('keeps a dot that another refused record has too', () => {
     const refusals = new Refusals(0);
-    refusals.add(recordOf(1, 10));
-    refusals.add(recordOf(1, 20));
+    refusals.addFutureRecord(recordOf(1, 10));
+    refusals.addFutureRecord(recordOf(1, 20));
     expect(refusals.expire(10)).toBe(true);
-    expect(refusals.dots.count).toBe(1);
+    expect(refusals.dots.dotCount).toBe(1);
     expect(refusals.expire(19)).toBe(false);
     expect(refusals.expire(20)).toBe(true);
-    expect(refusals.dots.count).toBe(0);
+    expect(refusals.dots.dotCount).toBe(0);
   });
 
   it('keeps a dot until there is room if its record was also crowded out', () => {
     const refusals = new Refusals(0);
-    refusals.add(recordOf(1, 10));
-    refusals.addNoSpace(recordOf(1, 10));
+    refusals.addFutureRecord(recordOf(1, 10));
+    refusals.addRecordWithoutSpace(recordOf(1, 10));
     refusals.expire(10);
-    expect(refusals.dots.count).toBe(1);
-    refusals.forgetNoSpace();
-    expect(refusals.dots.count).toBe(0);
+    expect(refusals.dots.dotCount).toBe(1);
+    refusals.forgetSpaceRefusals();
+    expect(refusals.dots.dotCount).toBe(0);
   });
 });
 

@@ -11,7 +11,7 @@
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './options.ts';
+import { MAX_REFUSED_AUTHORS, MAX_REFUSED_RECORDS } from './options.ts';
 
 interface Refusal {
   readonly dot: Dot;
@@ -51,23 +51,24 @@ export class Refusals {
   }
 
   /** Adds a record whose timestamp is too far ahead. Returns whether the refusal is new. */
-  add(record: SignedRecord): boolean {
+  addFutureRecord(record: SignedRecord): boolean {
     return this.#remember(record, record.stamp.wallMs - this.#maxSkewMs);
   }
 
   /** Adds a record whose author is not allowed to write its key. Returns whether the refusal is new. */
-  addOutOfPlace(record: SignedRecord): boolean {
+  addForbiddenRecord(record: SignedRecord): boolean {
     return this.#remember(record, ONLY_ON_FORCED_RETRY);
   }
 
   /** Adds a record for which there is no space. Returns whether the refusal is new. */
-  addNoSpace(record: SignedRecord): boolean {
+  addRecordWithoutSpace(record: SignedRecord): boolean {
     this.#peersWithoutRefusedRecords.clear();
     const isNewRefusal = !this.#noSpaceDots.has(record.dot);
 
-    const { authorCount, size: rangeCount } = this.#noSpaceDots;
-    const canTrackAuthor = authorCount < REFUSED_AUTHORS_MAX || this.#noSpaceDots.last(record.dot.author) > 0;
-    if (canTrackAuthor && rangeCount < REFUSED_MAX) {
+    const { authorCount, rangeCount } = this.#noSpaceDots;
+    const canTrackAuthor =
+      authorCount < MAX_REFUSED_AUTHORS || this.#noSpaceDots.getLastSequence(record.dot.author) > 0;
+    if (canTrackAuthor && rangeCount < MAX_REFUSED_RECORDS) {
       this.#noSpaceDots.add(record.dot);
       this.#refusedDots.add(record.dot);
     }
@@ -78,23 +79,23 @@ export class Refusals {
 
   /** True if this node lacks records because it had no space for them. */
   get lacksSpace(): boolean {
-    return this.#noSpaceDots.count > 0;
+    return this.#noSpaceDots.dotCount > 0;
   }
 
   /**
    * Records that a comparison of all records has found no refused record on this peer. The mark lasts until the next
    * record is refused for lack of space.
    */
-  markCleared(id: NodeId): void {
+  markPeerFreeOfRefusedRecords(id: NodeId): void {
     if (this.lacksSpace) this.#peersWithoutRefusedRecords.add(id);
   }
 
-  isCleared(id: NodeId): boolean {
+  isPeerFreeOfRefusedRecords(id: NodeId): boolean {
     return this.#peersWithoutRefusedRecords.has(id);
   }
 
   /** Forgets the refusals for lack of space. Call this when there is space again, or no peer has those records. */
-  forgetNoSpace(): void {
+  forgetSpaceRefusals(): void {
     if (!this.lacksSpace) return;
 
     const releasedDots = this.#noSpaceDots;
@@ -105,7 +106,7 @@ export class Refusals {
   /** Remembers a refusal unless the map is full. Returns false if the record was already remembered. */
   #remember({ id, dot }: SignedRecord, acceptableAtMs: number): boolean {
     if (this.#refusalsById.has(id)) return false;
-    if (this.#refusalsById.size >= REFUSED_MAX) return true;
+    if (this.#refusalsById.size >= MAX_REFUSED_RECORDS) return true;
 
     this.#refusalsById.set(id, { dot, acceptableAtMs });
     this.#refusedDots.add(dot);
@@ -138,8 +139,8 @@ export class Refusals {
     // Adding dots to a vector is fastest in ascending order.
     forgottenDots.sort((a, b) => a.sequence - b.sequence);
     for (const dot of forgottenDots) releasedDots.add(dot);
-    const removableDots = releasedDots.without(this.#noSpaceDots);
-    this.#refusedDots = this.#refusedDots.without(removableDots);
+    const removableDots = releasedDots.subtract(this.#noSpaceDots);
+    this.#refusedDots = this.#refusedDots.subtract(removableDots);
 
     this.#nextAcceptableAtMs = Infinity;
     for (const { dot, acceptableAtMs } of this.#refusalsById.values()) {

@@ -50,7 +50,7 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
   const repair = new Repair({
     step,
     bodies: {
-      lost: (from: number, count: number) => lost.slice(from, from + count),
+      listLostIds: (from: number, count: number) => lost.slice(from, from + count),
       unreachableCount: 0,
       get lostCount() {
         return lost.length;
@@ -58,19 +58,19 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
     },
     scrub: { advance: () => undefined },
     exchanges: {
-      fetch: (peer, _lung, want) => {
+      requestRecords: (peer, _lung, want) => {
         asked.push({ peer, atMs: step.now, want: want.length });
         answer(want);
       },
     },
-    reach: { lungFor: (id) => (id === SILENT ? null : 'p2p') },
-    ids: () => MEMBERS,
+    reach: { chooseLung: (id) => (id === SILENT ? null : 'p2p') },
+    listPeerIds: () => MEMBERS,
   });
   const ask = (atMs: number, isAnswered = true): void => {
     step.begin({ wallMs: 0, monotonicMs: atMs });
     const before = asked.length;
-    repair.tick();
-    if (isAnswered && asked.length > before) repair.answered();
+    repair.onTick();
+    if (isAnswered && asked.length > before) repair.onRequestFinished();
   };
   return { asked, ask };
 }

@@ -9,25 +9,25 @@ import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { ReadView } from '../read-view.ts';
-import type { Bodies } from '../state/memory/bodies.ts';
+import type { RecordBodies } from '../state/memory/record-bodies.ts';
 import type { Step } from '../step.ts';
-import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './options.ts';
+import { REPAIR_PAUSE_MS, REPAIR_BATCH_SIZE } from './options.ts';
 
-export interface RepairModules {
+export interface RepairDependencies {
   readonly step: Step;
   /** Tracks the large records whose bytes are kept on disk, and which of them are lost. */
-  readonly bodies: Pick<Bodies, 'lost' | 'lostCount' | 'unreachableCount'>;
+  readonly bodies: Pick<RecordBodies, 'listLostIds' | 'lostCount' | 'unreachableCount'>;
   readonly scrub: { advance(): void };
   /** Sends the requests. When a request has succeeded or failed, the core calls `Repair.onRequestFinished`. */
-  readonly exchanges: { fetch(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void };
+  readonly exchanges: { requestRecords(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void };
   /** Finds the lung (transport) over which a peer can be reached. */
-  readonly reach: { lungFor(id: NodeId): LungName | null };
-  readonly ids: () => Iterable<NodeId>;
+  readonly reach: { chooseLung(id: NodeId): LungName | null };
+  readonly listPeerIds: () => Iterable<NodeId>;
 }
 
 /** Fetches damaged values in batches, from one peer after another. */
 export class Repair {
-  readonly #dependencies: RepairModules;
+  readonly #dependencies: RepairDependencies;
   /** The peers from which the current batch has been requested without success. */
   readonly #triedPeers = new Set<NodeId>();
   #lostCountBeforeRequest = 0;
@@ -40,25 +40,25 @@ export class Repair {
   /** The end of the pause after a failed batch, in milliseconds on the monotonic clock. */
   #pausedUntil = 0;
 
-  constructor(dependencies: RepairModules) {
+  constructor(dependencies: RepairDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** How many values are lost, and how many lie behind a damaged page of the store and so cannot be repaired. */
-  get damaged(): ReadView['damagedValues'] {
+  get damagedValueCounts(): ReadView['damagedValues'] {
     const { lostCount, unreachableCount } = this.#dependencies.bodies;
     return { lost: lostCount, unreachable: unreachableCount };
   }
 
   /** Continues the search for damage, and requests lost records. */
-  tick(): void {
+  onTick(): void {
     this.#dependencies.scrub.advance();
     this.#requestFromNextPeer();
   }
 
   /** Requests the current batch from the next peer, if records are lost and no request is pending. */
   #requestFromNextPeer(): void {
-    const { step, bodies, exchanges, reach, ids } = this.#dependencies;
+    const { step, bodies, exchanges, reach, listPeerIds } = this.#dependencies;
     if (this.#hasPendingRequest || step.now < this.#pausedUntil) return;
 
     const { lostCount } = bodies;
@@ -68,26 +68,26 @@ export class Repair {
       return;
     }
 
-    for (const id of ids()) {
-      const lung = reach.lungFor(id);
+    for (const id of listPeerIds()) {
+      const lung = reach.chooseLung(id);
       if (lung === null || this.#triedPeers.has(id)) continue;
 
       this.#triedPeers.add(id);
       this.#hasPendingRequest = true;
       sometimes(true, 'a damaged value is requested from a member');
       this.#lostCountBeforeRequest = lostCount;
-      exchanges.fetch(id, lung, bodies.lost(this.#batchStartIndex, REPAIR_WANTED_MAX));
+      exchanges.requestRecords(id, lung, bodies.listLostIds(this.#batchStartIndex, REPAIR_BATCH_SIZE));
       return;
     }
 
     // No reachable peer has supplied this batch, so the next batch is tried after a pause.
     this.#triedPeers.clear();
-    this.#batchStartIndex += REPAIR_WANTED_MAX;
+    this.#batchStartIndex += REPAIR_BATCH_SIZE;
     this.#pausedUntil = step.now + REPAIR_PAUSE_MS;
   }
 
   /** Call this when the request has succeeded or failed, after merging any records in the response. */
-  answered(): void {
+  onRequestFinished(): void {
     this.#hasPendingRequest = false;
 
     const hasRepairedRecords = this.#dependencies.bodies.lostCount < this.#lostCountBeforeRequest;

@@ -1,26 +1,26 @@
 /**
  * The scrub slowly reads all large values from the store, over and over, in order to find damage in values that no
- * client reads. Otherwise every member could lose its copy of such a value without noticing. `Bodies` marks each
+ * client reads. Otherwise every member could lose its copy of such a value without noticing. `RecordBodies` marks each
  * damaged value as lost, and repair.ts then fetches the value from another member.
  */
-import type { Bodies } from '../state/memory/bodies.ts';
+import type { RecordBodies } from '../state/memory/record-bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { SCRUB_KEY_BYTES, SCRUB_VALUE_BYTES_MIN, type UpkeepOptions } from './options.ts';
+import { SCRUB_KEY_COST_BYTES, MIN_SCRUB_VALUE_COST_BYTES, type UpkeepOptions } from './options.ts';
 
-export interface ScrubModules {
+export interface ScrubDependencies {
   readonly step: Step;
   /** Iterates over the keys of the store and their large records. */
-  readonly records: Replica['large'];
+  readonly records: Replica['largeRecords'];
   /** Checks the bytes of large records on disk, and tracks which of them are lost. */
-  readonly bodies: Pick<Bodies, 'check' | 'lostCount' | 'drainFound'>;
+  readonly bodies: Pick<RecordBodies, 'checkCopyOnDisk' | 'lostCount' | 'drainDamagedCount'>;
 }
 
-type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'scrubTickBytesMax' | 'scrubPauseMs'>;
+type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'maxScrubBytesPerTick' | 'scrubPauseMs'>;
 
 /** A rate-limited background check of the large values in the store. */
 export class Scrub {
-  readonly #dependencies: ScrubModules;
+  readonly #dependencies: ScrubDependencies;
   readonly #options: ScrubOptions;
   #passNumber = 0;
   /** The position in the store's keys at which the current pass continues. */
@@ -33,7 +33,7 @@ export class Scrub {
    */
   #budgetGrowsFrom: number | null = null;
 
-  constructor(dependencies: ScrubModules, options: ScrubOptions) {
+  constructor(dependencies: ScrubDependencies, options: ScrubOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -41,36 +41,36 @@ export class Scrub {
   /** Checks the next values, and reports all damage that the scrub or readers have found. Call this in every tick. */
   advance(): void {
     const { step, records, bodies } = this.#dependencies;
-    if (records.hasLarge) this.#checkNextValues();
+    if (records.hasLargeRecords) this.#checkNextValues();
 
-    const newlyDamagedCount = bodies.drainFound();
+    const newlyDamagedCount = bodies.drainDamagedCount();
     if (newlyDamagedCount > 0)
       step.emit({ type: 'damaged', values: newlyDamagedCount, unrepaired: bodies.lostCount });
   }
 
   #checkNextValues(): void {
     const { step, records, bodies } = this.#dependencies;
-    const { scrubBytesPerSecond, scrubTickBytesMax } = this.#options;
+    const { scrubBytesPerSecond, maxScrubBytesPerTick } = this.#options;
     const elapsedMs = step.now - (this.#budgetGrowsFrom ?? step.now);
     const isPaused = elapsedMs < 0;
     if (isPaused) return;
 
     const earnedBytes = (elapsedMs * scrubBytesPerSecond) / 1_000;
-    this.#budgetBytes = Math.min(scrubTickBytesMax, this.#budgetBytes + earnedBytes);
+    this.#budgetBytes = Math.min(maxScrubBytesPerTick, this.#budgetBytes + earnedBytes);
     this.#budgetGrowsFrom = step.now;
 
     while (this.#budgetBytes > 0) {
-      const keyEntry = records.largeFrom(this.#cursor);
+      const keyEntry = records.scanLargeRecords(this.#cursor);
       if (keyEntry === null) {
         this.#endPass();
         return;
       }
 
-      this.#cursor = keyEntry.next;
-      this.#budgetBytes -= SCRUB_KEY_BYTES;
-      for (const { serial, id, bytes } of keyEntry.large) {
-        bodies.check(serial, id, this.#passNumber);
-        this.#budgetBytes -= Math.max(bytes, SCRUB_VALUE_BYTES_MIN);
+      this.#cursor = keyEntry.nextCursor;
+      this.#budgetBytes -= SCRUB_KEY_COST_BYTES;
+      for (const { serial, id, bodyBytes } of keyEntry.largeRecords) {
+        bodies.checkCopyOnDisk(serial, id, this.#passNumber);
+        this.#budgetBytes -= Math.max(bodyBytes, MIN_SCRUB_VALUE_COST_BYTES);
       }
     }
   }

@@ -9,37 +9,37 @@
  * Every node sees the conflict at about the same time. Each node therefore waits for a random delay, after which most
  * nodes find that another node has already resolved the conflict.
  */
-import { SIBLINGS_MAX } from '../state/merge.ts';
+import { MAX_SIBLINGS } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { RESOLVE_WAIT_MAX_MS, CROWDED_KEYS_MAX, RESOLVED_MAX } from './options.ts';
+import { MAX_RESOLUTION_DELAY_MS, MAX_PENDING_RESOLUTIONS, MAX_RESOLUTIONS_PER_TICK } from './options.ts';
 
-export interface SiblingLimiterModules {
+export interface SiblingLimiterDependencies {
   readonly step: Step;
   readonly replica: Pick<Replica, 'resolveConflict'>;
   readonly rng: () => number;
   /** Whether this node currently accepts writes. */
-  readonly mayWrite: () => boolean;
+  readonly canWrite: () => boolean;
 }
 
 /** Rewrites the winning value of each key with too many siblings, after a random delay. */
 export class SiblingLimiter {
-  readonly #dependencies: SiblingLimiterModules;
+  readonly #dependencies: SiblingLimiterDependencies;
   /** When the conflict of each key is to be resolved, in milliseconds on the monotonic clock. */
   readonly #dueTimeByKey = new Map<string, number>();
 
-  constructor(dependencies: SiblingLimiterModules) {
+  constructor(dependencies: SiblingLimiterDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** Schedules the resolution of the key's conflict if the key has too many concurrent records. */
   track(key: string, recordCount: number): void {
-    if (recordCount <= SIBLINGS_MAX) return;
-    if (this.#dueTimeByKey.has(key) || this.#dueTimeByKey.size >= CROWDED_KEYS_MAX) return;
+    if (recordCount <= MAX_SIBLINGS) return;
+    if (this.#dueTimeByKey.has(key) || this.#dueTimeByKey.size >= MAX_PENDING_RESOLUTIONS) return;
 
     const { step, rng } = this.#dependencies;
-    const delayMs = rng() * RESOLVE_WAIT_MAX_MS;
+    const delayMs = rng() * MAX_RESOLUTION_DELAY_MS;
     this.#dueTimeByKey.set(key, step.now + delayMs);
   }
 
@@ -48,13 +48,13 @@ export class SiblingLimiter {
    *
    * @returns The new records, which the caller must replicate like other writes.
    */
-  resolveDue(): readonly SignedRecord[] {
-    const { step, replica, mayWrite } = this.#dependencies;
-    if (this.#dueTimeByKey.size === 0 || !mayWrite()) return [];
+  resolveDueConflicts(): readonly SignedRecord[] {
+    const { step, replica, canWrite } = this.#dependencies;
+    if (this.#dueTimeByKey.size === 0 || !canWrite()) return [];
 
     const newRecords: SignedRecord[] = [];
     for (const [key, dueAt] of this.#dueTimeByKey) {
-      if (newRecords.length >= RESOLVED_MAX) break;
+      if (newRecords.length >= MAX_RESOLUTIONS_PER_TICK) break;
       if (step.now < dueAt) continue;
 
       this.#dueTimeByKey.delete(key);

@@ -3,17 +3,20 @@ import type { Input, TimerName } from '../inputs-effects.ts';
 import { Core } from '../core.ts';
 import { CORE_DEFAULTS } from '../defaults.ts';
 
-const policy = { ...CORE_DEFAULTS.policy, collectMax: 5, collectAfterMs: 0 };
+const policy = { ...CORE_DEFAULTS.policy, collectBatchSize: 5, collectAfterMs: 0 };
 
 it('collects a backlog of 100 steps in one round, and then sets no further timer', () => {
   const { core, step, runUntil, collected, alarms } = loneNode();
   for (const value of ['1', null]) {
-    const entries = Array.from({ length: 100 * policy.collectMax }, (_, n) => ({ key: `k${n}`, value }));
+    const entries = Array.from({ length: 100 * policy.collectBatchSize }, (_, n) => ({
+      key: `k${n}`,
+      value,
+    }));
     step({ type: 'write', writes: [{ request: 1, entries, precondition: null, acks: null }] });
   }
   runUntil(1.4 * policy.collectEveryMs);
-  expect(core.state.recordCount()).toBe(0);
-  expect(Math.max(...collected)).toBe(policy.collectMax);
+  expect(core.state.countRecords()).toBe(0);
+  expect(Math.max(...collected)).toBe(policy.collectBatchSize);
   expect(alarms.has('collect')).toBe(false);
 });
 

@@ -14,22 +14,22 @@ import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
 import type { UpkeepOptions } from './options.ts';
 
-export interface TombstonesModules {
+export interface TombstoneCollectorDependencies {
   readonly step: Step;
   readonly replica: Replica;
   /** Lists the members that a collection has to wait for, which are all that were seen within the grace period. */
-  readonly members: { graced(): Iterable<NodeId> };
+  readonly members: { listMembersInGracePeriod(): Iterable<NodeId> };
   /**
    * Returns the serial number (a position in the local store) up to which the member has all of this node's records.
    */
-  readonly stableSerialOf: (id: NodeId) => number;
+  readonly getStableSerial: (id: NodeId) => number;
   /** Removes a batch of the tombstones that a peer has already collected, and returns whether more are queued. */
-  readonly pruner: { resume(): boolean };
+  readonly pruner: { pruneNextBatch(): boolean };
   readonly view: {
     /** This node's neighbours in a large cluster, or null in a small cluster. */
-    readonly active: object | null;
+    readonly activeMembers: object | null;
     /** For how long no member has been down. */
-    readonly wholeMs: number;
+    readonly allMembersUpForMs: number;
   };
 }
 
@@ -42,14 +42,14 @@ const MS_PER_MINUTE = 60_000;
 
 /** Collects tombstones in rounds that are the same on all members. */
 export class TombstoneCollector {
-  readonly #dependencies: TombstonesModules;
+  readonly #dependencies: TombstoneCollectorDependencies;
   readonly #options: TombstoneCollectorOptions;
   /** The number of half rounds since the epoch, as of the last call of `collect`. */
   #lastHalfRoundIndex = 0;
   /** The serial number up to which every member had all records, as of the middle of the previous round. */
   #stableSerialAtMidRound = 0;
 
-  constructor(dependencies: TombstonesModules, options: TombstoneCollectorOptions) {
+  constructor(dependencies: TombstoneCollectorDependencies, options: TombstoneCollectorOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -57,13 +57,13 @@ export class TombstoneCollector {
   /** Collects one batch. The core calls this in every tick, and on the `collect` timer while there is a backlog. */
   collect(): void {
     const { step, replica, pruner } = this.#dependencies;
-    const { collectEveryMs, collectMax, collectPauseMs } = this.#options;
+    const { collectEveryMs, collectBatchSize, collectPauseMs } = this.#options;
 
     // Each collected tombstone takes about 4 KiB of memory until the change is on disk, so a failing store would let
     // the memory fill up.
     if (step.isStoreFailing) return;
 
-    const hasMoreToPrune = pruner.resume();
+    const hasMoreToPrune = pruner.pruneNextBatch();
     if (hasMoreToPrune) step.setTimer('collect', collectPauseMs);
     if (replica.tombstoneCount === 0) return;
 
@@ -77,14 +77,18 @@ export class TombstoneCollector {
     if (!isFirstHalf) return;
 
     const maxSerial = Math.min(stableSerial, this.#stableSerialAtMidRound);
-    const collectedCount = replica.collect(maxSerial, this.#computeCutoffMs(halfRoundIndex), collectMax);
+    const collectedCount = replica.collectTombstones(
+      maxSerial,
+      this.#computeCutoffMs(halfRoundIndex),
+      collectBatchSize,
+    );
     if (collectedCount > 0) step.emit({ type: 'collected', tombstones: collectedCount });
-    if (collectedCount >= collectMax) step.setTimer('collect', collectPauseMs);
+    if (collectedCount >= collectBatchSize) step.setTimer('collect', collectPauseMs);
   }
 
   /** Returns the offline members that a collection has to wait for. */
-  awaited(offlineMembers: readonly { readonly id: NodeId }[]): readonly NodeId[] {
-    const membersInGracePeriod = new Set(this.#dependencies.members.graced());
+  listBlockingMembers(offlineMembers: readonly { readonly id: NodeId }[]): readonly NodeId[] {
+    const membersInGracePeriod = new Set(this.#dependencies.members.listMembersInGracePeriod());
     return offlineMembers.map(({ id }) => id).filter((id) => membersInGracePeriod.has(id));
   }
 
@@ -92,11 +96,13 @@ export class TombstoneCollector {
    * Returns advice for an operator whose node is out of space. Deleting keys may not be enough, so the advice also
    * names the members that block the collection of the tombstones.
    */
-  howToFreeSpace(offlineMembers: readonly { readonly id: NodeId }[]): string {
-    const { replica, members, stableSerialOf, view } = this.#dependencies;
-    const advice = `Delete keys to free space. Deleted keys leave markers called tombstones (now ${replica.tombstoneCount}), which keep using space`;
+  getFreeSpaceAdvice(offlineMembers: readonly { readonly id: NodeId }[]): string {
+    const { replica, members, getStableSerial, view } = this.#dependencies;
+    const advice =
+      `Delete keys to free space. Deleted keys leave markers called tombstones (now ${replica.tombstoneCount}), ` +
+      'which keep using space';
 
-    const blockingMembers = this.awaited(offlineMembers);
+    const blockingMembers = this.listBlockingMembers(offlineMembers);
     if (blockingMembers.length > 0) {
       const memberList = formatMemberList(blockingMembers);
       return (
@@ -107,26 +113,32 @@ export class TombstoneCollector {
 
     if (replica.tombstoneCount === 0) return 'Delete keys to free space.';
 
-    const isLargeCluster = view.active !== null;
-    if (isLargeCluster) return `${advice} for ${this.#options.collectUnseenAfterMs / MS_PER_MINUTE} minutes.`;
+    const isLargeCluster = view.activeMembers !== null;
+    if (isLargeCluster)
+      return `${advice} for ${this.#options.largeClusterCollectAfterMs / MS_PER_MINUTE} minutes.`;
 
-    const laggingMembers = [...members.graced()].filter((id) => stableSerialOf(id) < replica.lastSerial);
+    const laggingMembers = [...members.listMembersInGracePeriod()].filter(
+      (id) => getStableSerial(id) < replica.lastSerial,
+    );
     if (laggingMembers.length === 0) return `${advice} for a few seconds.`;
 
-    laggingMembers.sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
+    laggingMembers.sort((a, b) => getStableSerial(a) - getStableSerial(b));
     const memberList = formatMemberList(laggingMembers);
-    return `${advice} until this node is in sync with ${memberList}. If that takes long, run \`aethel doctor\` on those members.`;
+    return (
+      `${advice} until this node is in sync with ${memberList}. If that takes long, run \`aethel doctor\` on those ` +
+      'members.'
+    );
   }
 
   /** Returns the serial number up to which every member has all records. A large cluster waits for no member. */
   #computeStableSerial(): number {
-    const { replica, members, stableSerialOf, view } = this.#dependencies;
-    const isLargeCluster = view.active !== null;
-    const awaitedMembers = isLargeCluster ? [] : members.graced();
+    const { replica, members, getStableSerial, view } = this.#dependencies;
+    const isLargeCluster = view.activeMembers !== null;
+    const awaitedMembers = isLargeCluster ? [] : members.listMembersInGracePeriod();
 
     let stableSerial = replica.lastSerial;
     // mutation point: tombstones-wait-for-members
-    for (const id of awaitedMembers) stableSerial = Math.min(stableSerial, stableSerialOf(id));
+    for (const id of awaitedMembers) stableSerial = Math.min(stableSerial, getStableSerial(id));
     return stableSerial;
   }
 
@@ -138,14 +150,15 @@ export class TombstoneCollector {
    */
   #computeCutoffMs(halfRoundIndex: number): number {
     const { view } = this.#dependencies;
-    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#options;
+    const { collectAfterMs, collectEveryMs, largeClusterCollectAfterMs, minAllOnlineMs, graceMs } =
+      this.#options;
     const roundStartMs = (halfRoundIndex * collectEveryMs) / 2;
 
-    const isLargeCluster = view.active !== null;
+    const isLargeCluster = view.activeMembers !== null;
     if (!isLargeCluster) return roundStartMs - collectAfterMs;
 
-    const haveAllMembersCaughtUp = view.wholeMs >= wholeMs;
-    const minAgeMs = haveAllMembersCaughtUp ? Math.min(collectUnseenAfterMs, graceMs) : graceMs;
+    const haveAllMembersCaughtUp = view.allMembersUpForMs >= minAllOnlineMs;
+    const minAgeMs = haveAllMembersCaughtUp ? Math.min(largeClusterCollectAfterMs, graceMs) : graceMs;
     return roundStartMs - minAgeMs;
   }
 }

@@ -11,15 +11,15 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import express from 'express';
 import { HttpLung } from '../../lungs/http/http-lung.ts';
-import { memberKeyOf } from '../../lungs/http/member.ts';
-import { memberRoutes } from '../../lungs/http/server/member-routes.ts';
+import { deriveMemberKey } from '../../lungs/http/member-protocol.ts';
+import { createMemberRoutes } from '../../lungs/http/server/member-routes.ts';
 import type { Identity, Lung } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, Recorded, silentLogger } from './lung-kit.ts';
 import { describeLung } from './lung.ts';
 import type { LungWorld } from './lung.ts';
 
-const KEYS = { own: memberKeyOf(new Uint8Array(32).fill(1)), accepted: null };
+const KEYS = { own: deriveMemberKey(new Uint8Array(32).fill(1)), accepted: null };
 const POLL_EVERY_MS = 20;
 
 interface Made {
@@ -38,8 +38,8 @@ function httpWorld(): LungWorld {
     const { id } = identity;
     const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
     const lung = new HttpLung(
-      { self: id, sign, keys: () => KEYS, clock: realClock, logger: silentLogger },
-      { urls: [], probeFirstMs: 10, probeMaxMs: 50, addressForgetMs: 200 },
+      { self: id, sign, getKeys: () => KEYS, clock: realClock, logger: silentLogger },
+      { urls: [], initialProbeDelayMs: 10, maxProbeDelayMs: 50, addressForgetMs: 200 },
     );
     const server = createServer(appOf(identity, lung, seedByte));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -76,7 +76,7 @@ function httpWorld(): LungWorld {
         recorded.lung.perform({ type: 'poll', peer: gone, root: beaconOf('0', 0).root, waitMs: 0 });
       }
     }
-    realClock.after(POLL_EVERY_MS, () => keepPolling(gone));
+    realClock.setTimer(POLL_EVERY_MS, () => keepPolling(gone));
   }
 
   return {
@@ -104,7 +104,15 @@ function appOf(identity: Identity, lung: HttpLung, seedByte: number): express.Ex
   const app = express();
   app.disable('etag');
   const sign = (bytes: Uint8Array): Uint8Array => identity.sign(bytes);
-  app.use(...memberRoutes({ self: identity.id, sign, keys: () => KEYS, clock: realClock, sink: lung.sink }));
+  app.use(
+    ...createMemberRoutes({
+      self: identity.id,
+      sign,
+      getKeys: () => KEYS,
+      clock: realClock,
+      sink: lung.sink,
+    }),
+  );
   app.get('/api/lattice/state', (_request, response) => {
     const { root, records } = beaconOf(String(seedByte % 10), seedByte);
     response.setHeader('ETag', `"${root}"`);

@@ -2,13 +2,13 @@
 import { createPrivateKey, createPublicKey, sign } from 'node:crypto';
 import type { Clock, Identity, Logger, Lung, LungEvent } from '../../ports.ts';
 import type { Beacon } from '../../protocol/inputs-effects.ts';
-import { nodeIdOf } from '../../protocol/ids.ts';
+import { toNodeId } from '../../protocol/ids.ts';
 import type { Digest, NodeId } from '../../protocol/ids.ts';
 
 export const realClock: Clock = {
-  wallMs: () => Date.now(),
-  monotonicMs: () => performance.now(),
-  after: (ms, run) => {
+  getWallMs: () => Date.now(),
+  getMonotonicMs: () => performance.now(),
+  setTimer: (ms, run) => {
     const timer = setTimeout(run, ms);
     return () => clearTimeout(timer);
   },
@@ -30,7 +30,7 @@ export function identityFrom(seedByte: number): Identity {
   const spki = createPublicKey(key).export({ format: 'der', type: 'spki' });
   const publicKey = new Uint8Array(spki.subarray(spki.length - 32));
   return {
-    id: nodeIdOf(publicKey),
+    id: toNodeId(publicKey),
     publicKey,
     seed,
     sign: (bytes) => new Uint8Array(sign(null, bytes, key)),
@@ -67,7 +67,7 @@ export class Recorded {
       this.events.push(event);
       if (event.type !== 'request-received') return;
       const reply = this.onAsked(event.bytes);
-      if (reply !== undefined) event.answer(reply);
+      if (reply !== undefined) event.respond(reply);
     });
   }
 

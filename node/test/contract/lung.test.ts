@@ -37,7 +37,7 @@ function p2pWorld(): LungWorld {
     make: async (seedByte) => {
       const identity = identityFrom(seedByte);
       const lung = new P2pLung(
-        { identity, logger: silentLogger, clock: realClock, rng: Math.random },
+        { identity, logger: silentLogger, clock: realClock, random: Math.random },
         {
           listen: ['/ip4/127.0.0.1/tcp/0'],
           topic: 'test',
@@ -48,7 +48,7 @@ function p2pWorld(): LungWorld {
       const recorded = new Recorded(lung, identity.id);
       made.push(recorded);
       await recorded.start();
-      addresses.push(...lung.listenMultiaddrs());
+      addresses.push(...lung.getListenMultiaddrs());
       return recorded;
     },
     end: async () => {

@@ -2,7 +2,7 @@
  * What every lung promises to the runtime, whatever carries it. An adapter passes the suite by giving a world: a way
  * to make lungs that can find one another.
  */
-import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../ports.ts';
+import { MAX_EXCHANGE_BYTES, MAX_GOSSIP_MESSAGE_BYTES } from '../../ports.ts';
 import type { LungEffect } from '../../ports.ts';
 import { beaconOf, identityFrom, linked, until } from './lung-kit.ts';
 import type { Recorded } from './lung-kit.ts';
@@ -68,11 +68,11 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
         type: 'send-request',
         peer: b.id,
         exchange: 1,
-        bytes: new Uint8Array(EXCHANGE_BYTES_MAX).fill(5),
+        bytes: new Uint8Array(MAX_EXCHANGE_BYTES).fill(5),
         timeoutMs: 10_000,
       });
       await until('answered', () => a.all('response-received').length > 0);
-      expect(a.all('response-received')[0]?.bytes.length).toBe(EXCHANGE_BYTES_MAX);
+      expect(a.all('response-received')[0]?.bytes.length).toBe(MAX_EXCHANGE_BYTES);
     });
 
     it('says that a refused question stays unanswered', async () => {
@@ -111,7 +111,7 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
         type: 'send-request',
         peer: b.id,
         exchange: 1,
-        bytes: new Uint8Array(EXCHANGE_BYTES_MAX + 1),
+        bytes: new Uint8Array(MAX_EXCHANGE_BYTES + 1),
         timeoutMs: 5000,
       });
       a.lung.perform({
@@ -128,7 +128,7 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
 
     it('emits no event before perform returns, whatever it is given', async () => {
       const { a, b } = await pair();
-      const tooLarge = new Uint8Array(EXCHANGE_BYTES_MAX + 1);
+      const tooLarge = new Uint8Array(MAX_EXCHANGE_BYTES + 1);
       const said = (effect: LungEffect): number => {
         const before = a.events.length;
         a.lung.perform(effect);
@@ -209,14 +209,14 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
 
       it('brings the largest message', async () => {
         const { a, b } = await pair();
-        a.lung.perform({ type: 'publish', bytes: new Uint8Array(MESSAGE_BYTES_MAX).fill(3) });
+        a.lung.perform({ type: 'publish', bytes: new Uint8Array(MAX_GOSSIP_MESSAGE_BYTES).fill(3) });
         await until('arrived', () => b.all('gossip').length > 0);
-        expect(b.all('gossip')[0]?.bytes.length).toBe(MESSAGE_BYTES_MAX);
+        expect(b.all('gossip')[0]?.bytes.length).toBe(MAX_GOSSIP_MESSAGE_BYTES);
       });
 
       it('refuses to publish above the limit, and the link survives', async () => {
         const { a, b } = await pair();
-        a.lung.perform({ type: 'publish', bytes: new Uint8Array(MESSAGE_BYTES_MAX + 1) });
+        a.lung.perform({ type: 'publish', bytes: new Uint8Array(MAX_GOSSIP_MESSAGE_BYTES + 1) });
         a.lung.perform({ type: 'publish', bytes: bytes('small') });
         await until('arrived', () => b.all('gossip').length > 0);
         expect(b.all('gossip').map((event) => text(event.bytes))).toEqual(['small']);

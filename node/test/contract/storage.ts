@@ -177,7 +177,7 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
     });
 
     it('appends metadata that follows, and replaces all with metadata that does not', async () => {
-      const store = (text: string, more: { readonly follows?: number } = {}): Promise<void> => {
+      const store = (text: string, more: { readonly appendOffset?: number } = {}): Promise<void> => {
         const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: Buffer.from(text), ...more };
         return storage.write({ put: [], remove: [], meta });
       };
@@ -186,13 +186,13 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         return Buffer.from(storage.load().meta?.metadata ?? []).toString();
       };
       await store('one');
-      await store(' two', { follows: 3 });
+      await store(' two', { appendOffset: 3 });
       expect(await stored()).toBe('one two');
-      await store(' three', { follows: 7 });
+      await store(' three', { appendOffset: 7 });
       expect(await stored()).toBe('one two three');
-      await store(' four', { follows: 13 });
+      await store(' four', { appendOffset: 13 });
       await store('new');
-      await store('er', { follows: 3 });
+      await store('er', { appendOffset: 3 });
       expect(await stored()).toBe('newer');
     });
 

@@ -1,5 +1,5 @@
 /** Backups by mutation: whatever is not the file that a node signed is refused. */
-import { below, type Rng } from '../../../sim/rng.ts';
+import { pickIntegerBelow, type Rng } from '../../../sim/rng.ts';
 import { CodecError } from '../../protocol/codec.ts';
 import { readBackup, testBackup } from '../support/backup.ts';
 import { mutated, type Failure, type Fuzzer } from './fuzzer.ts';
@@ -15,7 +15,7 @@ async function attempt(rng: Rng): Promise<Failure | null> {
   if (bytes.equals(FILE)) return null;
   const input = bytes.toString('hex');
   try {
-    readBackup(bytes, 1 + below(rng, bytes.length + 1));
+    readBackup(bytes, 1 + pickIntegerBelow(rng, bytes.length + 1));
     return { what: 'believed, though it was changed', input };
   } catch (error) {
     return error instanceof CodecError ? null : { what: String(error), input };

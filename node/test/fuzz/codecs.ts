@@ -2,14 +2,19 @@
  * Records, gossip batches and sync messages by mutation. Each has one encoding, so whatever is decoded must be encoded
  * to the same bytes again.
  */
-import { below, type Rng } from '../../../sim/rng.ts';
+import { pickIntegerBelow, type Rng } from '../../../sim/rng.ts';
 import { CodecError } from '../../protocol/codec.ts';
 import { decodeBatch, decodeRelayed, encodeBatch, encodeRelayed } from '../../protocol/gossip/batch.ts';
 import type { Digest } from '../../protocol/ids.ts';
-import { bodyBytesOf, decodeRecord, draftRecord } from '../../protocol/state/record.ts';
+import { computeBodyLength, decodeRecord, createDraftRecord } from '../../protocol/state/record.ts';
 import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
 import { VersionVector } from '../../protocol/state/version-vector.ts';
-import { decodeReply, decodeRequest, encodeReply, encodeRequest } from '../../protocol/sync/codec.ts';
+import {
+  decodeSyncResponse,
+  decodeSyncRequest,
+  encodeSyncResponse,
+  encodeSyncRequest,
+} from '../../protocol/sync/codec.ts';
 import { mutated, type Failure, type Fuzzer } from './fuzzer.ts';
 
 /** Decodes, and encodes what came out of it. */
@@ -39,11 +44,14 @@ for (const { dot } of RECORDS) VECTOR.add(dot);
 /** The seal is no part of the canonical body. */
 const recordAgain: RoundTrip = (bytes) => {
   const record = decodeRecord(bytes);
-  return Buffer.concat([draftRecord(record).bytes, record.bytes.subarray(bodyBytesOf(record.bytes))]);
+  return Buffer.concat([
+    createDraftRecord(record).bytes,
+    record.bytes.subarray(computeBodyLength(record.bytes)),
+  ]);
 };
 
-const requestAgain: RoundTrip = (bytes) => encodeRequest(decodeRequest(bytes));
-const replyAgain: RoundTrip = (bytes) => encodeReply(decodeReply(bytes));
+const requestAgain: RoundTrip = (bytes) => encodeSyncRequest(decodeSyncRequest(bytes));
+const replyAgain: RoundTrip = (bytes) => encodeSyncResponse(decodeSyncResponse(bytes));
 
 const batchAgain: RoundTrip = (bytes) => {
   const { records, awaited } = decodeBatch(bytes);
@@ -63,7 +71,7 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
     (bytes) => encodeRelayed(decodeRelayed(bytes)),
   ],
   [
-    encodeRequest({
+    encodeSyncRequest({
       type: 'delta',
       root: ROOT,
       vector: VECTOR,
@@ -73,9 +81,12 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
     }),
     requestAgain,
   ],
-  [encodeRequest({ type: 'compare', root: ROOT, subtrees: [{ prefix: 'ab1', digest: ROOT }] }), requestAgain],
   [
-    encodeRequest({
+    encodeSyncRequest({ type: 'compare', root: ROOT, subtrees: [{ prefix: 'ab1', digest: ROOT }] }),
+    requestAgain,
+  ],
+  [
+    encodeSyncRequest({
       type: 'transfer',
       root: ROOT,
       want: RECORDS.map(({ id }) => id),
@@ -84,11 +95,18 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
     requestAgain,
   ],
   [
-    encodeReply({ type: 'missing', root: ROOT, vector: VECTOR, after: null, left: 3, records: RECORDS }),
+    encodeSyncResponse({
+      type: 'missing',
+      root: ROOT,
+      vector: VECTOR,
+      after: null,
+      left: 3,
+      records: RECORDS,
+    }),
     replyAgain,
   ],
   [
-    encodeReply({
+    encodeSyncResponse({
       type: 'transferred',
       root: ROOT,
       answered: 1,
@@ -99,7 +117,7 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
     }),
     replyAgain,
   ],
-  [encodeReply({ type: 'refused', reason: 'busy' }), replyAgain],
+  [encodeSyncResponse({ type: 'refused', reason: 'busy' }), replyAgain],
 ];
 
 export function codecs(): Fuzzer {
@@ -107,7 +125,7 @@ export function codecs(): Fuzzer {
 }
 
 async function attempt(rng: Rng): Promise<Failure | null> {
-  const [valid, again] = SEEDS[below(rng, SEEDS.length)] ?? [new Uint8Array(), recordAgain];
+  const [valid, again] = SEEDS[pickIntegerBelow(rng, SEEDS.length)] ?? [new Uint8Array(), recordAgain];
   const bytes = mutated(valid, rng);
   const input = bytes.toString('hex');
   try {

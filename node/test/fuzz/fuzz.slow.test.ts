@@ -2,7 +2,7 @@
  * Fuzzes the borders of a node. A seed makes one whole input, and a failure names it. To try that input first, or to
  * give each fuzzer more time: `SEED=7 FUZZ_SECONDS=60 npm test -- node/test/fuzz`.
  */
-import { rngOf } from '../../../sim/rng.ts';
+import { createSeededRng } from '../../../sim/rng.ts';
 import { integerFromEnv } from '../../../chaos/test/support/volume.ts';
 import { backups } from './backups.ts';
 import { codecs } from './codecs.ts';
@@ -32,7 +32,7 @@ it.each<[string, () => Fuzzer | Promise<Fuzzer>]>([
 async function firstFailure({ attempt }: Fuzzer): Promise<object | null> {
   const untilMs = performance.now() + DURATION_MS;
   for (let seed = SEED; seed === SEED || performance.now() < untilMs; seed += 1) {
-    const failure = await attempt(rngOf(seed)).catch((error: unknown) => ({ what: String(error) }));
+    const failure = await attempt(createSeededRng(seed)).catch((error: unknown) => ({ what: String(error) }));
     if (failure !== null) return { seed, ...failure };
   }
   return null;

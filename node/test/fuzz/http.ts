@@ -1,11 +1,11 @@
 /** A real node's HTTP port: requests of anybody, and messages of a member that forges messages and records. */
 import { connect } from 'node:net';
-import { memberKeyOf, STATUS_PATH } from '../../lungs/http/member.ts';
+import { deriveMemberKey, STATUS_PATH } from '../../lungs/http/member-protocol.ts';
 import type { Digest } from '../../protocol/ids.ts';
 import type { SignedRecord } from '../../protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { encodeRequest } from '../../protocol/sync/codec.ts';
-import { below, type Rng } from '../../../sim/rng.ts';
+import { encodeSyncRequest } from '../../protocol/sync/codec.ts';
+import { pickIntegerBelow, type Rng } from '../../../sim/rng.ts';
 import {
   CLUSTER_KEY,
   environment,
@@ -21,7 +21,7 @@ const ANSWER_MS_MAX = 5_000;
 /** `w=` asks for members that a node alone has not. */
 const EXPECTED_5XX = [503, 504];
 const ROOT = 'ab'.repeat(32) as Digest;
-const KEY = memberKeyOf(Buffer.from(CLUSTER_KEY, 'hex'));
+const KEY = deriveMemberKey(Buffer.from(CLUSTER_KEY, 'hex'));
 const MEMBER = testIdentity(99);
 
 /** Requests of somebody who has no key. */
@@ -55,12 +55,12 @@ export async function sealed(): Promise<Fuzzer> {
 
   const attempt = async (rng: Rng): Promise<Failure | null> => {
     const before = await rootOf(url);
-    const sound = transferOf([committed(`forged-${below(rng, 1e9)}`, 2)]);
+    const sound = transferOf([committed(`forged-${pickIntegerBelow(rng, 1e9)}`, 2)]);
     const isChanged = rng() < 0.5;
     const request = member.exchange(isChanged ? sound : forged(sound, rng));
     if (isChanged) {
-      const at = below(rng, request.bytes.length);
-      request.bytes[at] = (request.bytes[at] ?? 0) ^ (1 << below(rng, 8));
+      const at = pickIntegerBelow(rng, request.bytes.length);
+      request.bytes[at] = (request.bytes[at] ?? 0) ^ (1 << pickIntegerBelow(rng, 8));
     }
     const status = await member.send(request);
     const input = Buffer.from(request.bytes).toString('hex');
@@ -203,8 +203,10 @@ const HEADERS = [
 /** Well-formed for the most part, so that it gets beyond the parser; one in eight is mutated as bytes. */
 function anyRequest(rng: Rng): Buffer {
   const method = oneOf(rng, ['GET', 'PUT', 'POST', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH', 'TRACE']);
-  const target = Array.from({ length: below(rng, 6) }, () => oneOf(rng, [...PIECES, ...MORE])).join('');
-  const headers = Array.from({ length: below(rng, 4) }, () => oneOf(rng, [...HEADERS]));
+  const target = Array.from({ length: pickIntegerBelow(rng, 6) }, () =>
+    oneOf(rng, [...PIECES, ...MORE]),
+  ).join('');
+  const headers = Array.from({ length: pickIntegerBelow(rng, 4) }, () => oneOf(rng, [...HEADERS]));
   const body = oneOf(rng, [...BODIES]);
   const lines = [
     `${method} ${oneOf(rng, [...BASES])}${target} HTTP/1.1`,
@@ -223,13 +225,13 @@ function anyRequest(rng: Rng): Buffer {
 function forged(transfer: Uint8Array, rng: Rng): Uint8Array {
   const bytes = Buffer.from(transfer);
   const from = transferOf([]).length;
-  const at = from + below(rng, bytes.length - from);
-  bytes[at] = (bytes[at] ?? 0) ^ (1 << below(rng, 8));
+  const at = from + pickIntegerBelow(rng, bytes.length - from);
+  bytes[at] = (bytes[at] ?? 0) ^ (1 << pickIntegerBelow(rng, 8));
   return bytes;
 }
 
 function transferOf(records: readonly SignedRecord[]): Uint8Array {
-  return encodeRequest({ type: 'transfer', root: ROOT, want: [], records });
+  return encodeSyncRequest({ type: 'transfer', root: ROOT, want: [], records });
 }
 
 /** A commit of one record. It expires, so that its time is forged too. */

@@ -27,7 +27,7 @@ it('each alert has a test', () => {
 
 it('the alerts and the dashboard read metrics that nodes or the ledger have', async () => {
   const lattice = new FakeLattice();
-  const text = await new NodeMetrics({ status: () => lattice.status() }).text();
+  const text = await new NodeMetrics({ getStatus: () => lattice.getStatus() }).scrape();
   const ledgerSource = readFileSync(`${ROOT}/ledger/metrics.ts`, 'utf8');
   const has = (name: string): boolean =>
     name.startsWith('aethel_ledger_')

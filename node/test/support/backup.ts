@@ -2,7 +2,7 @@
 import { BackupContent } from '../../protocol/backup/content.ts';
 import { BackupReader, BackupWriter } from '../../protocol/backup/format.ts';
 import { MerkleTrie } from '../../protocol/state/memory/merkle-trie.ts';
-import { pathOf } from '../../protocol/state/merkle.ts';
+import { computeKeyPath } from '../../protocol/state/merkle.ts';
 import type { SignedRecord } from '../../protocol/state/record.ts';
 import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
 import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
@@ -16,15 +16,15 @@ export const BACKED_UP: readonly SignedRecord[] = [...told, newer];
 /** @param signed the records whose root is signed; by default those that count */
 export function testBackup(signed: readonly SignedRecord[] = BACKED_UP.slice(1)): Buffer {
   const trie = new MerkleTrie();
-  for (const { key, id } of signed) trie.set(pathOf(key), [id]);
-  const facts = { size: signed.length, root: trie.root(), timestamp: 1_700_000_000_000, log: null };
+  for (const { key, id } of signed) trie.set(computeKeyPath(key), [id]);
+  const facts = { size: signed.length, root: trie.getRoot(), timestamp: 1_700_000_000_000, log: null };
   const writer = new BackupWriter();
   return Buffer.concat([
     writer.begin(),
-    writer.records(told.slice(0, 5)),
-    writer.records(told.slice(3)),
-    writer.anew([pathOf(newer.key)]),
-    writer.records([newer]),
+    writer.encodeRecords(told.slice(0, 5)),
+    writer.encodeRecords(told.slice(3)),
+    writer.encodeSupersededKeys([computeKeyPath(newer.key)]),
+    writer.encodeRecords([newer]),
     writer.end(writeStateNote(facts, SIGNER)),
   ]);
 }

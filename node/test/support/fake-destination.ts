@@ -1,8 +1,8 @@
 import { Writable } from 'node:stream';
-import type { Destination } from '../../observe/log-output.ts';
+import type { LogDestination } from '../../observe/log-output.ts';
 
 /** A destination of the log in memory, which a test can stall or break. */
-export class FakeDestination implements Destination {
+export class FakeDestination implements LogDestination {
   readonly name = 'stdout';
   text = '';
   /** the code with which writes fail; null: they work */

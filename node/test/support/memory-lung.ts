@@ -2,7 +2,7 @@
  * A lung without a network, for tests of everything above lungs. It can stand in for either lung: all effects work
  * under both names. A link is up once both ends can hear each other. A cut leaves it up until `reset`, like a real one.
  */
-import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../ports.ts';
+import { MAX_EXCHANGE_BYTES, MAX_GOSSIP_MESSAGE_BYTES } from '../../ports.ts';
 import type { Lung, LungEffect, LungEvent, LungSink } from '../../ports.ts';
 import type { Beacon } from '../../protocol/inputs-effects.ts';
 import type { LungName } from '../../protocol/events.ts';
@@ -104,7 +104,7 @@ export class MemoryLung implements Lung {
   }
 
   #publish(bytes: Uint8Array): void {
-    if (bytes.length > MESSAGE_BYTES_MAX) {
+    if (bytes.length > MAX_GOSSIP_MESSAGE_BYTES) {
       const reason = `publish of ${bytes.length} bytes is too large`;
       this.#after(0, () => this.#emit({ type: 'refused', peer: null, what: 'message', reason }));
       return;
@@ -121,12 +121,12 @@ export class MemoryLung implements Lung {
   #beat(peer: NodeId, beacon: Beacon): void {
     const link = this.#links.get(peer);
     if (link === undefined) return;
-    const sentMs = this.#network.clock.monotonicMs();
+    const sentMs = this.#network.clock.getMonotonicMs();
     const echo = link.heard === null ? null : { sentMs: link.heard.sentMs, holdMs: sentMs - link.heard.atMs };
     this.#network.send(this.id, peer, (other) => {
       const otherLink = other.#links.get(this.id);
       if (otherLink === undefined) return;
-      const now = this.#network.clock.monotonicMs();
+      const now = this.#network.clock.getMonotonicMs();
       otherLink.heard = { sentMs, atMs: now };
       const rttMs = echo === null ? null : Math.max(0, now - echo.sentMs - echo.holdMs);
       other.#emit({ type: 'peer-seen', peer: this.id, rttMs, beacon });
@@ -134,7 +134,7 @@ export class MemoryLung implements Lung {
   }
 
   #poll(peer: NodeId, root: Digest, waitMs: number): void {
-    const startedMs = this.#network.clock.monotonicMs();
+    const startedMs = this.#network.clock.getMonotonicMs();
     let settled = false;
     const cancel = this.#after(waitMs + this.#patienceMs(), () => {
       settled = true;
@@ -152,7 +152,7 @@ export class MemoryLung implements Lung {
           this.#emit({
             type: 'peer-seen',
             peer,
-            rttMs: this.#network.clock.monotonicMs() - startedMs,
+            rttMs: this.#network.clock.getMonotonicMs() - startedMs,
             beacon,
           });
         });
@@ -165,7 +165,7 @@ export class MemoryLung implements Lung {
   }
 
   #ask(peer: NodeId, exchange: number, bytes: Uint8Array, timeoutMs: number): void {
-    const startedMs = this.#network.clock.monotonicMs();
+    const startedMs = this.#network.clock.getMonotonicMs();
     let settled = false;
     const settle = (event: LungEvent): void => {
       if (settled) return;
@@ -178,26 +178,26 @@ export class MemoryLung implements Lung {
     const failLater = (reason: string): void => {
       this.#after(0, () => unanswered(reason));
     };
-    if (bytes.length > EXCHANGE_BYTES_MAX) return failLater(`question of ${bytes.length} bytes is too large`);
+    if (bytes.length > MAX_EXCHANGE_BYTES) return failLater(`question of ${bytes.length} bytes is too large`);
     if (!this.#links.has(peer)) return failLater('not connected');
     this.#network.send(this.id, peer, (other) => {
       let answered = false;
-      const answer = (reply: Uint8Array | null, taken?: () => void): void => {
+      const respond = (reply: Uint8Array | null, taken?: () => void): void => {
         if (answered) return;
         answered = true;
         this.#network.send(peer, this.id, () => {
           taken?.();
-          if (reply === null || reply.length > EXCHANGE_BYTES_MAX) return unanswered('refused');
+          if (reply === null || reply.length > MAX_EXCHANGE_BYTES) return unanswered('refused');
           settle({
             type: 'response-received',
             peer,
             exchange,
             bytes: reply.slice(),
-            rttMs: this.#network.clock.monotonicMs() - startedMs,
+            rttMs: this.#network.clock.getMonotonicMs() - startedMs,
           });
         });
       };
-      other.#emit({ type: 'request-received', peer: this.id, bytes: bytes.slice(), answer });
+      other.#emit({ type: 'request-received', peer: this.id, bytes: bytes.slice(), respond });
     });
   }
 
@@ -225,7 +225,7 @@ export class MemoryLung implements Lung {
   }
 
   #after(ms: number, run: () => void): () => void {
-    const cancelTimer = this.#network.clock.after(ms, () => {
+    const cancelTimer = this.#network.clock.setTimer(ms, () => {
       this.#timers.delete(cancel);
       run();
     });

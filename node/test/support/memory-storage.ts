@@ -4,13 +4,18 @@
  */
 import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../../ports.ts';
 import { StorageCorruptError, StorageFailedError } from '../../errors.ts';
-import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../../storage/checksum.ts';
-import { metaAfter } from '../../storage/store-meta.ts';
 import {
-  faultOfTotal,
-  TOTAL_ZERO,
-  withoutRecord,
-  withRecord,
+  getUnverifiedContent,
+  prependChecksum,
+  getStoredChecksum,
+  getVerifiedContent,
+} from '../../storage/checksum.ts';
+import { applyBatchMeta } from '../../storage/store-meta.ts';
+import {
+  findTotalMismatch,
+  EMPTY_CONTROL_TOTAL,
+  subtractFromTotal,
+  addToTotal,
   type ControlTotal,
 } from '../../storage/control-total.ts';
 
@@ -23,7 +28,7 @@ export interface MemoryDisk {
 }
 
 export function newMemoryDisk(): MemoryDisk {
-  return { meta: null, total: TOTAL_ZERO, records: new Map() };
+  return { meta: null, total: EMPTY_CONTROL_TOTAL, records: new Map() };
 }
 
 export class MemoryStorage implements Storage {
@@ -32,7 +37,7 @@ export class MemoryStorage implements Storage {
   /** damaged serials that the last load found */
   #damaged = new Set<number>();
   /** the control total of the sound records at the last load */
-  #sound: ControlTotal = TOTAL_ZERO;
+  #sound: ControlTotal = EMPTY_CONTROL_TOTAL;
 
   constructor(disk: MemoryDisk = newMemoryDisk()) {
     this.#disk = disk;
@@ -45,14 +50,14 @@ export class MemoryStorage implements Storage {
 
   read(serial: number): Uint8Array | null {
     const stored = this.#isClosed ? undefined : this.#disk.records.get(serial);
-    return stored === undefined ? null : checkedContent(serial, stored);
+    return stored === undefined ? null : getVerifiedContent(serial, stored);
   }
 
   async write(batch: StoreBatch): Promise<void> {
     if (this.#isClosed) throw closed();
-    for (const { serial, bytes } of batch.put) this.#set(serial, withChecksum(serial, bytes));
+    for (const { serial, bytes } of batch.put) this.#set(serial, prependChecksum(serial, bytes));
     for (const serial of batch.remove) this.#set(serial, null);
-    this.#disk.meta = metaAfter(this.#disk.meta, batch.meta);
+    this.#disk.meta = applyBatchMeta(this.#disk.meta, batch.meta);
     // a disk takes a while: no caller may rely on continuing in the same turn
     await Promise.resolve();
   }
@@ -73,10 +78,10 @@ export class MemoryStorage implements Storage {
   #set(serial: number, stored: Uint8Array | null): void {
     const disk = this.#disk;
     const before = disk.records.get(serial);
-    if (before !== undefined) disk.total = withoutRecord(disk.total, storedChecksumOf(before));
+    if (before !== undefined) disk.total = subtractFromTotal(disk.total, getStoredChecksum(before));
     if (stored === null) disk.records.delete(serial);
     else {
-      disk.total = withRecord(disk.total, storedChecksumOf(stored));
+      disk.total = addToTotal(disk.total, getStoredChecksum(stored));
       disk.records.set(serial, stored);
     }
   }
@@ -86,22 +91,27 @@ export class MemoryStorage implements Storage {
   ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
     const { total } = this.#disk;
     const bad = new Set<number>();
-    let found = TOTAL_ZERO;
+    let found = EMPTY_CONTROL_TOTAL;
     const snapshot = [...this.#disk.records].toSorted(([a], [b]) => a - b);
     for (const [serial, stored] of snapshot) {
-      const bytes = checkedContent(serial, stored);
+      const bytes = getVerifiedContent(serial, stored);
       if (bytes === null) {
         bad.add(serial);
-        damaged({ serial, isTotal: false, detail: 'checksum mismatch', bytes: contentOf(stored) });
+        damaged({
+          serial,
+          isWholeStoreLost: false,
+          detail: 'checksum mismatch',
+          bytes: getUnverifiedContent(stored),
+        });
       } else {
-        found = withRecord(found, storedChecksumOf(stored));
+        found = addToTotal(found, getStoredChecksum(stored));
         yield { serial, bytes };
       }
     }
     this.#damaged = bad;
     this.#sound = found;
-    const fault = faultOfTotal(total, found, bad.size);
-    if (fault !== null) damaged({ serial: null, isTotal: false, detail: fault, bytes: null });
+    const fault = findTotalMismatch(total, found, bad.size);
+    if (fault !== null) damaged({ serial: null, isWholeStoreLost: false, detail: fault, bytes: null });
   }
 }
 

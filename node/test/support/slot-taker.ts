@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { acquireSlot } from '../../storage/slots.ts';
 
 const [dir = '', place = '', leaves = ''] = process.argv.slice(2);
-const slot = await acquireSlot({ dir, place: place === '' ? null : Number(place) });
+const slot = await acquireSlot({ dir, preferredSlot: place === '' ? null : Number(place) });
 if (leaves === 'state') writeFileSync(join(slot.dir, 'identity.key'), 'x');
-process.send?.({ number: slot.number, isNew: slot.isNew, others: slot.others });
+process.send?.({ number: slot.number, isNew: slot.isNew, others: slot.otherSlots });
 setInterval(() => undefined, 60_000);

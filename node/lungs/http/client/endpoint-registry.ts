@@ -17,24 +17,24 @@
  */
 import type { Clock, Logger, LungEvent } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { UnreachableLog } from '../../unreachable-log.ts';
-import { beaconIn, getOf, type Authenticated } from './answers.ts';
+import { UnreachableAddressLog } from '../../unreachable-address-log.ts';
+import { readBeacon, createGetRequest, type AuthenticatedResponse } from './member-queries.ts';
 import { LongPollPolicy } from './long-poll-policy.ts';
-import { ANY_MEMBER, type Answer, type Call } from './member-client.ts';
-import { STATE_PATH } from '../member.ts';
+import { ANY_MEMBER, type RequestOutcome, type MemberRequest } from './member-client.ts';
+import { STATE_PATH } from '../member-protocol.ts';
 import type { HttpLungTuning } from '../options.ts';
-import { poolFor, type Proxies } from './proxies.ts';
-import type { RunningCalls } from './running-calls.ts';
-import { closeIdleSockets, newEndpoint, normalUrl, type Endpoint } from './endpoint.ts';
+import { createSocketPool, type Proxies } from './proxies.ts';
+import type { RunningRequests } from './running-requests.ts';
+import { closeIdleSockets, createEndpoint, normalizeBaseUrl, type Endpoint } from './endpoint.ts';
 
-export interface EndpointRegistryModules {
+export interface EndpointRegistryDependencies {
   /** The id of this node. */
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly calls: RunningCalls;
+  readonly runningRequests: RunningRequests;
   /** Sends a request as soon as the limit on concurrent probes allows. The promise never rejects. */
-  readonly ask: (endpoint: Endpoint, request: Call) => Promise<Answer>;
+  readonly sendProbe: (endpoint: Endpoint, request: MemberRequest) => Promise<RequestOutcome>;
   readonly emit: (event: LungEvent) => void;
 }
 
@@ -47,7 +47,7 @@ export interface EndpointRegistryModules {
  */
 type AddressOrigin = 'configured' | 'found' | 'told';
 
-type FailedOutcome = Exclude<Answer, { kind: 'authenticated' | 'aborted' }>;
+type FailedOutcome = Exclude<RequestOutcome, { kind: 'authenticated' | 'aborted' }>;
 
 /** The latest attempt to reach a member at the address that the member advertised in a request. */
 interface RequesterAttempt {
@@ -57,7 +57,7 @@ interface RequesterAttempt {
 }
 
 /** The tag that is printed in front of the log messages of the HTTP transport. */
-export const TAG = 'HTTP_SYNC';
+export const HTTP_LOG_TAG = 'HTTP_SYNC';
 
 /** If `probePeerSoon` finds that a probe is already running, another probe follows after this delay. */
 const FOLLOW_UP_PROBE_DELAY_MS = 250;
@@ -74,7 +74,7 @@ const MAX_LOGGED_ADDRESS_LENGTH = 200;
 
 /** Holds the configured URLs and up to `maxEndpoints` other URLs, and emits a `link` event when a link changes. */
 export class EndpointRegistry {
-  readonly #dependencies: EndpointRegistryModules;
+  readonly #dependencies: EndpointRegistryDependencies;
   readonly #options: HttpLungTuning;
   readonly #proxies: Proxies;
   readonly #endpointsByUrl = new Map<string, Endpoint>();
@@ -84,15 +84,15 @@ export class EndpointRegistry {
   readonly #ownUrls = new Map<string, number>();
   /** The functions that cancel the timers of `#scheduleOwnUrlRetry`. */
   readonly #ownUrlRetryCancellers = new Set<() => void>();
-  readonly #unreachableLog: UnreachableLog;
+  readonly #unreachableLog: UnreachableAddressLog;
   readonly #requesterAttempts = new Map<NodeId, RequesterAttempt>();
   #state: 'new' | 'started' | 'stopped' = 'new';
 
-  constructor(dependencies: EndpointRegistryModules, options: HttpLungTuning, proxies: Proxies) {
+  constructor(dependencies: EndpointRegistryDependencies, options: HttpLungTuning, proxies: Proxies) {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#proxies = proxies;
-    this.#unreachableLog = new UnreachableLog(dependencies, TAG);
+    this.#unreachableLog = new UnreachableAddressLog(dependencies, HTTP_LOG_TAG);
   }
 
   start(): void {
@@ -105,13 +105,13 @@ export class EndpointRegistry {
     for (const cancelRetry of this.#ownUrlRetryCancellers) cancelRetry();
 
     for (const endpoint of this.#endpointsByUrl.values()) {
-      endpoint.cancelProbe?.();
+      endpoint.cancelScheduledProbe?.();
       endpoint.agent.destroy();
     }
   }
 
   /** Returns the endpoint that is used for requests to a member, or undefined if none is known. */
-  endpointOf(peer: NodeId): Endpoint | undefined {
+  findEndpoint(peer: NodeId): Endpoint | undefined {
     return this.#activeEndpoints.get(peer);
   }
 
@@ -124,17 +124,17 @@ export class EndpointRegistry {
    * Returns whether the member responded to the latest request at its known URL. The result can be false for a running
    * member, for example if the member has restarted on another port.
    */
-  isAnswering(peer: NodeId): boolean {
-    return this.#activeEndpoints.get(peer)?.failures === 0;
+  isResponding(peer: NodeId): boolean {
+    return this.#activeEndpoints.get(peer)?.consecutiveFailures === 0;
   }
 
   /** The members that responded to their latest request. */
-  get answering(): readonly NodeId[] {
-    return [...this.#activeEndpoints.keys()].filter((peer) => this.isAnswering(peer));
+  get respondingPeers(): readonly NodeId[] {
+    return [...this.#activeEndpoints.keys()].filter((peer) => this.isResponding(peer));
   }
 
   /** Returns one URL for each member, and all URLs at which the member is not known yet. */
-  urls(): readonly string[] {
+  listUrls(): readonly string[] {
     const isListed = (endpoint: Endpoint): boolean =>
       endpoint.peer === null || this.#activeEndpoints.get(endpoint.peer) === endpoint;
     const listedEndpoints = [...this.#endpointsByUrl.values()].filter(isListed);
@@ -142,12 +142,12 @@ export class EndpointRegistry {
   }
 
   /** The number of URLs in `listUrls` that have never turned out to lead to this node itself. */
-  get others(): number {
-    return this.urls().filter((url) => !this.#ownUrls.has(url)).length;
+  get peerUrlCount(): number {
+    return this.listUrls().filter((url) => !this.#ownUrls.has(url)).length;
   }
 
   /** Returns the URLs of the proxies through which members are reached, without credentials. */
-  proxiesInUse(): readonly string[] {
+  listProxiesInUse(): readonly string[] {
     const proxyOrigins = new Set<string>();
     for (const { url, isProxied } of this.#endpointsByUrl.values()) {
       const proxyUrl = url.startsWith('https:') ? this.#proxies.https : this.#proxies.http;
@@ -165,44 +165,44 @@ export class EndpointRegistry {
     const isConfigured = origin === 'configured';
     const isReportedByPeer = origin === 'told';
 
-    const url = normalUrl(address);
+    const url = normalizeBaseUrl(address);
     if (url === null) {
       if (isReportedByPeer) return;
       const shortenedAddress = address.slice(0, MAX_LOGGED_ADDRESS_LENGTH);
       logger.warn('peer address ignored: it must be a URL without a path, such as http://192.0.2.1:8000', {
-        tag: TAG,
+        tag: HTTP_LOG_TAG,
         address: shortenedAddress,
       });
       return;
     }
 
-    const nowMs = clock.monotonicMs();
+    const nowMs = clock.getMonotonicMs();
     const recognizedAsOwnAtMs = this.#ownUrls.get(url);
     const isRecentOwnUrl =
       recognizedAsOwnAtMs !== undefined && nowMs - recognizedAsOwnAtMs < this.#options.addressForgetMs;
     if (isRecentOwnUrl || this.#endpointsByUrl.has(url)) return;
 
     // Configured URLs are exempt from the limit, because other members can fill the registry with their reports.
-    const isFull = this.#endpointsByUrl.size >= this.#options.endpointsMax;
+    const isFull = this.#endpointsByUrl.size >= this.#options.maxEndpoints;
     if (isFull && !isConfigured) {
       if (!isReportedByPeer)
         logger.warn('peer address ignored: this node already tracks the maximum number of addresses', {
-          tag: TAG,
+          tag: HTTP_LOG_TAG,
           url,
         });
       return;
     }
 
-    const endpoint = newEndpoint({
-      ...poolFor(url, this.#proxies),
+    const endpoint = createEndpoint({
+      ...createSocketPool(url, this.#proxies),
       url,
       isConfigured,
-      isTold: isReportedByPeer,
-      since: nowMs,
-      probeMs: this.#options.probeFirstMs,
-      longPolls: new LongPollPolicy(this.#options.longPolls, Math.random),
+      isUnconfirmedReport: isReportedByPeer,
+      addedAtMs: nowMs,
+      nextProbeDelayMs: this.#options.initialProbeDelayMs,
+      longPollPolicy: new LongPollPolicy(this.#options.longPolls, Math.random),
     });
-    if (endpoint.isProxied) logger.debug('using a proxy', { tag: TAG, url });
+    if (endpoint.isProxied) logger.debug('using a proxy', { tag: HTTP_LOG_TAG, url });
 
     this.#endpointsByUrl.set(url, endpoint);
     if (this.#state === 'started') this.probe(endpoint);
@@ -215,18 +215,18 @@ export class EndpointRegistry {
    * @param host The IP address from which the member connected.
    * @param port The port of the member's HTTP server, according to the request.
    */
-  askedBy(member: NodeId, host: string, port: number): void {
-    if (this.#state === 'stopped' || this.isAnswering(member)) return;
+  addRequesterAddress(member: NodeId, host: string, port: number): void {
+    if (this.#state === 'stopped' || this.isResponding(member)) return;
 
     const url = formatHttpUrl(host, port);
-    const nowMs = this.#dependencies.clock.monotonicMs();
+    const nowMs = this.#dependencies.clock.getMonotonicMs();
     const lastAttempt = this.#requesterAttempts.get(member);
     if (lastAttempt !== undefined) {
       const retryDelayMs = lastAttempt.url === url ? SAME_ADDRESS_RETRY_MS : CHANGED_ADDRESS_RETRY_MS;
       if (nowMs - lastAttempt.attemptedAtMs < retryDelayMs) return;
     }
 
-    if (this.#requesterAttempts.size >= this.#options.endpointsMax) this.#requesterAttempts.clear();
+    if (this.#requesterAttempts.size >= this.#options.maxEndpoints) this.#requesterAttempts.clear();
     this.#requesterAttempts.set(member, { url, attemptedAtMs: nowMs });
     this.add(url, 'told');
   }
@@ -234,35 +234,35 @@ export class EndpointRegistry {
   /** Finds out now which member responds at the endpoint, unless a probe of the endpoint is already running. */
   probe(endpoint: Endpoint): void {
     clearProbeTimer(endpoint);
-    if (this.#state === 'stopped' || endpoint.isProbed || !this.has(endpoint)) return;
+    if (this.#state === 'stopped' || endpoint.isProbeRunning || !this.has(endpoint)) return;
 
-    endpoint.isProbed = true;
-    const request = getOf({
-      kind: 'probe',
-      to: ANY_MEMBER,
+    endpoint.isProbeRunning = true;
+    const request = createGetRequest({
+      trafficKind: 'probe',
+      expectedMember: ANY_MEMBER,
       target: STATE_PATH,
-      timeoutMs: this.#options.answerMs,
+      timeoutMs: this.#options.responseTimeoutMs,
     });
-    this.#dependencies.calls.run(request, async () => {
-      const outcome = await this.#dependencies.ask(endpoint, request);
-      endpoint.isProbed = false;
+    this.#dependencies.runningRequests.run(request, async () => {
+      const outcome = await this.#dependencies.sendProbe(endpoint, request);
+      endpoint.isProbeRunning = false;
       this.#handleProbeOutcome(endpoint, outcome);
     });
   }
 
-  #handleProbeOutcome(endpoint: Endpoint, outcome: Answer): void {
+  #handleProbeOutcome(endpoint: Endpoint, outcome: RequestOutcome): void {
     if (outcome.kind === 'aborted' || !this.has(endpoint)) return;
 
     if (outcome.kind !== 'authenticated') {
-      this.failed(endpoint, outcome);
+      this.recordFailure(endpoint, outcome);
       this.#forgetOrProbeAgain(endpoint);
       return;
     }
 
-    const isOtherMember = this.answered(endpoint, outcome);
+    const isOtherMember = this.recordResponse(endpoint, outcome);
     if (!isOtherMember) return;
 
-    const beacon = beaconIn(outcome, endpoint);
+    const beacon = readBeacon(outcome, endpoint);
     this.#dependencies.emit({ type: 'peer-seen', peer: outcome.member, rttMs: outcome.rttMs, beacon });
   }
 
@@ -272,16 +272,18 @@ export class EndpointRegistry {
    *
    * @param peer A member, or this node's own id to reach the other processes that use this node's identity.
    */
-  notifySoon(peer: NodeId): void {
+  probePeerSoon(peer: NodeId): void {
     setImmediate(() => {
       const { self, clock } = this.#dependencies;
       for (const endpoint of this.#endpointsByUrl.values()) {
-        const belongsToPeer = peer === self ? endpoint.isTwin : endpoint.peer === peer;
+        const belongsToPeer = peer === self ? endpoint.hasDuplicateIdentity : endpoint.peer === peer;
         if (!belongsToPeer) continue;
 
-        if (endpoint.isProbed) {
+        if (endpoint.isProbeRunning) {
           // The running probe was sent with the old headers, so another probe must follow.
-          endpoint.cancelProbe ??= clock.after(FOLLOW_UP_PROBE_DELAY_MS, () => this.probe(endpoint));
+          endpoint.cancelScheduledProbe ??= clock.setTimer(FOLLOW_UP_PROBE_DELAY_MS, () =>
+            this.probe(endpoint),
+          );
         } else {
           this.probe(endpoint);
         }
@@ -291,11 +293,12 @@ export class EndpointRegistry {
 
   /** Decides after a failed probe whether to give up on the endpoint. */
   #forgetOrProbeAgain(endpoint: Endpoint): void {
-    const { failuresMax, addressForgetMs } = this.#options;
-    const unresponsiveSinceMs = endpoint.answeredAt ?? endpoint.since;
-    const unresponsiveMs = this.#dependencies.clock.monotonicMs() - unresponsiveSinceMs;
+    const { maxConsecutiveFailures, addressForgetMs } = this.#options;
+    const unresponsiveSinceMs = endpoint.lastResponseAtMs ?? endpoint.addedAtMs;
+    const unresponsiveMs = this.#dependencies.clock.getMonotonicMs() - unresponsiveSinceMs;
 
-    const isFailedReport = endpoint.isTold && endpoint.failures >= failuresMax;
+    const isFailedReport =
+      endpoint.isUnconfirmedReport && endpoint.consecutiveFailures >= maxConsecutiveFailures;
     const isExpired = !endpoint.isConfigured && unresponsiveMs >= addressForgetMs;
     if (isFailedReport || isExpired) this.#removeEndpoint(endpoint, 'address forgotten');
     else this.#scheduleProbe(endpoint);
@@ -303,13 +306,13 @@ export class EndpointRegistry {
 
   /** Schedules a probe with exponential backoff, unless a probe is already scheduled or running. */
   #scheduleProbe(endpoint: Endpoint): void {
-    if (endpoint.cancelProbe !== null || endpoint.isProbed) return;
+    if (endpoint.cancelScheduledProbe !== null || endpoint.isProbeRunning) return;
 
     // The jitter varies the delay by ±25%.
     const jitterFactor = 0.75 + Math.random() / 2;
-    const delayMs = endpoint.probeMs * jitterFactor;
-    endpoint.cancelProbe = this.#dependencies.clock.after(delayMs, () => this.probe(endpoint));
-    endpoint.probeMs = Math.min(endpoint.probeMs * 2, this.#options.probeMaxMs);
+    const delayMs = endpoint.nextProbeDelayMs * jitterFactor;
+    endpoint.cancelScheduledProbe = this.#dependencies.clock.setTimer(delayMs, () => this.probe(endpoint));
+    endpoint.nextProbeDelayMs = Math.min(endpoint.nextProbeDelayMs * 2, this.#options.maxProbeDelayMs);
   }
 
   /**
@@ -317,9 +320,12 @@ export class EndpointRegistry {
    *
    * @returns True if the response came from another member, and false if it came from a process with this node's id.
    */
-  answered(endpoint: Endpoint, response: Pick<Authenticated, 'member' | 'isTwin'>): boolean {
-    endpoint.isTwin = response.isTwin;
-    if (response.isTwin) {
+  recordResponse(
+    endpoint: Endpoint,
+    response: Pick<AuthenticatedResponse, 'member' | 'hasDuplicateIdentity'>,
+  ): boolean {
+    endpoint.hasDuplicateIdentity = response.hasDuplicateIdentity;
+    if (response.hasDuplicateIdentity) {
       this.#handleDuplicateIdentity(endpoint);
       return false;
     }
@@ -338,7 +344,7 @@ export class EndpointRegistry {
   #handleDuplicateIdentity(endpoint: Endpoint): void {
     this.#deactivateEndpoint(endpoint, 'another process with our own identity responds at its address');
     endpoint.peer = null;
-    endpoint.answeredAt = this.#dependencies.clock.monotonicMs();
+    endpoint.lastResponseAtMs = this.#dependencies.clock.getMonotonicMs();
     this.#scheduleProbe(endpoint);
   }
 
@@ -348,17 +354,17 @@ export class EndpointRegistry {
     const { url, isConfigured } = endpoint;
 
     // The number of remembered URLs is limited, because a member can report any number of URLs that lead to this node.
-    const hasRoom = this.#ownUrls.has(url) || this.#ownUrls.size < this.#options.endpointsMax;
-    if (isConfigured || hasRoom) this.#ownUrls.set(url, clock.monotonicMs());
+    const hasRoom = this.#ownUrls.has(url) || this.#ownUrls.size < this.#options.maxEndpoints;
+    if (isConfigured || hasRoom) this.#ownUrls.set(url, clock.getMonotonicMs());
 
     this.#removeEndpoint(endpoint, 'it is our own address');
     if (isConfigured) this.#scheduleOwnUrlRetry(url);
-    logger.debug('own address ignored', { tag: TAG, url });
+    logger.debug('own address ignored', { tag: HTTP_LOG_TAG, url });
   }
 
   /** Schedules another try at a configured URL that led to this node, because the address may be reassigned. */
   #scheduleOwnUrlRetry(ownUrl: string): void {
-    const cancelRetry = this.#dependencies.clock.after(this.#options.addressForgetMs, () => {
+    const cancelRetry = this.#dependencies.clock.setTimer(this.#options.addressForgetMs, () => {
       this.#ownUrlRetryCancellers.delete(cancelRetry);
       // Backdating the entry lets `add` accept the URL, while `peerUrlCount` still excludes it.
       this.#ownUrls.set(ownUrl, -Infinity);
@@ -369,12 +375,12 @@ export class EndpointRegistry {
 
   #markAsResponsive(endpoint: Endpoint): void {
     clearProbeTimer(endpoint);
-    endpoint.failures = 0;
-    endpoint.isTold = false;
+    endpoint.consecutiveFailures = 0;
+    endpoint.isUnconfirmedReport = false;
     endpoint.isRefusalLogged = false;
-    endpoint.probeMs = this.#options.probeFirstMs;
-    endpoint.answeredAt = this.#dependencies.clock.monotonicMs();
-    this.#unreachableLog.answered(endpoint.url);
+    endpoint.nextProbeDelayMs = this.#options.initialProbeDelayMs;
+    endpoint.lastResponseAtMs = this.#dependencies.clock.getMonotonicMs();
+    this.#unreachableLog.recordSuccess(endpoint.url);
   }
 
   /** Assigns an endpoint to the member that responded there, and activates it unless the active endpoint works. */
@@ -382,33 +388,34 @@ export class EndpointRegistry {
     if (endpoint.peer !== member) {
       this.#deactivateEndpoint(endpoint, 'another member responds at its address');
       endpoint.peer = member;
-      endpoint.records = null;
+      endpoint.recordCount = null;
     }
 
     const activeEndpoint = this.#activeEndpoints.get(member);
     if (activeEndpoint === endpoint) return;
 
-    const needsNewEndpoint = activeEndpoint === undefined || activeEndpoint.failures > 0;
+    const needsNewEndpoint = activeEndpoint === undefined || activeEndpoint.consecutiveFailures > 0;
     if (needsNewEndpoint) this.#activateEndpoint(endpoint, member);
   }
 
   /** Records that a request to an endpoint has failed. */
-  failed(endpoint: Endpoint, outcome: FailedOutcome): void {
+  recordFailure(endpoint: Endpoint, outcome: FailedOutcome): void {
     const { logger, emit } = this.#dependencies;
-    endpoint.failures += 1;
+    endpoint.consecutiveFailures += 1;
 
     // The idle sockets are probably dead too. Closing them makes the next request open a new connection, instead of
     // waiting for TCP to notice the failure.
     closeIdleSockets(endpoint);
 
-    logger.debug('no answer', { tag: TAG, url: endpoint.url, reason: outcome.reason });
-    if (endpoint.isConfigured) this.#unreachableLog.failed(endpoint.url, outcome.reason);
+    logger.debug('no answer', { tag: HTTP_LOG_TAG, url: endpoint.url, reason: outcome.reason });
+    if (endpoint.isConfigured) this.#unreachableLog.recordFailure(endpoint.url, outcome.reason);
     if (outcome.kind === 'unauthenticated' && !endpoint.isRefusalLogged) {
       endpoint.isRefusalLogged = true;
       emit({ type: 'refused', peer: null, what: 'peer', reason: `${endpoint.url}: ${outcome.reason}` });
     }
 
-    if (endpoint.failures === this.#options.failuresMax) this.#scheduleProbesAfterFailures(endpoint);
+    if (endpoint.consecutiveFailures === this.#options.maxConsecutiveFailures)
+      this.#scheduleProbesAfterFailures(endpoint);
   }
 
   /** Schedules probes of an endpoint that keeps failing, and of all other endpoints of the same member. */
@@ -453,8 +460,8 @@ export class EndpointRegistry {
 }
 
 function clearProbeTimer(endpoint: Endpoint): void {
-  endpoint.cancelProbe?.();
-  endpoint.cancelProbe = null;
+  endpoint.cancelScheduledProbe?.();
+  endpoint.cancelScheduledProbe = null;
 }
 
 /** Builds a base URL from a socket's remote address and a port. */

@@ -8,13 +8,13 @@
 import type { NodeId } from '../../../protocol/ids.ts';
 import type { ClientSession } from '../noise/client-session.ts';
 import type { LongPollPolicy } from './long-poll-policy.ts';
-import { isLoopbackHost, type Pool } from './proxies.ts';
+import { isLoopbackHost, type SocketPool } from './proxies.ts';
 
 /**
  * The state of one base URL. `MemberClient` updates `session`, `backoffMs` and `isStalled`, and `readBeacon` updates
  * `recordCount`. `EndpointRegistry` maintains the other fields.
  */
-export interface Endpoint extends Pool {
+export interface Endpoint extends SocketPool {
   /** The base URL, without a trailing slash. */
   readonly url: string;
   /** The encrypted session with the member that last responded at the URL, or null if there is none. */
@@ -22,52 +22,55 @@ export interface Endpoint extends Pool {
   /** Whether the URL comes from the node's settings. */
   readonly isConfigured: boolean;
   /** Whether the URL is known only from another member's report, and no member has responded there yet. */
-  isTold: boolean;
-  readonly longPolls: LongPollPolicy;
+  isUnconfirmedReport: boolean;
+  readonly longPollPolicy: LongPollPolicy;
   /** When the URL became known. */
-  readonly since: number;
+  readonly addedAtMs: number;
   /** The member that last responded at the URL, or null if no other member is known to be there. */
   peer: NodeId | null;
   /** When the last authenticated response arrived, or null if none has arrived. */
-  answeredAt: number | null;
+  lastResponseAtMs: number | null;
   /** The number of records that the member last reported to have, or null if it has not reported any number. */
-  records: number | null;
-  failures: number;
+  recordCount: number | null;
+  consecutiveFailures: number;
   /** The minimum timeout of the next request. It grows while the member's process responds slowly. */
   backoffMs: number;
   /** Whether the last request timed out although the remote machine had accepted the connection. */
   isStalled: boolean;
   /** The delay before the next probe, without jitter. */
-  probeMs: number;
-  isProbed: boolean;
+  nextProbeDelayMs: number;
+  isProbeRunning: boolean;
   /** Cancels the next probe. It is null if no probe is scheduled. */
-  cancelProbe: (() => void) | null;
+  cancelScheduledProbe: (() => void) | null;
   /** Whether it has already been logged that a server without the cluster's key responds at the URL. */
   isRefusalLogged: boolean;
   /** Whether the last response came from another process that uses this node's identity. */
-  isTwin: boolean;
+  hasDuplicateIdentity: boolean;
 }
 
-type InitialEndpointFields = Pool &
-  Pick<Endpoint, 'url' | 'isConfigured' | 'isTold' | 'since' | 'probeMs' | 'longPolls'>;
+type InitialEndpointFields = SocketPool &
+  Pick<
+    Endpoint,
+    'url' | 'isConfigured' | 'isUnconfirmedReport' | 'addedAtMs' | 'nextProbeDelayMs' | 'longPollPolicy'
+  >;
 
 const MAX_URL_LENGTH = 2048;
 
 /** Creates an endpoint at which no member has responded yet. */
-export function newEndpoint(initialFields: InitialEndpointFields): Endpoint {
+export function createEndpoint(initialFields: InitialEndpointFields): Endpoint {
   return {
     ...initialFields,
     session: null,
     peer: null,
-    answeredAt: null,
-    records: null,
-    failures: 0,
+    lastResponseAtMs: null,
+    recordCount: null,
+    consecutiveFailures: 0,
     backoffMs: 0,
     isStalled: false,
-    isProbed: false,
-    cancelProbe: null,
+    isProbeRunning: false,
+    cancelScheduledProbe: null,
     isRefusalLogged: false,
-    isTwin: false,
+    hasDuplicateIdentity: false,
   };
 }
 
@@ -93,7 +96,7 @@ export function closeIdleSockets({ agent }: Endpoint): void {
  *
  * @returns Null if the address is not a valid base URL of a member.
  */
-export function normalUrl(address: string): string | null {
+export function normalizeBaseUrl(address: string): string | null {
   if (address.length > MAX_URL_LENGTH || !URL.canParse(address)) return null;
 
   const url = new URL(address);

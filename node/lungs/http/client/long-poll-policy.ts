@@ -36,10 +36,10 @@ export class LongPollPolicy {
   constructor(options: LongPollOptions, random: () => number) {
     this.#options = options;
     this.#random = random;
-    this.#shortPollDelayMs = options.pauseMs;
+    this.#shortPollDelayMs = options.initialShortPollDelayMs;
   }
 
-  isAllowed(nowMs: number): boolean {
+  isLongPollAllowed(nowMs: number): boolean {
     return nowMs >= this.#nextLongPollAtMs;
   }
 
@@ -48,7 +48,7 @@ export class LongPollPolicy {
    *
    * @returns Whether this ends a period of short polls.
    */
-  longPollAnswered(): boolean {
+  recordLongPollSuccess(): boolean {
     const wasInShortPollMode = this.#isInShortPollMode;
     this.#consecutiveCutoffs = 0;
     this.#isInShortPollMode = false;
@@ -60,14 +60,14 @@ export class LongPollPolicy {
    *
    * @returns Whether this begins a period of short polls.
    */
-  cut(nowMs: number): boolean {
+  recordCutoff(nowMs: number): boolean {
     this.#consecutiveCutoffs += 1;
     const wasInShortPollMode = this.#isInShortPollMode;
-    if (!wasInShortPollMode && this.#consecutiveCutoffs < this.#options.cutsMax) return false;
+    if (!wasInShortPollMode && this.#consecutiveCutoffs < this.#options.maxConsecutiveCutoffs) return false;
 
     this.#isInShortPollMode = true;
-    this.#nextLongPollAtMs = nowMs + this.#addJitter(this.#options.againMs);
-    this.#shortPollDelayMs = this.#options.pauseMs;
+    this.#nextLongPollAtMs = nowMs + this.#addJitter(this.#options.retryLongPollAfterMs);
+    this.#shortPollDelayMs = this.#options.initialShortPollDelayMs;
     return !wasInShortPollMode;
   }
 
@@ -76,7 +76,7 @@ export class LongPollPolicy {
    *
    * @param longPollMs The longest time for which a long poll would have waited. The result does not exceed it.
    */
-  pauseMs(longPollMs: number): number {
+  computeShortPollDelayMs(longPollMs: number): number {
     return Math.min(this.#addJitter(this.#shortPollDelayMs), longPollMs);
   }
 
@@ -86,9 +86,9 @@ export class LongPollPolicy {
    * @param isStateDifferent Whether the member's state differs from the state that the poll named.
    * @param longPollMs The longest time for which a long poll would have waited.
    */
-  shortPollAnswered(isStateDifferent: boolean, longPollMs: number): void {
+  recordShortPollSuccess(isStateDifferent: boolean, longPollMs: number): void {
     this.#shortPollDelayMs = isStateDifferent
-      ? this.#options.pauseMs
+      ? this.#options.initialShortPollDelayMs
       : Math.min(this.#shortPollDelayMs * 2, longPollMs);
   }
 

@@ -8,39 +8,43 @@
  */
 import type { Socket } from 'node:net';
 import axios, { type AxiosResponse } from 'axios';
-import { EXCHANGE_BYTES_MAX, type Clock, type CountBytes, type TrafficKind } from '../../../ports.ts';
+import { MAX_EXCHANGE_BYTES, type Clock, type TrafficCounter, type TrafficKind } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { afterScaledTimeout, backedOffMs, type Health } from '../../overload.ts';
-import { HOLDER_HEADER, TWINS_HEADER, type DuplicateIdDetector } from '../duplicate-ids.ts';
+import { startScaledTimeout, computeBackoffMs, type HealthMultiplierSource } from '../../overload.ts';
 import {
-  flagsIn,
-  numberIn,
+  SENDER_INSTANCE_HEADER,
+  DUPLICATE_INSTANCES_HEADER,
+  type DuplicateIdDetector,
+} from '../duplicate-id-detector.ts';
+import {
+  parseStateFlags,
+  parseIntegerHeader,
   PORT_HEADER,
-  RECORDS_HEADER,
+  RECORD_COUNT_HEADER,
   SYNC_PATH,
-  WALL_HEADER,
+  WALL_CLOCK_HEADER,
   type MemberKeys,
   type StateFlags,
-} from '../member.ts';
-import { newCredentials, type Credentials } from '../noise/handshake.ts';
-import { encryptedBytesMax, type Message } from '../noise/message.ts';
-import { SessionStart } from '../noise/client-session.ts';
+} from '../member-protocol.ts';
+import { createHandshakeCredentials, type HandshakeCredentials } from '../noise/handshake.ts';
+import { computeMaxEncryptedBytes, type Message } from '../noise/message.ts';
+import { ClientHandshake } from '../noise/client-session.ts';
 import { hasWaitingSocket, type Endpoint } from './endpoint.ts';
-import { SocketBytes } from '../socket-bytes.ts';
+import { SocketByteCounter } from '../socket-byte-counter.ts';
 
-export interface MemberClientModules {
+export interface MemberClientDependencies {
   /** The id of this node. */
   readonly self: NodeId;
   /** Returns the current keys of the cluster, which may change while the node runs. */
-  readonly keys: () => MemberKeys;
+  readonly getKeys: () => MemberKeys;
   readonly clock: Clock;
-  readonly onBytes: CountBytes;
+  readonly onBytes: TrafficCounter;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
   /** Returns the port at which the member at the URL can reach this node's HTTP server, or null if there is none. */
-  readonly portFor: (memberUrl: string) => number | null;
+  readonly findAdvertisedPort: (memberUrl: string) => number | null;
   /** Detects other processes that use this node's identity. If it is omitted, there is no such detection. */
-  readonly duplicateIds?: DuplicateIdDetector;
+  readonly duplicateIdDetector?: DuplicateIdDetector;
   /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
@@ -49,28 +53,28 @@ export interface MemberClientModules {
 export const ANY_MEMBER = '';
 
 /** A request to a member, before it is encrypted. */
-export interface Call {
+export interface MemberRequest {
   /** The category under which the metrics count the bytes of the request and its response. */
-  readonly kind: TrafficKind;
+  readonly trafficKind: TrafficKind;
   readonly method: 'GET' | 'POST';
   /** The member that must respond. */
-  readonly to: NodeId | typeof ANY_MEMBER;
+  readonly expectedMember: NodeId | typeof ANY_MEMBER;
   /** The path and the query string. */
   readonly target: string;
   /** The value of the If-None-Match header, or an empty string to omit the header. */
   readonly ifNoneMatch: string;
   readonly body: Uint8Array;
-  readonly answerBytesMax: number;
+  readonly maxResponseBytes: number;
   /** How long the member may delay its response. It is 0 unless the request is a long poll. */
-  readonly heldMs: number;
+  readonly longPollMs: number;
   /** The time limit of the whole request, including connecting, sending and receiving. */
   readonly timeoutMs: number;
   /** Aborts the request. The client also uses this controller when the request times out. */
-  readonly controller: AbortController;
+  readonly abortController: AbortController;
 }
 
 /** Describes how a request ended. */
-export type Answer =
+export type RequestOutcome =
   /** The expected member has responded. This is the only outcome that has a response. */
   | {
       readonly kind: 'authenticated';
@@ -78,13 +82,13 @@ export type Answer =
       /** The HTTP status inside the encrypted response. */
       readonly status: number;
       /** The number of records in the member's state, or null if the response does not include the number. */
-      readonly records: number | null;
+      readonly recordCount: number | null;
       readonly flags: StateFlags;
       /** The member's wall clock in ms since the epoch, or null if the response does not include the time. */
       readonly wallMs: number | null;
       readonly body: Uint8Array;
       /** Whether the responder is another process that uses this node's identity. */
-      readonly isTwin: boolean;
+      readonly hasDuplicateIdentity: boolean;
       /** The round-trip time of the last attempt, without the handshake. */
       readonly rttMs: number;
     }
@@ -97,7 +101,7 @@ export type Answer =
       readonly kind: 'failed';
       readonly reason: string;
       /** Whether the member or a proxy ended the request before the member had responded. */
-      readonly isCut: boolean;
+      readonly wasCutOff: boolean;
       /** True if a proxy refused the request because of the size of its body. */
       readonly isTooLarge?: true;
     }
@@ -105,7 +109,7 @@ export type Answer =
   | { readonly kind: 'aborted' };
 
 type RetryableFailure = { readonly kind: 'lost-session' } | { readonly kind: 'stale-socket' };
-type AttemptOutcome = Answer | RetryableFailure;
+type AttemptOutcome = RequestOutcome | RetryableFailure;
 
 /** The response to the outer POST request, before it is decrypted. */
 interface OuterResponse {
@@ -140,14 +144,14 @@ const MAX_ERROR_MESSAGE_LENGTH = 200;
 
 /** Sends requests to members with axios. The sessions and the sockets are stored in the endpoint of each URL. */
 export class MemberClient {
-  readonly #dependencies: MemberClientModules;
-  readonly #byteCounter: SocketBytes;
-  readonly #credentials: Credentials;
+  readonly #dependencies: MemberClientDependencies;
+  readonly #byteCounter: SocketByteCounter;
+  readonly #credentials: HandshakeCredentials;
 
-  constructor(dependencies: MemberClientModules) {
+  constructor(dependencies: MemberClientDependencies) {
     this.#dependencies = dependencies;
-    this.#byteCounter = new SocketBytes(dependencies.onBytes);
-    this.#credentials = newCredentials({ id: dependencies.self, sign: dependencies.sign });
+    this.#byteCounter = new SocketByteCounter(dependencies.onBytes);
+    this.#credentials = createHandshakeCredentials({ id: dependencies.self, sign: dependencies.sign });
   }
 
   /**
@@ -156,18 +160,18 @@ export class MemberClient {
    * A member is stalled if its machine accepts connections but its process does not respond in time. A stalled member
    * gets only one request at a time, and the timeout doubles with each request. Other requests fail at once.
    */
-  async call(endpoint: Endpoint, request: Call): Promise<Answer> {
-    const { clock, health } = this.#dependencies;
+  async send(endpoint: Endpoint, request: MemberRequest): Promise<RequestOutcome> {
+    const { clock, getHealthMultiplier } = this.#dependencies;
     if (endpoint.isStalled && hasWaitingSocket(endpoint)) {
-      return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', isCut: false };
+      return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', wasCutOff: false };
     }
 
-    const startedAtMs = clock.monotonicMs();
-    const timeoutMs = Math.max(request.timeoutMs, request.heldMs + endpoint.backoffMs);
+    const startedAtMs = clock.getMonotonicMs();
+    const timeoutMs = Math.max(request.timeoutMs, request.longPollMs + endpoint.backoffMs);
     let isStalled = false;
-    const cancelTimeout = afterScaledTimeout(clock, timeoutMs, health, () => {
+    const cancelTimeout = startScaledTimeout(clock, timeoutMs, getHealthMultiplier, () => {
       isStalled = hasWaitingSocket(endpoint);
-      request.controller.abort(TIMEOUT_ABORT_REASON);
+      request.abortController.abort(TIMEOUT_ABORT_REASON);
     });
 
     const outcome = await this.#sendWithRetries(endpoint, request).finally(cancelTimeout);
@@ -176,9 +180,9 @@ export class MemberClient {
     // If the remote machine is reachable, the next request allows more time than this request took.
     const isMachineReachable = isStalled || outcome.kind === 'authenticated';
     if (isMachineReachable) {
-      const elapsedMs = clock.monotonicMs() - startedAtMs;
-      const responseDelayMs = Math.max(0, elapsedMs - request.heldMs);
-      endpoint.backoffMs = backedOffMs(responseDelayMs);
+      const elapsedMs = clock.getMonotonicMs() - startedAtMs;
+      const responseDelayMs = Math.max(0, elapsedMs - request.longPollMs);
+      endpoint.backoffMs = computeBackoffMs(responseDelayMs);
     } else {
       endpoint.backoffMs = 0;
     }
@@ -187,29 +191,34 @@ export class MemberClient {
   }
 
   /** Sends a request, and retries it at most once for each kind of retryable failure. */
-  async #sendWithRetries(endpoint: Endpoint, request: Call): Promise<Answer> {
-    const { signal } = request.controller;
+  async #sendWithRetries(endpoint: Endpoint, request: MemberRequest): Promise<RequestOutcome> {
+    const { signal } = request.abortController;
     const retriedFailures = new Set<RetryableFailure['kind']>();
 
     for (;;) {
       const outcome = await this.#sendOnce(endpoint, request);
-      if (signal.reason === TIMEOUT_ABORT_REASON) return { kind: 'failed', reason: 'timeout', isCut: false };
+      if (signal.reason === TIMEOUT_ABORT_REASON)
+        return { kind: 'failed', reason: 'timeout', wasCutOff: false };
       if (signal.aborted) return { kind: 'aborted' };
 
       const isRetryable = outcome.kind === 'lost-session' || outcome.kind === 'stale-socket';
       if (!isRetryable) return outcome;
 
       if (retriedFailures.has(outcome.kind)) {
-        return { kind: 'failed', reason: `${outcome.kind}, twice`, isCut: outcome.kind === 'stale-socket' };
+        return {
+          kind: 'failed',
+          reason: `${outcome.kind}, twice`,
+          wasCutOff: outcome.kind === 'stale-socket',
+        };
       }
       retriedFailures.add(outcome.kind);
     }
   }
 
   /** Opens a session if necessary, sends the encrypted request, and decrypts the response. */
-  async #sendOnce(endpoint: Endpoint, request: Call): Promise<AttemptOutcome> {
-    const { clock, keys } = this.#dependencies;
-    const hasUsableSession = endpoint.session?.isFresh(keys().own.psk, clock.monotonicMs()) ?? false;
+  async #sendOnce(endpoint: Endpoint, request: MemberRequest): Promise<AttemptOutcome> {
+    const { clock, getKeys } = this.#dependencies;
+    const hasUsableSession = endpoint.session?.isUsable(getKeys().own.psk, clock.getMonotonicMs()) ?? false;
     if (!hasUsableSession) {
       const handshakeFailure = await this.#openSession(endpoint, request);
       if (handshakeFailure !== null) return handshakeFailure;
@@ -218,7 +227,7 @@ export class MemberClient {
     const { session } = endpoint;
     if (session === null) return { kind: 'lost-session' };
 
-    const isWrongMember = request.to !== ANY_MEMBER && session.peer !== request.to;
+    const isWrongMember = request.expectedMember !== ANY_MEMBER && session.peer !== request.expectedMember;
     if (isWrongMember) return { kind: 'misdirected', reason: 'a different member responded at this address' };
 
     const requestMessage = this.#createMessage(endpoint, request, session.peer);
@@ -248,25 +257,25 @@ export class MemberClient {
    * @param request The request that needs the session. Aborting that request also aborts the handshake.
    * @returns The failure, or null if the handshake succeeded.
    */
-  async #openSession(endpoint: Endpoint, request: Call): Promise<AttemptOutcome | null> {
-    const { keys, clock } = this.#dependencies;
-    const handshake = new SessionStart(this.#credentials, keys().own.psk);
-    const handshakeRequest: Call = {
+  async #openSession(endpoint: Endpoint, request: MemberRequest): Promise<AttemptOutcome | null> {
+    const { getKeys, clock } = this.#dependencies;
+    const handshake = new ClientHandshake(this.#credentials, getKeys().own.psk);
+    const handshakeRequest: MemberRequest = {
       ...request,
-      kind: 'probe',
-      heldMs: 0,
-      answerBytesMax: MAX_HANDSHAKE_RESPONSE_BYTES,
+      trafficKind: 'probe',
+      longPollMs: 0,
+      maxResponseBytes: MAX_HANDSHAKE_RESPONSE_BYTES,
     };
 
-    const outerResponse = await this.#post(endpoint, handshakeRequest, handshake.bytes);
+    const outerResponse = await this.#post(endpoint, handshakeRequest, handshake.requestBody);
     if (outerResponse.kind !== 'reply') return outerResponse;
 
     const { bytes } = outerResponse;
-    const session = bytes === null ? null : handshake.end(bytes, clock.monotonicMs());
+    const session = bytes === null ? null : handshake.finish(bytes, clock.getMonotonicMs());
     if (session === null)
       return {
         kind: 'unauthenticated',
-        reason: 'the server at this address is not a member of this cluster',
+        reason: 'no member of this cluster responds at this address',
       };
 
     endpoint.session = session;
@@ -274,23 +283,28 @@ export class MemberClient {
   }
 
   /** Builds the message that will be encrypted, which consists of the request and the headers of this protocol. */
-  #createMessage(endpoint: Endpoint, request: Call, receiver: NodeId): Message {
-    const { portFor, duplicateIds, clock } = this.#dependencies;
-    const advertisedPort = portFor(endpoint.url);
+  #createMessage(endpoint: Endpoint, request: MemberRequest, receiver: NodeId): Message {
+    const { findAdvertisedPort, duplicateIdDetector, clock } = this.#dependencies;
+    const advertisedPort = findAdvertisedPort(endpoint.url);
 
-    const headers: Record<string, string> = { [WALL_HEADER]: String(Math.round(clock.wallMs())) };
+    const headers: Record<string, string> = { [WALL_CLOCK_HEADER]: String(Math.round(clock.getWallMs())) };
     if (request.ifNoneMatch !== '') headers['if-none-match'] = request.ifNoneMatch;
     if (advertisedPort !== null) headers[PORT_HEADER] = String(advertisedPort);
-    if (duplicateIds !== undefined) Object.assign(headers, duplicateIds.headersFor(receiver));
+    if (duplicateIdDetector !== undefined)
+      Object.assign(headers, duplicateIdDetector.createHeaders(receiver));
 
     const head = { method: request.method, target: request.target, headers };
     return { head, body: request.body };
   }
 
   /** Sends the outer POST request, whose body is a handshake message or an encrypted request. */
-  async #post(endpoint: Endpoint, request: Call, body: Uint8Array): Promise<OuterResponse | AttemptOutcome> {
+  async #post(
+    endpoint: Endpoint,
+    request: MemberRequest,
+    body: Uint8Array,
+  ): Promise<OuterResponse | AttemptOutcome> {
     const { clock } = this.#dependencies;
-    const startedAtMs = clock.monotonicMs();
+    const startedAtMs = clock.getMonotonicMs();
 
     // `proxy: false` stops axios from applying the proxy variables of the environment. It must be left out for a
     // proxied http:// URL, because there it would also bypass the proxy that is configured in the endpoint's agent.
@@ -314,45 +328,49 @@ export class MemberClient {
         httpsAgent: endpoint.agent,
         ...proxyOption,
         maxRedirects: 0,
-        maxContentLength: encryptedBytesMax(request.answerBytesMax),
-        maxBodyLength: encryptedBytesMax(EXCHANGE_BYTES_MAX) + MAX_SESSION_PREFIX_BYTES,
+        maxContentLength: computeMaxEncryptedBytes(request.maxResponseBytes),
+        maxBodyLength: computeMaxEncryptedBytes(MAX_EXCHANGE_BYTES) + MAX_SESSION_PREFIX_BYTES,
         decompress: false,
         responseType: 'arraybuffer',
         transformRequest: [],
         transformResponse: [],
         validateStatus: null,
-        signal: request.controller.signal,
+        signal: request.abortController.signal,
       });
     } catch (error) {
-      this.#byteCounter.count(findSocket(error), request.kind);
-      const isLongPoll = request.heldMs > 0;
-      const longPollElapsedMs = isLongPoll ? clock.monotonicMs() - startedAtMs : 0;
+      this.#byteCounter.count(findSocket(error), request.trafficKind);
+      const isLongPoll = request.longPollMs > 0;
+      const longPollElapsedMs = isLongPoll ? clock.getMonotonicMs() - startedAtMs : 0;
       return classifyError(error, longPollElapsedMs);
     }
 
-    this.#byteCounter.count(findSocket(response), request.kind);
-    return classifyResponse(response, clock.monotonicMs() - startedAtMs);
+    this.#byteCounter.count(findSocket(response), request.trafficKind);
+    return classifyResponse(response, clock.getMonotonicMs() - startedAtMs);
   }
 
   /** Converts a decrypted response to an outcome, and passes its headers to the detector of duplicate identities. */
-  #readResponse(message: Message, member: NodeId, rttMs: number): Answer {
-    const { duplicateIds } = this.#dependencies;
+  #readResponse(message: Message, member: NodeId, rttMs: number): RequestOutcome {
+    const { duplicateIdDetector } = this.#dependencies;
     const { status, getHeader } = parseResponseHead(message.head);
-    const isDuplicate = duplicateIds?.onHeaders(member, getHeader(HOLDER_HEADER), getHeader(TWINS_HEADER));
+    const isDuplicate = duplicateIdDetector?.handleHeaders(
+      member,
+      getHeader(SENDER_INSTANCE_HEADER),
+      getHeader(DUPLICATE_INSTANCES_HEADER),
+    );
 
     // This header holds a number, followed by flags that each begin with a semicolon.
-    const recordCountHeader = getHeader(RECORDS_HEADER);
+    const recordCountHeader = getHeader(RECORD_COUNT_HEADER);
     const recordCountText = recordCountHeader.replace(/;.*/, '');
 
     return {
       kind: 'authenticated',
       member,
       status,
-      records: numberIn(recordCountText),
-      flags: flagsIn(recordCountHeader),
-      wallMs: numberIn(getHeader(WALL_HEADER)),
+      recordCount: parseIntegerHeader(recordCountText),
+      flags: parseStateFlags(recordCountHeader),
+      wallMs: parseIntegerHeader(getHeader(WALL_CLOCK_HEADER)),
       body: message.body,
-      isTwin: isDuplicate ?? false,
+      hasDuplicateIdentity: isDuplicate ?? false,
       rttMs,
     };
   }
@@ -368,11 +386,11 @@ function classifyResponse(response: AxiosResponse<unknown>, rttMs: number): Oute
 
   if (PROXY_ERROR_STATUSES.has(status)) {
     const reason = `a proxy, or a member that is starting, responded with status ${status}`;
-    return { kind: 'failed', reason, isCut: true };
+    return { kind: 'failed', reason, wasCutOff: true };
   }
   if (status === HTTP_CONTENT_TOO_LARGE) {
     const reason = 'a proxy refused a body of this size (413)';
-    return { kind: 'failed', reason, isCut: false, isTooLarge: true };
+    return { kind: 'failed', reason, wasCutOff: false, isTooLarge: true };
   }
   return { kind: 'unauthenticated', reason: `the response is not encrypted (status ${status})` };
 }
@@ -439,7 +457,7 @@ function classifyError(error: unknown, longPollElapsedMs: number): AttemptOutcom
   return {
     kind: 'failed',
     reason: typeof code === 'string' ? `${code}: ${detail}` : detail,
-    isCut: isConnectionReset || code === 'ECONNABORTED' || code === 'ERR_BAD_RESPONSE',
+    wasCutOff: isConnectionReset || code === 'ECONNABORTED' || code === 'ERR_BAD_RESPONSE',
   };
 }
 

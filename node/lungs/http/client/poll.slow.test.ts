@@ -12,7 +12,7 @@ import {
 
 const PEER = nodeId(2);
 const CUT_MS = 300;
-const HOLDING = { cutsMax: 3, againMs: 60_000, pauseMs: 10 };
+const HOLDING = { maxConsecutiveCutoffs: 3, retryLongPollAfterMs: 60_000, initialShortPollDelayMs: 10 };
 
 /** What a proxy does to an answer that waits for too long. */
 type Cut = (response: ServerResponse) => void;
@@ -38,7 +38,9 @@ describe('behind a proxy that cuts off after 300 ms', () => {
     for (let n = 0; n < 6; n += 1) await poll(lung);
     expect(eventsOf(lung.events, 'silent')).toEqual([]);
     expect(eventsOf(lung.events, 'refused')).toEqual([]);
-    expect(lung.notes).toEqual(['long polls are being cut off; falling back to short polls']);
+    expect(lung.notes).toEqual([
+      'long polls are being cut off; falling back to short polls. Check the timeouts of any proxy between the members',
+    ]);
     expect(lung.warnings).toEqual([]);
     expect(proxy.cuts).toBe(3);
     server.root = ROOT_B;
@@ -47,7 +49,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
   });
 
   it('polls become long again once the proxy stops cutting them', async () => {
-    const { lung, proxy } = await linked(hangUp, { ...HOLDING, againMs: 1 });
+    const { lung, proxy } = await linked(hangUp, { ...HOLDING, retryLongPollAfterMs: 1 });
     for (let n = 0; n < 4; n += 1) await poll(lung);
     proxy.isPatient = true;
     for (let n = 0; n < 50 && lung.notes.length < 2; n += 1) await poll(lung, 50);
@@ -55,7 +57,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
   });
 
   it('a short poll that waits for its turn ends when the next one comes, and when the lung stops', async () => {
-    const { lung } = await linked(hangUp, { ...HOLDING, pauseMs: 60_000 });
+    const { lung } = await linked(hangUp, { ...HOLDING, initialShortPollDelayMs: 60_000 });
     for (let n = 0; n < 3; n += 1) await poll(lung);
     lung.lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 30_000 });
     await poll(lung, 0);

@@ -6,89 +6,90 @@
  * the member. long-poll-policy.ts decides when to use only short polls.
  */
 import type { Clock } from '../../../ports.ts';
-import type { Answer, Call, MemberClient } from './member-client.ts';
+import type { RequestOutcome, MemberRequest, MemberClient } from './member-client.ts';
 import type { Endpoint } from './endpoint.ts';
 
-export interface PollModules {
+export interface PollDependencies {
   readonly client: MemberClient;
   readonly clock: Clock;
   /** Called with true when the endpoint switches to short polls, and with false when it returns to long polls. */
-  readonly onShortPolls: (usesShortPolls: boolean) => void;
+  readonly onPollModeChange: (usesShortPolls: boolean) => void;
 }
 
-export interface StateQuestion {
+export interface PollOptions {
   /** The request for a short poll. The request for a long poll is derived from it. */
-  readonly short: Call;
+  readonly shortPollRequest: MemberRequest;
   /** How long the member may wait for its root to change. With 0, a short poll is sent at once. */
-  readonly heldMs: number;
+  readonly longPollMs: number;
 }
 
-export interface StateAnswer {
-  readonly answer: Answer;
+export interface PollResult {
+  readonly outcome: RequestOutcome;
   /** Whether the outcome belongs to a long poll, whose duration is not a round-trip time. */
-  readonly isHeld: boolean;
+  readonly wasLongPoll: boolean;
 }
 
 /** Polls the member at the endpoint. The promise never rejects. */
 export async function pollState(
-  dependencies: PollModules,
+  dependencies: PollDependencies,
   endpoint: Endpoint,
-  options: StateQuestion,
-): Promise<StateAnswer> {
+  options: PollOptions,
+): Promise<PollResult> {
   const { client, clock } = dependencies;
-  const { short: shortPollRequest, heldMs: longPollMs } = options;
-  const policy = endpoint.longPolls;
+  const { shortPollRequest, longPollMs } = options;
+  const policy = endpoint.longPollPolicy;
 
   const isLongPollWanted = longPollMs > 0;
-  if (isLongPollWanted && policy.isAllowed(clock.monotonicMs())) {
+  if (isLongPollWanted && policy.isLongPollAllowed(clock.getMonotonicMs())) {
     return sendLongPoll(dependencies, endpoint, options);
   }
 
   // A short poll that replaces a long poll is delayed, because the caller would otherwise poll in a tight loop.
-  if (isLongPollWanted) await sleep(clock, policy.pauseMs(longPollMs), shortPollRequest.controller.signal);
+  if (isLongPollWanted)
+    await sleep(clock, policy.computeShortPollDelayMs(longPollMs), shortPollRequest.abortController.signal);
 
-  const outcome = await client.call(endpoint, shortPollRequest);
+  const outcome = await client.send(endpoint, shortPollRequest);
   if (isLongPollWanted && outcome.kind === 'authenticated') {
     // A member whose root matches the request responds with status 304 instead.
     const isStateDifferent = outcome.status === 200;
-    policy.shortPollAnswered(isStateDifferent, longPollMs);
+    policy.recordShortPollSuccess(isStateDifferent, longPollMs);
   }
-  return { answer: outcome, isHeld: false };
+  return { outcome, wasLongPoll: false };
 }
 
 /** Sends a long poll. If the long poll is cut off, sends a short poll and returns the result of the short poll. */
 async function sendLongPoll(
-  dependencies: PollModules,
+  dependencies: PollDependencies,
   endpoint: Endpoint,
-  options: StateQuestion,
-): Promise<StateAnswer> {
-  const { client, clock, onShortPolls } = dependencies;
-  const policy = endpoint.longPolls;
+  options: PollOptions,
+): Promise<PollResult> {
+  const { client, clock, onPollModeChange } = dependencies;
+  const policy = endpoint.longPollPolicy;
 
-  const longPollOutcome = await client.call(endpoint, createLongPollRequest(options));
+  const longPollOutcome = await client.send(endpoint, createLongPollRequest(options));
   if (longPollOutcome.kind === 'authenticated') {
-    const hasLeftShortPollMode = policy.longPollAnswered();
-    if (hasLeftShortPollMode) onShortPolls(false);
+    const hasLeftShortPollMode = policy.recordLongPollSuccess();
+    if (hasLeftShortPollMode) onPollModeChange(false);
   }
 
-  const wasLongPollCutOff = longPollOutcome.kind === 'failed' && longPollOutcome.isCut;
-  if (!wasLongPollCutOff) return { answer: longPollOutcome, isHeld: true };
+  const wasLongPollCutOff = longPollOutcome.kind === 'failed' && longPollOutcome.wasCutOff;
+  if (!wasLongPollCutOff) return { outcome: longPollOutcome, wasLongPoll: true };
 
-  const shortPollOutcome = await client.call(endpoint, options.short);
+  const shortPollOutcome = await client.send(endpoint, options.shortPollRequest);
   if (shortPollOutcome.kind === 'authenticated') {
-    const hasEnteredShortPollMode = policy.cut(clock.monotonicMs());
-    if (hasEnteredShortPollMode) onShortPolls(true);
+    const hasEnteredShortPollMode = policy.recordCutoff(clock.getMonotonicMs());
+    if (hasEnteredShortPollMode) onPollModeChange(true);
   }
-  return { answer: shortPollOutcome, isHeld: false };
+  return { outcome: shortPollOutcome, wasLongPoll: false };
 }
 
-function createLongPollRequest(options: StateQuestion): Call {
-  const { short: shortPollRequest, heldMs: longPollMs } = options;
+function createLongPollRequest(options: PollOptions): MemberRequest {
+  const { shortPollRequest, longPollMs } = options;
   const waitSeconds = longPollMs / 1000;
   return {
     ...shortPollRequest,
     target: `${shortPollRequest.target}?wait=${waitSeconds}`,
-    heldMs: longPollMs,
+    longPollMs,
     timeoutMs: longPollMs + shortPollRequest.timeoutMs,
   };
 }
@@ -100,7 +101,7 @@ function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void
       cancelTimer();
       resolve();
     };
-    const cancelTimer = clock.after(delayMs, finish);
+    const cancelTimer = clock.setTimer(delayMs, finish);
     signal.addEventListener('abort', finish, { once: true });
   });
 }

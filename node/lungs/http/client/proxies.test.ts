@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { forwardProxy, type ForwardProxy } from '../../../test/support/forward-proxy.ts';
-import { poolFor } from './proxies.ts';
+import { createSocketPool } from './proxies.ts';
 import { throwAwayCa, type ThrowAwayCa } from '../../../../chaos/test/support/throw-away-ca.ts';
 import {
   clockOff,
@@ -53,13 +53,13 @@ describe('the path to a member', () => {
     ['http://[2001:db8::1]:8000', ['[2001:db8::1]'], false],
     ['http://[2001:db8::1]:8000', ['[2001:db8::1]:8000'], false],
   ])('to %s, with %j exempt, leads through the proxy: %s', (url, exempt, isProxied) => {
-    expect(poolFor(url, { http: PROXY, https: null, exempt }).isProxied).toBe(isProxied);
+    expect(createSocketPool(url, { http: PROXY, https: null, exempt }).isProxied).toBe(isProxied);
   });
 
   it('depends on the scheme', () => {
     const proxies = { http: null, https: PROXY, exempt: [] };
-    expect(poolFor('http://member.test', proxies).isProxied).toBe(false);
-    expect(poolFor('https://member.test', proxies).isProxied).toBe(true);
+    expect(createSocketPool('http://member.test', proxies).isProxied).toBe(false);
+    expect(createSocketPool('https://member.test', proxies).isProxied).toBe(true);
   });
 });
 
@@ -83,11 +83,11 @@ describe('HttpLung behind a proxy', () => {
     await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
     await poll(lung);
     await ask(lung);
-    expect(lung.lung.urlOf(PEER)).toBe(url);
+    expect(lung.lung.findUrl(PEER)).toBe(url);
     // Greetings, probes, polls and exchanges look alike.
     expect(new Set(proxy.asked)).toEqual(new Set([`POST ${url}/api/lattice/sync as user:pass`]));
     expect(proxy.open()).toBe(1);
-    expect([lung.lung.answering.length, lung.lung.proxiesInUse()]).toEqual([1, [proxy.url]]);
+    expect([lung.lung.respondingPeers.length, lung.lung.listProxiesInUse()]).toEqual([1, [proxy.url]]);
   });
 
   it('reaches nobody when the proxy swallows the requests, and logs the proxy without its password', async () => {
@@ -97,10 +97,10 @@ describe('HttpLung behind a proxy', () => {
       urls: ['http://member.test'],
       proxies: { http: through, https: null, exempt: [] },
       // The warning about a configured address comes only after a long silence.
-      clock: { ...clockOff(), monotonicMs: () => 100 * performance.now() },
+      clock: { ...clockOff(), getMonotonicMs: () => 100 * performance.now() },
     });
     await eventually(() => lung.warnings.length > 0);
-    expect([lung.lung.answering.length, lung.lung.proxiesInUse()]).toEqual([0, [url]]);
+    expect([lung.lung.respondingPeers.length, lung.lung.listProxiesInUse()]).toEqual([0, [url]]);
   });
 
   it('connects directly to hosts in NO_PROXY', async () => {
@@ -160,7 +160,7 @@ describe('HttpLung behind a proxy', () => {
     it('refuses a member inside the tunnel whose certificate has another name', async () => {
       const server = await world.server({ tls: ca.server });
       const url = server.url.replace('127.0.0.1', 'other.test');
-      const { agent } = poolFor(url, { http: null, https: proxy.url, exempt: [] });
+      const { agent } = createSocketPool(url, { http: null, https: proxy.url, exempt: [] });
       const [error] = await once(get(url, { agent }), 'error');
       expect(error).toMatchObject({ code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
       await eventually(() => proxy.open() === 0);
@@ -174,7 +174,7 @@ describe('HttpLung behind a proxy', () => {
     });
 
     it('fails while the proxy refuses or does not answer, recovers afterwards, and leaves no tunnel open', async () => {
-      const lung = await throughTunnel({ answerMs: 200 });
+      const lung = await throughTunnel({ responseTimeoutMs: 200 });
       proxy.mood = 'forbidden';
       lung.lung.perform({ type: 'reset', peer: PEER });
       expect(await silence(lung)).toMatch(/403/);
@@ -196,7 +196,7 @@ describe('HttpLung behind a proxy', () => {
       expect(await heardByChild(server.url, {})).toMatch(/certificate/);
     });
 
-    async function throughTunnel(options: { readonly answerMs?: number } = {}): Promise<TestLung> {
+    async function throughTunnel(options: { readonly responseTimeoutMs?: number } = {}): Promise<TestLung> {
       const server = await world.server({ tls: ca.server });
       const lung = await world.lung({
         urls: [named(server.url)],
@@ -254,7 +254,7 @@ async function heardByChild(url: string, env: Readonly<Record<string, string>>):
     const keys = () => ({ own: CLUSTER_KEY, accepted: null });
     const self = nodeId(1);
     const modules = { self, sign: signerOf(self), keys, clock: clockOff(), logger };
-    const lung = new HttpLung(modules, { urls: ['${url}'], answerMs: 10000 });
+    const lung = new HttpLung(modules, { urls: ['${url}'], responseTimeoutMs: 10000 });
     await lung.start((event) => event.type === 'peer-seen' && say('heard ' + event.peer));
   `;
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], {

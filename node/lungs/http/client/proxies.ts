@@ -13,7 +13,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { BlockList, isIP } from 'node:net';
-import { TunnelAgent } from './tunnels.ts';
+import { TunnelAgent } from './tunnel-agent.ts';
 
 /** The proxy settings of the node, which config/proxies.ts has already validated. */
 export interface Proxies {
@@ -29,7 +29,7 @@ export interface Proxies {
 }
 
 /** The keep-alive sockets to one URL. */
-export interface Pool {
+export interface SocketPool {
   readonly agent: HttpAgent;
   readonly isProxied: boolean;
 }
@@ -48,7 +48,7 @@ const ADDRESS_RANGE_PATTERN = /^([^/-]+)(?:\/(\d{1,3})|-(.+))?$/;
  *
  * @param url A valid http:// or https:// URL.
  */
-export function poolFor(url: string, proxies: Proxies): Pool {
+export function createSocketPool(url: string, proxies: Proxies): SocketPool {
   const parsedUrl = new URL(url);
   const isTls = parsedUrl.protocol === 'https:';
   const hostWithoutBrackets = parsedUrl.hostname.replace(/^\[|\]$/g, '');

@@ -13,24 +13,24 @@
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import {
-  initiate,
+  initiateHandshake,
   MESSAGE_2_BYTES,
-  type Credentials,
-  type Initiator,
+  type HandshakeCredentials,
+  type HandshakeInitiator,
   type SessionKeys,
 } from './handshake.ts';
 import { decryptMessage, encryptMessage, type Message } from './message.ts';
 
 /** The values of the first byte of a request body. */
-export const KIND = { handshake: 1, first: 2, request: 3 } as const;
-export const ID_BYTES = 16;
-export const NUMBER_BYTES = 4;
+export const BODY_TYPE = { handshake: 1, firstRequest: 2, laterRequest: 3 } as const;
+export const SESSION_ID_BYTES = 16;
+export const REQUEST_NUMBER_BYTES = 4;
 
 /**
  * A session is replaced at this age, so an attacker who steals the keys of a process can decrypt only the traffic of
  * this period. The value is an estimate, and a new handshake is cheap.
  */
-export const SESSION_MS = 600_000;
+export const SESSION_LIFETIME_MS = 600_000;
 
 /** The server adds one to each request number and stores the result in 32 bits, which limits the number. */
 const MAX_REQUEST_NUMBER = 2 ** 32 - 2;
@@ -82,10 +82,10 @@ export class ClientSession {
    *   another key is no longer usable.
    * @param nowMs The current time on the monotonic clock.
    */
-  isFresh(currentPsk: Uint8Array, nowMs: number): boolean {
-    const isYoungEnough = nowMs - this.#startedAtMs < SESSION_MS;
+  isUsable(currentPsk: Uint8Array, nowMs: number): boolean {
+    const isYoungEnough = nowMs - this.#startedAtMs < SESSION_LIFETIME_MS;
     const hasNumbersLeft = this.#nextRequestNumber <= MAX_REQUEST_NUMBER;
-    return isYoungEnough && hasNumbersLeft && isSame(currentPsk, this.#psk);
+    return isYoungEnough && hasNumbersLeft && areBytesEqual(currentPsk, this.#psk);
   }
 
   encrypt(message: Message): EncryptedRequest {
@@ -107,18 +107,18 @@ export class ClientSession {
 
   /** Returns the fields that precede the ciphertext in the body of a request. */
   #createPrefixFields(requestNumber: number): readonly Uint8Array[] {
-    const numberBytes = Buffer.alloc(NUMBER_BYTES);
+    const numberBytes = Buffer.alloc(REQUEST_NUMBER_BYTES);
     numberBytes.writeUInt32BE(requestNumber);
 
-    if (this.#message3 === null) return [Uint8Array.of(KIND.request), this.#sessionId, numberBytes];
-    return [Uint8Array.of(KIND.first), this.#sessionId, numberBytes, this.#message3];
+    if (this.#message3 === null) return [Uint8Array.of(BODY_TYPE.laterRequest), this.#sessionId, numberBytes];
+    return [Uint8Array.of(BODY_TYPE.firstRequest), this.#sessionId, numberBytes, this.#message3];
   }
 }
 
 /** Opens a session. Send `requestBody` to the member, and pass the body of the response to `finish`. */
-export class SessionStart {
-  readonly bytes: Uint8Array;
-  readonly #initiator: Initiator;
+export class ClientHandshake {
+  readonly requestBody: Uint8Array;
+  readonly #initiator: HandshakeInitiator;
   readonly #psk: Uint8Array;
 
   /**
@@ -126,10 +126,10 @@ export class SessionStart {
    *
    * @param psk The 32-byte pre-shared key, which is derived from the cluster key.
    */
-  constructor(credentials: Credentials, psk: Uint8Array) {
+  constructor(credentials: HandshakeCredentials, psk: Uint8Array) {
     this.#psk = psk;
-    this.#initiator = initiate(credentials, psk);
-    this.bytes = Buffer.concat([Uint8Array.of(KIND.handshake), this.#initiator.message1]);
+    this.#initiator = initiateHandshake(credentials, psk);
+    this.requestBody = Buffer.concat([Uint8Array.of(BODY_TYPE.handshake), this.#initiator.message1]);
   }
 
   /**
@@ -138,15 +138,15 @@ export class SessionStart {
    * @param nowMs The current time on the monotonic clock.
    * @returns The new session, or null if the response does not come from a member of this cluster.
    */
-  end(responseBody: Uint8Array, nowMs: number): ClientSession | null {
-    if (responseBody.length !== ID_BYTES + MESSAGE_2_BYTES) return null;
+  finish(responseBody: Uint8Array, nowMs: number): ClientSession | null {
+    if (responseBody.length !== SESSION_ID_BYTES + MESSAGE_2_BYTES) return null;
 
-    const message2 = responseBody.subarray(ID_BYTES);
+    const message2 = responseBody.subarray(SESSION_ID_BYTES);
     const result = this.#initiator.finish(message2);
     if (result === null) return null;
 
     return new ClientSession({
-      sessionId: responseBody.slice(0, ID_BYTES),
+      sessionId: responseBody.slice(0, SESSION_ID_BYTES),
       keys: result.keys,
       message3: result.message3,
       psk: this.#psk,
@@ -155,6 +155,6 @@ export class SessionStart {
   }
 }
 
-export function isSame(first: Uint8Array, second: Uint8Array): boolean {
+export function areBytesEqual(first: Uint8Array, second: Uint8Array): boolean {
   return Buffer.compare(first, second) === 0;
 }

@@ -23,7 +23,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import Noise from 'noise-handshake';
 import x25519, { type KeyPair } from 'noise-handshake/dh.js';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../../../protocol/ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../../../protocol/ids.ts';
 import { SIGNATURE_BYTES, verifySignature, type Signer } from '../../../protocol/state/signature.ts';
 import { TAG_BYTES, type CipherKey } from './cipher.ts';
 
@@ -40,10 +40,10 @@ export const MESSAGE_2_BYTES = 2 * X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 *
 export const MESSAGE_3_BYTES = X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 * TAG_BYTES;
 
 /** The values with which a process proves its identity in a handshake. */
-export interface Credentials {
+export interface HandshakeCredentials {
   readonly staticKey: KeyPair;
   /** The node's public key, followed by its signature of the static key. */
-  readonly identity: Uint8Array;
+  readonly identityProof: Uint8Array;
 }
 
 /** The result of a handshake, which is the authenticated id of the other side and one key for each direction. */
@@ -54,7 +54,7 @@ export interface SessionKeys {
 }
 
 /** The client side of a handshake, after it has created message 1. */
-export interface Initiator {
+export interface HandshakeInitiator {
   readonly message1: Uint8Array;
   /**
    * Processes message 2 and creates message 3. Call this function only once.
@@ -67,7 +67,7 @@ export interface Initiator {
 }
 
 /** The server side of a handshake, after it has created message 2. */
-export interface Responder {
+export interface HandshakeResponder {
   readonly message2: Uint8Array;
   /** The pre-shared key that message 1 used. */
   readonly psk: Uint8Array;
@@ -87,10 +87,10 @@ interface ResponderState {
 }
 
 /** Generates a static key, and signs it with the node's identity key. */
-export function newCredentials({ id, sign }: Signer): Credentials {
+export function createHandshakeCredentials({ id, sign }: Signer): HandshakeCredentials {
   const staticKey = x25519.generateKeyPair();
   const signature = sign(Buffer.concat([SIGNATURE_PREFIX, staticKey.publicKey]));
-  return { staticKey, identity: Buffer.concat([publicKeyOf(id), signature]) };
+  return { staticKey, identityProof: Buffer.concat([toPublicKey(id), signature]) };
 }
 
 /**
@@ -98,7 +98,7 @@ export function newCredentials({ id, sign }: Signer): Credentials {
  *
  * @param psk The 32-byte pre-shared key.
  */
-export function initiate(credentials: Credentials, psk: Uint8Array): Initiator {
+export function initiateHandshake(credentials: HandshakeCredentials, psk: Uint8Array): HandshakeInitiator {
   const isInitiator = true;
   const noise = new Noise(HANDSHAKE_PATTERN, isInitiator, credentials.staticKey, { psk });
   noise.initialise(PROLOGUE);
@@ -109,7 +109,7 @@ export function initiate(credentials: Credentials, psk: Uint8Array): Initiator {
       const peer = authenticateSender(noise, message2);
       if (peer === null) return null;
 
-      const message3 = noise.send(credentials.identity);
+      const message3 = noise.send(credentials.identityProof);
       assert(noise.tx !== null && noise.rx !== null, 'Message 3 ends the handshake.');
       return { keys: { peer, requestKey: noise.tx, responseKey: noise.rx }, message3 };
     },
@@ -122,11 +122,11 @@ export function initiate(credentials: Credentials, psk: Uint8Array): Initiator {
  * @param acceptedPsks The 32-byte pre-shared keys that the client may have used.
  * @returns Null if message 1 is not valid under any of the keys.
  */
-export function respond(
-  credentials: Credentials,
+export function respondToHandshake(
+  credentials: HandshakeCredentials,
   acceptedPsks: readonly Uint8Array[],
   message1: Uint8Array,
-): Responder | null {
+): HandshakeResponder | null {
   for (const psk of acceptedPsks) {
     // The message is copied, so that the responder does not keep the buffer of the whole request in memory.
     const responder = respondWithKey(credentials, psk, Uint8Array.from(message1));
@@ -142,7 +142,11 @@ export function respond(
  * another attempt, the responder rebuilds the state by processing message 1 again with the same ephemeral key. That
  * produces the same message 2, which is not sent a second time.
  */
-function respondWithKey(credentials: Credentials, psk: Uint8Array, message1: Uint8Array): Responder | null {
+function respondWithKey(
+  credentials: HandshakeCredentials,
+  psk: Uint8Array,
+  message1: Uint8Array,
+): HandshakeResponder | null {
   // With this curve object, the library always generates the same ephemeral key.
   const ephemeralSecret = randomBytes(X25519_KEY_BYTES);
   const curve = {
@@ -159,7 +163,7 @@ function respondWithKey(credentials: Credentials, psk: Uint8Array, message1: Uin
     if (payload === null || payload.length > 0) return null;
 
     try {
-      return { noise, message2: noise.send(credentials.identity) };
+      return { noise, message2: noise.send(credentials.identityProof) };
     } catch {
       // The library throws if the ephemeral key in message 1 is a weak key (a curve point of small order).
       return null;
@@ -200,7 +204,7 @@ function authenticateSender(noise: Noise, message: Uint8Array): NodeId | null {
   const publicKey = identityProof.subarray(0, PUBLIC_KEY_BYTES);
   const signature = identityProof.subarray(PUBLIC_KEY_BYTES);
   const signedBytes = Buffer.concat([SIGNATURE_PREFIX, remoteStaticKey]);
-  return verifySignature(signature, signedBytes, publicKey) ? nodeIdOf(publicKey) : null;
+  return verifySignature(signature, signedBytes, publicKey) ? toNodeId(publicKey) : null;
 }
 
 /**

@@ -15,8 +15,8 @@
 import { decryptPart, encryptPart, TAG_BYTES, type CipherKey } from './cipher.ts';
 
 /** The maximum size of one encrypted part, including its authentication tag. */
-export const PART_BYTES = 65_535;
-const PLAINTEXT_BYTES_PER_PART = PART_BYTES - TAG_BYTES;
+export const MAX_PART_BYTES = 65_535;
+const PLAINTEXT_BYTES_PER_PART = MAX_PART_BYTES - TAG_BYTES;
 const MAX_PART_COUNT = 2 ** 16;
 
 /** The plaintext begins with the size of the head and the size of the body, which take four bytes each. */
@@ -34,7 +34,7 @@ export interface Message {
 }
 
 /** Returns the largest size that an encrypted message can have if its body has the given size. */
-export function encryptedBytesMax(bodyBytes: number): number {
+export function computeMaxEncryptedBytes(bodyBytes: number): number {
   const plaintextBytes = SIZE_FIELDS_BYTES + MAX_HEAD_BYTES + bodyBytes;
   const partCount = Math.ceil(plaintextBytes / PLAINTEXT_BYTES_PER_PART);
   return plaintextBytes + partCount * TAG_BYTES;
@@ -64,8 +64,8 @@ export function decryptMessage(
   ciphertext: Uint8Array,
 ): Message | null {
   const decrypter = new MessageDecrypter(key, messageNumber);
-  for (let offset = 0; offset < ciphertext.length; offset += PART_BYTES) {
-    const isValidPart = decrypter.feed(ciphertext.subarray(offset, offset + PART_BYTES));
+  for (let offset = 0; offset < ciphertext.length; offset += MAX_PART_BYTES) {
+    const isValidPart = decrypter.decryptNextPart(ciphertext.subarray(offset, offset + MAX_PART_BYTES));
     if (!isValidPart) return null;
   }
 
@@ -94,7 +94,7 @@ export class MessageDecrypter {
   }
 
   /** The number of bytes of the body that have not arrived yet. It is known once the first part has been decrypted. */
-  get missing(): number {
+  get missingBodyBytes(): number {
     return this.#missingBodyBytes;
   }
 
@@ -109,7 +109,7 @@ export class MessageDecrypter {
    *
    * @returns False if the bytes are not the authentic next part. The caller must then discard the message.
    */
-  feed(part: Uint8Array): boolean {
+  decryptNextPart(part: Uint8Array): boolean {
     const isFirstPart = this.#decryptedPartCount === 0;
     const isAlreadyComplete = !isFirstPart && this.#missingBodyBytes === 0;
     if (isAlreadyComplete) return false;

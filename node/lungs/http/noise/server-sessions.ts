@@ -8,8 +8,13 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { respond, type Credentials, type Responder, type SessionKeys } from './handshake.ts';
-import { ID_BYTES, isSame, SESSION_MS } from './client-session.ts';
+import {
+  respondToHandshake,
+  type HandshakeCredentials,
+  type HandshakeResponder,
+  type SessionKeys,
+} from './handshake.ts';
+import { SESSION_ID_BYTES, areBytesEqual, SESSION_LIFETIME_MS } from './client-session.ts';
 
 /** A member needs one session for each URL under which it knows this node. The value is an estimate. */
 const MAX_SESSIONS_PER_MEMBER = 8;
@@ -23,7 +28,7 @@ const MAX_PENDING_HANDSHAKES = 256;
 const MAX_REMEMBERED_HANDSHAKES = 4_096;
 
 /** The server keeps a session longer than the client uses it, because the client's last request may be in transit. */
-const SESSION_RETENTION_MS = SESSION_MS + 60_000;
+const SESSION_RETENTION_MS = SESSION_LIFETIME_MS + 60_000;
 
 /** The minimum time between two searches for expired sessions. */
 const EXPIRY_CHECK_INTERVAL_MS = 60_000;
@@ -37,7 +42,7 @@ export class ServerSession {
   /** The pre-shared key that the handshake used. */
   readonly psk: Uint8Array;
   /** The monotonic time at which the session was established. */
-  readonly startedAt: number;
+  readonly startedAtMs: number;
   /**
    * Each request number maps to one slot, which is its remainder modulo the window size. A slot holds the lowest number
    * that it still accepts, which is one more than the last number that it has accepted.
@@ -47,7 +52,7 @@ export class ServerSession {
   constructor(keys: SessionKeys, psk: Uint8Array, startedAtMs: number) {
     this.keys = keys;
     this.psk = psk;
-    this.startedAt = startedAtMs;
+    this.startedAtMs = startedAtMs;
   }
 
   /**
@@ -55,7 +60,7 @@ export class ServerSession {
    *
    * @returns False if the number has been used before, or is too far behind the latest numbers to be checked.
    */
-  acceptNumber(requestNumber: number): boolean {
+  acceptRequestNumber(requestNumber: number): boolean {
     const slot = requestNumber % REPLAY_WINDOW_SIZE;
     const lowestAcceptableNumber = this.#replayWindow[slot] ?? 0;
     if (requestNumber < lowestAcceptableNumber) return false;
@@ -67,12 +72,12 @@ export class ServerSession {
 
 /** Responds to handshakes, and keeps a bounded number of sessions. */
 export class ServerSessions {
-  readonly #credentials: Credentials;
+  readonly #credentials: HandshakeCredentials;
   readonly #listAcceptedPsks: () => readonly Uint8Array[];
   readonly #getNowMs: () => number;
   readonly #seenFirstMessages = new Set<string>();
   /** The handshakes that are waiting for message 3, keyed by session id. */
-  readonly #pendingHandshakes = new Map<string, Responder>();
+  readonly #pendingHandshakes = new Map<string, HandshakeResponder>();
   /** The established sessions, keyed by session id. The least recently used session comes first. */
   readonly #sessions = new Map<string, ServerSession>();
   #lastExpiryCheckAtMs = 0;
@@ -84,7 +89,7 @@ export class ServerSessions {
    * @param getNowMs Returns the current time on the monotonic clock.
    */
   constructor(
-    credentials: Credentials,
+    credentials: HandshakeCredentials,
     listAcceptedPsks: () => readonly Uint8Array[],
     getNowMs: () => number,
   ) {
@@ -99,18 +104,18 @@ export class ServerSessions {
    * @returns The body of the response, which is the new session id followed by message 2. Returns null if the sender
    *   does not have the cluster key, or if the message is a replay.
    */
-  respond(message1: Uint8Array): Uint8Array | null {
+  acceptHandshake(message1: Uint8Array): Uint8Array | null {
     const messageKey = toMapKey(message1);
     if (this.#seenFirstMessages.has(messageKey)) return null;
 
-    const responder = respond(this.#credentials, this.#listAcceptedPsks(), message1);
+    const responder = respondToHandshake(this.#credentials, this.#listAcceptedPsks(), message1);
     if (responder === null) return null;
 
     evictOldestIfFull(this.#seenFirstMessages, MAX_REMEMBERED_HANDSHAKES);
     this.#seenFirstMessages.add(messageKey);
 
     evictOldestIfFull(this.#pendingHandshakes, MAX_PENDING_HANDSHAKES);
-    const sessionId = randomBytes(ID_BYTES);
+    const sessionId = randomBytes(SESSION_ID_BYTES);
     this.#pendingHandshakes.set(toMapKey(sessionId), responder);
 
     return Buffer.concat([sessionId, responder.message2]);
@@ -131,7 +136,7 @@ export class ServerSessions {
 
     // A valid session is deleted and inserted again, which marks it as the most recently used session.
     this.#sessions.delete(mapKey);
-    const isPskStillAccepted = this.#listAcceptedPsks().some((psk) => isSame(psk, session.psk));
+    const isPskStillAccepted = this.#listAcceptedPsks().some((psk) => areBytesEqual(psk, session.psk));
     if (!isPskStillAccepted) return null;
 
     this.#sessions.set(mapKey, session);
@@ -171,7 +176,7 @@ export class ServerSessions {
     this.#lastExpiryCheckAtMs = nowMs;
 
     for (const [sessionId, session] of this.#sessions) {
-      if (nowMs - session.startedAt > SESSION_RETENTION_MS) this.#sessions.delete(sessionId);
+      if (nowMs - session.startedAtMs > SESSION_RETENTION_MS) this.#sessions.delete(sessionId);
     }
   }
 }

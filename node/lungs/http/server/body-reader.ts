@@ -37,7 +37,7 @@ export class BodyReader {
    *
    * @returns True if the body has ended, and false if reading stopped because more than `maxBytes` were left.
    */
-  async skip(maxBytes: number): Promise<boolean> {
+  async discardRest(maxBytes: number): Promise<boolean> {
     let discardedBytes = this.#bufferedBytes.length;
     while (discardedBytes <= maxBytes) {
       const chunk = await this.#readNextChunk();

@@ -8,8 +8,8 @@ import {
 } from '../../../../test/support/http-lung-world.ts';
 import { testIdentity } from '../../../../test/support/records.ts';
 import { HttpMember } from '../../../../test/support/http-member.ts';
-import { EXCHANGE_BYTES_MAX } from '../../../ports.ts';
-import { isSync, STATE_PATH, SYNC_PATH } from '../member.ts';
+import { MAX_EXCHANGE_BYTES } from '../../../ports.ts';
+import { isSyncRequest, STATE_PATH, SYNC_PATH } from '../member-protocol.ts';
 
 const QUESTION = Uint8Array.of(1);
 let world: World;
@@ -26,7 +26,7 @@ it('checks exactly the requests that count as a member’s', async () => {
       expect([method, url, status === 401]).toEqual([
         method,
         url,
-        isSync({ method, url } as IncomingMessage),
+        isSyncRequest({ method, url } as IncomingMessage),
       ]);
     }
   expect(server.events).toEqual([]);
@@ -34,14 +34,14 @@ it('checks exactly the requests that count as a member’s', async () => {
 
 it('refuses an exchange that is too large', async () => {
   const server = await world.server();
-  expect(await ask(server, 5, Buffer.alloc(EXCHANGE_BYTES_MAX + 100_000), 100_000)).toBe(413);
+  expect(await ask(server, 5, Buffer.alloc(MAX_EXCHANGE_BYTES + 100_000), 100_000)).toBe(413);
   expect(eventsOf(server.events, 'request-received')).toEqual([]);
 });
 
 it('limits how many exchanges it answers at once, for each member and in total', async () => {
-  const server = await world.server({ sync: { exchangesMax: 3, exchangesPerMemberMax: 2 } });
+  const server = await world.server({ sync: { maxExchanges: 3, maxExchangesPerMember: 2 } });
   const answers: (() => void)[] = [];
-  server.onAsked = ({ answer }) => answers.push(() => answer(QUESTION));
+  server.onAsked = ({ respond }) => answers.push(() => respond(QUESTION));
   const running = [ask(server, 5), ask(server, 5)];
   await eventually(() => answers.length === 2);
   expect(await ask(server, 5)).toBe(503);
@@ -50,7 +50,7 @@ it('limits how many exchanges it answers at once, for each member and in total',
   expect(await ask(server, 7)).toBe(503);
   for (const answer of answers) answer();
   expect(await Promise.all(running)).toEqual([200, 200, 200]);
-  server.onAsked = ({ answer }) => answer(QUESTION);
+  server.onAsked = ({ respond }) => respond(QUESTION);
   expect(await ask(server, 5)).toBe(200);
 });
 
@@ -61,10 +61,10 @@ it('gives up an answer that takes too long', async () => {
 });
 
 it('passes the place of an asker that disconnected to the next one', async () => {
-  const server = await world.server({ sync: { exchangesMax: 1 } });
+  const server = await world.server({ sync: { maxExchanges: 1 } });
   server.onAsked = () => server.server.closeAllConnections();
   await expect(ask(server, 5)).rejects.toMatchObject({ code: 'ECONNRESET' });
-  server.onAsked = ({ answer }) => answer(QUESTION);
+  server.onAsked = ({ respond }) => respond(QUESTION);
   expect(await ask(server, 6)).toBe(200);
 });
 

@@ -5,15 +5,15 @@
  */
 import type { RequestHandler } from 'express';
 import type { SyncRouteOptions } from '../options.ts';
-import { noiseMiddleware, type MemberModules } from './noise-middleware.ts';
-import { syncRoute } from './sync-route.ts';
+import { createNoiseMiddleware, type MemberRoutesDependencies } from './noise-middleware.ts';
+import { createSyncRoute } from './sync-route.ts';
 
 /**
  * Creates the handlers. Mount them before the routes of the public API, because members also call some of those routes.
  */
-export function memberRoutes(
-  dependencies: MemberModules,
+export function createMemberRoutes(
+  dependencies: MemberRoutesDependencies,
   options: Partial<SyncRouteOptions> = {},
 ): readonly RequestHandler[] {
-  return [noiseMiddleware(dependencies), syncRoute(dependencies, options)];
+  return [createNoiseMiddleware(dependencies), createSyncRoute(dependencies, options)];
 }

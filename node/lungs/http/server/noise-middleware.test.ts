@@ -12,12 +12,12 @@ import {
 } from '../../../../test/support/http-lung-world.ts';
 import { testIdentity } from '../../../../test/support/records.ts';
 import { openSession, post } from '../../../../test/support/http-member.ts';
-import { memberKeyOf, STATE_PATH, SYNC_PATH, type MemberKey } from '../member.ts';
-import { newCredentials, type Credentials } from '../noise/handshake.ts';
-import { SessionStart, type EncryptedRequest, type ClientSession } from '../noise/client-session.ts';
+import { deriveMemberKey, STATE_PATH, SYNC_PATH, type MemberKey } from '../member-protocol.ts';
+import { createHandshakeCredentials, type HandshakeCredentials } from '../noise/handshake.ts';
+import { ClientHandshake, type EncryptedRequest, type ClientSession } from '../noise/client-session.ts';
 
 const MEMBER = testIdentity(1);
-const CREDENTIALS = newCredentials(MEMBER);
+const CREDENTIALS = createHandshakeCredentials(MEMBER);
 const SERVER = nodeId(2);
 const HEARD = { type: 'peer-seen', peer: MEMBER.id, rttMs: null, beacon: null };
 const READ = { method: 'GET', target: STATE_PATH, headers: {} };
@@ -39,13 +39,13 @@ it('answers a member, and proves who answers', async () => {
 });
 
 it('refuses a replayed request, and one that comes again after a restart', async () => {
-  const start = new SessionStart(CREDENTIALS, CLUSTER_KEY.psk);
-  const answer = await post(server.url, start.bytes);
-  const session = start.end(answer.body, 0);
+  const start = new ClientHandshake(CREDENTIALS, CLUSTER_KEY.psk);
+  const answer = await post(server.url, start.requestBody);
+  const session = start.finish(answer.body, 0);
   if (session === null) throw new Error('no session');
   const requests = [session.encrypt(requestOf(READ)), session.encrypt(requestOf(READ))];
   for (const one of requests) expect((await ask(server, one)).status).toBe(200);
-  const recorded = [start.bytes, ...requests.map(({ bytes }) => bytes)];
+  const recorded = [start.requestBody, ...requests.map(({ bytes }) => bytes)];
   server.events.length = 0;
   for (const bytes of recorded) expect((await post(server.url, bytes)).status).toBe(401);
   expect(server.events.map(({ type }) => type)).toEqual(['refused', 'refused', 'refused']);
@@ -85,12 +85,12 @@ it('opens a session for its member, although somebody who listened was faster wi
 });
 
 it('believes nobody who has the cluster’s key but not the identity', async () => {
-  const forged: Credentials = {
-    ...newCredentials(testIdentity(3)),
-    identity: CREDENTIALS.identity,
+  const forged: HandshakeCredentials = {
+    ...createHandshakeCredentials(testIdentity(3)),
+    identityProof: CREDENTIALS.identityProof,
   };
-  const start = new SessionStart(forged, CLUSTER_KEY.psk);
-  const session = start.end((await post(server.url, start.bytes)).body, 0);
+  const start = new ClientHandshake(forged, CLUSTER_KEY.psk);
+  const session = start.finish((await post(server.url, start.requestBody)).body, 0);
   if (session === null) throw new Error('no session');
   expect((await post(server.url, session.encrypt(requestOf(READ)).bytes)).status).toBe(401);
   expect(server.events).toEqual([]);
@@ -105,9 +105,9 @@ it('accepts holders of either key, and ends their sessions when their key no lon
   keys.accepted = null;
   expect((await post(changing.url, sessions[1].encrypt(requestOf(READ)).bytes)).status).toBe(401);
   expect((await ask(changing, sessions[0].encrypt(requestOf(READ)))).status).toBe(200);
-  expect(sessions[0].isFresh(OTHER_KEY.psk, 0)).toBe(false);
-  const stranger = new SessionStart(CREDENTIALS, memberKeyOf(Buffer.from('a third one')).psk);
-  expect((await post(changing.url, stranger.bytes)).status).toBe(401);
+  expect(sessions[0].isUsable(OTHER_KEY.psk, 0)).toBe(false);
+  const stranger = new ClientHandshake(CREDENTIALS, deriveMemberKey(Buffer.from('a third one')).psk);
+  expect((await post(changing.url, stranger.requestBody)).status).toBe(401);
 });
 
 it('keeps the eight sessions of a member that were used last', async () => {
@@ -159,12 +159,12 @@ it('tells a member nothing in the open, and the member tells nothing', async () 
 });
 
 it('survives any request of a stranger', async () => {
-  const start = new SessionStart(CREDENTIALS, CLUSTER_KEY.psk);
+  const start = new ClientHandshake(CREDENTIALS, CLUSTER_KEY.psk);
   const first = fc.constantFrom(0, 1, 2, 3, 255);
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 400 }),
     fc.tuple(first, fc.uint8Array({ maxLength: 400 })).map(([kind, rest]) => Uint8Array.of(kind, ...rest)),
-    fc.constant(start.bytes.subarray(0, 48)),
+    fc.constant(start.requestBody.subarray(0, 48)),
   );
   await fc.assert(
     fc.asyncProperty(bytes, async (body) => {

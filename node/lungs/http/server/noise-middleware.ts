@@ -8,58 +8,58 @@
  */
 import type { Request, RequestHandler, Response } from 'express';
 import {
-  EXCHANGE_BYTES_MAX,
-  type CountBytes,
+  MAX_EXCHANGE_BYTES,
+  type TrafficCounter,
   type TrafficKind,
   type Clock,
   type LungSink,
 } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { setAsker } from './askers.ts';
-import { HOLDER_HEADER, TWINS_HEADER } from '../duplicate-ids.ts';
+import { setRequester } from './requester.ts';
+import { SENDER_INSTANCE_HEADER, DUPLICATE_INSTANCES_HEADER } from '../duplicate-id-detector.ts';
 import {
-  acceptedOf,
+  listAcceptedKeys,
   IDENTITY_PATH,
-  isSync,
-  numberIn,
+  isSyncRequest,
+  parseIntegerHeader,
   PORT_HEADER,
   STATE_PATH,
   STATUS_PATH,
   SYNC_PATH,
-  WALL_HEADER,
+  WALL_CLOCK_HEADER,
   type MemberKeys,
-} from '../member.ts';
-import { refuse, type Refusal } from './refusals.ts';
-import { SocketBytes } from '../socket-bytes.ts';
+} from '../member-protocol.ts';
+import { sendRefusal, type Refusal } from './refusals.ts';
+import { SocketByteCounter } from '../socket-byte-counter.ts';
 import { BodyReader } from './body-reader.ts';
 import { ServerSessions, type ServerSession } from '../noise/server-sessions.ts';
-import { MESSAGE_1_BYTES, newCredentials, MESSAGE_3_BYTES } from '../noise/handshake.ts';
-import { MessageDecrypter, PART_BYTES, encryptedBytesMax } from '../noise/message.ts';
-import { encryptResponse, type AnswerModules } from './encrypt-response.ts';
-import { ID_BYTES, KIND, NUMBER_BYTES } from '../noise/client-session.ts';
+import { MESSAGE_1_BYTES, createHandshakeCredentials, MESSAGE_3_BYTES } from '../noise/handshake.ts';
+import { MessageDecrypter, MAX_PART_BYTES, computeMaxEncryptedBytes } from '../noise/message.ts';
+import { enableResponseEncryption, type ResponseEncryptionDependencies } from './response-encryption.ts';
+import { SESSION_ID_BYTES, BODY_TYPE, REQUEST_NUMBER_BYTES } from '../noise/client-session.ts';
 
-export interface MemberModules extends AnswerModules {
+export interface MemberRoutesDependencies extends ResponseEncryptionDependencies {
   /** The id of this node. */
   readonly self: NodeId;
   /** Signs bytes with this node's Ed25519 key, in order to prove the node's identity. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
   /** Returns the current keys of the cluster. It is called for each request, because the keys may change. */
-  readonly keys: () => MemberKeys;
+  readonly getKeys: () => MemberKeys;
   /** Receives the events about requests, such as signs of life and refusals. */
   readonly sink: LungSink;
   /**
    * Returns whether the cluster's operator has revoked a node or has never admitted it. If the function is omitted,
    * every node that has the cluster key counts as a member.
    */
-  readonly isOutsider?: (node: NodeId) => boolean;
+  readonly isNonMember?: (node: NodeId) => boolean;
   /**
    * Called when a member's request advertises the port of the member's own HTTP server.
    *
    * @param host The IP address from which the member has connected.
    */
-  readonly onAsker?: (member: NodeId, host: string, port: number) => void;
+  readonly onRequesterAddress?: (member: NodeId, host: string, port: number) => void;
   /** Counts the bytes of members' requests and of their responses, including headers. */
-  readonly onBytes?: CountBytes;
+  readonly onBytes?: TrafficCounter;
 }
 
 /** The request inside an encrypted request, without its body. */
@@ -83,15 +83,15 @@ interface AuthenticatedRequest {
 const ALLOWED_INNER_HEADERS = [
   'if-none-match',
   PORT_HEADER,
-  HOLDER_HEADER,
-  TWINS_HEADER,
-  WALL_HEADER,
+  SENDER_INSTANCE_HEADER,
+  DUPLICATE_INSTANCES_HEADER,
+  WALL_CLOCK_HEADER,
 ] as const;
 
 /** Matches the target of a long poll, which waits for the state to change. */
 const LONG_POLL_TARGET_PATTERN = /^\/api\/lattice\/state\?wait=[0-9.]{1,10}$/;
 
-const MAX_REQUEST_BYTES = encryptedBytesMax(EXCHANGE_BYTES_MAX);
+const MAX_REQUEST_BYTES = computeMaxEncryptedBytes(MAX_EXCHANGE_BYTES);
 
 /** The number of TCP ports. Every valid port is smaller. */
 const PORT_COUNT = 65_536;
@@ -100,22 +100,22 @@ const PORT_COUNT = 65_536;
 const NON_MEMBER_REPORT_INTERVAL_MS = 60_000;
 
 /** Creates the middleware. Mount it before all routes that members call. Other requests pass through unchanged. */
-export function noiseMiddleware(dependencies: MemberModules): RequestHandler {
-  const { self, sign, keys: getKeys, clock, sink, onBytes } = dependencies;
+export function createNoiseMiddleware(dependencies: MemberRoutesDependencies): RequestHandler {
+  const { self, sign, getKeys, clock, sink, onBytes } = dependencies;
   // mutation point: member-keys
-  const listPsks = (): readonly Uint8Array[] => acceptedOf(getKeys()).map((key) => key.psk);
-  const credentials = newCredentials({ id: self, sign });
-  const sessions = new ServerSessions(credentials, listPsks, () => clock.monotonicMs());
-  const byteCounter = onBytes === undefined ? null : new SocketBytes(onBytes);
+  const listPsks = (): readonly Uint8Array[] => listAcceptedKeys(getKeys()).map((key) => key.psk);
+  const credentials = createHandshakeCredentials({ id: self, sign });
+  const sessions = new ServerSessions(credentials, listPsks, () => clock.getMonotonicMs());
+  const byteCounter = onBytes === undefined ? null : new SocketByteCounter(onBytes);
   const reportNonMember = createNonMemberReporter(clock, sink);
 
   return async (request, response, next) => {
-    if (!isSync(request)) return next();
+    if (!isSyncRequest(request)) return next();
 
     const { socket } = request;
     const reader = new BodyReader(request);
     const [bodyType = 0] = await reader.read(1);
-    if (bodyType === KIND.handshake) {
+    if (bodyType === BODY_TYPE.handshake) {
       response.once('close', () => byteCounter?.count(socket, 'probe'));
       // Reading one extra byte reveals a message that is too long.
       const message1 = await reader.read(MESSAGE_1_BYTES + 1);
@@ -124,29 +124,29 @@ export function noiseMiddleware(dependencies: MemberModules): RequestHandler {
 
     const requestOrRefusal = await authenticateRequest(reader, bodyType, sessions, sink);
     if (typeof requestOrRefusal === 'string') {
-      const hasBodyEnded = await reader.skip(MAX_REQUEST_BYTES);
+      const hasBodyEnded = await reader.discardRest(MAX_REQUEST_BYTES);
       if (!hasBodyEnded) response.setHeader('Connection', 'close');
-      return refuse(response, requestOrRefusal);
+      return sendRefusal(response, requestOrRefusal);
     }
 
     const { session, requestNumber, innerRequest, decrypter } = requestOrRefusal;
     const isStateRequest = innerRequest.target.startsWith(STATE_PATH);
-    encryptResponse(response, dependencies, { session, number: requestNumber, isOfState: isStateRequest });
+    enableResponseEncryption(response, dependencies, { session, requestNumber, isStateRequest });
     replaceWithInnerRequest(request, innerRequest);
     response.once('close', () => byteCounter?.count(socket, getTrafficKind(innerRequest)));
     response.once('finish', () => {
       // If a route refuses the request, the unread body would block the next request on this connection.
-      void reader.skip(MAX_REQUEST_BYTES);
+      void reader.discardRest(MAX_REQUEST_BYTES);
     });
 
     // The sender has the cluster key, but the operator may have revoked the sender or may never have admitted it.
     const sender = session.keys.peer;
-    if (dependencies.isOutsider?.(sender) === true) {
+    if (dependencies.isNonMember?.(sender) === true) {
       reportNonMember(sender);
-      return refuse(response, 'outsider');
+      return sendRefusal(response, 'outsider');
     }
 
-    setAsker(response, {
+    setRequester(response, {
       member: sender,
       readBody: (timeoutMs) => readDecryptedBody(reader, decrypter, clock, timeoutMs),
     });
@@ -162,10 +162,10 @@ function handleHandshake(
   sessions: ServerSessions,
   sink: LungSink,
 ): void {
-  const responseBody = message1.length === MESSAGE_1_BYTES ? sessions.respond(message1) : null;
+  const responseBody = message1.length === MESSAGE_1_BYTES ? sessions.acceptHandshake(message1) : null;
   if (responseBody === null) {
     sink({ type: 'refused', peer: null, what: 'peer', reason: 'a handshake without the cluster’s key' });
-    refuse(response, 'not-a-member');
+    sendRefusal(response, 'not-a-member');
     return;
   }
 
@@ -185,12 +185,12 @@ async function authenticateRequest(
   sessions: ServerSessions,
   sink: LungSink,
 ): Promise<AuthenticatedRequest | Refusal> {
-  if (bodyType !== KIND.first && bodyType !== KIND.request) return 'not-a-member';
+  if (bodyType !== BODY_TYPE.firstRequest && bodyType !== BODY_TYPE.laterRequest) return 'not-a-member';
 
-  const sessionId = await reader.read(ID_BYTES);
-  const numberBytes = Buffer.from(await reader.read(NUMBER_BYTES));
-  const message3 = bodyType === KIND.first ? await reader.read(MESSAGE_3_BYTES) : null;
-  const session = numberBytes.length === NUMBER_BYTES ? sessions.find(sessionId, message3) : null;
+  const sessionId = await reader.read(SESSION_ID_BYTES);
+  const numberBytes = Buffer.from(await reader.read(REQUEST_NUMBER_BYTES));
+  const message3 = bodyType === BODY_TYPE.firstRequest ? await reader.read(MESSAGE_3_BYTES) : null;
+  const session = numberBytes.length === REQUEST_NUMBER_BYTES ? sessions.find(sessionId, message3) : null;
   if (session === null) return 'unknown-session';
 
   const reportRefusal = (peer: NodeId | null, reason: string): void =>
@@ -198,15 +198,15 @@ async function authenticateRequest(
 
   const requestNumber = numberBytes.readUInt32BE();
   const decrypter = new MessageDecrypter(session.keys.requestKey, requestNumber);
-  const firstPart = await reader.read(PART_BYTES);
-  const isAuthentic = decrypter.feed(firstPart);
+  const firstPart = await reader.read(MAX_PART_BYTES);
+  const isAuthentic = decrypter.decryptNextPart(firstPart);
   if (!isAuthentic) {
     // The report does not name the session's member, because any eavesdropper can learn and use the session id.
     reportRefusal(null, 'a request that its member did not encrypt');
     return 'unknown-session';
   }
 
-  const isNewNumber = session.acceptNumber(requestNumber);
+  const isNewNumber = session.acceptRequestNumber(requestNumber);
   if (!isNewNumber) {
     reportRefusal(session.keys.peer, 'a replayed request');
     return 'replayed';
@@ -227,17 +227,17 @@ async function readDecryptedBody(
   clock: Clock,
   timeoutMs: number,
 ): Promise<Uint8Array | Refusal> {
-  if (decrypter.missing > EXCHANGE_BYTES_MAX) return 'too-large';
+  if (decrypter.missingBodyBytes > MAX_EXCHANGE_BYTES) return 'too-large';
 
   const { promise: timeout, resolve: resolveTimeout } = Promise.withResolvers<null>();
-  const cancelTimer = clock.after(timeoutMs, () => resolveTimeout(null));
+  const cancelTimer = clock.setTimer(timeoutMs, () => resolveTimeout(null));
   try {
     while (decrypter.body === null) {
       // The part is null after a timeout, and empty if the request has ended too early.
-      const part = await Promise.race([reader.read(PART_BYTES), timeout]);
+      const part = await Promise.race([reader.read(MAX_PART_BYTES), timeout]);
       if (part === null || part.length === 0) return 'request-timeout';
 
-      const isAuthentic = decrypter.feed(part);
+      const isAuthentic = decrypter.decryptNextPart(part);
       if (!isAuthentic) return 'other-body';
     }
     return decrypter.body;
@@ -254,28 +254,32 @@ function reportSender(
   sender: NodeId,
   socket: Request['socket'],
   innerRequest: InnerRequest,
-  dependencies: MemberModules,
+  dependencies: MemberRoutesDependencies,
 ): void {
-  const { self, sink, duplicateIds } = dependencies;
+  const { self, sink, duplicateIdDetector } = dependencies;
   const getHeader = (name: string): string => innerRequest.headers[name] ?? '';
 
-  duplicateIds?.onHeaders(sender, getHeader(HOLDER_HEADER), getHeader(TWINS_HEADER));
+  duplicateIdDetector?.handleHeaders(
+    sender,
+    getHeader(SENDER_INSTANCE_HEADER),
+    getHeader(DUPLICATE_INSTANCES_HEADER),
+  );
   if (sender === self) return;
 
   const peerSeenEvent = { type: 'peer-seen', peer: sender, rttMs: null, beacon: null } as const;
-  const wallMs = numberIn(getHeader(WALL_HEADER));
+  const wallMs = parseIntegerHeader(getHeader(WALL_CLOCK_HEADER));
   sink(wallMs === null ? peerSeenEvent : { ...peerSeenEvent, wallMs });
 
-  const port = numberIn(getHeader(PORT_HEADER));
+  const port = parseIntegerHeader(getHeader(PORT_HEADER));
   const isValidPort = port !== null && port > 0 && port < PORT_COUNT;
-  if (isValidPort) dependencies.onAsker?.(sender, socket.remoteAddress ?? '', port);
+  if (isValidPort) dependencies.onRequesterAddress?.(sender, socket.remoteAddress ?? '', port);
 }
 
 /** Creates a function that emits an event about a refused non-member, but at most once a minute. */
 function createNonMemberReporter(clock: Clock, sink: LungSink): (nonMember: NodeId) => void {
   let lastReportAtMs = -Infinity;
   return (nonMember) => {
-    const nowMs = clock.monotonicMs();
+    const nowMs = clock.getMonotonicMs();
     if (nowMs - lastReportAtMs <= NON_MEMBER_REPORT_INTERVAL_MS) return;
 
     lastReportAtMs = nowMs;

@@ -5,7 +5,7 @@
  */
 import type { Response } from 'express';
 import { HttpProblem, type ProblemSlug } from '../../../errors.ts';
-import { EXCHANGE_BYTES_MAX } from '../../../ports.ts';
+import { MAX_EXCHANGE_BYTES } from '../../../ports.ts';
 
 interface RefusalResponse {
   /** The explanation for a human reader. */
@@ -29,7 +29,7 @@ const REFUSAL_RESPONSES = {
   'unknown-session': { detail: 'This session is unknown or has expired. Open a new one.', headers: {} },
   replayed: { detail: 'The node has already answered this request.', headers: {} },
   'other-body': { detail: 'The body is not the one that was encrypted.', headers: {} },
-  'too-large': { detail: `A message holds at most ${EXCHANGE_BYTES_MAX} bytes.`, headers: CLOSE_CONNECTION },
+  'too-large': { detail: `A message holds at most ${MAX_EXCHANGE_BYTES} bytes.`, headers: CLOSE_CONNECTION },
   'request-timeout': { detail: 'The body did not arrive in time.', headers: CLOSE_CONNECTION },
   busy: { detail: 'Too many exchanges are running. Try again.', headers: RETRY_SOON },
   'not-understood': { detail: 'The node does not understand this message.', headers: {} },
@@ -40,12 +40,12 @@ const REFUSAL_RESPONSES = {
 export type Refusal = keyof typeof REFUSAL_RESPONSES;
 
 /** Sends the error response for a refusal, unless a response has already begun or the connection is closed. */
-export function refuse(response: Response, refusal: Refusal): void {
+export function sendRefusal(response: Response, refusal: Refusal): void {
   if (response.destroyed || response.headersSent) return;
 
   const { detail, headers } = REFUSAL_RESPONSES[refusal];
   const problem = new HttpProblem(refusal, detail);
   response.status(problem.status).set({ 'Cache-Control': 'no-store', ...headers });
   response.setHeader('Content-Type', 'application/problem+json');
-  response.end(problem.text());
+  response.end(problem.toJsonText());
 }

@@ -7,11 +7,11 @@
  */
 import type { RequestHandler, Response } from 'express';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { askerOf } from './askers.ts';
-import { isSync } from '../member.ts';
+import { findRequester } from './requester.ts';
+import { isSyncRequest } from '../member-protocol.ts';
 import { SYNC_ROUTE_DEFAULTS, type SyncRouteOptions } from '../options.ts';
-import { refuse, type Refusal } from './refusals.ts';
-import type { MemberModules } from './noise-middleware.ts';
+import { sendRefusal, type Refusal } from './refusals.ts';
+import type { MemberRoutesDependencies } from './noise-middleware.ts';
 
 /** The response that the protocol logic has computed for an exchange. */
 interface ExchangeResponse {
@@ -21,19 +21,19 @@ interface ExchangeResponse {
 }
 
 /** Creates the handler of the route. Mount it after the Noise middleware. Other requests pass through unchanged. */
-export function syncRoute(
-  dependencies: Pick<MemberModules, 'clock' | 'sink'>,
+export function createSyncRoute(
+  dependencies: Pick<MemberRoutesDependencies, 'clock' | 'sink'>,
   options: Partial<SyncRouteOptions> = {},
 ): RequestHandler {
   const { clock, sink } = dependencies;
-  const { exchangesMax, exchangesPerMemberMax, timeLimitMs } = { ...SYNC_ROUTE_DEFAULTS, ...options };
+  const { maxExchanges, maxExchangesPerMember, timeLimitMs } = { ...SYNC_ROUTE_DEFAULTS, ...options };
   const exchangeCountByMember = new Map<NodeId, number>();
   let totalExchangeCount = 0;
 
   /** Counts one more running exchange of the member. Returns false instead if a limit has been reached. */
   function tryAcquireSlot(member: NodeId): boolean {
     const memberExchangeCount = exchangeCountByMember.get(member) ?? 0;
-    if (totalExchangeCount >= exchangesMax || memberExchangeCount >= exchangesPerMemberMax) return false;
+    if (totalExchangeCount >= maxExchanges || memberExchangeCount >= maxExchangesPerMember) return false;
 
     totalExchangeCount += 1;
     exchangeCountByMember.set(member, memberExchangeCount + 1);
@@ -59,7 +59,7 @@ export function syncRoute(
         cancelTimer();
         resolve(result);
       };
-      const cancelTimer = clock.after(timeLimitMs, () => finish('no-answer'));
+      const cancelTimer = clock.setTimer(timeLimitMs, () => finish('no-answer'));
       // The wait also ends if the member disconnects.
       response.once('close', () => finish('no-answer'));
 
@@ -71,27 +71,27 @@ export function syncRoute(
         type: 'request-received',
         peer: member,
         bytes: body,
-        answer: respond,
-        isAwaited: () => !response.destroyed,
+        respond,
+        isRequesterWaiting: () => !response.destroyed,
       });
     });
   }
 
   return async (request, response, next) => {
-    if (!isSync(request)) return next();
+    if (!isSyncRequest(request)) return next();
 
-    const requester = askerOf(response);
-    if (requester === null) return refuse(response, 'not-a-member');
+    const requester = findRequester(response);
+    if (requester === null) return sendRefusal(response, 'not-a-member');
 
     const { member } = requester;
-    if (!tryAcquireSlot(member)) return refuse(response, 'busy');
+    if (!tryAcquireSlot(member)) return sendRefusal(response, 'busy');
 
     try {
       const bodyOrRefusal = await requester.readBody(timeLimitMs);
-      if (typeof bodyOrRefusal === 'string') return refuse(response, bodyOrRefusal);
+      if (typeof bodyOrRefusal === 'string') return sendRefusal(response, bodyOrRefusal);
 
       const resultOrRefusal = await dispatchRequest(bodyOrRefusal, member, response);
-      if (typeof resultOrRefusal === 'string') return refuse(response, resultOrRefusal);
+      if (typeof resultOrRefusal === 'string') return sendRefusal(response, resultOrRefusal);
 
       response.status(200).setHeader('Content-Type', 'application/octet-stream');
       response.once('finish', resultOrRefusal.onSent);

@@ -1,8 +1,8 @@
 import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, startTestStack, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { P2P_DEFAULTS } from '../options.ts';
-import type { Stack } from '../libp2p/types.ts';
-import { forwardTo, forwardToMesh, meshOf } from './gossipsub.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
+import { forwardToPeers, forwardToMesh, getMeshPeers } from './gossipsub.ts';
 
 /** Private members of gossipsub. */
 interface Inside {
@@ -15,7 +15,7 @@ interface Inside {
 }
 
 const realNow = Date.now;
-const running: Stack[] = [];
+const running: Libp2pStack[] = [];
 
 afterEach(() => stopAll(running));
 afterEach(() => {
@@ -65,10 +65,10 @@ it('forwards to chosen peers only, and to the whole mesh afterwards', async () =
   const chosen = await subscriberOf(relay, 3);
   const other = await subscriberOf(relay, 4);
   const { gossip } = relay.services;
-  await until('all are in the mesh', () => meshOf(gossip, 'test').length === 3);
+  await until('all are in the mesh', () => getMeshPeers(gossip, 'test').length === 3);
   gossip.addEventListener('gossipsub:message', ({ detail: { msg, msgId, propagationSource } }) => {
     const message = { topic: 'test', id: msgId, from: propagationSource.toString() };
-    if (msg.data[1] === 1) forwardTo(gossip, message, [chosen.id]);
+    if (msg.data[1] === 1) forwardToPeers(gossip, message, [chosen.id]);
     else forwardToMesh(gossip, message);
   });
   for (const n of [1, 2]) {
@@ -81,7 +81,7 @@ it('forwards to chosen peers only, and to the whole mesh afterwards', async () =
 
 it('skips large messages for a peer with a backlog, and still sends it small ones', async () => {
   const { listener, dialler } = await connectedPair(running);
-  await until('there is a mesh', () => meshOf(dialler.services.gossip, 'test').length === 1);
+  await until('there is a mesh', () => getMeshPeers(dialler.services.gossip, 'test').length === 1);
   const sizes: number[] = [];
   listener.services.gossip.addEventListener('gossipsub:message', ({ detail }) =>
     sizes.push(detail.msg.data.length),
@@ -91,12 +91,12 @@ it('skips large messages for a peer with a backlog, and still sends it small one
   await Promise.all([...large, Buffer.of(0, 1)].map((data) => dialler.services.gossip.publish('test', data)));
   await until('the small one has arrived', () => sizes.includes(2));
   expect(sizes.filter((size) => size > 2)).toHaveLength(
-    Math.ceil(P2P_DEFAULTS.gossipBufferBytesMax / 1_000_000),
+    Math.ceil(P2P_DEFAULTS.maxGossipBufferBytes / 1_000_000),
   );
 });
 
 /** A stack that is connected to `relay` only, and the second byte of each message that it receives. */
-async function subscriberOf(relay: Stack, seedByte: number) {
+async function subscriberOf(relay: Libp2pStack, seedByte: number) {
   const stack = await startTestStack(running, seedByte);
   const received: (number | undefined)[] = [];
   stack.services.gossip.addEventListener('gossipsub:message', ({ detail }) =>
@@ -107,6 +107,6 @@ async function subscriberOf(relay: Stack, seedByte: number) {
   return { id: stack.peerId.toString(), received };
 }
 
-function inside(stack: Stack): Inside {
+function inside(stack: Libp2pStack): Inside {
   return stack.services.gossip as unknown as Inside;
 }

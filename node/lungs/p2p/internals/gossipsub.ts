@@ -30,7 +30,7 @@ interface OutboundStream {
 }
 
 /** A message that gossipsub has received and not forwarded yet. */
-export interface Received {
+export interface ReceivedGossipMessage {
   readonly topic: string;
   readonly id: string;
   /** The id of the peer that sent the message to this node. */
@@ -44,7 +44,7 @@ export interface Received {
 const MAX_CONTROL_MESSAGE_BYTES = 160;
 
 /** Returns the ids of the peers to which gossipsub forwards the messages of a topic. */
-export function meshOf(gossip: GossipSub, topic: string): readonly string[] {
+export function getMeshPeers(gossip: GossipSub, topic: string): readonly string[] {
   return getInternals(gossip).getMeshPeers(topic);
 }
 
@@ -52,7 +52,7 @@ export function meshOf(gossip: GossipSub, topic: string): readonly string[] {
  * Forwards a message to the mesh by reporting it as valid. gossipsub documents this call for its option
  * `asyncValidation`.
  */
-export function forwardToMesh(gossip: GossipSub, { id, from }: Received): void {
+export function forwardToMesh(gossip: GossipSub, { id, from }: ReceivedGossipMessage): void {
   getInternals(gossip).reportMessageValidationResult(id, from, 'accept');
 }
 
@@ -60,7 +60,11 @@ export function forwardToMesh(gossip: GossipSub, { id, from }: Received): void {
  * Forwards a message to exactly the given peers, which a large cluster needs (see ADR 67). gossipsub can forward only
  * to its mesh, so these peers replace the mesh for the duration of the call.
  */
-export function forwardTo(gossip: GossipSub, message: Received, peers: readonly string[]): void {
+export function forwardToPeers(
+  gossip: GossipSub,
+  message: ReceivedGossipMessage,
+  peers: readonly string[],
+): void {
   const { mesh: meshByTopic } = getInternals(gossip);
   const originalMesh = meshByTopic.get(message.topic);
   if (peers.length === 0 || originalMesh === undefined) return;
@@ -81,7 +85,7 @@ export function forwardTo(gossip: GossipSub, message: Received, peers: readonly 
  * A stream carries one window of 256 KiB per round trip, and clients can write faster than that. gossipsub would queue
  * all of the excess and then close the stream, so a bulk load would cause a failover to the HTTP transport.
  */
-export function skipSlowPeers(gossip: GossipSub, maxBacklogBytes: number): void {
+export function dropGossipForSlowPeers(gossip: GossipSub, maxBacklogBytes: number): void {
   const streams = getInternals(gossip).streamsOutbound;
   const registerStream = streams.set.bind(streams);
 

@@ -3,7 +3,7 @@ import { realClock, timersEnded, until } from '../../../test/contract/lung-kit.t
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
 import type { Clock } from '../../../ports.ts';
-import type { Stack } from '../libp2p/types.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
 
 const DATA = 0;
 const WINDOW_UPDATE = 1;
@@ -13,7 +13,7 @@ const RST = 8;
 const MIB = 1_048_576;
 const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN, 0, 1)));
 
-const running: Stack[] = [];
+const running: Libp2pStack[] = [];
 
 afterEach(() => stopAll(running));
 afterAll(timersEnded);
@@ -162,7 +162,7 @@ function racingClock(): Clock {
   let now = 0;
   return {
     ...realClock,
-    monotonicMs: () => {
+    getMonotonicMs: () => {
       now += 1_000;
       return now;
     },

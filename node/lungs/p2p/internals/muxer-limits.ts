@@ -9,19 +9,19 @@ import { FrameError } from '../../../errors.ts';
 import type { Clock } from '../../../ports.ts';
 import { guardNegotiation, type MuxedStream } from './negotiation.ts';
 import { withFewerWindowUpdates } from './packet-cost.ts';
-import type { MakeMuxers, Muxer, SecuredConnection } from '../libp2p/types.ts';
+import type { MuxerFactoryProvider, Muxer, SecuredConnection } from '../libp2p/types.ts';
 
 /**
  * The receive window of a stream, which equals yamux's initial window. yamux would enlarge the window only after a
  * ping, and this node sends no pings.
  */
-export const WINDOW_BYTES = 262_144;
+export const STREAM_WINDOW_BYTES = 262_144;
 
 /**
  * The number of streams that a peer may have open. yamux resets any further stream. The limit matters because yamux
  * searches the open streams for every frame. An honest node needs fewer than 100 streams.
  */
-export const INBOUND_STREAMS_MAX = 256;
+export const MAX_INBOUND_STREAMS = 256;
 
 const FRAME_HEADER_BYTES = 12;
 
@@ -74,7 +74,7 @@ interface YamuxMuxer extends Muxer {
  * Wraps yamux's factory so that every new muxer enforces the limits. A peer that exceeds a size limit loses its
  * connection, and a peer that exceeds a rate limit is slowed down.
  */
-export function withLimits(createFactory: MakeMuxers, clock: Clock): MakeMuxers {
+export function withMuxerLimits(createFactory: MuxerFactoryProvider, clock: Clock): MuxerFactoryProvider {
   return (components) => {
     const factory = createFactory(components);
     const createMuxer = factory.createStreamMuxer.bind(factory);
@@ -129,7 +129,7 @@ function limitReceiveBuffers(muxer: YamuxMuxer): void {
   muxer.onData = (packet) => {
     onData(packet);
 
-    if (muxer.decoder.buffer.byteLength > FRAME_HEADER_BYTES + WINDOW_BYTES) {
+    if (muxer.decoder.buffer.byteLength > FRAME_HEADER_BYTES + STREAM_WINDOW_BYTES) {
       throw new FrameError('a frame is larger than the window');
     }
 
@@ -186,7 +186,7 @@ class ReadThrottle {
   }
 
   charge(costMs: number): void {
-    const now = this.#clock.monotonicMs();
+    const now = this.#clock.getMonotonicMs();
     this.#chargedUntilMs = Math.max(this.#chargedUntilMs, now) + costMs;
     if (this.#isPaused || this.#chargedUntilMs <= now + MAX_BURST_MS) return;
 
@@ -199,8 +199,8 @@ class ReadThrottle {
   #pause(): void {
     if (!this.#tryFlowControl('pause')) return;
 
-    const pauseMs = Math.max(0, this.#chargedUntilMs - MAX_BURST_MS - this.#clock.monotonicMs());
-    this.#cancelResume = this.#clock.after(Math.ceil(pauseMs), () => {
+    const pauseMs = Math.max(0, this.#chargedUntilMs - MAX_BURST_MS - this.#clock.getMonotonicMs());
+    this.#cancelResume = this.#clock.setTimer(Math.ceil(pauseMs), () => {
       this.#isPaused = false;
       this.#tryFlowControl('resume');
     });

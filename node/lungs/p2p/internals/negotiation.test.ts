@@ -1,13 +1,13 @@
 /** A key holder sends endless lengths wherever libp2p reads one. */
 import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, startTestStack, stopAll } from '../../../../test/support/p2p-stack.ts';
-import type { MakeEncrypter, Stack } from '../libp2p/types.ts';
+import type { EncrypterProvider, Libp2pStack } from '../libp2p/types.ts';
 
 const HEADER = line('/multistream/1.0.0');
 const ENDLESS = Buffer.alloc(1000, 0xff);
 const TOO_LONG = 'a length prefix is too long';
 
-const running: Stack[] = [];
+const running: Libp2pStack[] = [];
 
 afterEach(() => stopAll(running));
 afterAll(timersEnded);
@@ -80,7 +80,7 @@ it.each(['secureInbound', 'secureOutbound'] as const)(
 
 interface Upgrading {
   readonly components: {
-    upgrader: { connectionEncrypters: { get(name: string): ReturnType<MakeEncrypter> } };
+    upgrader: { connectionEncrypters: { get(name: string): ReturnType<EncrypterProvider> } };
   };
 }
 

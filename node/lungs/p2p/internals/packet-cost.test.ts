@@ -1,9 +1,9 @@
 import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
-import type { Stack } from '../libp2p/types.ts';
-import { WINDOW_BYTES } from './muxer-limits.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
+import { STREAM_WINDOW_BYTES } from './muxer-limits.ts';
 
-const running: Stack[] = [];
+const running: Libp2pStack[] = [];
 
 afterEach(() => stopAll(running));
 afterAll(timersEnded);
@@ -18,7 +18,7 @@ it('answers small messages with no packet, and renews the window before it is us
   for (let n = 0; n < 50; n += 1) await send(100);
   // The connection's own start may still send a few.
   expect(answers).toBeLessThan(15);
-  for (let n = 0; n < 12; n += 1) await send(WINDOW_BYTES / 3);
+  for (let n = 0; n < 12; n += 1) await send(STREAM_WINDOW_BYTES / 3);
 });
 
 it('throws no RangeError after each packet', async () => {

@@ -8,7 +8,7 @@
 const MAX_REASON_LENGTH = 200;
 
 /** Returns the shortened first line of an error's message, because libp2p's messages contain stack traces. */
-export function reasonOf(error: unknown): string {
+export function summarizeError(error: unknown): string {
   const firstLine = getErrorText(error).split('\n', 1).join('');
   return firstLine.slice(0, MAX_REASON_LENGTH);
 }
@@ -22,7 +22,7 @@ export function isHandshakeFailure(error: unknown): boolean {
 }
 
 /** Creates an error that `isHandshakeFailure` recognises, for a failure that our code notices before libp2p does. */
-export function handshakeFailure(reason: string): Error {
+export function createHandshakeFailure(reason: string): Error {
   return Object.assign(new Error(reason), { name: 'EncryptionFailedError' });
 }
 

@@ -6,14 +6,14 @@
  * An entry cannot be deleted as soon as its peer disconnects, because libp2p reads the entry at that moment in order to
  * notify gossipsub.
  */
-import type { PeerId, Stack } from './types.ts';
+import type { PeerId, Libp2pStack } from './types.ts';
 
 /**
  * Deletes the oldest entries of disconnected peers whenever the peer store has too many entries.
  *
  * @param maxPeers the number of entries to keep. It should be well above the number of connections.
  */
-export function forgetPastPeers(stack: Stack, maxPeers: number): void {
+export function limitPeerStore(stack: Libp2pStack, maxPeers: number): void {
   /** The peers in the store, with the least recently updated peer first. */
   const peersById = new Map<string, PeerId>();
 

@@ -14,30 +14,30 @@
 import { hash } from 'node:crypto';
 import type { GossipsubOpts } from '@chainsafe/libp2p-gossipsub';
 import type { Libp2pOptions } from 'libp2p';
-import { MESSAGE_BYTES_MAX } from '../../../ports.ts';
+import { MAX_GOSSIP_MESSAGE_BYTES } from '../../../ports.ts';
 import type { Clock, Identity } from '../../../ports.ts';
-import { identityFromSeed } from '../../../protocol/state/signature.ts';
+import { createIdentityFromSeed } from '../../../protocol/state/signature.ts';
 import type { HandshakeLimiter } from '../links/handshake-limiter.ts';
 import { P2pStartError } from '../../../errors.ts';
-import { isUnsupportedListenAddress, reasonOf } from './errors.ts';
-import { clearCachesWhenClockGoesBack, skipSlowPeers } from '../internals/gossipsub.ts';
-import { greeting } from '../private-network/greeting.ts';
-import { INBOUND_STREAMS_MAX, WINDOW_BYTES, withLimits } from '../internals/muxer-limits.ts';
+import { isUnsupportedListenAddress, summarizeError } from './errors.ts';
+import { clearCachesWhenClockGoesBack, dropGossipForSlowPeers } from '../internals/gossipsub.ts';
+import { waitForGreeting } from '../private-network/greeting.ts';
+import { MAX_INBOUND_STREAMS, STREAM_WINDOW_BYTES, withMuxerLimits } from '../internals/muxer-limits.ts';
 import { requireEarlyMuxer } from '../internals/negotiation.ts';
 import { readLengthsWithoutThrowing } from '../internals/packet-cost.ts';
 import type { P2pOptions } from '../options.ts';
 import { noiseCrypto } from './noise-crypto.ts';
-import { forgetPastPeers } from './peer-store-limit.ts';
+import { limitPeerStore } from './peer-store-limit.ts';
 import type { protect as Protect } from '../private-network/pnet.ts';
 import { PrivateNetwork } from '../private-network/private-network.ts';
-import { messageOf } from '../streams/recipients.ts';
-import type { Gater, MakeEncrypter, MakeProtector, Stack } from './types.ts';
+import { extractGossipPayload } from '../streams/recipients.ts';
+import type { ConnectionGater, EncrypterProvider, ProtectorProvider, Libp2pStack } from './types.ts';
 
 /**
  * The size limit of a gossipsub RPC, which is one message plus room for the protobuf encoding around it. This node
  * never puts two messages into one RPC.
  */
-const MAX_RPC_BYTES = MESSAGE_BYTES_MAX + 65_536;
+const MAX_RPC_BYTES = MAX_GOSSIP_MESSAGE_BYTES + 65_536;
 
 /**
  * A node that receives a message of at least this size sends IDONTWANT to its neighbours, so that they do not forward
@@ -76,18 +76,18 @@ const MAX_START_ERROR_LENGTH = 400;
 const ERROR_CAUSE_PATTERN = /E[A-Z]{4,}|Error:/;
 
 /** A progress event of a dial. The remote machine has accepted the TCP connection, so its process may now respond. */
-export const ACCEPTED = 'aethel:accepted';
+export const TCP_ACCEPTED_EVENT = 'aethel:accepted';
 
 /**
  * A progress event of a dial. The peer's greeting (the fixed bytes with which every member begins a connection) was
  * wrong or did not arrive. The event's `detail` is the error from `waitForGreeting`.
  */
-export const UNGREETED = 'aethel:ungreeted';
+export const GREETING_FAILED_EVENT = 'aethel:ungreeted';
 
-export interface StackModules {
+export interface StackDependencies {
   readonly identity: Identity;
-  readonly gater: Gater;
-  readonly handshakes: HandshakeLimiter;
+  readonly gater: ConnectionGater;
+  readonly handshakeLimiter: HandshakeLimiter;
   /** Called when a gossip message is rejected because it is malformed or too large. */
   readonly onRefusedMessage: (peer: string, reason: string) => void;
   readonly clock: Clock;
@@ -98,7 +98,10 @@ export interface StackModules {
  *
  * @throws P2pStartError if a listen address, the node's identity or the cluster key is invalid
  */
-export async function assembleStack(dependencies: StackModules, options: P2pOptions): Promise<Stack> {
+export async function assembleStack(
+  dependencies: StackDependencies,
+  options: P2pOptions,
+): Promise<Libp2pStack> {
   const [
     { createLibp2p },
     { gossipsub, StrictNoSign, TopicValidatorResult },
@@ -127,14 +130,14 @@ export async function assembleStack(dependencies: StackModules, options: P2pOpti
     try {
       parseMultiaddr(address);
     } catch (error) {
-      throw new P2pStartError('p2p_listen_failed', `${address}: ${reasonOf(error)}`, error);
+      throw new P2pStartError('p2p_listen_failed', `${address}: ${summarizeError(error)}`, error);
     }
   }
 
   const { seed } = dependencies.identity;
   // libp2p would take 40 ms to derive the public key from the seed, because it computes with big integers.
-  // `identityFromSeed` takes microseconds.
-  const privateKey = privateKeyFromRaw(Buffer.concat([seed, identityFromSeed(seed).publicKey]));
+  // `createIdentityFromSeed` takes microseconds.
+  const privateKey = privateKeyFromRaw(Buffer.concat([seed, createIdentityFromSeed(seed).publicKey]));
   const peerId = peerIdFromPrivateKey(privateKey).toString();
   if (peerId !== dependencies.identity.id) {
     throw new P2pStartError(
@@ -155,15 +158,15 @@ export async function assembleStack(dependencies: StackModules, options: P2pOpti
     ],
     connectionProtector: withConnectionHooks(
       createProtectorProvider(protect, dependencies, options),
-      dependencies.handshakes,
+      dependencies.handshakeLimiter,
     ),
     connectionEncrypters: [withHandshakeHooks(encrypter)],
     streamMuxers: [
-      withLimits(
+      withMuxerLimits(
         yamux({
           enableKeepAlive: false,
-          maxInboundStreams: INBOUND_STREAMS_MAX,
-          streamOptions: { maxStreamWindowSize: WINDOW_BYTES },
+          maxInboundStreams: MAX_INBOUND_STREAMS,
+          streamOptions: { maxStreamWindowSize: STREAM_WINDOW_BYTES },
         }),
         dependencies.clock,
       ),
@@ -175,23 +178,23 @@ export async function assembleStack(dependencies: StackModules, options: P2pOpti
       identify: identify({ timeout: OVERLOAD_TIMEOUT_FACTOR * options.handshakeTimeoutMs }),
       gossip: gossipsub({ globalSignaturePolicy: StrictNoSign, ...createGossipOptions(options) }),
     },
-  })) as Stack;
+  })) as Libp2pStack;
 
   const { gossip } = stack.services;
   // The checks in internals/negotiation.ts require that an outbound stream proposes only one protocol.
   gossip.protocols = ['/meshsub/1.2.0'];
   gossip.topicValidators.set(options.topic, (peer, message) => {
-    const payload = messageOf(message.data);
-    if (payload !== null && payload.length <= MESSAGE_BYTES_MAX) return TopicValidatorResult.Accept;
+    const payload = extractGossipPayload(message.data);
+    if (payload !== null && payload.length <= MAX_GOSSIP_MESSAGE_BYTES) return TopicValidatorResult.Accept;
 
     dependencies.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
     return TopicValidatorResult.Reject;
   });
 
-  skipSlowPeers(gossip, options.gossipBufferBytesMax);
-  forgetPastPeers(stack, 2 * options.connectionsMax);
+  dropGossipForSlowPeers(gossip, options.maxGossipBufferBytes);
+  limitPeerStore(stack, 2 * options.maxConnections);
   clearCachesWhenClockGoesBack(gossip);
-  return Object.assign(stack, { multiaddr: parseMultiaddr });
+  return Object.assign(stack, { parseMultiaddr });
 }
 
 /**
@@ -199,7 +202,7 @@ export async function assembleStack(dependencies: StackModules, options: P2pOpti
  *
  * @throws P2pStartError if the start fails
  */
-export async function startStack(stack: Stack): Promise<void> {
+export async function startStack(stack: Libp2pStack): Promise<void> {
   try {
     await stack.start();
   } catch (error) {
@@ -212,10 +215,10 @@ function createConnectionManagerOptions(
   options: P2pOptions,
 ): NonNullable<Libp2pOptions['connectionManager']> {
   return {
-    maxConnections: options.connectionsMax,
+    maxConnections: options.maxConnections,
     // `HandshakeLimiter` limits the pending connections instead, and chooses which of them to close.
     maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
-    inboundConnectionThreshold: options.connectionsMax,
+    inboundConnectionThreshold: options.maxConnections,
     // libp2p's timeouts cannot grow when the node is overloaded, and they include the time that a handshake waits in
     // the limiter. They are therefore longer than the node's own timeouts, which expire first.
     addressDialTimeout: LIBP2P_DIAL_TIMEOUT_MS,
@@ -229,7 +232,7 @@ function createConnectionManagerOptions(
 function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
   return {
     allowedTopics: [options.topic],
-    msgIdFn: (message) => hash('sha256', messageOf(message.data) ?? message.data, 'buffer'),
+    msgIdFn: (message) => hash('sha256', extractGossipPayload(message.data) ?? message.data, 'buffer'),
     // Ids are truncated, because gossipsub limits the number of ids in a control message but not their length.
     msgIdToStrFn: (id) => Buffer.from(id.subarray(0, MESSAGE_ID_BYTES)).toString('base64'),
     // The author of a message sends it to every connected member. streams/gossip.ts decides whether a receiver
@@ -260,7 +263,7 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
     tagMeshPeers: false,
     maxInboundDataLength: MAX_RPC_BYTES,
     // Only control messages can reach this limit, because `dropGossipForSlowPeers` drops other messages earlier.
-    maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * MAX_RPC_BYTES,
+    maxOutboundBufferSize: options.maxGossipBufferBytes + 2 * MAX_RPC_BYTES,
     decodeRpcLimits: {
       maxSubscriptions: 16,
       maxMessages: 16,
@@ -273,7 +276,7 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
   };
 }
 
-type Protector = ReturnType<MakeProtector>;
+type Protector = ReturnType<ProtectorProvider>;
 
 /** libp2p passes the dial's progress callback to the protector, although its own type for the options omits it. */
 type ProtectOptions = Parameters<Protector['protect']>[1] & {
@@ -289,25 +292,25 @@ type ProtectOptions = Parameters<Protector['protect']>[1] & {
  * - It makes an inbound handshake wait for the limiter, because libp2p would start all inbound handshakes at once.
  */
 function withConnectionHooks(
-  createProtector: MakeProtector,
+  createProtector: ProtectorProvider,
   handshakeLimiter: HandshakeLimiter,
-): MakeProtector {
+): ProtectorProvider {
   return (components) => {
     const protector = createProtector(components);
     return {
       protect: async (connection, options: ProtectOptions) => {
-        options?.onProgress?.(new CustomEvent(ACCEPTED));
+        options?.onProgress?.(new CustomEvent(TCP_ACCEPTED_EVENT));
         const protectedConnection = await protector.protect(connection, options);
-        const greetingCheck = greeting(protectedConnection, options?.signal);
+        const greetingCheck = waitForGreeting(protectedConnection, options?.signal);
 
         if (connection.direction === 'inbound') {
           await greetingCheck;
-          await handshakeLimiter.enter(connection);
+          await handshakeLimiter.acquireSlot(connection);
         } else {
           // The dialling side must send first, so it cannot wait for the greeting here. A wrong greeting aborts the
           // connection, which ends the dial.
           greetingCheck.catch((error: unknown) => {
-            options?.onProgress?.(new CustomEvent(UNGREETED, { detail: error }));
+            options?.onProgress?.(new CustomEvent(GREETING_FAILED_EVENT, { detail: error }));
           });
         }
         return protectedConnection;
@@ -319,15 +322,15 @@ function withConnectionHooks(
 /** Uses the private network from the options if there is one, and otherwise a new network whose keys never change. */
 function createProtectorProvider(
   protect: typeof Protect,
-  { clock }: StackModules,
+  { clock }: StackDependencies,
   options: P2pOptions,
-): MakeProtector {
+): ProtectorProvider {
   try {
     const fixedKeys = { own: options.clusterKey, accepted: options.acceptedKey ?? null };
     const network = options.network ?? new PrivateNetwork(fixedKeys, clock, Math.random);
-    return network.protector(protect);
+    return network.createProtectorProvider(protect);
   } catch (error) {
-    throw new P2pStartError('p2p_bad_key', reasonOf(error), error);
+    throw new P2pStartError('p2p_bad_key', summarizeError(error), error);
   }
 }
 
@@ -341,7 +344,7 @@ function describeStartError(error: unknown): string {
 }
 
 /** Makes the encrypter require a muxer in every Noise handshake, and optimise every connection that it secures. */
-function withHandshakeHooks(createEncrypter: MakeEncrypter): MakeEncrypter {
+function withHandshakeHooks(createEncrypter: EncrypterProvider): EncrypterProvider {
   return (components) => {
     const encrypter = createEncrypter(components);
     for (const method of ['secureInbound', 'secureOutbound'] as const) {

@@ -8,26 +8,26 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
 
 /** A libp2p instance with the services that stack.ts configures. */
-export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub }> & {
+export type Libp2pStack = Libp2p<{ identify: Identify; gossip: GossipSub }> & {
   /** Parses a libp2p address (a multiaddr). The parser is attached here because it is loaded together with libp2p. */
-  readonly multiaddr: (text: string) => Multiaddr;
+  readonly parseMultiaddr: (text: string) => Multiaddr;
 };
 
-export type Connection = Awaited<ReturnType<Stack['dial']>>;
+export type Connection = Awaited<ReturnType<Libp2pStack['dial']>>;
 export type Stream = Awaited<ReturnType<Connection['newStream']>>;
-export type PeerId = Stack['peerId'];
+export type PeerId = Libp2pStack['peerId'];
 
 /** The function that libp2p calls to create its `ConnectionProtector`. */
-export type MakeProtector = NonNullable<Libp2pOptions['connectionProtector']>;
+export type ProtectorProvider = NonNullable<Libp2pOptions['connectionProtector']>;
 
 /** The function that libp2p calls to create the component that encrypts connections with the Noise protocol. */
-export type MakeEncrypter = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
+export type EncrypterProvider = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
 
 /** The function that libp2p calls to create its `MuxerFactory`. */
-export type MakeMuxers = NonNullable<Libp2pOptions['streamMuxers']>[number];
+export type MuxerFactoryProvider = NonNullable<Libp2pOptions['streamMuxers']>[number];
 
 /** Creates a `Muxer` for each connection. */
-type MuxerFactory = ReturnType<MakeMuxers>;
+type MuxerFactory = ReturnType<MuxerFactoryProvider>;
 
 /** A stream multiplexer, which carries all streams of one connection. */
 export type Muxer = ReturnType<MuxerFactory['createStreamMuxer']>;
@@ -36,10 +36,10 @@ export type Muxer = ReturnType<MuxerFactory['createStreamMuxer']>;
 export type SecuredConnection = Parameters<MuxerFactory['createStreamMuxer']>[0];
 
 /** The hooks that libp2p calls to decide whether a connection is allowed. */
-export type Gater = NonNullable<Libp2pOptions['connectionGater']>;
+export type ConnectionGater = NonNullable<Libp2pOptions['connectionGater']>;
 
 /** Encrypts a socket with the key that all members of the cluster share. libp2p calls this a private network. */
-export type ConnectionProtector = ReturnType<MakeProtector>;
+export type ConnectionProtector = ReturnType<ProtectorProvider>;
 
 /** A socket before encryption and multiplexing. */
-export type RawConnection = Parameters<NonNullable<Gater['denyInboundConnection']>>[0];
+export type RawConnection = Parameters<NonNullable<ConnectionGater['denyInboundConnection']>>[0];

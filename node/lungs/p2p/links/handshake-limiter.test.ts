@@ -9,13 +9,13 @@ describe('handshakes', () => {
     await world.comes('c');
     await world.comes('d');
     expect(world.admitted).toEqual(['a', 'b']);
-    world.handshakes.leave(first);
+    world.handshakes.releaseSlot(first);
     await turn();
     expect(world.admitted).toEqual(['a', 'b', 'c']);
     second.close();
     await turn();
     expect(world.admitted).toEqual(['a', 'b', 'c', 'd']);
-    expect(world.handshakes.underWay).toBe(2);
+    expect(world.handshakes.runningCount).toBe(2);
   });
 
   it('that stay silent do not block others for long', async () => {
@@ -36,10 +36,10 @@ describe('handshakes', () => {
     const gone = await world.comes('gone');
     await world.comes('last');
     gone.close();
-    world.handshakes.leave(first);
+    world.handshakes.releaseSlot(first);
     await turn();
     expect(world.admitted).toEqual(['first', 'gone', 'last']);
-    expect(world.handshakes.underWay).toBe(1);
+    expect(world.handshakes.runningCount).toBe(1);
   });
 
   it('that say nothing make room for others: the oldest of the host with the most', async () => {
@@ -47,7 +47,7 @@ describe('handshakes', () => {
     const [lonely, ...crowd] = Array.from({ length: 5 }, () => new FakeArrival());
     const spoken = new FakeArrival();
     handshakes.accept(spoken, '10.0.0.2');
-    void handshakes.enter(spoken);
+    void handshakes.acquireSlot(spoken);
     if (lonely !== undefined) handshakes.accept(lonely, '10.0.0.1');
     for (const one of crowd) handshakes.accept(one, '10.0.0.2');
     expect([spoken, lonely, ...crowd].map((one) => one?.status)).toEqual([
@@ -64,8 +64,8 @@ describe('handshakes', () => {
     const world = new World(1);
     const over = new FakeArrival();
     over.close();
-    await world.handshakes.enter(over);
-    expect(world.handshakes.underWay).toBe(0);
+    await world.handshakes.acquireSlot(over);
+    expect(world.handshakes.runningCount).toBe(0);
   });
 });
 
@@ -91,15 +91,15 @@ class World {
   constructor(atOnce: number) {
     this.handshakes = new HandshakeLimiter({
       clock: this.clock,
-      atOnce: () => atOnce,
-      turnMs: () => 500,
-      silentMax: 3,
+      getMaxConcurrency: () => atOnce,
+      getSlotTimeoutMs: () => 500,
+      maxSilentConnections: 3,
     });
   }
 
   async comes(name: string): Promise<FakeArrival> {
     const connection = new FakeArrival();
-    void this.handshakes.enter(connection).then(() => this.admitted.push(name));
+    void this.handshakes.acquireSlot(connection).then(() => this.admitted.push(name));
     await turn();
     return connection;
   }

@@ -12,14 +12,14 @@
  */
 import type { Clock } from '../../../ports.ts';
 
-export interface HandshakeLimiterModules {
+export interface HandshakeLimiterDependencies {
   readonly clock: Clock;
   /** Returns the number of handshakes that may run at the same time, which is at least 1. */
-  readonly atOnce: () => number;
+  readonly getMaxConcurrency: () => number;
   /** Returns the time after which a slot is released even though its handshake has not finished. */
-  readonly turnMs: () => number;
+  readonly getSlotTimeoutMs: () => number;
   /** The maximum number of connections that have sent nothing yet. */
-  readonly silentMax: number;
+  readonly maxSilentConnections: number;
 }
 
 /** The part of an inbound connection that the limiter uses. The limiter tracks connections by object identity. */
@@ -31,7 +31,7 @@ export interface InboundConnection {
 
 /** For each inbound connection, call `accept`, `acquireSlot` and `releaseSlot`, in this order. */
 export class HandshakeLimiter {
-  readonly #dependencies: HandshakeLimiterModules;
+  readonly #dependencies: HandshakeLimiterDependencies;
   /** Maps each connection that holds a slot to the function that cancels the slot's timeout. */
   readonly #running = new Map<InboundConnection, () => void>();
   /** Maps each connection that waits for a slot to the function that ends its wait. */
@@ -40,17 +40,17 @@ export class HandshakeLimiter {
   readonly #silentByHost = new Map<string, Set<InboundConnection>>();
   #silentCount = 0;
 
-  constructor(dependencies: HandshakeLimiterModules) {
+  constructor(dependencies: HandshakeLimiterDependencies) {
     this.#dependencies = dependencies;
   }
 
-  get underWay(): number {
+  get runningCount(): number {
     return this.#running.size;
   }
 
   /** Registers a newly accepted connection as silent. At the limit, an older silent connection is closed first. */
   accept(connection: InboundConnection, host: string): void {
-    if (this.#silentCount >= this.#dependencies.silentMax) this.#evictSilentConnection();
+    if (this.#silentCount >= this.#dependencies.maxSilentConnections) this.#evictSilentConnection();
 
     const hostConnections = this.#silentByHost.get(host) ?? new Set();
     hostConnections.add(connection);
@@ -63,12 +63,12 @@ export class HandshakeLimiter {
    * Waits until the connection gets a slot for its handshake, or until the connection closes. Call this method once the
    * connection has sent data.
    */
-  async enter(connection: InboundConnection): Promise<void> {
+  async acquireSlot(connection: InboundConnection): Promise<void> {
     this.#removeFromSilent(connection);
     if (connection.status !== 'open') return;
-    connection.addEventListener('close', () => this.leave(connection));
+    connection.addEventListener('close', () => this.releaseSlot(connection));
 
-    if (this.#running.size < this.#dependencies.atOnce()) {
+    if (this.#running.size < this.#dependencies.getMaxConcurrency()) {
       this.#assignSlot(connection);
       return;
     }
@@ -79,7 +79,7 @@ export class HandshakeLimiter {
    * Releases the connection's slot, or ends its wait for a slot. Call this method when the handshake has succeeded or
    * failed, or when the connection has closed.
    */
-  leave(connection: InboundConnection): void {
+  releaseSlot(connection: InboundConnection): void {
     const endWait = this.#waiting.get(connection);
     endWait?.();
     this.#waiting.delete(connection);
@@ -93,7 +93,7 @@ export class HandshakeLimiter {
   /** Gives the free slots to the connections that have waited longest. */
   #assignFreeSlots(): void {
     for (const [connection, endWait] of this.#waiting) {
-      if (this.#running.size >= this.#dependencies.atOnce()) return;
+      if (this.#running.size >= this.#dependencies.getMaxConcurrency()) return;
 
       this.#waiting.delete(connection);
       this.#assignSlot(connection);
@@ -102,8 +102,8 @@ export class HandshakeLimiter {
   }
 
   #assignSlot(connection: InboundConnection): void {
-    const { clock, turnMs } = this.#dependencies;
-    const cancelTimeout = clock.after(turnMs(), () => this.leave(connection));
+    const { clock, getSlotTimeoutMs } = this.#dependencies;
+    const cancelTimeout = clock.setTimer(getSlotTimeoutMs(), () => this.releaseSlot(connection));
     this.#running.set(connection, cancelTimeout);
   }
 

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { identityFromSeed } from '../../../protocol/state/signature.ts';
+import { createIdentityFromSeed } from '../../../protocol/state/signature.ts';
 import { Links } from './links.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
 const PEER = identityFrom(2).id;
 const TOPIC = 'test';
-const OPTIONS = { topic: TOPIC, gossipTimeoutMinMs: 750, gossipTimeoutMaxMs: 3000 };
+const OPTIONS = { topic: TOPIC, minGossipTimeoutMs: 750, maxGossipTimeoutMs: 3000 };
 
 describe('a link', () => {
   it('is up when the peer is subscribed, our gossip has a stream to it, and large messages pass', async () => {
@@ -43,7 +43,7 @@ describe('a link', () => {
 
   it('forgets the failures of a peer after 1,024 others have failed', async () => {
     const world = new FakeWorld();
-    const others = Array.from({ length: 1024 }, () => identityFromSeed(randomBytes(32)).id);
+    const others = Array.from({ length: 1024 }, () => createIdentityFromSeed(randomBytes(32)).id);
     for (const peers of [[PEER], others, [PEER]]) {
       for (const peer of peers) Object.assign(world.opens(peer), { gossips: true, isMtuFailure: true });
       await world.pass(850);
@@ -176,11 +176,11 @@ class FakeWorld {
 
   constructor() {
     const gossip = Object.assign(new EventTarget(), { getSubscribers: () => [{ toString: () => PEER }] });
-    const stack = Object.assign(this.#stack, { services: { gossip } }) as unknown as Stack;
+    const stack = Object.assign(this.#stack, { services: { gossip } }) as unknown as Libp2pStack;
     const clock = {
-      wallMs: () => this.#now,
-      monotonicMs: () => this.#now,
-      after: (ms: number, run: () => void) => {
+      getWallMs: () => this.#now,
+      getMonotonicMs: () => this.#now,
+      setTimer: (ms: number, run: () => void) => {
         const timer = { at: this.#now + ms, run };
         this.#timers.push(timer);
         return () => {
@@ -194,11 +194,11 @@ class FakeWorld {
         clock,
         onUp: () => this.told.push('up'),
         onDown: () => this.told.push('down'),
-        onGone: () => this.told.push('gone'),
+        onDisconnected: () => this.told.push('gone'),
         probeMtu: (connection) => (connection as unknown as FakeConnection).passage(),
         onMtuFailures: (_peer, times) => this.narrow.push(times),
-        health: () => this.multiplier,
-        isOutsider: (peer) => this.outsiders.has(peer),
+        getHealthMultiplier: () => this.multiplier,
+        isNonMember: (peer) => this.outsiders.has(peer),
       },
       OPTIONS,
     );

@@ -20,17 +20,17 @@
 import type { Clock } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import { scaledMs } from '../../overload.ts';
-import type { Health } from '../../overload.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import { scaleDurationMs } from '../../overload.ts';
+import type { HealthMultiplierSource } from '../../overload.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
-export interface LinksModules {
-  readonly stack: Stack;
+export interface LinksDependencies {
+  readonly stack: Libp2pStack;
   readonly clock: Clock;
   readonly onUp: (peer: NodeId, address: string) => void;
   readonly onDown: (peer: NodeId, reason: string) => void;
   /** Called when the last connection to a peer has closed, whether or not the peer was linked. */
-  readonly onGone: (peer: NodeId) => void;
+  readonly onDisconnected: (peer: NodeId) => void;
   /** Resolves when large messages have passed on the connection. Rejects if the connection closes first. */
   readonly probeMtu: (connection: Connection) => Promise<void>;
   /**
@@ -39,20 +39,20 @@ export interface LinksModules {
    */
   readonly onMtuFailures: (peer: NodeId, failureCount: number) => void;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
   /**
    * Returns whether the cluster's operator has revoked the peer or never admitted it. The connection gate checks this
    * too, but the operator may revoke a peer after it has connected and before it is linked.
    */
-  readonly isOutsider?: (peer: NodeId) => boolean;
+  readonly isNonMember?: (peer: NodeId) => boolean;
 }
 
 export interface LinksOptions {
   readonly topic: string;
   /** How long a peer may take to become linked at its first attempt. Each failure doubles the timeout. */
-  readonly gossipTimeoutMinMs: number;
+  readonly minGossipTimeoutMs: number;
   /** The upper limit for that doubling. */
-  readonly gossipTimeoutMaxMs: number;
+  readonly maxGossipTimeoutMs: number;
 }
 
 interface ConnectedPeer {
@@ -99,7 +99,7 @@ const GOSSIP_PROTOCOL_PREFIX = '/meshsub/';
 
 /** Tracks which peers are connected and which of them are linked. Call `start` before libp2p starts. */
 export class Links {
-  readonly #dependencies: LinksModules;
+  readonly #dependencies: LinksDependencies;
   readonly #options: LinksOptions;
   readonly #peers = new Map<NodeId, ConnectedPeer>();
   /** The peer whose latest failure is the oldest comes first. */
@@ -107,7 +107,7 @@ export class Links {
   readonly #listenerRemovers: (() => void)[] = [];
   #cancelCheck: (() => void) | null = null;
 
-  constructor(dependencies: LinksModules, options: LinksOptions) {
+  constructor(dependencies: LinksDependencies, options: LinksOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -146,7 +146,7 @@ export class Links {
   }
 
   /** The number of peers that are connected but not linked yet. */
-  get becoming(): number {
+  get pendingCount(): number {
     let count = 0;
     for (const { isUp } of this.#peers.values()) {
       if (!isUp) count += 1;
@@ -156,7 +156,7 @@ export class Links {
 
   /** The number of linked peers. */
   get upCount(): number {
-    return this.#peers.size - this.becoming;
+    return this.#peers.size - this.pendingCount;
   }
 
   isConnected(peer: NodeId): boolean {
@@ -164,7 +164,7 @@ export class Links {
   }
 
   /** Returns an open connection to the peer, or null if there is none. */
-  connectionTo(peer: NodeId): Connection | null {
+  findConnection(peer: NodeId): Connection | null {
     const connections = this.#peers.get(peer)?.connections ?? [];
     for (const connection of connections) {
       if (connection.status === 'open') return connection;
@@ -190,7 +190,7 @@ export class Links {
 
     const state = this.#peers.get(peer);
     if (state === undefined) {
-      const now = this.#dependencies.clock.monotonicMs();
+      const now = this.#dependencies.clock.getMonotonicMs();
       this.#peers.set(peer, {
         connections: new Set([connection]),
         mtuProbes: new Map(),
@@ -219,21 +219,21 @@ export class Links {
 
     if (state.connections.size > 0) {
       // The wait starts again, because gossipsub must reopen its streams if they were on the closed connection.
-      state.waitStartedAtMs = this.#dependencies.clock.monotonicMs();
+      state.waitStartedAtMs = this.#dependencies.clock.getMonotonicMs();
       return;
     }
 
     this.#peers.delete(peer);
     if (state.isUp) this.#dependencies.onDown(peer, state.downReason ?? 'connection closed');
-    this.#dependencies.onGone(peer);
+    this.#dependencies.onDisconnected(peer);
   }
 
   /** Returns how long the peer may take to become linked. The timeout doubles with each consecutive failure. */
   #computeTimeoutMs(peer: NodeId): number {
-    const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
+    const { minGossipTimeoutMs, maxGossipTimeoutMs } = this.#options;
     const { linkFailures } = this.#getFailureCounts(peer);
-    const timeoutMs = Math.min(gossipTimeoutMinMs * 2 ** linkFailures, gossipTimeoutMaxMs);
-    return scaledMs(timeoutMs, this.#dependencies.health());
+    const timeoutMs = Math.min(minGossipTimeoutMs * 2 ** linkFailures, maxGossipTimeoutMs);
+    return scaleDurationMs(timeoutMs, this.#dependencies.getHealthMultiplier());
   }
 
   #getFailureCounts(peer: NodeId): FailureCounts {
@@ -247,7 +247,7 @@ export class Links {
     if (this.#peers.size === 0) return;
 
     const { stack, clock } = this.#dependencies;
-    const now = clock.monotonicMs();
+    const now = clock.getMonotonicMs();
     const subscribers = stack.services.gossip.getSubscribers(this.#options.topic);
     const subscriberIds = new Set(subscribers.map((peer) => peer.toString()));
 
@@ -265,7 +265,7 @@ export class Links {
       if (isWaiting) isAnyPeerWaiting = true;
     }
 
-    if (isAnyPeerWaiting) this.#cancelCheck = clock.after(CHECK_INTERVAL_MS, () => this.#checkPeers());
+    if (isAnyPeerWaiting) this.#cancelCheck = clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkPeers());
   }
 
   /**
@@ -280,7 +280,7 @@ export class Links {
     gossipConnection: Connection | undefined,
     now: number,
   ): boolean {
-    if (this.#dependencies.isOutsider?.(peer) === true) {
+    if (this.#dependencies.isNonMember?.(peer) === true) {
       this.abort(peer, 'not admitted');
       return false;
     }
@@ -317,7 +317,7 @@ export class Links {
    * trips to start. Allowing three times as long as gossip took therefore gives even a distant peer enough time.
    */
   #startMtuProbe(state: ConnectedPeer, connection: Connection): void {
-    const now = this.#dependencies.clock.monotonicMs();
+    const now = this.#dependencies.clock.getMonotonicMs();
     state.waitStartedAtMs = now;
     state.minTimeoutMs = MTU_TIMEOUT_FACTOR * (now - state.openedAtMs);
     state.mtuProbes.set(connection, 'asked');

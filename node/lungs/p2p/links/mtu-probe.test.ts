@@ -1,20 +1,20 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import { startTestStack } from '../../../../test/support/p2p-stack.ts';
-import { answerMtuProbes, probeMtu } from './mtu-probe.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import { serveMtuProbes, probeMtu } from './mtu-probe.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
-const stacks: Stack[] = [];
+const stacks: Libp2pStack[] = [];
 
 afterEach(async () => {
   for (const stack of stacks.splice(0)) await stack.stop();
 });
 
-function stackOf(seedByte: number): Promise<Stack> {
-  return startTestStack(stacks, seedByte, { atOnce: () => 16, turnMs: () => 500 });
+function stackOf(seedByte: number): Promise<Libp2pStack> {
+  return startTestStack(stacks, seedByte, { getMaxConcurrency: () => 16, getSlotTimeoutMs: () => 500 });
 }
 
 async function connected(): Promise<{
-  readonly far: Stack;
+  readonly far: Libp2pStack;
   readonly connection: Connection;
 }> {
   const near = await stackOf(1);
@@ -26,7 +26,7 @@ async function connected(): Promise<{
 describe('a probe with large messages', () => {
   it('succeeds when the member answers, and leaves no stream open', async () => {
     const { far, connection } = await connected();
-    await answerMtuProbes(far);
+    await serveMtuProbes(far);
     await expect(probeMtu(connection)).resolves.toBeUndefined();
     expect(connection.streams.filter(({ protocol }) => protocol.includes('passage'))).toEqual([]);
   });

@@ -12,8 +12,8 @@
  */
 import type { Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { request, serve } from '../streams/request-response.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import { sendProtocolRequest, serveProtocol } from '../streams/request-response.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
 /**
  * The probe is larger than a jumbo frame (9,000 bytes), and smaller than what TCP sends before it waits for the first
@@ -21,7 +21,7 @@ import type { Connection, Stack } from '../libp2p/types.ts';
  */
 const PROBE_BYTES = 10_240;
 
-const PROTOCOL = { id: '/aethel/passage/1.0.0', requestBytesMax: PROBE_BYTES, responseBytesMax: PROBE_BYTES };
+const PROTOCOL = { id: '/aethel/passage/1.0.0', maxRequestBytes: PROBE_BYTES, maxResponseBytes: PROBE_BYTES };
 
 /** The time limit of the responding side. The requesting side has its own timeout in links.ts. */
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -30,14 +30,14 @@ const RESPONSE_TIMEOUT_MS = 10_000;
 const FAILURES_BEFORE_WARNING = 2;
 
 /** Registers the handler that responds to the probes of other nodes. Call this function before libp2p starts. */
-export function answerMtuProbes(stack: Stack): Promise<void> {
-  return serve(stack, PROTOCOL, RESPONSE_TIMEOUT_MS, (probe) => new Uint8Array(probe.length));
+export function serveMtuProbes(stack: Libp2pStack): Promise<void> {
+  return serveProtocol(stack, PROTOCOL, RESPONSE_TIMEOUT_MS, (probe) => new Uint8Array(probe.length));
 }
 
 /** Resolves when a large message has passed in each direction. Rejects if the connection closes first. */
 export async function probeMtu(connection: Connection): Promise<void> {
   const neverAbortedSignal = new AbortController().signal;
-  await request(connection, PROTOCOL, new Uint8Array(PROBE_BYTES), neverAbortedSignal);
+  await sendProtocolRequest(connection, PROTOCOL, new Uint8Array(PROBE_BYTES), neverAbortedSignal);
 }
 
 /**

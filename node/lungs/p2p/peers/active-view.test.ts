@@ -69,8 +69,12 @@ describe('a P2P lung with a bounded view', () => {
 function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   const clock = new HandClock();
   const [asked, closed]: [NodeId[], NodeId[]] = [[], []];
-  const wanted = new ActiveView({ clock, health: () => 1, onWanted: (peer) => asked.push(peer) });
-  const book = new AddressBook(
+  const wanted = new ActiveView({
+    clock,
+    getHealthMultiplier: () => 1,
+    onPeerAdded: (peer) => asked.push(peer),
+  });
+  const addressBook = new AddressBook(
     idOf(9),
     () => 1,
     P2P_DEFAULTS,
@@ -92,9 +96,10 @@ function lung(directions: Readonly<Record<number, Connection['direction']>>) {
         closed.push(peer);
       },
     },
-    book,
+    addressBook,
     dialer: { wake: () => undefined },
   });
-  const dialled = () => book.claimDue(clock.monotonicMs(), 16, isUp).map(({ peer }) => peer);
-  return { clock, wanted, book, asked, closed, dialled };
+  const dialled = () =>
+    addressBook.takeDueAddresses(clock.getMonotonicMs(), 16, isUp).map(({ peer }) => peer);
+  return { clock, wanted, book: addressBook, asked, closed, dialled };
 }

@@ -8,25 +8,25 @@
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
-import { scaledMs, type Health } from '../../overload.ts';
+import { scaleDurationMs, type HealthMultiplierSource } from '../../overload.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Dialer } from './dialer.ts';
 import type { Links } from '../links/links.ts';
-import type { Stack } from '../libp2p/types.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
 
-export interface ActiveViewModules {
+export interface ActiveViewDependencies {
   readonly clock: Clock;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
   /** Called when a member enters the view, so that its address can be looked up. */
-  readonly onWanted: (peer: NodeId) => void;
+  readonly onPeerAdded: (peer: NodeId) => void;
 }
 
 /** The components that exist only once the transport has started. */
-export interface ActiveViewParts {
-  readonly stack: Pick<Stack, 'getConnections'>;
+export interface ActiveViewComponents {
+  readonly stack: Pick<Libp2pStack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
-  readonly book: Pick<AddressBook, 'explore' | 'located'>;
+  readonly addressBook: Pick<AddressBook, 'allowExploratoryDial' | 'listLocatedPeers'>;
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
@@ -53,17 +53,17 @@ const CHECKS_PER_EXPLORATION = 24;
  * contains all members.
  */
 export class ActiveView {
-  readonly #dependencies: ActiveViewModules;
+  readonly #dependencies: ActiveViewDependencies;
   /** The members in the view, or null if the view contains all members. */
   #view: ReadonlySet<NodeId> | null = null;
   /** Null before `start` and after `stop`. */
-  #components: ActiveViewParts | null = null;
+  #components: ActiveViewComponents | null = null;
   /** The peers whose connections were surplus at the previous check. */
   #previousSurplusPeers: ReadonlySet<NodeId> = new Set();
   #checkCount = 0;
   #cancelCheck: (() => void) | null = null;
 
-  constructor(dependencies: ActiveViewModules) {
+  constructor(dependencies: ActiveViewDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -87,12 +87,12 @@ export class ActiveView {
     const addedPeers = (peers ?? []).filter((peer) => !this.#view?.has(peer));
     this.#view = peers === null ? null : new Set(peers);
 
-    for (const peer of addedPeers) this.#dependencies.onWanted(peer);
+    for (const peer of addedPeers) this.#dependencies.onPeerAdded(peer);
     this.#components?.dialer.wake();
     this.#scheduleCheck();
   }
 
-  start(components: ActiveViewParts): void {
+  start(components: ActiveViewComponents): void {
     this.#components = components;
     this.#scheduleCheck();
   }
@@ -106,8 +106,8 @@ export class ActiveView {
   #scheduleCheck(): void {
     if (this.#cancelCheck !== null || this.#components === null || this.#view === null) return;
 
-    const delayMs = scaledMs(CHECK_INTERVAL_MS, this.#dependencies.health());
-    this.#cancelCheck = this.#dependencies.clock.after(delayMs, () => {
+    const delayMs = scaleDurationMs(CHECK_INTERVAL_MS, this.#dependencies.getHealthMultiplier());
+    this.#cancelCheck = this.#dependencies.clock.setTimer(delayMs, () => {
       this.#cancelCheck = null;
       if (this.#components !== null && this.#view !== null)
         this.#checkConnections(this.#components, [...this.#view]);
@@ -116,7 +116,7 @@ export class ActiveView {
   }
 
   /** Closes surplus connections, and looks for members of the view that are not connected. */
-  #checkConnections(components: ActiveViewParts, view: readonly NodeId[]): void {
+  #checkConnections(components: ActiveViewComponents, view: readonly NodeId[]): void {
     const { stack, links } = components;
     const linkCount = view.filter((peer) => links.isUp(peer)).length;
     const hasEnoughLinks = linkCount >= Math.min(MIN_LINKS, view.length);
@@ -138,12 +138,12 @@ export class ActiveView {
    * If the address of some member of the view is unknown, dials one unidentified or configured address in search of
    * that member. This is a fallback for addresses that the HTTP transport has not supplied.
    */
-  #exploreAddresses({ links, book, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
-    const peersWithAddress = book.located();
+  #exploreAddresses({ links, addressBook, dialer }: ActiveViewComponents, view: readonly NodeId[]): void {
+    const peersWithAddress = addressBook.listLocatedPeers();
     const areAllLocated = view.every((peer) => peersWithAddress.has(peer) || links.isConnected(peer));
     if (areAllLocated) return;
 
-    book.explore((peer) => links.isConnected(peer));
+    addressBook.allowExploratoryDial((peer) => links.isConnected(peer));
     dialer.wake();
   }
 }

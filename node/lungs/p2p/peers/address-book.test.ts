@@ -12,11 +12,11 @@ const nobody = (): boolean => false;
 
 const OPTIONS: AddressBookOptions = {
   dialTimeoutsMs: [500, 1000, 500, 2000],
-  redialMinMs: 250,
-  redialMaxMs: 1000,
+  minRedialDelayMs: 250,
+  maxRedialDelayMs: 1000,
   addressForgetMs: 60_000,
-  addressesMax: 8,
-  addressesPerSourceMax: 8,
+  maxAddresses: 8,
+  maxAddressesPerSource: 8,
 };
 
 function book(options: Partial<AddressBookOptions> = {}): AddressBook {
@@ -29,7 +29,7 @@ describe('an endpoint that changes hands while its last member is not wanted', (
     const addresses = new AddressBook(OWN, () => 1, OPTIONS, nobody, isWanted);
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
-    expect(addresses.claimDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
+    expect(addresses.takeDueAddresses(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
   });
 });
 
@@ -38,27 +38,27 @@ describe('an endpoint that the address book gives to a connected member, and tha
 
   it('is dialled to see who is there', () => {
     const addresses = disputed();
-    expect(addresses.claimDue(1, 8, onlyPeer)).toMatchObject([{ text: A }]);
-    addresses.proven(A, OTHER, 2, 1);
+    expect(addresses.takeDueAddresses(1, 8, onlyPeer)).toMatchObject([{ text: A }]);
+    addresses.recordDialSuccess(A, OTHER, 2, 1);
     expect(addresses.list()).toMatchObject([{ text: A, peer: OTHER }]);
   });
 
   it('is not dialled while both are connected', () => {
-    expect(disputed().claimDue(1, 8, () => true)).toEqual([]);
+    expect(disputed().takeDueAddresses(1, 8, () => true)).toEqual([]);
   });
 
   it('is not dialled again after the connected member has answered there', () => {
     const addresses = disputed();
-    addresses.claimDue(1, 8, onlyPeer);
-    addresses.proven(A, PEER, 2, 1);
-    expect(addresses.nextDueAt(onlyPeer)).toBeNull();
+    addresses.takeDueAddresses(1, 8, onlyPeer);
+    addresses.recordDialSuccess(A, PEER, 2, 1);
+    expect(addresses.findNextDueTime(onlyPeer)).toBeNull();
   });
 
   it('is dialled only three times if nobody answers', () => {
     const addresses = disputed();
     const dials = [1, 2, 3, 4].map((n) => {
-      const due = addresses.claimDue(n * 2_000, 8, onlyPeer);
-      addresses.failed(A, n * 2_000, { acceptedMs: 0 });
+      const due = addresses.takeDueAddresses(n * 2_000, 8, onlyPeer);
+      addresses.recordDialFailure(A, n * 2_000, { waitAfterAcceptMs: 0 });
       return due.length;
     });
     expect(dials).toEqual([1, 1, 1, 0]);
@@ -98,15 +98,15 @@ describe('an address', () => {
 
 describe('the address book', () => {
   it('drops a told address after three dials unless a member answers there, and evicts nothing for one', () => {
-    const addresses = book({ addressesMax: 3 });
+    const addresses = book({ maxAddresses: 3 });
     addresses.add(A, 'told', 0);
     addresses.add(B, 'told', 0, PEER, PEER);
-    addresses.proven(B, PEER, 0, 5);
+    addresses.recordDialSuccess(B, PEER, 0, 5);
     let dials = 0;
     for (let now = 0; now < 10_000; now += 10) {
-      for (const { text } of addresses.claimDue(now, 8, nobody)) {
+      for (const { text } of addresses.takeDueAddresses(now, 8, nobody)) {
         if (text === A) dials += 1;
-        addresses.failed(text, now, { acceptedMs: 0 });
+        addresses.recordDialFailure(text, now, { waitAfterAcceptMs: 0 });
       }
     }
     expect(dials).toBe(3);
@@ -121,9 +121,9 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 4000; now += 10) {
-      for (const { text } of addresses.claimDue(now, 8, nobody)) {
+      for (const { text } of addresses.takeDueAddresses(now, 8, nobody)) {
         dials.push(now);
-        addresses.failed(text, now, null);
+        addresses.recordDialFailure(text, now, null);
       }
     }
     const gaps = dials.slice(1).map((at, i) => at - (dials[i] ?? 0));
@@ -144,11 +144,11 @@ describe('the address book', () => {
   ])('after an answer in %d ms uses a timeout of %d ms, for ten minutes of silence', (answeredMs, enough) => {
     const { addresses, nextTimeout } = dialled();
     nextTimeout();
-    addresses.proven(A, PEER, 0, answeredMs);
+    addresses.recordDialSuccess(A, PEER, 0, answeredMs);
     const timeouts = Array.from({ length: 600 }, nextTimeout);
     expect(new Set(timeouts)).toEqual(new Set([enough]));
     expect([1, 2, 3, 4].map(() => nextTimeout())).toEqual([500, 1000, 500, 2000]);
-    addresses.proven(A, PEER, 0, null);
+    addresses.recordDialSuccess(A, PEER, 0, null);
     expect(nextTimeout()).toBe(enough);
   });
 
@@ -157,8 +157,8 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     let now = 0;
     const nextTimeout = (): number | undefined => {
-      const [due] = addresses.claimDue((now += 1000), 8, nobody);
-      addresses.failed(A, now, { acceptedMs: 0 });
+      const [due] = addresses.takeDueAddresses((now += 1000), 8, nobody);
+      addresses.recordDialFailure(A, now, { waitAfterAcceptMs: 0 });
       return due?.timeoutMs;
     };
     return { addresses, nextTimeout };
@@ -167,41 +167,41 @@ describe('the address book', () => {
   it('does not dial connected peers, and dials a lost one at once', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0, PEER, PEER);
-    expect(addresses.claimDue(0, 8, (peer) => peer === PEER)).toEqual([]);
-    expect(addresses.nextDueAt((peer) => peer === PEER)).toBeNull();
-    expect(addresses.claimDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
+    expect(addresses.takeDueAddresses(0, 8, (peer) => peer === PEER)).toEqual([]);
+    expect(addresses.findNextDueTime((peer) => peer === PEER)).toBeNull();
+    expect(addresses.takeDueAddresses(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
   });
 
   it('never dials two endpoints of one peer at once', () => {
     const addresses = book();
     addresses.add(A, 'found', 0, PEER, PEER);
     addresses.add(B, 'found', 0, PEER, PEER);
-    expect(addresses.claimDue(0, 8, nobody).length).toBe(1);
-    expect(addresses.claimDue(0, 8, nobody).length).toBe(0);
-    addresses.failed(A, 10, null);
-    expect(addresses.claimDue(10, 8, nobody)).toEqual([expect.objectContaining({ text: B })]);
+    expect(addresses.takeDueAddresses(0, 8, nobody).length).toBe(1);
+    expect(addresses.takeDueAddresses(0, 8, nobody).length).toBe(0);
+    addresses.recordDialFailure(A, 10, null);
+    expect(addresses.takeDueAddresses(10, 8, nobody)).toEqual([expect.objectContaining({ text: B })]);
   });
 
   it('respects the limit of concurrent dials', () => {
     const addresses = book();
     addresses.add(A, 'found', 0);
     addresses.add(B, 'found', 0);
-    expect(addresses.claimDue(0, 1, nobody).length).toBe(1);
+    expect(addresses.takeDueAddresses(0, 1, nobody).length).toBe(1);
   });
 
   it('remembers which member answered, also when that changes', () => {
     const addresses = book();
     addresses.add(A, 'found', 0);
-    addresses.proven(A, PEER, 1, 5);
+    addresses.recordDialSuccess(A, PEER, 1, 5);
     expect(addresses.list()).toEqual([{ text: A, origin: 'found', peer: PEER }]);
-    addresses.proven(A, OTHER, 2, 5);
+    addresses.recordDialSuccess(A, OTHER, 2, 5);
     expect(addresses.list()).toEqual([{ text: A, origin: 'found', peer: OTHER }]);
   });
 
   it('never accepts its own address again', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
-    addresses.ownedByUs(A);
+    addresses.recordOwnAddress(A);
     expect(addresses.add(A, 'found', 1)).toBe('own');
     expect(addresses.add(`${B}/p2p/${OWN}`, 'found', 1)).toBe('own');
     expect(addresses.list()).toEqual([]);
@@ -212,21 +212,21 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     addresses.add(B, 'found', 0);
     addresses.add(B, 'found', 30_000);
-    addresses.forget(70_000, nobody);
+    addresses.expireClaims(70_000, nobody);
     expect(addresses.list().length).toBe(2);
-    addresses.forget(90_001, nobody);
+    addresses.expireClaims(90_001, nobody);
     expect(addresses.list()).toEqual([expect.objectContaining({ text: A })]);
   });
 
   it('keeps the address of a connected peer', () => {
     const addresses = book();
     addresses.add(B, 'found', 0, PEER, PEER);
-    addresses.forget(90_000, (peer) => peer === PEER);
+    addresses.expireClaims(90_000, (peer) => peer === PEER);
     expect(addresses.list().length).toBe(1);
   });
 
   it('is bounded: the stalest found address makes room, and configured ones never do', () => {
-    const addresses = book({ addressesMax: 2 });
+    const addresses = book({ maxAddresses: 2 });
     addresses.add(A, 'found', 0);
     addresses.add(B, 'configured', 1);
     expect(addresses.add('/ip4/10.0.0.3/tcp/1', 'configured', 2)).toBe('new');
@@ -238,11 +238,11 @@ describe('the address book', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
-      addresses.claimDue(i * 1000, 8, nobody);
-      addresses.failed(A, i * 1000, { acceptedMs: 0 });
+      addresses.takeDueAddresses(i * 1000, 8, nobody);
+      addresses.recordDialFailure(A, i * 1000, { waitAfterAcceptMs: 0 });
     }
-    addresses.hurry(null, 5001);
-    expect(addresses.nextDueAt(nobody)).toBe(5126);
+    addresses.expediteDials(null, 5001);
+    expect(addresses.findNextDueTime(nobody)).toBe(5126);
   });
 });
 
@@ -254,9 +254,9 @@ describe('the address book of an overloaded node', () => {
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 40_000; now += 10) {
-      for (const { text } of addresses.claimDue(now, 8, nobody, multiplier)) {
+      for (const { text } of addresses.takeDueAddresses(now, 8, nobody, multiplier)) {
         dials.push(now);
-        addresses.failed(text, now, null);
+        addresses.recordDialFailure(text, now, null);
       }
     }
     const gaps = dials.slice(1).map((at, i) => at - (dials[i] ?? 0));
@@ -267,18 +267,18 @@ describe('the address book of an overloaded node', () => {
     const addresses = pairedTable();
     addresses.add(A, 'configured', 0);
     addresses.add(B, 'configured', 0);
-    expect(addresses.claimDue(0, 8, nobody, multiplier).map(({ text }) => text)).toEqual([A]);
-    expect(addresses.nextDueAt(nobody, multiplier)).toBe(17_500);
-    expect(addresses.claimDue(17_499, 8, nobody, multiplier)).toEqual([]);
-    expect(addresses.claimDue(100, 8, nobody).map(({ text }) => text)).toEqual([B]);
+    expect(addresses.takeDueAddresses(0, 8, nobody, multiplier).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.findNextDueTime(nobody, multiplier)).toBe(17_500);
+    expect(addresses.takeDueAddresses(17_499, 8, nobody, multiplier)).toEqual([]);
+    expect(addresses.takeDueAddresses(100, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
   it('lets the other side dial first again after a connection is lost', () => {
     const addresses = pairedTable();
     addresses.add(B, 'configured', 0, PEER, PEER);
-    addresses.hurry(PEER, 60_000, multiplier);
-    expect(addresses.claimDue(62_000, 8, nobody, multiplier)).toEqual([]);
-    expect(addresses.claimDue(77_500, 8, nobody, multiplier).length).toBe(1);
+    addresses.expediteDials(PEER, 60_000, multiplier);
+    expect(addresses.takeDueAddresses(62_000, 8, nobody, multiplier)).toEqual([]);
+    expect(addresses.takeDueAddresses(77_500, 8, nobody, multiplier).length).toBe(1);
   });
 
   it('lets the other side dial first after a heal, also when calm, but not for long', () => {
@@ -286,20 +286,20 @@ describe('the address book of an overloaded node', () => {
     addresses.add(A, 'configured', 0, OTHER, OTHER);
     addresses.add(B, 'configured', 0, PEER, PEER);
     for (const peer of [OTHER, PEER]) addresses.yieldTo(peer, 1_000);
-    addresses.hurry(null, 1_000);
-    expect(addresses.claimDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
-    expect(addresses.claimDue(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
+    addresses.expediteDials(null, 1_000);
+    expect(addresses.takeDueAddresses(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.takeDueAddresses(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
   it('keeps its longer pauses when another peer connects', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
-      addresses.claimDue(i * 10_000, 8, nobody, multiplier);
-      addresses.failed(A, i * 10_000, { acceptedMs: 0 });
+      addresses.takeDueAddresses(i * 10_000, 8, nobody, multiplier);
+      addresses.recordDialFailure(A, i * 10_000, { waitAfterAcceptMs: 0 });
     }
-    addresses.hurry(null, 50_001, multiplier);
-    expect(addresses.nextDueAt(nobody, multiplier)).toBe(51_001);
+    addresses.expediteDials(null, 50_001, multiplier);
+    expect(addresses.findNextDueTime(nobody, multiplier)).toBe(51_001);
   });
 
   it('dials addresses that are due at once in a random order of its own', () => {
@@ -308,7 +308,7 @@ describe('the address book of an overloaded node', () => {
       const addresses = new AddressBook(OWN, () => dice.shift() ?? 0.5, OPTIONS);
       addresses.add(A, 'configured', 0);
       addresses.add(B, 'configured', 0);
-      return addresses.claimDue(0, 8, nobody).map(({ text }) => text);
+      return addresses.takeDueAddresses(0, 8, nobody).map(({ text }) => text);
     });
     expect(orders).toEqual([
       [B, A],

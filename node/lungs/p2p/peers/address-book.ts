@@ -20,7 +20,7 @@
  * member can therefore evict its own earlier claims, but not the claims of other members.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
-import { backedOffMs, headStartMs, scaledMs } from '../../overload.ts';
+import { computeBackoffMs, computeHeadStartMs, scaleDurationMs } from '../../overload.ts';
 import { parseAddress } from './multiaddrs.ts';
 
 /**
@@ -57,17 +57,17 @@ export interface DueAddress extends Address {
 /** Describes a dial that timed out. */
 export interface DialTimeout {
   /** How long the dial waited after the remote machine had accepted the TCP connection, or 0 if it never accepted. */
-  readonly acceptedMs: number;
+  readonly waitAfterAcceptMs: number;
 }
 
 /** The part of the transport's options that the address book uses. ../options.ts documents each option. */
 export interface AddressBookOptions {
   readonly dialTimeoutsMs: readonly [number, ...number[]];
-  readonly redialMinMs: number;
-  readonly redialMaxMs: number;
+  readonly minRedialDelayMs: number;
+  readonly maxRedialDelayMs: number;
   readonly addressForgetMs: number;
-  readonly addressesMax: number;
-  readonly addressesPerSourceMax: number;
+  readonly maxAddresses: number;
+  readonly maxAddressesPerSource: number;
 }
 
 /** The state of one endpoint. An endpoint is a multiaddr without the peer id at its end. */
@@ -242,7 +242,7 @@ export class AddressBook {
       return 'known';
     }
 
-    const isFull = this.#entries.size >= this.#options.addressesMax;
+    const isFull = this.#entries.size >= this.#options.maxAddresses;
     if (isFull) {
       const hasMadeRoom = this.#tryEvictEntry(origin, source);
       if (!hasMadeRoom) return 'full';
@@ -261,7 +261,7 @@ export class AddressBook {
    * A withdrawn endpoint is kept if other sources have reported it too. If a different member is claimed to be there,
    * the endpoint is assigned to that member.
    */
-  announced(peer: NodeId, endpoints: readonly string[], now: number): void {
+  recordAnnouncement(peer: NodeId, endpoints: readonly string[], now: number): void {
     if (endpoints.length === 0) return;
 
     for (const [endpoint, entry] of this.#entries) {
@@ -287,7 +287,7 @@ export class AddressBook {
    * @param healthMultiplier the factor by which this node lengthens its delays while it is overloaded
    * @param maxUntriedDials the limit on concurrent dials to endpoints that have never responded
    */
-  claimDue(
+  takeDueAddresses(
     now: number,
     maxCount: number,
     isConnected: ConnectionPredicate,
@@ -321,7 +321,7 @@ export class AddressBook {
   }
 
   /** Returns the earliest time at which an address will be due, or null if there is nothing to dial. */
-  nextDueAt(isConnected: ConnectionPredicate, healthMultiplier = 1): number | null {
+  findNextDueTime(isConnected: ConnectionPredicate, healthMultiplier = 1): number | null {
     let earliest: number | null = null;
     for (const entry of this.#entries.values()) {
       const dueAt = this.#findNextDialTime(entry, isConnected, healthMultiplier);
@@ -336,7 +336,7 @@ export class AddressBook {
    *
    * @param responseTimeMs how long the response took, or null if that was not measured
    */
-  proven(text: string, peer: NodeId, now: number, responseTimeMs: number | null): void {
+  recordDialSuccess(text: string, peer: NodeId, now: number, responseTimeMs: number | null): void {
     const entry = this.#findEntry(text);
     if (entry === undefined) return;
 
@@ -359,7 +359,7 @@ export class AddressBook {
     // The response counts as the member's own claim that it is at this address.
     this.#recordClaim(entry, peer, peer, now);
 
-    entry.redialDelayMs = this.#options.redialMinMs;
+    entry.redialDelayMs = this.#options.minRedialDelayMs;
     entry.dueAt = now + this.#addJitter(entry.redialDelayMs);
   }
 
@@ -369,7 +369,7 @@ export class AddressBook {
    * @param timeout null if the dial failed for a reason other than a timeout. After a timeout, the next dial may wait
    *   longer, because the endpoint may be distant or its process may be slow.
    */
-  failed(text: string, now: number, timeout: DialTimeout | null): void {
+  recordDialFailure(text: string, now: number, timeout: DialTimeout | null): void {
     const entry = this.#findEntry(text);
     if (entry === undefined) return;
 
@@ -382,13 +382,16 @@ export class AddressBook {
     }
 
     if (timeout !== null) entry.timeoutCount += 1;
-    entry.backoffMs = backedOffMs(timeout?.acceptedMs ?? 0);
-    entry.redialDelayMs = Math.min(entry.redialDelayMs * REDIAL_BACKOFF_FACTOR, this.#options.redialMaxMs);
+    entry.backoffMs = computeBackoffMs(timeout?.waitAfterAcceptMs ?? 0);
+    entry.redialDelayMs = Math.min(
+      entry.redialDelayMs * REDIAL_BACKOFF_FACTOR,
+      this.#options.maxRedialDelayMs,
+    );
     entry.dueAt = Math.max(entry.dueAt, now);
   }
 
   /** Records that a dial was abandoned early. Such a dial proves nothing, so the next dial is due immediately. */
-  again(text: string, now: number): void {
+  recordAbandonedDial(text: string, now: number): void {
     const entry = this.#findEntry(text);
     if (entry === undefined) return;
 
@@ -398,7 +401,7 @@ export class AddressBook {
   }
 
   /** Records that a dial has reached this node itself. The address is removed, and is refused if it is added again. */
-  ownedByUs(text: string): void {
+  recordOwnAddress(text: string): void {
     const parsed = parseAddress(text);
     if (parsed === null) return;
 
@@ -412,7 +415,7 @@ export class AddressBook {
    *
    * @param peer the member whose addresses to dial soon, or null for all addresses
    */
-  hurry(peer: NodeId | null, now: number, healthMultiplier = 1): void {
+  expediteDials(peer: NodeId | null, now: number, healthMultiplier = 1): void {
     for (const entry of this.#entries.values()) {
       if (peer !== null) {
         if (entry.peer !== peer) continue;
@@ -425,8 +428,8 @@ export class AddressBook {
       }
 
       entry.nextVerificationAt = now;
-      entry.redialDelayMs = this.#options.redialMinMs;
-      const shortDelayMs = this.#addJitter(scaledMs(entry.redialDelayMs, healthMultiplier)) / 2;
+      entry.redialDelayMs = this.#options.minRedialDelayMs;
+      const shortDelayMs = this.#addJitter(scaleDurationMs(entry.redialDelayMs, healthMultiplier)) / 2;
       entry.dueAt = Math.min(entry.dueAt, now + shortDelayMs);
     }
   }
@@ -448,7 +451,7 @@ export class AddressBook {
    * Removes old claims, and the addresses that are left without a claim. The claims that a connected member has made
    * about itself are renewed instead. Claims that other members have made about that member expire as usual.
    */
-  forget(now: number, isConnected: ConnectionPredicate): void {
+  expireClaims(now: number, isConnected: ConnectionPredicate): void {
     for (const entry of this.#entries.values()) {
       for (const [source, claim] of entry.claims) {
         const isAboutItself = source === entry.peer || source === claim.peer;
@@ -466,7 +469,7 @@ export class AddressBook {
    * member is unknown, and the configured addresses of disconnected members. The candidate with the fewest failures is
    * chosen.
    */
-  explore(isConnected: ConnectionPredicate): void {
+  allowExploratoryDial(isConnected: ConnectionPredicate): void {
     const candidates = [...this.#entries.values()].filter((entry) => {
       if (entry.isDialing) return false;
 
@@ -488,7 +491,7 @@ export class AddressBook {
    * Returns the addresses that are assigned to a member. The newest address comes first, because a member rarely
    * returns to an earlier address.
    */
-  addressesOf(peer: NodeId): readonly string[] {
+  listPeerAddresses(peer: NodeId): readonly string[] {
     const peerEntries = [...this.#entries.values()].filter((entry) => entry.peer === peer);
     return peerEntries.map((entry) => entry.text).toReversed();
   }
@@ -497,7 +500,7 @@ export class AddressBook {
    * Returns the endpoints that a member has vouched for itself. The endpoints at which it has responded come first,
    * followed by those that it has only announced. Within each group, the newest endpoint comes first.
    */
-  ownEndpointsOf(peer: NodeId): readonly string[] {
+  listSelfReportedEndpoints(peer: NodeId): readonly string[] {
     const confirmedEndpoints: string[] = [];
     const announcedEndpoints: string[] = [];
     for (const [endpoint, entry] of this.#entries) {
@@ -511,7 +514,7 @@ export class AddressBook {
   }
 
   /** Returns the members that have a confirmed address, because they responded there or their id is configured. */
-  located(): ReadonlySet<NodeId> {
+  listLocatedPeers(): ReadonlySet<NodeId> {
     const peers = new Set<NodeId>();
     for (const { confirmedPeer } of this.#entries.values()) {
       if (confirmedPeer !== null) peers.add(confirmedPeer);
@@ -536,9 +539,9 @@ export class AddressBook {
       firstClaimedAt: hasUnconfirmedPeer ? now : null,
       remainingVerifications,
       nextVerificationAt: now,
-      verificationDelayMs: this.#options.redialMaxMs,
+      verificationDelayMs: this.#options.maxRedialDelayMs,
       dueAt: now,
-      redialDelayMs: this.#options.redialMinMs,
+      redialDelayMs: this.#options.minRedialDelayMs,
       wantedSince: now,
       yieldUntil: -Infinity,
       tieBreaker: this.#random(),
@@ -568,7 +571,7 @@ export class AddressBook {
     const claimedEntries = [...this.#entries.values()].filter((entry) => entry.claims.has(source));
     claimedEntries.sort((a, b) => getRenewalTime(a) - getRenewalTime(b));
 
-    const excessEntries = claimedEntries.slice(0, -this.#options.addressesPerSourceMax);
+    const excessEntries = claimedEntries.slice(0, -this.#options.maxAddressesPerSource);
     for (const entry of excessEntries) entry.claims.delete(source);
     this.#dropUnclaimedEntries();
   }
@@ -606,7 +609,7 @@ export class AddressBook {
     entry.isExplorationAllowed = false;
     entry.remainingVerifications = Math.max(0, entry.remainingVerifications - 1);
     for (const claim of entry.claims.values()) claim.remainingDials = Math.max(0, claim.remainingDials - 1);
-    entry.dueAt = now + this.#addJitter(scaledMs(entry.redialDelayMs, healthMultiplier));
+    entry.dueAt = now + this.#addJitter(scaleDurationMs(entry.redialDelayMs, healthMultiplier));
 
     // Throttled verification dials are too rare to try each timeout in turn, so they use the longest timeout.
     const timeoutMs = isThrottledVerification
@@ -674,7 +677,7 @@ export class AddressBook {
    */
   #computeDueTime(entry: Entry, healthMultiplier: number): number {
     const dueAt = Math.max(entry.dueAt, entry.yieldUntil);
-    const peerHeadStartMs = headStartMs(healthMultiplier);
+    const peerHeadStartMs = computeHeadStartMs(healthMultiplier);
     const headStartEndsAt = entry.wantedSince + peerHeadStartMs;
     if (peerHeadStartMs === 0 || headStartEndsAt <= dueAt) return dueAt;
 

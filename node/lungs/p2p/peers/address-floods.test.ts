@@ -26,14 +26,14 @@ const LIES: readonly [string, (book: AddressBook, endpoint: string, now: number)
     'tells and then announces',
     (book, endpoint, now) => {
       book.add(endpoint, 'told', now, LIAR);
-      book.announced(LIAR, [endpoint], now);
+      book.recordAnnouncement(LIAR, [endpoint], now);
     },
   ],
   [
     'tells and answers at',
     (book, endpoint, now) => {
       book.add(endpoint, 'told', now, LIAR);
-      book.proven(endpoint, LIAR, now, 1);
+      book.recordDialSuccess(endpoint, LIAR, now, 1);
     },
   ],
 ];
@@ -43,7 +43,7 @@ describe.each(LIES)('addresses that a liar %s', (_how, lie) => {
     const book = newTable();
     flood(book, 3_600);
     expect(book.add(ENDPOINT, 'told', 3_600_000, HONEST)).toBe('new');
-    expect(book.list()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax + 1);
+    expect(book.list()).toHaveLength(P2P_DEFAULTS.maxAddressesPerSource + 1);
   });
 
   it.each([HONEST, null])('do not push out an address that %s has named', (source) => {
@@ -56,7 +56,7 @@ describe.each(LIES)('addresses that a liar %s', (_how, lie) => {
   function flood(book: AddressBook, seconds: number): void {
     for (let n = 1; n <= seconds; n += 1) {
       lie(book, junk(n), n * 1_000);
-      book.forget(n * 1_000, connected);
+      book.expireClaims(n * 1_000, connected);
     }
   }
 });
@@ -64,8 +64,8 @@ describe.each(LIES)('addresses that a liar %s', (_how, lie) => {
 it.each<[string, (book: AddressBook) => void]>([
   ['configured', (book) => book.add(ENDPOINT, 'configured', 0)],
   ['told by another member', (book) => book.add(ENDPOINT, 'told', 0, HONEST)],
-  ['announced', (book) => book.announced(HONEST, [ENDPOINT], 0)],
-  ['answered at', (book) => book.proven(ENDPOINT, HONEST, 0, 1)],
+  ['announced', (book) => book.recordAnnouncement(HONEST, [ENDPOINT], 0)],
+  ['answered at', (book) => book.recordDialSuccess(ENDPOINT, HONEST, 0, 1)],
 ])('keeps an address that leaves the share of a liar if it was also %s', (_how, confirm) => {
   const book = newTable();
   book.add(ENDPOINT, 'told', 0, LIAR);
@@ -76,27 +76,27 @@ it.each<[string, (book: AddressBook) => void]>([
 
 it.each([HONEST, null])('still dials an endpoint that a liar withdraws if %s has named it too', (source) => {
   const book = newTable();
-  book.announced(LIAR, [ENDPOINT], 0);
+  book.recordAnnouncement(LIAR, [ENDPOINT], 0);
   book.add(`${ENDPOINT}/p2p/${ABSENT}`, 'told', 1, source);
-  book.announced(LIAR, [junk(1)], 2);
-  expect(book.claimDue(3, 8, connected)).toMatchObject([{ text: ENDPOINT, peer: ABSENT }]);
+  book.recordAnnouncement(LIAR, [junk(1)], 2);
+  expect(book.takeDueAddresses(3, 8, connected)).toMatchObject([{ text: ENDPOINT, peer: ABSENT }]);
 });
 
 it('forgets hearsay about a connected member, and keeps what the member said itself', () => {
   const book = newTable();
   book.add(`${junk(1)}/p2p/${HONEST}`, 'told', 0, LIAR);
-  book.announced(HONEST, [ENDPOINT], 0);
-  book.forget(addressForgetMs + 1, connected);
+  book.recordAnnouncement(HONEST, [ENDPOINT], 0);
+  book.expireClaims(addressForgetMs + 1, connected);
   expect(textsOf(book)).toEqual([ENDPOINT]);
 });
 
 it('still dials a member that is lost after a long time in which nothing was dialled', () => {
   const book = newTable();
-  book.announced(ABSENT, [ENDPOINT], 0);
+  book.recordAnnouncement(ABSENT, [ENDPOINT], 0);
   const now = 2 * addressForgetMs;
-  book.hurry(ABSENT, now);
-  book.forget(now, connected);
-  expect(book.claimDue(now, 8, connected)).toMatchObject([{ text: ENDPOINT }]);
+  book.expediteDials(ABSENT, now);
+  book.expireClaims(now, connected);
+  expect(book.takeDueAddresses(now, 8, connected)).toMatchObject([{ text: ENDPOINT }]);
 });
 
 describe('an address book that many liars have filled', () => {
@@ -104,7 +104,7 @@ describe('an address book that many liars have filled', () => {
     const book = newTable();
     fill(book, liars);
     expect(book.add(ENDPOINT, 'told', 2, HONEST)).toBe('new');
-    expect(book.list()).toHaveLength(P2P_DEFAULTS.addressesMax);
+    expect(book.list()).toHaveLength(P2P_DEFAULTS.maxAddresses);
   });
 
   it.each([HONEST, null])('keeps an older address that %s has named, also if a liar repeats it', (source) => {
@@ -115,7 +115,7 @@ describe('an address book that many liars have filled', () => {
     expect(textsOf(book)).toContain(ENDPOINT);
   });
 
-  function fill(book: AddressBook, liars: number, each = P2P_DEFAULTS.addressesPerSourceMax): void {
+  function fill(book: AddressBook, liars: number, each = P2P_DEFAULTS.maxAddressesPerSource): void {
     for (let liar = 0; liar < liars; liar += 1) {
       const { id } = identityFrom(10 + liar);
       for (let n = 1; n <= each; n += 1) book.add(junk(liar * each + n), 'found', 1, id);

@@ -2,7 +2,7 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { dialableEndpoints } from './multiaddrs.ts';
+import { selectDialableEndpoints } from './multiaddrs.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import { AddressBook } from './address-book.ts';
 
@@ -15,8 +15,8 @@ it('keeps the endpoints of others when a peer announces new endpoints with each 
   const { book, announce } = world();
   announce(HONEST, [endpointOf(9000)]);
   for (let n = 1; n <= 20; n += 1) announce(LIAR, [endpointOf(n), endpointOf(100 + n)]);
-  expect(book.addressesOf(HONEST)).toEqual([endpointOf(9000)]);
-  expect(book.addressesOf(LIAR)).toEqual([endpointOf(120), endpointOf(20)]);
+  expect(book.listPeerAddresses(HONEST)).toEqual([endpointOf(9000)]);
+  expect(book.listPeerAddresses(LIAR)).toEqual([endpointOf(120), endpointOf(20)]);
 });
 
 it('leaves out an announced address that cannot be printed', () => {
@@ -24,7 +24,7 @@ it('leaves out an announced address that cannot be printed', () => {
   const unprintable = multiaddr(Uint8Array.from(Buffer.from('e10304f09f9880', 'hex')));
   expect(() => unprintable.toString()).toThrow('URI malformed');
   announce(LIAR, [unprintable, endpointOf(1)]);
-  expect(book.addressesOf(LIAR)).toEqual([endpointOf(1)]);
+  expect(book.listPeerAddresses(LIAR)).toEqual([endpointOf(1)]);
 });
 
 it('keeps configured and added endpoints that a peer announces and then withdraws', () => {
@@ -40,9 +40,9 @@ it('keeps an endpoint for the member that announced it second when the first one
   announce(LIAR, [endpointOf(1)]);
   announce(HONEST, [endpointOf(1)]);
   announce(LIAR, [endpointOf(2)]);
-  expect(book.addressesOf(HONEST)).toEqual([endpointOf(1)]);
+  expect(book.listPeerAddresses(HONEST)).toEqual([endpointOf(1)]);
   announce(HONEST, [endpointOf(3)]);
-  expect(book.addressesOf(HONEST)).toEqual([endpointOf(3)]);
+  expect(book.listPeerAddresses(HONEST)).toEqual([endpointOf(3)]);
 });
 
 it('has the endpoints of two members that swap them', () => {
@@ -53,7 +53,7 @@ it('has the endpoints of two members that swap them', () => {
   announce(other, [endpointOf(2)]);
   announce(one, [endpointOf(2)]);
   announce(other, [endpointOf(1)]);
-  expect([one, other].map((id) => book.addressesOf(id))).toEqual([[endpointOf(2)], [endpointOf(1)]]);
+  expect([one, other].map((id) => book.listPeerAddresses(id))).toEqual([[endpointOf(2)], [endpointOf(1)]]);
 });
 
 it('drops a withdrawn endpoint although its announcer told that another member is there', () => {
@@ -65,12 +65,16 @@ it('drops a withdrawn endpoint although its announcer told that another member i
 });
 
 function world() {
-  const book = new AddressBook(identityFrom(1).id, () => 1, { ...P2P_DEFAULTS, addressesMax: 16 });
+  const book = new AddressBook(identityFrom(1).id, () => 1, { ...P2P_DEFAULTS, maxAddresses: 16 });
   book.add(SEED, 'configured', 0);
   let now = 0;
   const announce = (peer: NodeId, listenAddrs: readonly { toString(): string }[]): void => {
-    const endpoints = dialableEndpoints(listenAddrs, endpointOf(54_321), P2P_DEFAULTS.addressesPerPeerMax);
-    book.announced(peer, endpoints, (now += 1));
+    const endpoints = selectDialableEndpoints(
+      listenAddrs,
+      endpointOf(54_321),
+      P2P_DEFAULTS.maxAddressesPerPeer,
+    );
+    book.recordAnnouncement(peer, endpoints, (now += 1));
   };
   return { book, announce };
 }

@@ -25,7 +25,7 @@ const ENDPOINT = '/ip4/10.0.0.1/tcp/9000';
 const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
 
 const CLAIMS: readonly [string, (book: AddressBook, now: number) => void][] = [
-  ['announces', (book, now) => book.announced(LIAR, [ENDPOINT], now)],
+  ['announces', (book, now) => book.recordAnnouncement(LIAR, [ENDPOINT], now)],
   ['introduces', (book, now) => book.add(`${ENDPOINT}/p2p/${LIAR}`, 'found', now)],
   ['tells', (book, now) => book.add(`${ENDPOINT}/p2p/${LIAR}`, 'told', now)],
 ];
@@ -39,7 +39,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
       book.yieldTo(LIAR, now);
     });
     expect(dials.length).toBeGreaterThan(3);
-    expect(book.nextDueAt(onlyLiar)).toBeLessThanOrEqual(90_000);
+    expect(book.findNextDueTime(onlyLiar)).toBeLessThanOrEqual(90_000);
   });
 
   it.each(['configured', 'found'] as const)(
@@ -50,9 +50,9 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
       for (let now = 0; now < 130_000; now += 100) {
         book.add(ENDPOINT, origin, now);
         claim(book, now);
-        if (book.claimDue(now, 8, onlyLiar).length === 0) continue;
+        if (book.takeDueAddresses(now, 8, onlyLiar).length === 0) continue;
         times.push(now / 1_000);
-        book.failed(ENDPOINT, now, { acceptedMs: 0 });
+        book.recordDialFailure(ENDPOINT, now, { waitAfterAcceptMs: 0 });
       }
       expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
     },
@@ -61,32 +61,32 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
     const book = rarelyChecked();
     for (const now of [100_000, 130_000, 160_000]) {
-      expect(book.claimDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
-      book.failed(ENDPOINT, now, { acceptedMs: 0 });
+      expect(book.takeDueAddresses(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
+      book.recordDialFailure(ENDPOINT, now, { waitAfterAcceptMs: 0 });
     }
   });
 
   it('is dialled at once, and at the usual pace, when the link is lost', () => {
     const book = rarelyChecked();
-    expect(book.claimDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
-    book.failed(ENDPOINT, 40_000, { acceptedMs: 0 });
-    expect(book.nextDueAt(() => false)).toBe(41_000);
+    expect(book.takeDueAddresses(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
+    book.recordDialFailure(ENDPOINT, 40_000, { waitAfterAcceptMs: 0 });
+    expect(book.findNextDueTime(() => false)).toBe(41_000);
   });
 
   it('is dialled at once when a missing member is said to be there', () => {
     const book = rarelyChecked();
     book.add(`${ENDPOINT}/p2p/${HONEST}`, 'told', 40_000);
-    expect(book.claimDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    expect(book.takeDueAddresses(40_000, 8, onlyLiar)).toHaveLength(1);
   });
 
   it('is dialled once after a heal, and again if that dial is abandoned', () => {
     const book = rarelyChecked();
-    book.hurry(null, 40_000);
-    expect(book.claimDue(40_000, 8, onlyLiar)).toHaveLength(1);
-    book.again(ENDPOINT, 40_250);
-    expect(book.claimDue(40_250, 8, onlyLiar)).toHaveLength(1);
-    book.failed(ENDPOINT, 41_000, { acceptedMs: 0 });
-    expect(book.nextDueAt(onlyLiar)).toBe(70_250);
+    book.expediteDials(null, 40_000);
+    expect(book.takeDueAddresses(40_000, 8, onlyLiar)).toHaveLength(1);
+    book.recordAbandonedDial(ENDPOINT, 40_250);
+    expect(book.takeDueAddresses(40_250, 8, onlyLiar)).toHaveLength(1);
+    book.recordDialFailure(ENDPOINT, 41_000, { waitAfterAcceptMs: 0 });
+    expect(book.findNextDueTime(onlyLiar)).toBe(70_250);
   });
 
   it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
@@ -115,27 +115,27 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
     const book = newTable();
     book.add(ENDPOINT, 'configured', 0);
     claim(book, 0);
-    expect(book.nextDueAt(onlyLiar)).toBe(3_000);
-    book.proven(ENDPOINT, LIAR, 3_000, 1);
-    expect(book.nextDueAt(onlyLiar)).toBeNull();
+    expect(book.findNextDueTime(onlyLiar)).toBe(3_000);
+    book.recordDialSuccess(ENDPOINT, LIAR, 3_000, 1);
+    expect(book.findNextDueTime(onlyLiar)).toBeNull();
   });
 
   it.each([null, HONEST])('is explored as a seed of a large lattice; last answer there: %s', (answered) => {
     const book = newTable(onlyLiar);
     book.add(ENDPOINT, 'configured', 0);
-    if (answered !== null) book.proven(ENDPOINT, answered, 0, 1);
+    if (answered !== null) book.recordDialSuccess(ENDPOINT, answered, 0, 1);
     claim(book, 0);
-    book.explore(onlyLiar);
+    book.allowExploratoryDial(onlyLiar);
     expect(failedDials(book, 60_000)).toEqual([ENDPOINT]);
   });
 
   it('does not wait for the dials of other addresses of the liar if it is configured', () => {
     const book = newTable();
     book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
-    book.claimDue(0, 8, () => false);
+    book.takeDueAddresses(0, 8, () => false);
     book.add(ENDPOINT, 'configured', 0);
     claim(book, 0);
-    expect(book.claimDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
+    expect(book.takeDueAddresses(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
   });
 
   /** The last check was at 34 s, and the next one is due at 64 s. */
@@ -164,14 +164,14 @@ describe('an endpoint that a liar holds and an honest member announces', () => {
   it('goes to the honest member when the liar tells of another one and withdraws it', () => {
     const book = disputed();
     book.add(`${ENDPOINT}/p2p/${OTHER}`, 'told', 1);
-    book.announced(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
+    book.recordAnnouncement(LIAR, ['/ip4/10.0.0.2/tcp/9000'], 2);
     expect(book.list()).toContainEqual({ text: ENDPOINT, origin: 'found', peer: HONEST });
   });
 
   function disputed(): AddressBook {
     const book = newTable((peer) => peer !== null && [LIAR, HONEST, OTHER].includes(peer));
-    book.announced(LIAR, [ENDPOINT], 0);
-    book.announced(HONEST, [ENDPOINT], 0);
+    book.recordAnnouncement(LIAR, [ENDPOINT], 0);
+    book.recordAnnouncement(HONEST, [ENDPOINT], 0);
     return book;
   }
 });
@@ -187,7 +187,7 @@ describe('a real lung', () => {
   it.concurrent('links with a seed that starts after a connected member has claimed its address', async () => {
     const seed = await freeEndpoint();
     const liar = await started(2, []);
-    const node = await started(1, [seed, ...liar.lung.listenMultiaddrs()]);
+    const node = await started(1, [seed, ...liar.lung.getListenMultiaddrs()]);
     await linked(node, liar);
     node.lung.addAddress(`${seed}/p2p/${LIAR}`, true);
     await linked(node, await started(3, [], seed));
@@ -206,10 +206,10 @@ describe('a real lung', () => {
       const seed = ms + rttMs === 0 ? listen : await slowWayTo(listen, ms, rttMs, slowDials);
       const failed: unknown[] = [];
       const node = await started(1, [], undefined, (_message, fields) => failed.push(fields?.['address']));
-      member.lung.addAddress(node.lung.listenMultiaddrs()[0] ?? '');
+      member.lung.addAddress(node.lung.getListenMultiaddrs()[0] ?? '');
       await linked(node, member);
       if (seed !== listen) node.lung.addAddress(`${seed}/p2p/${HONEST}`, true);
-      await until('announced', () => node.lung.addressesOf(HONEST).some((one) => one.startsWith(seed)));
+      await until('announced', () => node.lung.listPeerAddresses(HONEST).some((one) => one.startsWith(seed)));
       node.lung.addAddress(seed);
       // Members that are no neighbours send heartbeats seconds apart, so these are the last ones before the check.
       node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
@@ -231,15 +231,18 @@ describe('a real lung', () => {
     const { lung } = await started(1, []);
     lung.perform({ type: 'view', peers: [] });
     for (let port = 1; port <= 100; port += 1) lung.addAddress(`/ip4/127.0.0.1/tcp/${port}`, true, LIAR);
-    expect(lung.knownAddresses()).toHaveLength(P2P_DEFAULTS.addressesPerSourceMax);
+    expect(lung.listKnownAddresses()).toHaveLength(P2P_DEFAULTS.maxAddressesPerSource);
   });
 
   it.concurrent('sends no heartbeats for checks that nobody answers', async () => {
     const seed = await freeEndpoint();
     const member = await started(3, []);
     const failed: unknown[] = [];
-    const node = await started(1, [seed, ...member.lung.listenMultiaddrs()], undefined, (_message, fields) =>
-      failed.push(fields?.['address']),
+    const node = await started(
+      1,
+      [seed, ...member.lung.getListenMultiaddrs()],
+      undefined,
+      (_message, fields) => failed.push(fields?.['address']),
     );
     await linked(node, member);
     const beats = (): number => member.all('peer-seen').filter(({ beacon }) => beacon !== null).length;
@@ -261,7 +264,7 @@ describe('a real lung', () => {
   ): Promise<string> {
     const server = createServer((near) => {
       near.on('error', () => undefined);
-      realClock.after(lateMs, () => {
+      realClock.setTimer(lateMs, () => {
         const far = connect(Number(endpoint.split('/').at(-1)), '127.0.0.1');
         slowDials.add(far.on('close', () => slowDials.delete(far)));
         forward(near, far, rttMs / 2);
@@ -281,7 +284,7 @@ describe('a real lung', () => {
   ) {
     const identity = identityFrom(n);
     const lung = new P2pLung(
-      { identity, logger: { ...silentLogger, debug }, clock: realClock, rng: Math.random },
+      { identity, logger: { ...silentLogger, debug }, clock: realClock, random: Math.random },
       {
         listen: [listen],
         topic: 'test',
@@ -290,8 +293,8 @@ describe('a real lung', () => {
         dialTimeoutsMs: [2_000],
         // A pause must not end a first connection. The other side would dial back, and so prove the claimed address.
         handshakeTimeoutMs: 30_000,
-        gossipTimeoutMinMs: 30_000,
-        gossipTimeoutMaxMs: 30_000,
+        minGossipTimeoutMs: 30_000,
+        maxGossipTimeoutMs: 30_000,
       },
     );
     lungs.push(lung);
@@ -321,9 +324,9 @@ function failedDials(
   const dials: string[] = [];
   for (let now = 0; now < untilMs; now += 100) {
     meanwhile?.(now);
-    for (const { text } of book.claimDue(now, 8, connected)) {
+    for (const { text } of book.takeDueAddresses(now, 8, connected)) {
       dials.push(text);
-      book.failed(text, now, null);
+      book.recordDialFailure(text, now, null);
     }
   }
   return dials;
@@ -332,8 +335,8 @@ function failedDials(
 /** Passes each chunk on this much later, and the end of the connection after them. */
 function forward(from: Socket, to: Socket, ms: number): void {
   from.on('error', () => undefined);
-  from.on('data', (chunk) => realClock.after(ms, () => to.write(chunk)));
-  from.on('close', () => realClock.after(ms, () => to.end()));
+  from.on('data', (chunk) => realClock.setTimer(ms, () => to.write(chunk)));
+  from.on('close', () => realClock.setTimer(ms, () => to.end()));
 }
 
 async function freeEndpoint(): Promise<string> {

@@ -19,7 +19,7 @@ const MURMUR3_MULTIPLIER = 0x85eb_ca6b;
  *
  * @param ownEndpoints the addresses on which this node listens
  */
-export function goesSecond(ownEndpoints: readonly string[], remoteEndpoint: string): boolean {
+export function shouldDialSecond(ownEndpoints: readonly string[], remoteEndpoint: string): boolean {
   const isRemoteLoopback = isLoopback(remoteEndpoint);
   const candidates = ownEndpoints.filter((endpoint) => isLoopback(endpoint) === isRemoteLoopback);
 

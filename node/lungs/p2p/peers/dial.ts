@@ -11,23 +11,23 @@ import type { Clock } from '../../../ports.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
 import type { DialTimeout, DueAddress } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';
-import { isHandshakeFailure, reasonOf } from '../libp2p/errors.ts';
-import { afterScaledTimeout } from '../../overload.ts';
-import type { Health } from '../../overload.ts';
-import { ACCEPTED, UNGREETED } from '../libp2p/stack.ts';
-import type { HandshakeFailures } from '../links/handshake-failures.ts';
-import type { Stack } from '../libp2p/types.ts';
+import { isHandshakeFailure, summarizeError } from '../libp2p/errors.ts';
+import { startScaledTimeout } from '../../overload.ts';
+import type { HealthMultiplierSource } from '../../overload.ts';
+import { TCP_ACCEPTED_EVENT, GREETING_FAILED_EVENT } from '../libp2p/stack.ts';
+import type { HandshakeFailureReporter } from '../links/handshake-failure-reporter.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
 
-export interface DialModules {
-  readonly stack: Stack;
+export interface DialDependencies {
+  readonly stack: Libp2pStack;
   readonly clock: Clock;
   /** Aborts the dial when the P2P transport stops. */
-  readonly stop: AbortSignal;
+  readonly stopSignal: AbortSignal;
   /** Called when the remote process has responded and the handshake begins. */
   readonly onHandshake: (address: DueAddress) => void;
-  readonly handshakeFailures: HandshakeFailures;
+  readonly handshakeFailures: HandshakeFailureReporter;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
 }
 
 export interface DialOptions {
@@ -48,19 +48,19 @@ const HANDSHAKE_STARTED_EVENT = 'upgrader:encrypt-outbound-connection';
  * @param abandonSignal aborts only this dial
  */
 export async function dialOnce(
-  dependencies: DialModules,
+  dependencies: DialDependencies,
   options: DialOptions,
   address: DueAddress,
   onAccepted: () => void,
   abandonSignal: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onHandshake, handshakeFailures, health } = dependencies;
+  const { stack, clock, stopSignal, onHandshake, handshakeFailures, getHealthMultiplier } = dependencies;
   const controller = new AbortController();
   const abortDial = (): void => controller.abort(new Error('dial timed out'));
 
-  const startedAt = clock.monotonicMs();
+  const startedAt = clock.getMonotonicMs();
   let acceptedAt: number | null = null;
-  let answeredMs: number | null = null;
+  let responseTimeMs: number | null = null;
   let timeout: DialTimeout | null = null;
   // The greeting consists of the fixed bytes with which every member of the cluster begins a connection.
   let greetingError: unknown = null;
@@ -68,24 +68,24 @@ export async function dialOnce(
   let cancelTimeout = (): void => undefined;
   const restartTimeout = (timeoutMs: number): void => {
     cancelTimeout();
-    cancelTimeout = afterScaledTimeout(clock, timeoutMs, health, () => {
-      timeout = { acceptedMs: acceptedAt === null ? 0 : clock.monotonicMs() - acceptedAt };
+    cancelTimeout = startScaledTimeout(clock, timeoutMs, getHealthMultiplier, () => {
+      timeout = { waitAfterAcceptMs: acceptedAt === null ? 0 : clock.getMonotonicMs() - acceptedAt };
       abortDial();
     });
   };
 
   const onProgress = (event: { readonly type: string; readonly detail: unknown }): void => {
     switch (event.type) {
-      case ACCEPTED:
-        acceptedAt = clock.monotonicMs();
+      case TCP_ACCEPTED_EVENT:
+        acceptedAt = clock.getMonotonicMs();
         restartTimeout(Math.max(address.timeoutMs, address.backoffMs));
         onAccepted();
         break;
-      case UNGREETED:
+      case GREETING_FAILED_EVENT:
         if (!controller.signal.aborted) greetingError = event.detail;
         break;
       case HANDSHAKE_STARTED_EVENT:
-        answeredMs = clock.monotonicMs() - startedAt;
+        responseTimeMs = clock.getMonotonicMs() - startedAt;
         restartTimeout(Math.max(options.handshakeTimeoutMs, address.backoffMs));
         onHandshake(address);
         break;
@@ -93,28 +93,29 @@ export async function dialOnce(
   };
 
   restartTimeout(address.timeoutMs);
-  stop.addEventListener('abort', abortDial);
+  stopSignal.addEventListener('abort', abortDial);
   abandonSignal.addEventListener('abort', abortDial);
 
   try {
-    const connection = await stack.dial(stack.multiaddr(address.text), {
+    const connection = await stack.dial(stack.parseMultiaddr(address.text), {
       signal: controller.signal,
       onProgress,
     });
     const peer = connection.remotePeer.toString();
-    if (isNodeId(peer)) return { kind: 'member', peer, answeredMs };
+    if (isNodeId(peer)) return { kind: 'member', peer, responseTimeMs };
     return { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, timeout };
   } catch (error) {
-    const reason = greetingError === null ? reasonOf(error) : describeGreetingFailure(greetingError, error);
+    const reason =
+      greetingError === null ? summarizeError(error) : describeGreetingFailure(greetingError, error);
     const isOwnAddress = /dial self/i.test(reason);
     if (isOwnAddress) return { kind: 'self' };
 
-    if (isHandshakeFailure(greetingError)) handshakeFailures.seen(address.text, reason);
-    else if (isHandshakeFailure(error)) handshakeFailures.brokeOff(address.text, reason);
+    if (isHandshakeFailure(greetingError)) handshakeFailures.report(address.text, reason);
+    else if (isHandshakeFailure(error)) handshakeFailures.recordInterruptedDial(address.text, reason);
     return { kind: 'failed', reason, timeout };
   } finally {
     cancelTimeout();
-    stop.removeEventListener('abort', abortDial);
+    stopSignal.removeEventListener('abort', abortDial);
     abandonSignal.removeEventListener('abort', abortDial);
   }
 }
@@ -126,8 +127,8 @@ export async function dialOnce(
  * ADR 72), but so does a member that is shutting down or has too many handshakes.
  */
 function describeGreetingFailure(greetingError: unknown, dialError: unknown): string {
-  if (isHandshakeFailure(greetingError)) return reasonOf(greetingError);
+  if (isHandshakeFailure(greetingError)) return summarizeError(greetingError);
 
-  const cause = reasonOf(dialError);
+  const cause = summarizeError(dialError);
   return `the peer closed the connection during the handshake, so it may have a different cluster key (${cause})`;
 }

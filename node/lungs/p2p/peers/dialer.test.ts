@@ -24,7 +24,7 @@ describe('the dialer', () => {
   it('starts the next dial when a connection has become a link', async () => {
     const world = new World(9);
     world.accepts();
-    await world.ends({ kind: 'member', peer: identityFrom(2).id, answeredMs: 900 });
+    await world.ends({ kind: 'member', peer: identityFrom(2).id, responseTimeMs: 900 });
     expect(world.dialled).toBe(3);
   });
 
@@ -48,7 +48,7 @@ describe('the dialer', () => {
   it('dials endpoints of earlier members however many links it has', async () => {
     const world = new World(1, 0, 0);
     for (let n = 0; n < endpoints.length; n += 1)
-      await world.ends({ kind: 'member', peer: identityFrom(n + 2).id, answeredMs: 9 });
+      await world.ends({ kind: 'member', peer: identityFrom(n + 2).id, responseTimeMs: 9 });
     world.links = 8;
     const before = world.dialled;
     world.clock.pass(2_000);
@@ -58,14 +58,14 @@ describe('the dialer', () => {
   it('dials again what stays silent after the network has healed somewhere, every other time', async () => {
     const world = new World(1);
     world.accepts(1);
-    world.dialer.healed();
+    world.dialer.handleNetworkRecovery();
     world.clock.pass(249);
     expect(world.dialled).toBe(DIALS_MAX);
     world.clock.pass(1);
     expect(world.abandoned).toBe(DIALS_MAX - 1);
     await new Promise(setImmediate);
     expect(world.dialled).toBeGreaterThanOrEqual(2 * DIALS_MAX - 1);
-    world.dialer.healed();
+    world.dialer.handleNetworkRecovery();
     world.clock.pass(400);
     const endpoints = world.abandonedEndpoints;
     expect(new Set(endpoints).size).toBe(endpoints.length);
@@ -85,12 +85,14 @@ describe('the dialer', () => {
       world.clock.pass(ms);
       await world.ends({ kind: 'failed', reason: 'refused', timeout: null });
     };
-    world.dialer.occupied(seed, identityFrom(2).id);
+    world.dialer.handleAlreadyConnected(seed, identityFrom(2).id);
     await failsAfter(0);
     await failsAfter(60_000);
     expect(world.warnings).toEqual([]);
     await failsAfter(15_000);
-    expect(world.warnings).toEqual(['no answer from a configured address']);
+    expect(world.warnings).toEqual([
+      'no response from a configured peer address; check the address, the firewall, and that the peer is running',
+    ]);
   });
 });
 
@@ -106,15 +108,15 @@ class World {
 
   constructor(multiplier: number, becoming = 0, links = 0, seeds = endpoints) {
     this.links = links;
-    const book = new AddressBook(identityFrom(1).id, () => 0.5, {
+    const addressBook = new AddressBook(identityFrom(1).id, () => 0.5, {
       dialTimeoutsMs: [500],
-      redialMinMs: 250,
-      redialMaxMs: 1000,
+      minRedialDelayMs: 250,
+      maxRedialDelayMs: 1000,
       addressForgetMs: 600_000,
-      addressesMax: 64,
-      addressesPerSourceMax: 64,
+      maxAddresses: 64,
+      maxAddressesPerSource: 64,
     });
-    for (const endpoint of seeds) book.add(endpoint, 'configured', 0);
+    for (const endpoint of seeds) addressBook.add(endpoint, 'configured', 0);
     this.dialer = new Dialer(
       {
         clock: this.clock,
@@ -124,7 +126,7 @@ class World {
             this.warnings.push(message);
           },
         },
-        book,
+        addressBook,
         dial: (address, accepted, abandoned) =>
           new Promise((end) => {
             this.dialled += 1;
@@ -134,12 +136,12 @@ class World {
               end({ kind: 'failed', reason: 'abandoned', timeout: null });
             });
           }),
-        connected: () => false,
-        becoming: () => becoming,
-        links: () => this.links,
-        health: () => multiplier,
+        isConnected: () => false,
+        countPendingConnections: () => becoming,
+        countLinks: () => this.links,
+        getHealthMultiplier: () => multiplier,
       },
-      { dialsMax: DIALS_MAX },
+      { maxConcurrentDials: DIALS_MAX },
     );
     this.dialer.start();
   }

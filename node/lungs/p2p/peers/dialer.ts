@@ -7,10 +7,10 @@
  */
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { UnreachableLog } from '../../unreachable-log.ts';
+import { UnreachableAddressLog } from '../../unreachable-address-log.ts';
 import type { AddressBook, DialTimeout, DueAddress } from './address-book.ts';
-import { atOnce, scaledMs, untriedAtOnce } from '../../overload.ts';
-import type { Health } from '../../overload.ts';
+import { scaleConcurrency, scaleDurationMs, computeMaxUntriedDials } from '../../overload.ts';
+import type { HealthMultiplierSource } from '../../overload.ts';
 
 /** The result of one dial. */
 export type DialOutcome =
@@ -19,17 +19,17 @@ export type DialOutcome =
       readonly kind: 'member';
       readonly peer: NodeId;
       /** The time until the member's first bytes arrived, or null if that was not measured. */
-      readonly answeredMs: number | null;
+      readonly responseTimeMs: number | null;
     }
   /** The address belongs to this node itself. */
   | { readonly kind: 'self' }
   /** The dial failed. `timeout` is null unless the dial timed out. */
   | { readonly kind: 'failed'; readonly reason: string; readonly timeout: DialTimeout | null };
 
-export interface DialerModules {
+export interface DialerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly book: AddressBook;
+  readonly addressBook: AddressBook;
   /**
    * Dials an address once, and never rejects. It calls `onAccepted` when the remote machine has accepted the TCP
    * connection, and returns a failed outcome when `abandonSignal` is aborted.
@@ -39,13 +39,13 @@ export interface DialerModules {
     onAccepted: () => void,
     abandonSignal: AbortSignal,
   ) => Promise<DialOutcome>;
-  readonly connected: (peer: NodeId) => boolean;
+  readonly isConnected: (peer: NodeId) => boolean;
   /** Returns the number of inbound and outbound connections that are still being set up. */
-  readonly becoming: () => number;
+  readonly countPendingConnections: () => number;
   /** Returns the number of links, which are the connections that are fully set up. */
-  readonly links: () => number;
+  readonly countLinks: () => number;
   /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
-  readonly health: Health;
+  readonly getHealthMultiplier: HealthMultiplierSource;
 }
 
 /** A dial whose TCP connection the remote machine has not accepted yet. */
@@ -73,7 +73,7 @@ const MIN_SLEEP_MS = 10;
 
 /** Dials the addresses that are due, and reports the outcome of each dial to the address book. */
 export class Dialer {
-  readonly #dependencies: DialerModules;
+  readonly #dependencies: DialerDependencies;
   readonly #maxDials: number;
   #runningDialCount = 0;
   /**
@@ -87,14 +87,14 @@ export class Dialer {
   readonly #abandonedAddresses = new Set<string>();
   /** For the address of each running dial, whether the dial has reached a member that is already connected. */
   readonly #hasReachedConnectedPeer = new Map<string, boolean>();
-  readonly #unreachableLog: UnreachableLog;
+  readonly #unreachableLog: UnreachableAddressLog;
   #isRunning = false;
   #cancelTimer: (() => void) | null = null;
 
-  constructor(dependencies: DialerModules, options: { readonly dialsMax: number }) {
+  constructor(dependencies: DialerDependencies, options: { readonly maxConcurrentDials: number }) {
     this.#dependencies = dependencies;
-    this.#maxDials = options.dialsMax;
-    this.#unreachableLog = new UnreachableLog(dependencies, LOG_TAG);
+    this.#maxDials = options.maxConcurrentDials;
+    this.#unreachableLog = new UnreachableAddressLog(dependencies, LOG_TAG);
   }
 
   start(): void {
@@ -117,25 +117,33 @@ export class Dialer {
     this.#cancelTimer = null;
     if (!this.#isRunning) return;
 
-    const { book, clock, connected, links } = this.#dependencies;
-    const healthMultiplier = this.#dependencies.health();
-    const now = clock.monotonicMs();
-    book.forget(now, connected);
+    const { addressBook, clock, isConnected, countLinks } = this.#dependencies;
+    const healthMultiplier = this.#dependencies.getHealthMultiplier();
+    const now = clock.getMonotonicMs();
+    addressBook.expireClaims(now, isConnected);
 
     // Addresses that have never responded get fewer dials once this node has enough links.
-    const maxUntriedDials = untriedAtOnce(this.#maxDials, links(), healthMultiplier);
+    const maxUntriedDials = computeMaxUntriedDials(this.#maxDials, countLinks(), healthMultiplier);
     const freeSlots = this.#countFreeSlots(healthMultiplier);
-    const dueAddresses = book.claimDue(now, freeSlots, connected, healthMultiplier, maxUntriedDials);
+    const dueAddresses = addressBook.takeDueAddresses(
+      now,
+      freeSlots,
+      isConnected,
+      healthMultiplier,
+      maxUntriedDials,
+    );
     for (const address of dueAddresses) void this.#runDial(address);
 
     // No timer is needed at the limit, because the next dial that ends wakes the loop.
     if (this.#runningDialCount >= this.#maxDials) return;
 
-    const nextDueAtMs = book.nextDueAt(connected, healthMultiplier);
+    const nextDueAtMs = addressBook.findNextDueTime(isConnected, healthMultiplier);
     const canDialFreely = this.#countFreeSlots(healthMultiplier) > 0 && maxUntriedDials === this.#maxDials;
-    const minSleepMs = canDialFreely ? MIN_SLEEP_MS : scaledMs(MIN_SLEEP_WHEN_BUSY_MS, healthMultiplier);
+    const minSleepMs = canDialFreely
+      ? MIN_SLEEP_MS
+      : scaleDurationMs(MIN_SLEEP_WHEN_BUSY_MS, healthMultiplier);
     if (nextDueAtMs === null) return;
-    this.#cancelTimer = clock.after(Math.max(minSleepMs, nextDueAtMs - now), () => this.wake());
+    this.#cancelTimer = clock.setTimer(Math.max(minSleepMs, nextDueAtMs - now), () => this.wake());
   }
 
   /**
@@ -145,13 +153,13 @@ export class Dialer {
    * address never has two consecutive dials abandoned. Otherwise a peer that keeps reconnecting could prevent this node
    * from ever reaching a distant member.
    */
-  healed(): void {
-    const { clock, health } = this.#dependencies;
-    const now = clock.monotonicMs();
+  handleNetworkRecovery(): void {
+    const { clock, getHealthMultiplier } = this.#dependencies;
+    const now = clock.getMonotonicMs();
 
     for (const [address, dial] of this.#unacceptedDials) {
-      const abandonAtMs = dial.startedAtMs + scaledMs(PACKET_LOST_AFTER_MS, health());
-      clock.after(Math.max(0, abandonAtMs - now), () => {
+      const abandonAtMs = dial.startedAtMs + scaleDurationMs(PACKET_LOST_AFTER_MS, getHealthMultiplier());
+      clock.setTimer(Math.max(0, abandonAtMs - now), () => {
         const isStillUnaccepted = this.#unacceptedDials.get(address) === dial;
         if (!isStillUnaccepted) return;
 
@@ -168,16 +176,16 @@ export class Dialer {
    * Records that a dial has reached a member that is already connected. The dial will fail, because the node keeps only
    * one connection to each peer, but it has confirmed the address.
    */
-  occupied(address: string, peer: NodeId): void {
-    const { book, clock } = this.#dependencies;
-    book.proven(address, peer, clock.monotonicMs(), null);
+  handleAlreadyConnected(address: string, peer: NodeId): void {
+    const { addressBook, clock } = this.#dependencies;
+    addressBook.recordDialSuccess(address, peer, clock.getMonotonicMs(), null);
     if (this.#hasReachedConnectedPeer.has(address)) this.#hasReachedConnectedPeer.set(address, true);
   }
 
   /** Returns how many more dials may start now. */
   #countFreeSlots(healthMultiplier: number): number {
-    const setupsInProgress = this.#costlyDialCount + this.#dependencies.becoming();
-    const spareCapacity = atOnce(this.#maxDials, healthMultiplier) - setupsInProgress;
+    const setupsInProgress = this.#costlyDialCount + this.#dependencies.countPendingConnections();
+    const spareCapacity = scaleConcurrency(this.#maxDials, healthMultiplier) - setupsInProgress;
 
     // One costly dial is always allowed. Otherwise inbound connections could prevent this node from ever dialling.
     const guaranteedSlots = this.#costlyDialCount === 0 ? 1 : 0;
@@ -186,7 +194,7 @@ export class Dialer {
   }
 
   async #runDial(address: DueAddress): Promise<void> {
-    const { clock, dial, health } = this.#dependencies;
+    const { clock, dial, getHealthMultiplier } = this.#dependencies;
     this.#runningDialCount += 1;
 
     // A dial starts as costly. It stops counting if it is not accepted soon, and counts again once it is accepted.
@@ -197,16 +205,19 @@ export class Dialer {
       this.#costlyDialCount += isCostly ? 1 : -1;
     };
     setCostly(true);
-    const cancelAcceptTimer = clock.after(scaledMs(EXPECTED_ACCEPT_MS, health()), () => {
-      setCostly(false);
-      this.wake();
-    });
+    const cancelAcceptTimer = clock.setTimer(
+      scaleDurationMs(EXPECTED_ACCEPT_MS, getHealthMultiplier()),
+      () => {
+        setCostly(false);
+        this.wake();
+      },
+    );
 
     const abandonController = new AbortController();
     const wasLastDialAbandoned = this.#abandonedAddresses.delete(address.text);
     if (!wasLastDialAbandoned) {
       this.#unacceptedDials.set(address.text, {
-        startedAtMs: clock.monotonicMs(),
+        startedAtMs: clock.getMonotonicMs(),
         abandon: () => abandonController.abort(),
       });
     }
@@ -237,29 +248,30 @@ export class Dialer {
     outcome: DialOutcome,
     circumstances: { readonly wasAbandoned: boolean; readonly hasReachedConnectedPeer: boolean },
   ): void {
-    const { book, clock, logger } = this.#dependencies;
-    const now = clock.monotonicMs();
+    const { addressBook, clock, logger } = this.#dependencies;
+    const now = clock.getMonotonicMs();
 
     switch (outcome.kind) {
       case 'member':
-        book.proven(address.text, outcome.peer, now, outcome.answeredMs);
-        this.#unreachableLog.answered(address.text);
+        addressBook.recordDialSuccess(address.text, outcome.peer, now, outcome.responseTimeMs);
+        this.#unreachableLog.recordSuccess(address.text);
         break;
       case 'self':
-        book.ownedByUs(address.text);
+        addressBook.recordOwnAddress(address.text);
         break;
       case 'failed':
         if (circumstances.wasAbandoned) {
-          book.again(address.text, now);
+          addressBook.recordAbandonedDial(address.text, now);
           break;
         }
 
-        book.failed(address.text, now, outcome.timeout);
+        addressBook.recordDialFailure(address.text, now, outcome.timeout);
         if (!this.#isRunning) break;
 
         logger.debug('dial failed', { tag: LOG_TAG, address: address.text, reason: outcome.reason });
-        if (circumstances.hasReachedConnectedPeer) this.#unreachableLog.answered(address.text);
-        else if (address.origin === 'configured') this.#unreachableLog.failed(address.text, outcome.reason);
+        if (circumstances.hasReachedConnectedPeer) this.#unreachableLog.recordSuccess(address.text);
+        else if (address.origin === 'configured')
+          this.#unreachableLog.recordFailure(address.text, outcome.reason);
         break;
     }
   }

@@ -1,4 +1,4 @@
-import { dialableEndpoints } from './multiaddrs.ts';
+import { selectDialableEndpoints } from './multiaddrs.ts';
 
 const TOLD = [
   '/ip4/127.0.0.1/tcp/9000',
@@ -10,18 +10,20 @@ const TOLD = [
 
 describe('the endpoints that a peer announces', () => {
   it('begin with the host from which it connects, and leave out its loopback', () => {
-    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 4)).toEqual([
+    expect(selectDialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 4)).toEqual([
       '/ip4/172.18.0.3/tcp/9000',
       '/ip4/10.1.0.7/tcp/9000',
     ]);
   });
 
   it('include loopback only for a peer that connects over loopback', () => {
-    expect(dialableEndpoints(TOLD, '/ip4/127.0.0.1/tcp/54321', 4)).toEqual(['/ip4/127.0.0.1/tcp/9000']);
+    expect(selectDialableEndpoints(TOLD, '/ip4/127.0.0.1/tcp/54321', 4)).toEqual(['/ip4/127.0.0.1/tcp/9000']);
   });
 
   it('are limited in number', () => {
-    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 1)).toEqual(['/ip4/172.18.0.3/tcp/9000']);
-    expect(dialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 0)).toEqual([]);
+    expect(selectDialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 1)).toEqual([
+      '/ip4/172.18.0.3/tcp/9000',
+    ]);
+    expect(selectDialableEndpoints(TOLD, '/ip4/172.18.0.3/tcp/54321', 0)).toEqual([]);
   });
 });

@@ -45,7 +45,7 @@ export function parseAddress(
  * @param remoteAddress the multiaddr from which the peer is connected
  * @returns at most `maxCount` endpoints, starting with those on the host from which the peer is connected
  */
-export function dialableEndpoints(
+export function selectDialableEndpoints(
   announcedAddresses: readonly { toString(): string }[],
   remoteAddress: string,
   maxCount: number,
@@ -56,14 +56,14 @@ export function dialableEndpoints(
     (endpoint) => !isUnspecified(endpoint) && isLoopback(endpoint) === isLoopback(remoteAddress),
   );
 
-  const remoteHost = hostOf(remoteAddress);
-  const onRemoteHost = reachableEndpoints.filter((endpoint) => hostOf(endpoint) === remoteHost);
-  const onOtherHosts = reachableEndpoints.filter((endpoint) => hostOf(endpoint) !== remoteHost);
+  const remoteHost = getMultiaddrHost(remoteAddress);
+  const onRemoteHost = reachableEndpoints.filter((endpoint) => getMultiaddrHost(endpoint) === remoteHost);
+  const onOtherHosts = reachableEndpoints.filter((endpoint) => getMultiaddrHost(endpoint) !== remoteHost);
   return [...onRemoteHost, ...onOtherHosts].slice(0, maxCount);
 }
 
 /** Returns the IP address or DNS name in a multiaddr. Text that has no such part is returned unchanged. */
-export function hostOf(multiaddr: string): string {
+export function getMultiaddrHost(multiaddr: string): string {
   return multiaddr.split('/')[2] ?? multiaddr;
 }
 
@@ -73,12 +73,12 @@ export function hostOf(multiaddr: string): string {
  * @param address a multiaddr, a base URL or a host
  */
 export function isLoopback(address: string): boolean {
-  return LOOPBACK_HOST_PATTERN.test(hostOf(address));
+  return LOOPBACK_HOST_PATTERN.test(getMultiaddrHost(address));
 }
 
 /** Returns whether the host is the wildcard address, which means "all interfaces" and cannot be dialled. */
 function isUnspecified(multiaddr: string): boolean {
-  const host = hostOf(multiaddr);
+  const host = getMultiaddrHost(multiaddr);
   return host === '0.0.0.0' || host === '::';
 }
 

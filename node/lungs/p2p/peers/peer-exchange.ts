@@ -15,12 +15,12 @@
  * reach that server. The requester takes the host from the connection, so a responder cannot point it to another host.
  */
 import { FrameError } from '../../../errors.ts';
-import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type ToldMember } from '../../../ports.ts';
+import { MAX_SHARED_ADDRESSES, MAX_SHARED_MEMBERS, type MemberAddresses } from '../../../ports.ts';
 import { ByteReader, ByteWriter, CodecError } from '../../../protocol/codec.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../../../protocol/ids.ts';
-import { hostOf, isLoopback } from './multiaddrs.ts';
-import { request, serve, type RequestProtocol } from '../streams/request-response.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, toPublicKey, type NodeId } from '../../../protocol/ids.ts';
+import { getMultiaddrHost, isLoopback } from './multiaddrs.ts';
+import { sendProtocolRequest, serveProtocol, type RequestProtocol } from '../streams/request-response.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
 const MAX_ADDRESS_BYTES = 512;
 /** The limit is enough for 64 members with four addresses of a usual length. Longer lists are truncated. */
@@ -28,42 +28,42 @@ const MAX_MEMBER_LIST_BYTES = 65_536;
 const PORT_BYTES = 2;
 const MEMBERS_PROTOCOL = {
   id: '/aethel/members/1.0.0',
-  requestBytesMax: 0,
-  responseBytesMax: MAX_MEMBER_LIST_BYTES,
+  maxRequestBytes: 0,
+  maxResponseBytes: MAX_MEMBER_LIST_BYTES,
 };
-const HTTP_PORT_PROTOCOL = { id: '/aethel/http/1.0.0', requestBytesMax: 0, responseBytesMax: PORT_BYTES };
+const HTTP_PORT_PROTOCOL = { id: '/aethel/http/1.0.0', maxRequestBytes: 0, maxResponseBytes: PORT_BYTES };
 
 /** The address on which this node listens for HTTP. */
-export interface HttpListen {
+export interface HttpListenAddress {
   readonly host: string;
   readonly port: number;
 }
 
-export interface PeerExchangeModules {
-  readonly stack: Stack;
+export interface PeerExchangeDependencies {
+  readonly stack: Libp2pStack;
   /** Returns an open connection to the peer, or null if there is none. */
-  readonly connectionTo: (peer: NodeId) => Connection | null;
+  readonly findConnection: (peer: NodeId) => Connection | null;
   /** Returns the members that this node knows, with their addresses. */
-  readonly members: () => readonly ToldMember[];
+  readonly listMembers: () => readonly MemberAddresses[];
   /** Returns the address of this node's HTTP server, or null while the server is not listening. */
-  readonly httpListen: () => HttpListen | null;
+  readonly getHttpListenAddress: () => HttpListenAddress | null;
 }
 
 /** Sends and serves the requests of both protocols. A request that fails resolves with null instead of rejecting. */
 export class PeerExchange {
-  readonly #dependencies: PeerExchangeModules;
+  readonly #dependencies: PeerExchangeDependencies;
   readonly #streamTimeoutMs: number;
 
-  constructor(dependencies: PeerExchangeModules, options: { readonly streamTimeoutMs: number }) {
+  constructor(dependencies: PeerExchangeDependencies, options: { readonly streamTimeoutMs: number }) {
     this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
 
   async start(): Promise<void> {
-    const { stack, members, httpListen } = this.#dependencies;
-    await serve(stack, MEMBERS_PROTOCOL, this.#streamTimeoutMs, () => encodeMembers(members()));
-    await serve(stack, HTTP_PORT_PROTOCOL, this.#streamTimeoutMs, (_request, connection) =>
-      encodeHttpPort(connection.remoteAddr.toString(), httpListen()),
+    const { stack, listMembers, getHttpListenAddress } = this.#dependencies;
+    await serveProtocol(stack, MEMBERS_PROTOCOL, this.#streamTimeoutMs, () => encodeMembers(listMembers()));
+    await serveProtocol(stack, HTTP_PORT_PROTOCOL, this.#streamTimeoutMs, (_request, connection) =>
+      encodeHttpPort(connection.remoteAddr.toString(), getHttpListenAddress()),
     );
   }
 
@@ -73,7 +73,7 @@ export class PeerExchange {
    * @returns the members, each with those of its addresses that this node can reach, or null if there was no valid
    *   response
    */
-  membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
+  fetchMembers(peer: NodeId): Promise<readonly MemberAddresses[] | null> {
     return this.#sendRequest(peer, MEMBERS_PROTOCOL, (body, remoteAddress) => {
       // Loopback addresses are used if the peer is connected over loopback, and other addresses if it is not.
       const isReachable = (address: string): boolean => isLoopback(address) === isLoopback(remoteAddress);
@@ -90,9 +90,9 @@ export class PeerExchange {
    * @returns a list with one base URL, an empty list if the peer has no HTTP server that this node can reach, or null
    *   if the peer did not respond
    */
-  httpUrlsOf(peer: NodeId): Promise<readonly string[] | null> {
+  fetchHttpUrls(peer: NodeId): Promise<readonly string[] | null> {
     return this.#sendRequest(peer, HTTP_PORT_PROTOCOL, (body, remoteAddress) => {
-      const url = body.length === PORT_BYTES ? urlAt(remoteAddress, body) : null;
+      const url = body.length === PORT_BYTES ? decodeHttpUrl(remoteAddress, body) : null;
       return url === null ? [] : [url];
     });
   }
@@ -103,12 +103,12 @@ export class PeerExchange {
     protocol: RequestProtocol,
     parseResponse: (body: Uint8Array, remoteAddress: string) => T,
   ): Promise<T | null> {
-    const connection = this.#dependencies.connectionTo(peer);
+    const connection = this.#dependencies.findConnection(peer);
     if (connection === null) return null;
 
     try {
       const signal = AbortSignal.timeout(this.#streamTimeoutMs);
-      const response = await request(connection, protocol, new Uint8Array(0), signal);
+      const response = await sendProtocolRequest(connection, protocol, new Uint8Array(0), signal);
       return parseResponse(response, connection.remoteAddr.toString());
     } catch {
       return null;
@@ -117,16 +117,16 @@ export class PeerExchange {
 }
 
 /** Encodes a response of the members protocol. Members and addresses that exceed the limits are left out. */
-export function encodeMembers(members: readonly ToldMember[]): Uint8Array {
-  const includedMembers = members.slice(0, TOLD_MEMBERS_MAX);
-  const writer = new ByteWriter(MAX_MEMBER_LIST_BYTES).varint(includedMembers.length);
+export function encodeMembers(members: readonly MemberAddresses[]): Uint8Array {
+  const includedMembers = members.slice(0, MAX_SHARED_MEMBERS);
+  const writer = new ByteWriter(MAX_MEMBER_LIST_BYTES).writeVarint(includedMembers.length);
 
   for (const { peer, addresses } of includedMembers) {
     const includedAddresses = addresses
       .filter((address) => Buffer.byteLength(address) <= MAX_ADDRESS_BYTES)
-      .slice(0, TOLD_ADDRESSES_MAX);
-    writer.bytes(publicKeyOf(peer)).varint(includedAddresses.length);
-    for (const address of includedAddresses) writer.text16(address);
+      .slice(0, MAX_SHARED_ADDRESSES);
+    writer.writeBytes(toPublicKey(peer)).writeVarint(includedAddresses.length);
+    for (const address of includedAddresses) writer.writeText16(address);
   }
   return writer.finish();
 }
@@ -136,12 +136,12 @@ export function encodeMembers(members: readonly ToldMember[]): Uint8Array {
  *
  * @throws FrameError if the bytes are not a valid list of members
  */
-export function decodeMembers(bytes: Uint8Array): readonly ToldMember[] {
+export function decodeMembers(bytes: Uint8Array): readonly MemberAddresses[] {
   try {
     const reader = new ByteReader(bytes);
-    const memberCount = readCount(reader, TOLD_MEMBERS_MAX);
+    const memberCount = readCount(reader, MAX_SHARED_MEMBERS);
     const members = Array.from({ length: memberCount }, () => readMember(reader));
-    reader.end();
+    reader.expectEnd();
     return members;
   } catch (error) {
     if (error instanceof CodecError) throw new FrameError(`list of members: ${error.reason}`);
@@ -149,15 +149,15 @@ export function decodeMembers(bytes: Uint8Array): readonly ToldMember[] {
   }
 }
 
-function readMember(reader: ByteReader): ToldMember {
-  const peer = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-  const addressCount = readCount(reader, TOLD_ADDRESSES_MAX);
-  const addresses = Array.from({ length: addressCount }, () => reader.text16(MAX_ADDRESS_BYTES));
+function readMember(reader: ByteReader): MemberAddresses {
+  const peer = toNodeId(reader.readBytes(PUBLIC_KEY_BYTES));
+  const addressCount = readCount(reader, MAX_SHARED_ADDRESSES);
+  const addresses = Array.from({ length: addressCount }, () => reader.readText16(MAX_ADDRESS_BYTES));
   return { peer, addresses };
 }
 
 function readCount(reader: ByteReader, maxCount: number): number {
-  const count = reader.varint();
+  const count = reader.readVarint();
   if (count > maxCount) throw new CodecError(`${count} of at most ${maxCount}`);
   return count;
 }
@@ -166,7 +166,7 @@ function readCount(reader: ByteReader, maxCount: number): number {
  * Encodes a response of the HTTP port protocol. A node whose server listens on loopback reveals the port only to
  * requesters on the same machine.
  */
-function encodeHttpPort(requesterAddress: string, listenAddress: HttpListen | null): Uint8Array {
+function encodeHttpPort(requesterAddress: string, listenAddress: HttpListenAddress | null): Uint8Array {
   const isReachable =
     listenAddress !== null && (!isLoopback(listenAddress.host) || isLoopback(requesterAddress));
   const body = Buffer.alloc(PORT_BYTES);
@@ -180,12 +180,12 @@ function encodeHttpPort(requesterAddress: string, listenAddress: HttpListen | nu
  * @param remoteAddress the multiaddr from which the peer is connected
  * @returns null if the port is 0, or if `remoteAddress` contains no IP address
  */
-export function urlAt(remoteAddress: string, body: Uint8Array): string | null {
+export function decodeHttpUrl(remoteAddress: string, body: Uint8Array): string | null {
   const port = new DataView(body.buffer, body.byteOffset, body.length).getUint16(0);
   const hasIpAddress = /^\/(?:ip4|ip6)\//.test(remoteAddress);
   if (port === 0 || !hasIpAddress) return null;
 
-  const host = hostOf(remoteAddress);
+  const host = getMultiaddrHost(remoteAddress);
   const isIpv6 = host.includes(':');
   const urlHost = isIpv6 ? `[${host}]` : host;
   return `http://${urlHost}:${port}`;

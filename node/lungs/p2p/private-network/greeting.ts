@@ -9,7 +9,7 @@
  * greeting as a whole.
  */
 import { timingSafeEqual } from 'node:crypto';
-import { handshakeFailure } from '../libp2p/errors.ts';
+import { createHandshakeFailure } from '../libp2p/errors.ts';
 import type { ConnectionProtector } from '../libp2p/types.ts';
 
 /** The header of multistream-select, followed by the only encryption protocol that a member proposes or accepts. */
@@ -29,7 +29,7 @@ interface DataEvent extends Event {
  * Call this function before anything else listens to the connection. Other listeners receive nothing until the greeting
  * is complete, and then receive all bytes, including the greeting.
  */
-export function greeting(connection: ProtectedConnection, signal?: AbortSignal): Promise<void> {
+export function waitForGreeting(connection: ProtectedConnection, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     let receivedBytes: Uint8Array = new Uint8Array(0);
 
@@ -52,7 +52,7 @@ export function greeting(connection: ProtectedConnection, signal?: AbortSignal):
       removeListeners();
       const isCorrect = timingSafeEqual(receivedBytes.subarray(0, GREETING.length), GREETING);
       if (!isCorrect) {
-        refuse(handshakeFailure('the peer does not have the cluster key'));
+        refuse(createHandshakeFailure('the peer does not have the cluster key'));
         return;
       }
 
@@ -63,7 +63,7 @@ export function greeting(connection: ProtectedConnection, signal?: AbortSignal):
 
     const onInterrupted = (): void => {
       removeListeners();
-      refuse(new Error('the peer sent no handshake in time'));
+      refuse(new Error('the peer sent no handshake'));
     };
 
     connection.addEventListener('message', onData);

@@ -18,7 +18,7 @@ const PSK_INFO = 'aethel/pnet/v1';
  *
  * @throws RangeError if the cluster key is shorter than 32 bytes
  */
-export function networkKeyOf(clusterKey: Uint8Array): Uint8Array {
+export function deriveNetworkKey(clusterKey: Uint8Array): Uint8Array {
   if (clusterKey.length < MIN_CLUSTER_KEY_BYTES) {
     throw new RangeError(
       `cluster key of ${clusterKey.length} bytes, at least ${MIN_CLUSTER_KEY_BYTES} are needed`,

@@ -11,7 +11,7 @@ import {
   until,
 } from '../../../test/contract/lung-kit.ts';
 import { GREETING } from './greeting.ts';
-import { networkKeyOf } from './keys.ts';
+import { deriveNetworkKey } from './keys.ts';
 import { P2pLung } from '../p2p-lung.ts';
 import { protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';
@@ -48,7 +48,7 @@ it.each<[Phase, Phase]>([
   ['new', 'new, old accepted'],
 ])('%s dials %s: they link, and messages of any size pass in both directions', async (dialling, dialled) => {
   const b = await started(2, dialled);
-  const a = await started(1, dialling, b.lung.listenMultiaddrs());
+  const a = await started(1, dialling, b.lung.getListenMultiaddrs());
   await linked(a, b);
   for (const [from, to] of [
     [a, b],
@@ -69,7 +69,7 @@ it.each<[Phase, Phase]>([
   ['stranger', 'new, old accepted'],
 ])('%s dials %s: the handshake fails, and both report it', async (dialling, dialled) => {
   const b = await started(2, dialled);
-  const a = await started(1, dialling, b.lung.listenMultiaddrs());
+  const a = await started(1, dialling, b.lung.getListenMultiaddrs());
   for (const side of [a, b])
     await until('refused', () => side.all('refused').some(({ what }) => what === 'peer'));
   expect([...a.all('link'), ...b.all('link')]).toEqual([]);
@@ -89,7 +89,7 @@ it('finds the key however the first bytes are split', async () => {
           library(key).protect(out, { signal }),
           protect(
             into,
-            { keys: [OLD, NEW].map(networkKeyOf), found: (i) => found.push([OLD, NEW][i]) },
+            { keys: [OLD, NEW].map(deriveNetworkKey), onKeySelected: (i) => found.push([OLD, NEW][i]) },
             { signal },
           ),
         ]);
@@ -133,13 +133,13 @@ it('keeps its links, and makes new ones, after 6,000 connections', async () => {
 });
 
 function ours(): ConnectionProtector {
-  return new PrivateNetwork({ own: OLD, accepted: null }, realClock, Math.random).protector(protect)(
-    {} as never,
-  );
+  return new PrivateNetwork({ own: OLD, accepted: null }, realClock, Math.random).createProtectorProvider(
+    protect,
+  )({} as never);
 }
 
 function library(key: Uint8Array): ConnectionProtector {
-  const hex = Buffer.from(networkKeyOf(key)).toString('hex');
+  const hex = Buffer.from(deriveNetworkKey(key)).toString('hex');
   return preSharedKey({ psk: Buffer.from(`/key/swarm/psk/1.0.0/\n/base16/\n${hex}`) })();
 }
 
@@ -168,13 +168,13 @@ interface Member extends Recorded {
 async function started(seedByte: number, phase: Phase, bootstrap: readonly string[] = []): Promise<Member> {
   const identity = identityFrom(seedByte);
   const lung = new P2pLung(
-    { identity, logger: silentLogger, clock: realClock, rng: Math.random },
+    { identity, logger: silentLogger, clock: realClock, random: Math.random },
     {
       listen: ['/ip4/127.0.0.1/tcp/0'],
       topic: 'test',
       bootstrap,
       handshakeTimeoutMs: 1_000,
-      addressesPerPeerMax: 0,
+      maxAddressesPerPeer: 0,
       ...PHASES[phase],
     },
   );

@@ -29,7 +29,7 @@ interface KeyOptions {
   /** The candidate keys, of 32 bytes each, with the primary key first. The dialling side uses only the primary key. */
   readonly keys: readonly Uint8Array[];
   /** Called once with the index of the key that the connection uses. The index is 0 if no key matches. */
-  readonly found: (keyIndex: number) => void;
+  readonly onKeySelected: (keyIndex: number) => void;
 }
 
 interface CipherParameters extends KeyOptions {
@@ -45,7 +45,7 @@ interface Ciphers {
 /** Exchanges nonces with the other side, and returns a connection that encrypts and decrypts all further data. */
 export async function protect(
   connection: RawConnection,
-  { keys, found }: KeyOptions,
+  { keys, onKeySelected }: KeyOptions,
   options?: Parameters<ProtectMethod>[1],
 ): ReturnType<ProtectMethod> {
   const stream = byteStream(connection);
@@ -58,7 +58,7 @@ export async function protect(
     localNonce,
     remoteNonce: receivedNonce.slice(),
     keys,
-    found,
+    onKeySelected,
   });
 }
 
@@ -119,8 +119,8 @@ class PrivateConnection extends AbstractMultiaddrConnection {
 
   /** Creates the ciphers for both directions with the given key. */
   #selectKey(keyIndex: number): Ciphers {
-    const { keys, localNonce, remoteNonce, found } = this.#parameters;
-    found(keyIndex);
+    const { keys, localNonce, remoteNonce, onKeySelected } = this.#parameters;
+    onKeySelected(keyIndex);
 
     const key = keys[keyIndex] ?? new Uint8Array(0);
     this.#ciphers = { inbound: new Cipher(remoteNonce, key), outbound: new Cipher(localNonce, key) };

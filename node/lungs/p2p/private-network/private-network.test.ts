@@ -28,30 +28,30 @@ afterEach(async () => {
 
 it('moves each link to the new key, and ends none when the old key goes', async () => {
   const b = await member(2);
-  const a = await member(1, b.lung.listenMultiaddrs());
+  const a = await member(1, b.lung.getListenMultiaddrs());
   await linked(a, b);
-  for (const { network } of [a, b]) network.change({ own: OLD, accepted: NEW });
+  for (const { network } of [a, b]) network.setKeys({ own: OLD, accepted: NEW });
   expect(downs(a, b)).toBe(0);
 
-  for (const { network } of [a, b]) network.change({ own: NEW, accepted: OLD });
+  for (const { network } of [a, b]) network.setKeys({ own: NEW, accepted: OLD });
   await until('the link was replaced', () => downs(a, b) > 0);
   await linked(a, b);
 
   const before = downs(a, b);
-  for (const { network } of [a, b]) network.change({ own: NEW, accepted: null });
+  for (const { network } of [a, b]) network.setKeys({ own: NEW, accepted: null });
   await exchanged(a, b);
   expect(downs(a, b)).toBe(before);
 });
 
 it('ends the links of whoever keeps a key that is gone, and lets nobody in with it', async () => {
   const b = await member(2);
-  const a = await member(1, b.lung.listenMultiaddrs());
+  const a = await member(1, b.lung.getListenMultiaddrs());
   await linked(a, b);
-  b.network.change({ own: NEW, accepted: null });
+  b.network.setKeys({ own: NEW, accepted: null });
   await until('the link ended', () => !a.isLinked(b.id) && !b.isLinked(a.id));
   await until('refused', () => b.all('refused').some(({ what }) => what === 'peer'));
   expect(b.isLinked(a.id)).toBe(false);
-  a.network.change({ own: NEW, accepted: null });
+  a.network.setKeys({ own: NEW, accepted: null });
   await linked(a, b);
 });
 
@@ -66,9 +66,9 @@ it.each([
     const reasons: unknown[] = [];
     outbound.addEventListener('close', ({ error }) => reasons.push(error?.message));
     const protecting = network
-      .protector(protect)({} as never)
+      .createProtectorProvider(protect)({} as never)
       .protect(outbound);
-    network.change({ own: NEW, accepted });
+    network.setKeys({ own: NEW, accepted });
     inbound.send(new Uint8Array(24));
     await protecting;
     await until('the connection ended', () => reasons.length > 0);
@@ -93,7 +93,7 @@ async function member(seedByte: number, bootstrap: readonly string[] = []): Prom
   const identity = identityFrom(seedByte);
   const network = new PrivateNetwork({ own: OLD, accepted: null }, realClock, () => 0.1);
   const lung = new P2pLung(
-    { identity, logger: silentLogger, clock: realClock, rng: Math.random },
+    { identity, logger: silentLogger, clock: realClock, random: Math.random },
     {
       listen: ['/ip4/127.0.0.1/tcp/0'],
       topic: 'test',
@@ -101,7 +101,7 @@ async function member(seedByte: number, bootstrap: readonly string[] = []): Prom
       network,
       bootstrap,
       handshakeTimeoutMs: 1_000,
-      addressesPerPeerMax: 0,
+      maxAddressesPerPeer: 0,
     },
   );
   lungs.push(lung);

@@ -12,9 +12,9 @@
  *   moment.
  */
 import type { Clock, ClusterKeys } from '../../../ports.ts';
-import { networkKeyOf } from './keys.ts';
+import { deriveNetworkKey } from './keys.ts';
 import type { protect as Protect } from './pnet.ts';
-import type { MakeProtector, RawConnection } from '../libp2p/types.ts';
+import type { ProtectorProvider, RawConnection } from '../libp2p/types.ts';
 
 /**
  * The period over which a node spreads the replacement of the connections that it dialled. A connection is back after
@@ -49,23 +49,23 @@ export class PrivateNetwork {
    * @param protect the function from pnet.ts. It is a parameter because importing that file loads parts of libp2p.
    * @throws RangeError if this node's own key is too short
    */
-  protector(protect: typeof Protect): MakeProtector {
+  createProtectorProvider(protect: typeof Protect): ProtectorProvider {
     // The result is unused. The call makes an invalid key fail now, instead of at the first connection.
-    networkKeyOf(this.#keys.own);
+    deriveNetworkKey(this.#keys.own);
 
     return () => ({
       protect: async (connection: RawConnection, options) => {
         const { own, accepted } = this.#keys;
         const clusterKeys = accepted === null ? [own] : [own, accepted];
-        const found = (keyIndex: number): void =>
+        const onKeySelected = (keyIndex: number): void =>
           this.#trackConnection(connection, clusterKeys[keyIndex] ?? own);
-        return protect(connection, { keys: clusterKeys.map(networkKeyOf), found }, options);
+        return protect(connection, { keys: clusterKeys.map(deriveNetworkKey), onKeySelected }, options);
       },
     });
   }
 
   /** Replaces the keys, and closes or replaces the connections that use an outdated key. */
-  change(keys: ClusterKeys): void {
+  setKeys(keys: ClusterKeys): void {
     this.#keys = keys;
     for (const [connection, key] of this.#keyByConnection) this.#enforceCurrentKeys(connection, key);
   }
@@ -88,7 +88,7 @@ export class PrivateNetwork {
 
     if (connection.direction === 'outbound' && !this.#isOwnKey(key)) {
       const delayMs = this.#random() * REPLACEMENT_PERIOD_MS;
-      this.#clock.after(delayMs, () => this.#abortIfOutdated(connection, key));
+      this.#clock.setTimer(delayMs, () => this.#abortIfOutdated(connection, key));
     }
   }
 

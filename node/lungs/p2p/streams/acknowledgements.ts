@@ -8,10 +8,10 @@
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import { RELAYED_BYTES_MAX } from '../../../protocol/gossip/batch.ts';
-import { reasonOf } from '../libp2p/errors.ts';
-import { FrameDecoder, frameOf } from './framing.ts';
-import type { Connection, Stack, Stream } from '../libp2p/types.ts';
+import { MAX_RELAY_MESSAGE_BYTES } from '../../../protocol/gossip/batch.ts';
+import { summarizeError } from '../libp2p/errors.ts';
+import { FrameDecoder, encodeFrame } from './framing.ts';
+import type { Connection, Libp2pStack, Stream } from '../libp2p/types.ts';
 
 const PROTOCOL = '/aethel/acks/1.0.0';
 const MAX_STREAMS_PER_DIRECTION = 2;
@@ -20,12 +20,12 @@ const MAX_STREAMS_PER_DIRECTION = 2;
 const MAX_QUEUED_FRAMES = 64;
 
 /** The number of bytes that may wait for the socket. Further frames are dropped. */
-const MAX_QUEUED_BYTES = MAX_QUEUED_FRAMES * RELAYED_BYTES_MAX;
+const MAX_QUEUED_BYTES = MAX_QUEUED_FRAMES * MAX_RELAY_MESSAGE_BYTES;
 
-export interface AcknowledgementsModules {
-  readonly stack: Stack;
+export interface AcknowledgementsDependencies {
+  readonly stack: Libp2pStack;
   /** Returns an open connection to the peer, or null if there is none. */
-  readonly connectionTo: (peer: NodeId) => Connection | null;
+  readonly findConnection: (peer: NodeId) => Connection | null;
   /** Called for each acknowledgement that arrives. */
   readonly onAcknowledged: (peer: NodeId, bytes: Uint8Array) => void;
   /** Called when a peer sends invalid data. */
@@ -42,11 +42,11 @@ interface OutboundChannel {
 
 /** Sends and receives acknowledgements. An acknowledgement that can be neither sent nor queued is dropped. */
 export class Acknowledgements {
-  readonly #dependencies: AcknowledgementsModules;
+  readonly #dependencies: AcknowledgementsDependencies;
   readonly #streamTimeoutMs: number;
   readonly #channels = new WeakMap<Connection, OutboundChannel>();
 
-  constructor(dependencies: AcknowledgementsModules, options: { readonly streamTimeoutMs: number }) {
+  constructor(dependencies: AcknowledgementsDependencies, options: { readonly streamTimeoutMs: number }) {
     this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
@@ -60,11 +60,11 @@ export class Acknowledgements {
   }
 
   send(peer: NodeId, bytes: Uint8Array): void {
-    const connection = this.#dependencies.connectionTo(peer);
+    const connection = this.#dependencies.findConnection(peer);
     if (connection === null) return;
 
     const channel = this.#channels.get(connection);
-    const frame = frameOf(bytes);
+    const frame = encodeFrame(bytes);
     if (channel === undefined || hasClosedStream(channel)) {
       void this.#openChannel(connection, frame);
     } else if (channel.stream !== null) {
@@ -98,12 +98,12 @@ export class Acknowledgements {
       return;
     }
 
-    const decoder = new FrameDecoder(RELAYED_BYTES_MAX);
+    const decoder = new FrameDecoder(MAX_RELAY_MESSAGE_BYTES);
     stream.addEventListener('message', ({ data }) => {
       try {
         for (const bytes of decoder.push(data.subarray())) this.#dependencies.onAcknowledged(peer, bytes);
       } catch (error) {
-        this.#dependencies.onRefused(peer, reasonOf(error));
+        this.#dependencies.onRefused(peer, summarizeError(error));
         stream.abort(error instanceof Error ? error : new Error('broken acknowledgement'));
       }
     });

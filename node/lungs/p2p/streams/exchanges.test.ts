@@ -1,8 +1,8 @@
 /** Cases that are hard to provoke on a real connection. The contract suite of all lungs covers the rest. */
 import { identityFrom, realClock, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
-import { Exchanges, type Answer } from './exchanges.ts';
-import type { Connection, Stack, Stream } from '../libp2p/types.ts';
+import { Exchanges, type RespondCallback } from './exchanges.ts';
+import type { Connection, Libp2pStack, Stream } from '../libp2p/types.ts';
 
 const PEER = identityFrom(2).id;
 
@@ -37,19 +37,19 @@ describe('an exchange', () => {
       };
       const exchanges = new Exchanges(
         {
-          stack: {} as unknown as Stack,
+          stack: {} as unknown as Libp2pStack,
           clock: realClock,
-          connectionTo: () =>
+          findConnection: () =>
             ({ newStream: async () => stream as unknown as Stream }) as unknown as Connection,
-          onAsked: unexpected,
-          onAnswered: unexpected,
-          onUnanswered: (_peer, _exchange, reason) => reasons.push(reason),
+          onRequest: unexpected,
+          onResponse: unexpected,
+          onRequestFailed: (_peer, _exchange, reason) => reasons.push(reason),
           onRefused: unexpected,
           onProgress: unexpected,
         },
-        { exchangesPerPeerMax: 1, exchangeLimitMs: 1000 },
+        { maxExchangesPerPeer: 1, inboundExchangeTimeoutMs: 1000 },
       );
-      await exchanges.ask({ peer: PEER, exchange: 1, bytes: new Uint8Array(1), timeoutMs: 1000 });
+      await exchanges.sendRequest({ peer: PEER, exchange: 1, bytes: new Uint8Array(1), timeoutMs: 1000 });
       expect(reasons).toEqual(['cannot write to a closed stream']);
       expect(stream.aborted).toBe(true);
     },
@@ -57,32 +57,32 @@ describe('an exchange', () => {
 });
 
 describe('the exchanges of one peer', () => {
-  const running: Stack[] = [];
+  const running: Libp2pStack[] = [];
   afterEach(() => stopAll(running));
 
   it('are refused beyond the limit, and accepted again when one has ended', async () => {
     const { listener, dialler, dialled, accepted } = await connectedPair(running);
-    const [open, answered, refused]: [Answer[], number[], number[]] = [[], [], []];
-    const sideOf = (stack: Stack): Exchanges =>
+    const [open, answered, refused]: [RespondCallback[], number[], number[]] = [[], [], []];
+    const sideOf = (stack: Libp2pStack): Exchanges =>
       new Exchanges(
         {
           stack,
           clock: realClock,
-          connectionTo: () => dialled,
-          onAsked: (_peer, _bytes, answer) => open.push(answer),
-          onAnswered: (_peer, exchange) => answered.push(exchange),
-          onUnanswered: (_peer, exchange) => refused.push(exchange),
+          findConnection: () => dialled,
+          onRequest: (_peer, _bytes, answer) => open.push(answer),
+          onResponse: (_peer, exchange) => answered.push(exchange),
+          onRequestFailed: (_peer, exchange) => refused.push(exchange),
           onRefused: () => undefined,
           onProgress: () => undefined,
         },
-        { exchangesPerPeerMax: 2, exchangeLimitMs: 60_000 },
+        { maxExchangesPerPeer: 2, inboundExchangeTimeoutMs: 60_000 },
       );
     const server = sideOf(listener);
     const client = sideOf(dialler);
     await server.start();
     const ask = async (exchange: number): Promise<void> => {
       const before = open.length + refused.length;
-      void client.ask({ peer: PEER, exchange, bytes: Uint8Array.of(1), timeoutMs: 60_000 });
+      void client.sendRequest({ peer: PEER, exchange, bytes: Uint8Array.of(1), timeoutMs: 60_000 });
       await until('asked or refused', () => open.length + refused.length > before);
     };
     for (const exchange of [1, 2, 3]) await ask(exchange);

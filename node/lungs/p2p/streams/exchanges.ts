@@ -7,13 +7,13 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../../ports.ts';
-import { EXCHANGE_BYTES_MAX } from '../../../ports.ts';
+import { MAX_EXCHANGE_BYTES } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import { reasonOf } from '../libp2p/errors.ts';
+import { summarizeError } from '../libp2p/errors.ts';
 import { FrameError } from '../../../errors.ts';
-import { frameOf, readFrame } from './framing.ts';
-import type { Connection, Stack, Stream } from '../libp2p/types.ts';
+import { encodeFrame, readFrame } from './framing.ts';
+import type { Connection, Libp2pStack, Stream } from '../libp2p/types.ts';
 
 const EXCHANGE_PROTOCOL = '/aethel/sync/2.0.0';
 
@@ -26,7 +26,7 @@ const MAX_OUTBOUND_STREAMS = 64;
  * @param bytes the response, or null to refuse the request
  * @param onSent called when the whole response has been sent
  */
-export type Answer = (bytes: Uint8Array | null, onSent?: () => void) => void;
+export type RespondCallback = (bytes: Uint8Array | null, onSent?: () => void) => void;
 
 /** The arguments with which the request handler has called its `RespondCallback`. */
 interface HandlerResult {
@@ -42,17 +42,22 @@ interface Deadline {
   readonly clear: () => void;
 }
 
-export interface ExchangesModules {
-  readonly stack: Stack;
+export interface ExchangesDependencies {
+  readonly stack: Libp2pStack;
   readonly clock: Clock;
   /** Returns an open connection to the peer, or null if there is none. */
-  readonly connectionTo: (peer: NodeId) => Connection | null;
+  readonly findConnection: (peer: NodeId) => Connection | null;
   /** Handles a peer's request. `isAwaited` returns whether the peer is still waiting for the response. */
-  readonly onAsked: (peer: NodeId, bytes: Uint8Array, respond: Answer, isAwaited: () => boolean) => void;
+  readonly onRequest: (
+    peer: NodeId,
+    bytes: Uint8Array,
+    respond: RespondCallback,
+    isAwaited: () => boolean,
+  ) => void;
   /** Called with the response to a request of this node, and with its round-trip time. */
-  readonly onAnswered: (peer: NodeId, exchangeId: number, bytes: Uint8Array, rttMs: number) => void;
+  readonly onResponse: (peer: NodeId, exchangeId: number, bytes: Uint8Array, rttMs: number) => void;
   /** Called when a request of this node ends without a response. */
-  readonly onUnanswered: (peer: NodeId, exchangeId: number, reason: string) => void;
+  readonly onRequestFailed: (peer: NodeId, exchangeId: number, reason: string) => void;
   /** Called when a peer sends an invalid frame. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
   /**
@@ -64,13 +69,13 @@ export interface ExchangesModules {
 
 export interface ExchangesOptions {
   /** The number of requests from one peer that this node handles at the same time. */
-  readonly exchangesPerPeerMax: number;
+  readonly maxExchangesPerPeer: number;
   /** The time within which an incoming request must be read and handled, and its response written. */
-  readonly exchangeLimitMs: number;
+  readonly inboundExchangeTimeoutMs: number;
 }
 
 /** A request that this node sends to a peer. */
-export interface Question {
+export interface OutboundRequest {
   readonly peer: NodeId;
   /** The id that the caller has chosen for the exchange. It is passed back with the outcome. */
   readonly exchange: number;
@@ -78,14 +83,14 @@ export interface Question {
   readonly timeoutMs: number;
 }
 
-/** Sends this node's requests and serves those of its peers. A message has at most `EXCHANGE_BYTES_MAX` bytes. */
+/** Sends this node's requests and serves those of its peers. A message has at most `MAX_EXCHANGE_BYTES` bytes. */
 export class Exchanges {
-  readonly #dependencies: ExchangesModules;
+  readonly #dependencies: ExchangesDependencies;
   readonly #options: ExchangesOptions;
   /** The abort controllers of all running exchanges. */
   readonly #controllers = new Set<AbortController>();
 
-  constructor(dependencies: ExchangesModules, options: ExchangesOptions) {
+  constructor(dependencies: ExchangesDependencies, options: ExchangesOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
   }
@@ -96,7 +101,7 @@ export class Exchanges {
       (stream, connection) => this.#handleInboundStream(stream, connection),
       {
         // libp2p resets streams beyond this limit. The limit applies per connection, and a peer has only one.
-        maxInboundStreams: this.#options.exchangesPerPeerMax,
+        maxInboundStreams: this.#options.maxExchangesPerPeer,
         maxOutboundStreams: MAX_OUTBOUND_STREAMS,
       },
     );
@@ -108,21 +113,21 @@ export class Exchanges {
   }
 
   /** Sends a request, and reports the outcome through `onResponse` or `onRequestFailed`. */
-  async ask(request: Question): Promise<void> {
-    const { clock, connectionTo, onAnswered, onUnanswered } = this.#dependencies;
+  async sendRequest(request: OutboundRequest): Promise<void> {
+    const { clock, findConnection, onResponse, onRequestFailed } = this.#dependencies;
     const { peer, exchange, bytes, timeoutMs } = request;
 
-    const connection = connectionTo(peer);
-    if (bytes.length > EXCHANGE_BYTES_MAX || connection === null) {
+    const connection = findConnection(peer);
+    if (bytes.length > MAX_EXCHANGE_BYTES || connection === null) {
       // The failure is reported in a later turn of the event loop, because the caller must not be called back before
       // this method has returned.
       await setImmediate();
       const reason = connection === null ? 'not connected' : `request of ${bytes.length} bytes is too large`;
-      onUnanswered(peer, exchange, reason);
+      onRequestFailed(peer, exchange, reason);
       return;
     }
 
-    const startedAtMs = clock.monotonicMs();
+    const startedAtMs = clock.getMonotonicMs();
     const deadline = this.#startDeadline(timeoutMs);
     let stream: Stream | null = null;
     try {
@@ -134,14 +139,14 @@ export class Exchanges {
       const pendingResponse = this.#readMessage(peer, stream, deadline.signal);
       // If `send` throws, nothing awaits the response, and its rejection would otherwise be unhandled.
       pendingResponse.catch(() => undefined);
-      stream.send(frameOf(bytes));
+      stream.send(encodeFrame(bytes));
 
       const response = await pendingResponse;
-      onAnswered(peer, exchange, response, clock.monotonicMs() - startedAtMs);
+      onResponse(peer, exchange, response, clock.getMonotonicMs() - startedAtMs);
     } catch (error) {
-      if (error instanceof FrameError) this.#dependencies.onRefused(peer, reasonOf(error));
+      if (error instanceof FrameError) this.#dependencies.onRefused(peer, summarizeError(error));
       const cause: unknown = deadline.signal.aborted ? deadline.signal.reason : error;
-      onUnanswered(peer, exchange, reasonOf(cause));
+      onRequestFailed(peer, exchange, summarizeError(cause));
     } finally {
       deadline.clear();
       // The exchange has either succeeded or failed, so the stream is no longer needed.
@@ -159,31 +164,31 @@ export class Exchanges {
   }
 
   async #serveRequest(peer: NodeId, stream: Stream): Promise<void> {
-    const deadline = this.#startDeadline(this.#options.exchangeLimitMs);
+    const deadline = this.#startDeadline(this.#options.inboundExchangeTimeoutMs);
     try {
       const request = await this.#readMessage(peer, stream, deadline.signal);
       const { response, onSent } = await this.#runRequestHandler(peer, stream, request, deadline.signal);
       if (response === null) throw new Error('refused');
-      if (response.length > EXCHANGE_BYTES_MAX) {
+      if (response.length > MAX_EXCHANGE_BYTES) {
         throw new Error(`response of ${response.length} bytes is too large`);
       }
 
-      stream.send(frameOf(response));
+      stream.send(encodeFrame(response));
       await stream.close({ signal: deadline.signal });
       onSent();
 
       // The requester keeps its half of the stream open until it has the response, and then resets the stream.
       await waitForClose(stream, deadline.signal);
     } catch (error) {
-      if (error instanceof FrameError) this.#dependencies.onRefused(peer, reasonOf(error));
-      stream.abort(error instanceof Error ? error : new Error(reasonOf(error)));
+      if (error instanceof FrameError) this.#dependencies.onRefused(peer, summarizeError(error));
+      stream.abort(error instanceof Error ? error : new Error(summarizeError(error)));
     } finally {
       deadline.clear();
     }
   }
 
   #readMessage(peer: NodeId, stream: Stream, signal: AbortSignal): Promise<Uint8Array> {
-    return readFrame(stream, EXCHANGE_BYTES_MAX, signal, () => this.#dependencies.onProgress(peer));
+    return readFrame(stream, MAX_EXCHANGE_BYTES, signal, () => this.#dependencies.onProgress(peer));
   }
 
   /**
@@ -201,19 +206,19 @@ export class Exchanges {
       stream.addEventListener('close', onClose);
       signal.addEventListener('abort', () => reject(signal.reason));
 
-      const respond: Answer = (response, onSent = () => undefined) => {
+      const respond: RespondCallback = (response, onSent = () => undefined) => {
         stream.removeEventListener('close', onClose);
         resolve({ response, onSent });
       };
       const isAwaited = (): boolean => stream.status === 'open' && !signal.aborted;
-      this.#dependencies.onAsked(peer, request, respond, isAwaited);
+      this.#dependencies.onRequest(peer, request, respond, isAwaited);
     });
   }
 
   #startDeadline(timeoutMs: number): Deadline {
     const controller = new AbortController();
     this.#controllers.add(controller);
-    const cancelTimer = this.#dependencies.clock.after(timeoutMs, () =>
+    const cancelTimer = this.#dependencies.clock.setTimer(timeoutMs, () =>
       controller.abort(new Error('timeout')),
     );
 

@@ -9,7 +9,7 @@ import type { Stream } from '../libp2p/types.ts';
 const LENGTH_BYTES = 4;
 
 /** Returns a new buffer that contains the length of the body, followed by the body. */
-export function frameOf(body: Uint8Array): Uint8Array {
+export function encodeFrame(body: Uint8Array): Uint8Array {
   const frame = new Uint8Array(LENGTH_BYTES + body.length);
   new DataView(frame.buffer).setUint32(0, body.length);
   frame.set(body, LENGTH_BYTES);

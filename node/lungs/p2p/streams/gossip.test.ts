@@ -1,8 +1,8 @@
 import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { Gossip } from './gossip.ts';
-import { withRecipients } from './recipients.ts';
-import type { Stack } from '../libp2p/types.ts';
+import { prependRecipients } from './recipients.ts';
+import type { Libp2pStack } from '../libp2p/types.ts';
 
 const [author, near, far] = [1, 2, 3].map((seed) => identityFrom(seed).id) as [NodeId, NodeId, NodeId];
 const message = Uint8Array.of(1, 2, 3);
@@ -15,7 +15,7 @@ function received(recipients: readonly NodeId[]) {
     getMeshPeers: () => [author, near, far],
     reportMessageValidationResult: (id: string) => forwarded.push(id),
   });
-  const stack = { services: { gossip } } as unknown as Stack;
+  const stack = { services: { gossip } } as unknown as Libp2pStack;
   const onMessage = (_peer: NodeId, bytes: Uint8Array): void => {
     heard.push(bytes);
   };
@@ -25,8 +25,8 @@ function received(recipients: readonly NodeId[]) {
       logger: silentLogger,
       onMessage,
       onSent: () => undefined,
-      isBounded: () => false,
-      connectionTo: () => null,
+      hasBoundedView: () => false,
+      findConnection: () => null,
       onAcknowledged: () => undefined,
       onRefused: () => undefined,
     },
@@ -35,7 +35,7 @@ function received(recipients: readonly NodeId[]) {
   const detail = {
     propagationSource: author,
     msgId: 'one',
-    msg: { topic: 'test', data: withRecipients(recipients, message) },
+    msg: { topic: 'test', data: prependRecipients(recipients, message) },
   };
   gossip.dispatchEvent(new CustomEvent('gossipsub:message', { detail }));
   return { heard, forwarded };

@@ -7,12 +7,17 @@
  */
 import type { Logger } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
-import { Acknowledgements, type AcknowledgementsModules } from './acknowledgements.ts';
-import { reasonOf } from '../libp2p/errors.ts';
-import { forwardTo, forwardToMesh, meshOf, type Received } from '../internals/gossipsub.ts';
-import { isRecipient, messageOf, withRecipients } from './recipients.ts';
+import { Acknowledgements, type AcknowledgementsDependencies } from './acknowledgements.ts';
+import { summarizeError } from '../libp2p/errors.ts';
+import {
+  forwardToPeers,
+  forwardToMesh,
+  getMeshPeers,
+  type ReceivedGossipMessage,
+} from '../internals/gossipsub.ts';
+import { isRecipient, extractGossipPayload, prependRecipients } from './recipients.ts';
 
-export interface GossipModules extends AcknowledgementsModules {
+export interface GossipDependencies extends AcknowledgementsDependencies {
   readonly logger: Logger;
   /**
    * Called for each gossip message that arrives.
@@ -27,24 +32,24 @@ export interface GossipModules extends AcknowledgementsModules {
    */
   readonly onSent: (totalBytes: number) => void;
   /** Returns whether this node connects to only a subset of the members, as it does in a large cluster. */
-  readonly isBounded: () => boolean;
+  readonly hasBoundedView: () => boolean;
   /**
    * Returns false while this node does not know which members it can trust, and so must not forward their messages. If
    * this function is omitted, forwarding is always allowed.
    */
-  readonly mayForward?: () => boolean;
+  readonly canForward?: () => boolean;
 }
 
 /** Publishes, receives and forwards batches of records. Create the instance before libp2p starts. */
 export class Gossip {
-  readonly #dependencies: GossipModules;
+  readonly #dependencies: GossipDependencies;
   readonly #topic: string;
   readonly #acknowledgements: Acknowledgements;
   /** The peers that receive gossip from other nodes, so that this node need not forward any to them. */
   readonly #lazyPeers = new Set<NodeId>();
 
   constructor(
-    dependencies: GossipModules,
+    dependencies: GossipDependencies,
     options: { readonly topic: string; readonly streamTimeoutMs: number },
   ) {
     const { topic } = options;
@@ -56,7 +61,7 @@ export class Gossip {
     stack.services.gossip.addEventListener('gossipsub:message', (event) => {
       const { propagationSource, msg: message, msgId: messageId } = event.detail;
       const peer = propagationSource.toString();
-      const payload = messageOf(message.data);
+      const payload = extractGossipPayload(message.data);
       if (message.topic !== topic || !isNodeId(peer) || payload === null) return;
 
       this.#forwardIfNeeded({ topic, id: messageId, from: peer }, message.data);
@@ -76,10 +81,11 @@ export class Gossip {
   /** Sends a message to all subscribed peers. A failure is only logged. */
   publish(bytes: Uint8Array): void {
     const { stack, logger, onSent } = this.#dependencies;
-    const data = withRecipients(this.peers(), bytes);
+    const data = prependRecipients(this.listSubscribers(), bytes);
     stack.services.gossip.publish(this.#topic, data).then(
       ({ recipients }) => onSent(bytes.length * recipients.length),
-      (error: unknown) => logger.debug('publish failed', { tag: 'LATTICE_P2P', reason: reasonOf(error) }),
+      (error: unknown) =>
+        logger.debug('publish failed', { tag: 'LATTICE_P2P', reason: summarizeError(error) }),
     );
   }
 
@@ -89,7 +95,7 @@ export class Gossip {
   }
 
   /** Returns all peers that are subscribed to the cluster's topic. */
-  peers(): readonly NodeId[] {
+  listSubscribers(): readonly NodeId[] {
     const peers = this.#dependencies.stack.services.gossip.getSubscribers(this.#topic);
     return peers.map((peer) => peer.toString()).filter(isNodeId);
   }
@@ -112,20 +118,22 @@ export class Gossip {
    *
    * @param data the message as it arrived, including the list of its recipients (see recipients.ts)
    */
-  #forwardIfNeeded(message: Received, data: Uint8Array): void {
-    if (this.#dependencies.mayForward?.() === false) return;
+  #forwardIfNeeded(message: ReceivedGossipMessage, data: Uint8Array): void {
+    if (this.#dependencies.canForward?.() === false) return;
 
     const { gossip } = this.#dependencies.stack.services;
     const hasMissedMessage = (peer: string): boolean =>
       peer !== message.from && isNodeId(peer) && !isRecipient(peer, data);
 
-    if (this.#dependencies.isBounded()) {
-      const targets = this.peers().filter((peer) => !this.#lazyPeers.has(peer) && hasMissedMessage(peer));
-      forwardTo(gossip, message, targets);
+    if (this.#dependencies.hasBoundedView()) {
+      const targets = this.listSubscribers().filter(
+        (peer) => !this.#lazyPeers.has(peer) && hasMissedMessage(peer),
+      );
+      forwardToPeers(gossip, message, targets);
       return;
     }
 
-    const meshPeers = meshOf(gossip, this.#topic);
+    const meshPeers = getMeshPeers(gossip, this.#topic);
     if (meshPeers.some(hasMissedMessage)) forwardToMesh(gossip, message);
   }
 }

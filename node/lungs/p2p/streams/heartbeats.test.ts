@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { Digest } from '../../../protocol/ids.ts';
 import { vectors } from '../../../test/support/version-vectors.ts';
-import { BEAT_BYTES_MAX, decodeBeat, encodeBeat } from './heartbeats.ts';
+import { MAX_HEARTBEAT_BYTES, decodeHeartbeat, encodeHeartbeat } from './heartbeats.ts';
 import { FrameError } from '../../../errors.ts';
 
 const time = fc.double({ min: 0, max: 1e12, noNaN: true });
@@ -24,12 +24,12 @@ const beats = fc.record({
 
 describe('a beat on the wire', () => {
   it('reads back as written', () => {
-    fc.assert(fc.property(beats, (beat) => expect(decodeBeat(encodeBeat(beat))).toEqual(beat)));
+    fc.assert(fc.property(beats, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)));
   });
 
   it('says that its sender is lazy, and keeps the other flags', () => {
     const lazy = beats.map((beat) => ({ ...beat, beacon: { ...beat.beacon, isLazy: true } }));
-    fc.assert(fc.property(lazy, (beat) => expect(decodeBeat(encodeBeat(beat))).toEqual(beat)));
+    fc.assert(fc.property(lazy, (beat) => expect(decodeHeartbeat(encodeHeartbeat(beat))).toEqual(beat)));
   });
 
   it('is decoded or refused, whatever the bytes', () => {
@@ -37,11 +37,11 @@ describe('a beat on the wire', () => {
       fc.property(
         fc.oneof(
           fc.uint8Array({ minLength: 73, maxLength: 73 }),
-          fc.uint8Array({ maxLength: BEAT_BYTES_MAX }),
+          fc.uint8Array({ maxLength: MAX_HEARTBEAT_BYTES }),
         ),
         (bytes) => {
           try {
-            const beat = decodeBeat(bytes);
+            const beat = decodeHeartbeat(bytes);
             expect(Number.isFinite(beat.sentMs)).toBe(true);
           } catch (error) {
             expect(error).toBeInstanceOf(FrameError);

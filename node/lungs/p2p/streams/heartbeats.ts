@@ -13,13 +13,13 @@ import { ByteWriter, CodecError } from '../../../protocol/codec.ts';
 import type { Digest, NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { reasonOf } from '../libp2p/errors.ts';
+import { summarizeError } from '../libp2p/errors.ts';
 import { FrameError } from '../../../errors.ts';
-import { FrameDecoder, frameOf } from './framing.ts';
-import type { Connection, Stack, Stream } from '../libp2p/types.ts';
-import { AdditionRate, VectorReceiver, VectorSender, type VectorPart } from './vector-parts.ts';
+import { FrameDecoder, encodeFrame } from './framing.ts';
+import type { Connection, Libp2pStack, Stream } from '../libp2p/types.ts';
+import { AdditionRateLimiter, VectorReceiver, VectorSender, type VectorPart } from './vector-parts.ts';
 
-export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
+export const HEARTBEAT_PROTOCOL = '/aethel/beat/3.1.0';
 
 /** The byte offsets of the fields in a heartbeat. All numbers are big-endian. */
 const OFFSETS = {
@@ -68,8 +68,8 @@ const FLAGS = {
   waiting: 128,
 } as const;
 
-export const BEAT_BYTES_MAX = 4_096;
-const MAX_VECTOR_BYTES = BEAT_BYTES_MAX - HEADER_BYTES;
+export const MAX_HEARTBEAT_BYTES = 4_096;
+const MAX_VECTOR_BYTES = MAX_HEARTBEAT_BYTES - HEADER_BYTES;
 const NO_BYTES = new Uint8Array(0);
 const MAX_STREAMS_PER_DIRECTION = 4;
 
@@ -88,7 +88,7 @@ interface Echo {
 type BeaconWithoutVector = Omit<Beacon, 'vector'>;
 
 /** A decoded heartbeat. `OFFSETS` describes its wire format. */
-export interface Beat {
+export interface Heartbeat {
   readonly sequence: number;
   readonly sentMs: number;
   /** The echo is null if the sender has not received a heartbeat from the receiver yet. */
@@ -98,13 +98,13 @@ export interface Beat {
   readonly part: VectorPart | null;
 }
 
-export interface HeartbeatsModules {
-  readonly stack: Stack;
+export interface HeartbeatsDependencies {
+  readonly stack: Libp2pStack;
   readonly clock: Clock;
   /** Returns an open connection to the peer, or null if there is none. */
-  readonly connectionTo: (peer: NodeId) => Connection | null;
+  readonly findConnection: (peer: NodeId) => Connection | null;
   /** Called for each heartbeat that arrives. `rttMs` is the round-trip time, or null if it is not known. */
-  readonly onHeard: (peer: NodeId, rttMs: number | null, beacon: Beacon) => void;
+  readonly onHeartbeat: (peer: NodeId, rttMs: number | null, beacon: Beacon) => void;
   /** Called when a peer sends an invalid heartbeat. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
   /** Called with the size of each heartbeat that is sent or received. */
@@ -124,25 +124,25 @@ interface PeerState {
   latestBeacon: Beacon | null;
 
   inboundStream: Stream | null;
-  readonly additionLimiter: AdditionRate;
+  readonly additionLimiter: AdditionRateLimiter;
   /** When the peer's last heartbeat was sent, on the peer's clock, and when it arrived, on this node's clock. */
   lastReceived: { readonly sentMs: number; readonly receivedAtMs: number } | null;
 }
 
 /** Sends heartbeats on request, and reports the heartbeats of peers together with their round-trip time. */
 export class Heartbeats {
-  readonly #dependencies: HeartbeatsModules;
+  readonly #dependencies: HeartbeatsDependencies;
   readonly #streamTimeoutMs: number;
   readonly #peers = new Map<NodeId, PeerState>();
 
-  constructor(dependencies: HeartbeatsModules, options: { readonly streamTimeoutMs: number }) {
+  constructor(dependencies: HeartbeatsDependencies, options: { readonly streamTimeoutMs: number }) {
     this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
 
   async start(): Promise<void> {
     await this.#dependencies.stack.handle(
-      BEAT_PROTOCOL,
+      HEARTBEAT_PROTOCOL,
       (stream, connection) => this.#handleInboundStream(stream, connection),
       { maxInboundStreams: MAX_STREAMS_PER_DIRECTION, maxOutboundStreams: MAX_STREAMS_PER_DIRECTION },
     );
@@ -154,8 +154,8 @@ export class Heartbeats {
    * @returns whether the heartbeat was sent immediately. The result is false if there is no connection to the peer, or
    *   if the stream is congested or not open yet.
    */
-  beat(peer: NodeId, beacon: Beacon): boolean {
-    const connection = this.#dependencies.connectionTo(peer);
+  send(peer: NodeId, beacon: Beacon): boolean {
+    const connection = this.#dependencies.findConnection(peer);
     if (connection === null) return false;
 
     const state = this.#getOrCreateState(peer);
@@ -176,11 +176,11 @@ export class Heartbeats {
    *
    * @param peer null if it is not known who is being dialled, in which case nothing is sent
    */
-  repeat(peer: NodeId | null): void {
+  resendLatest(peer: NodeId | null): void {
     if (peer === null) return;
 
     const latestBeacon = this.#peers.get(peer)?.latestBeacon ?? null;
-    if (latestBeacon !== null) this.beat(peer, { ...latestBeacon, wallMs: null, vector: null });
+    if (latestBeacon !== null) this.send(peer, { ...latestBeacon, wallMs: null, vector: null });
   }
 
   /** Removes the state of a peer. Call this method when the last connection to the peer has closed. */
@@ -192,7 +192,7 @@ export class Heartbeats {
   async #openStream(peer: NodeId, state: PeerState, connection: Connection): Promise<void> {
     state.isOpeningStream = true;
     try {
-      const stream = await connection.newStream(BEAT_PROTOCOL, {
+      const stream = await connection.newStream(HEARTBEAT_PROTOCOL, {
         signal: AbortSignal.timeout(this.#streamTimeoutMs),
         maxOutboundStreams: MAX_STREAMS_PER_DIRECTION,
       });
@@ -219,14 +219,14 @@ export class Heartbeats {
     const isCongested = stream.writableNeedsDrain || stream.writeBufferLength > 0;
     if (isCongested) return false;
 
-    const now = this.#dependencies.clock.monotonicMs();
+    const now = this.#dependencies.clock.getMonotonicMs();
     state.sequence += 1;
     const echo = createEcho(state, now);
-    const part = beacon.vector === null ? null : state.vectorSender.next(beacon.vector);
+    const part = beacon.vector === null ? null : state.vectorSender.takeNextPart(beacon.vector);
 
     try {
-      const bytes = encodeBeat({ sequence: state.sequence, sentMs: now, echo, beacon, part });
-      stream.send(frameOf(bytes));
+      const bytes = encodeHeartbeat({ sequence: state.sequence, sentMs: now, echo, beacon, part });
+      stream.send(encodeFrame(bytes));
       this.#dependencies.onBytes('out', bytes.length);
       return true;
     } catch {
@@ -247,18 +247,18 @@ export class Heartbeats {
     state.inboundStream?.abort(new Error('a newer beat stream took over'));
     state.inboundStream = stream;
 
-    const decoder = new FrameDecoder(BEAT_BYTES_MAX);
+    const decoder = new FrameDecoder(MAX_HEARTBEAT_BYTES);
     const vectorReceiver = new VectorReceiver();
     let lastSequence = 0;
 
     const handleFrame = (body: Uint8Array): void => {
       this.#dependencies.onBytes('in', body.length);
-      const heartbeat = decodeBeat(body);
+      const heartbeat = decodeHeartbeat(body);
       if (heartbeat.sequence <= lastSequence) throw new FrameError('beat out of order');
       lastSequence = heartbeat.sequence;
 
       const { part } = heartbeat;
-      if (part?.isAddition) state.additionLimiter.charge(this.#dependencies.clock.monotonicMs());
+      if (part?.isAddition) state.additionLimiter.countAddition(this.#dependencies.clock.getMonotonicMs());
       const vector = part === null ? null : vectorReceiver.receive(part);
 
       if (!this.#hasDisconnected(peer, state)) this.#reportHeartbeat(peer, state, heartbeat, vector);
@@ -268,7 +268,7 @@ export class Heartbeats {
       try {
         for (const body of decoder.push(event.data.subarray())) handleFrame(body);
       } catch (error) {
-        this.#dependencies.onRefused(peer, reasonOf(error));
+        this.#dependencies.onRefused(peer, summarizeError(error));
         stream.abort(error instanceof Error ? error : new Error('broken beat'));
       }
     });
@@ -282,12 +282,12 @@ export class Heartbeats {
     });
   }
 
-  #reportHeartbeat(peer: NodeId, state: PeerState, heartbeat: Beat, vector: VersionVector | null): void {
-    const now = this.#dependencies.clock.monotonicMs();
+  #reportHeartbeat(peer: NodeId, state: PeerState, heartbeat: Heartbeat, vector: VersionVector | null): void {
+    const now = this.#dependencies.clock.getMonotonicMs();
     state.lastReceived = { sentMs: heartbeat.sentMs, receivedAtMs: now };
 
     const rttMs = heartbeat.echo === null ? null : computeRoundTripMs(now, heartbeat.echo);
-    this.#dependencies.onHeard(peer, rttMs, { ...heartbeat.beacon, vector });
+    this.#dependencies.onHeartbeat(peer, rttMs, { ...heartbeat.beacon, vector });
   }
 
   /** Returns whether the peer has disconnected since this state was created for it. */
@@ -307,7 +307,7 @@ export class Heartbeats {
       pendingBeacon: null,
       latestBeacon: null,
       inboundStream: null,
-      additionLimiter: new AdditionRate(),
+      additionLimiter: new AdditionRateLimiter(),
       lastReceived: null,
     };
     this.#peers.set(peer, state);
@@ -328,7 +328,7 @@ function computeRoundTripMs(now: number, echo: Echo): number | null {
 }
 
 /** Encodes a heartbeat. The result has at most `MAX_HEARTBEAT_BYTES` bytes. */
-export function encodeBeat(heartbeat: Beat): Uint8Array {
+export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
   const { beacon, echo, part } = heartbeat;
   const vectorBytes = part === null ? NO_BYTES : part.dots.write(new ByteWriter(MAX_VECTOR_BYTES)).finish();
   const bytes = Buffer.alloc(HEADER_BYTES + vectorBytes.length);
@@ -346,7 +346,7 @@ export function encodeBeat(heartbeat: Beat): Uint8Array {
   return bytes;
 }
 
-function encodeFlags({ beacon, part }: Beat): number {
+function encodeFlags({ beacon, part }: Heartbeat): number {
   let flags = 0;
   if (beacon.isWatching) flags |= FLAGS.watching;
   if (beacon.isResting) flags |= FLAGS.idle;
@@ -364,7 +364,7 @@ function encodeFlags({ beacon, part }: Beat): number {
  *
  * @throws FrameError if the bytes are not a valid heartbeat
  */
-export function decodeBeat(body: Uint8Array): Beat {
+export function decodeHeartbeat(body: Uint8Array): Heartbeat {
   if (body.length < HEADER_BYTES) throw new FrameError(`beat of ${body.length} bytes`);
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.length);
 

@@ -14,7 +14,7 @@
  * The list is only a hint. A member may be listed and still miss the message because its connection has just died. It
  * then recovers the records through anti-entropy, which compares the states of two nodes.
  */
-import { publicKeyOf, type NodeId } from '../../../protocol/ids.ts';
+import { toPublicKey, type NodeId } from '../../../protocol/ids.ts';
 
 /**
  * If a message has more recipients than this, none of them is listed, and so every receiver forwards the message. The
@@ -23,10 +23,10 @@ import { publicKeyOf, type NodeId } from '../../../protocol/ids.ts';
 const MAX_LISTED_RECIPIENTS = 64;
 const COUNT_BYTES = 1;
 const SHORT_ID_BYTES = 4;
-export const RECIPIENTS_BYTES_MAX = COUNT_BYTES + MAX_LISTED_RECIPIENTS * SHORT_ID_BYTES;
+export const MAX_RECIPIENT_LIST_BYTES = COUNT_BYTES + MAX_LISTED_RECIPIENTS * SHORT_ID_BYTES;
 
 /** Returns a new buffer that contains the list of recipients, followed by the payload. */
-export function withRecipients(recipients: readonly NodeId[], payload: Uint8Array): Uint8Array {
+export function prependRecipients(recipients: readonly NodeId[], payload: Uint8Array): Uint8Array {
   const listedRecipients = recipients.length > MAX_LISTED_RECIPIENTS ? [] : recipients;
   const headerBytes = computeHeaderBytes(listedRecipients.length);
   const bytes = new Uint8Array(headerBytes + payload.length);
@@ -40,7 +40,7 @@ export function withRecipients(recipients: readonly NodeId[], payload: Uint8Arra
 }
 
 /** Returns the payload of a gossip message, or null if the list of recipients is truncated or too long. */
-export function messageOf(bytes: Uint8Array): Uint8Array | null {
+export function extractGossipPayload(bytes: Uint8Array): Uint8Array | null {
   const recipientCount = bytes[0];
   if (recipientCount === undefined || recipientCount > MAX_LISTED_RECIPIENTS) return null;
 
@@ -66,7 +66,7 @@ export function isRecipient(peer: NodeId, bytes: Uint8Array): boolean {
 }
 
 function getShortId(peer: NodeId): Uint8Array {
-  return publicKeyOf(peer).subarray(-SHORT_ID_BYTES);
+  return toPublicKey(peer).subarray(-SHORT_ID_BYTES);
 }
 
 function computeHeaderBytes(recipientCount: number): number {

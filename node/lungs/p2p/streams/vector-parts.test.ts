@@ -3,11 +3,11 @@ import { until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { FrameError } from '../../../errors.ts';
-import { nodeIdOf, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../../protocol/ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, type Digest, type NodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX } from '../../../protocol/sync/options.ts';
-import { BEAT_PROTOCOL, Heartbeats, decodeBeat, encodeBeat } from './heartbeats.ts';
-import type { Connection, Stack } from '../libp2p/types.ts';
+import { MAX_BEACON_AUTHORS, MAX_BEACON_RANGES } from '../../../protocol/sync/options.ts';
+import { HEARTBEAT_PROTOCOL, Heartbeats, decodeHeartbeat, encodeHeartbeat } from './heartbeats.ts';
+import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 import { VectorReceiver, VectorSender } from './vector-parts.ts';
 
 const BEACON = { root: '0'.repeat(64) as Digest, records: 0, wallMs: 1, isWatching: true, isResting: false };
@@ -20,7 +20,7 @@ describe('a vector in parts', () => {
         const send = stream();
         let vector = new VersionVector();
         for (const [author, count, from, kind] of changes) {
-          if (kind === 0) vector = vector.without(holey(author, count, from));
+          if (kind === 0) vector = vector.subtract(holey(author, count, from));
           else vector.join(holey(author, count, from));
           expect(send(vector).got?.equals(vector)).not.toBe(false);
         }
@@ -32,7 +32,7 @@ describe('a vector in parts', () => {
 
   it('costs as much as a short one once it has arrived', () => {
     const send = stream();
-    const vector = holey(1, BEACON_RANGES_MAX - 1);
+    const vector = holey(1, MAX_BEACON_RANGES - 1);
     const beats = Array.from({ length: 50 }, (_, n) => {
       vector.join(holey(2, 1, n + 1));
       return send(vector);
@@ -44,8 +44,9 @@ describe('a vector in parts', () => {
   it('arrives with the most authors and long numbers, and then past authors cost nothing', () => {
     const send = stream();
     const vector = new VersionVector();
-    for (let n = 1; n <= BEACON_AUTHORS_MAX; n += 1)
-      for (const author of holey(n, 1).authors()) vector.join(VersionVector.ofRange(author, 1, 2 ** 52));
+    for (let n = 1; n <= MAX_BEACON_AUTHORS; n += 1)
+      for (const author of holey(n, 1).listAuthors())
+        vector.join(VersionVector.fromRange(author, 1, 2 ** 52));
     const beats = Array.from({ length: 20 }, () => send(vector));
     expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
     expect(beats.at(-1)?.bytes).toBe(stream()(new VersionVector()).bytes);
@@ -53,7 +54,7 @@ describe('a vector in parts', () => {
 
   it.each([
     { what: 'ranges', beats: 200, dotsOf: (n: number) => holey(1, 50, 1 + 100 * n) },
-    { what: 'authors', beats: BEACON_AUTHORS_MAX + 1, dotsOf: (n: number) => holey(n, 1) },
+    { what: 'authors', beats: MAX_BEACON_AUTHORS + 1, dotsOf: (n: number) => holey(n, 1) },
     { what: 'ranges in one part', beats: 1, dotsOf: () => holey(1, 1_000) },
   ])('is refused with too many $what', ({ beats, dotsOf }) => {
     const receiver = new VectorReceiver();
@@ -65,13 +66,13 @@ describe('a vector in parts', () => {
 });
 
 describe('between two stacks', () => {
-  const stacks: Stack[] = [];
+  const stacks: Libp2pStack[] = [];
   afterEach(() => stopAll(stacks));
 
   it('a long vector arrives, and again on a new stream', async () => {
     const { sizesOf, dialled } = await pair();
     expect(await sizesOf([150, 150, 160])).toEqual([null, 150, 160]);
-    dialled.streams.find(({ protocol }) => protocol === BEAT_PROTOCOL)?.abort(new Error('broken'));
+    dialled.streams.find(({ protocol }) => protocol === HEARTBEAT_PROTOCOL)?.abort(new Error('broken'));
     expect(await sizesOf([160, 160])).toEqual([null, 160]);
   });
 
@@ -88,13 +89,13 @@ describe('between two stacks', () => {
     const { listener, dialler, dialled, accepted } = await connectedPair(stacks);
     const heard: (number | null | 'refused')[] = [];
     const clock = new HandClock();
-    const beatsOf = (stack: Stack, connection: Connection): Heartbeats =>
+    const beatsOf = (stack: Libp2pStack, connection: Connection): Heartbeats =>
       new Heartbeats(
         {
           stack,
           clock,
-          connectionTo: () => connection,
-          onHeard: (_peer, _rttMs, { vector }) => heard.push(vector?.size ?? null),
+          findConnection: () => connection,
+          onHeartbeat: (_peer, _rttMs, { vector }) => heard.push(vector?.rangeCount ?? null),
           onRefused: () => heard.push('refused'),
           onBytes: () => undefined,
         },
@@ -105,10 +106,11 @@ describe('between two stacks', () => {
     /** Sends vectors of these sizes. @returns the sizes that arrived */
     const sizesOf = async (sizes: readonly number[]): Promise<typeof heard> => {
       for (const [n, size] of sizes.entries()) {
-        sender.beat(listener.peerId.toString() as NodeId, { ...BEACON, vector: holey(1, size) });
+        sender.send(listener.peerId.toString() as NodeId, { ...BEACON, vector: holey(1, size) });
         await until('the beat arrives', () => heard.length > n);
       }
-      const isClosed = (): boolean => dialled.streams.every(({ protocol }) => protocol !== BEAT_PROTOCOL);
+      const isClosed = (): boolean =>
+        dialled.streams.every(({ protocol }) => protocol !== HEARTBEAT_PROTOCOL);
       if (heard.includes('refused')) await until('the stream ends', isClosed);
       return heard.splice(0);
     };
@@ -118,7 +120,7 @@ describe('between two stacks', () => {
 
 /** Every second sequence of one author. */
 function holey(author: number, count: number, from = 1): VersionVector {
-  const id = nodeIdOf(Buffer.from(String(author).padStart(PUBLIC_KEY_BYTES)));
+  const id = toNodeId(Buffer.from(String(author).padStart(PUBLIC_KEY_BYTES)));
   const vector = new VersionVector();
   for (let n = 0; n < count; n += 1) vector.add({ author: id, sequence: from + 2 * n });
   return vector;
@@ -129,14 +131,14 @@ function stream() {
   const sender = new VectorSender();
   const receiver = new VectorReceiver();
   return (vector: VersionVector) => {
-    const bytes = encodeBeat({
+    const bytes = encodeHeartbeat({
       sequence: 1,
       sentMs: 0,
       echo: null,
       beacon: BEACON,
-      part: sender.next(vector),
+      part: sender.takeNextPart(vector),
     });
-    const { part } = decodeBeat(bytes);
+    const { part } = decodeHeartbeat(bytes);
     return { got: part && receiver.receive(part), bytes: bytes.length };
   };
 }

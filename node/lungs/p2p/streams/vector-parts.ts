@@ -9,19 +9,19 @@
  */
 import { FrameError } from '../../../errors.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../../protocol/sync/options.ts';
+import { MAX_BEACON_AUTHORS, MAX_BEACON_RANGES, MAX_BEACON_WRITERS } from '../../../protocol/sync/options.ts';
 
 /** A vector with at most this many ranges is always sent whole. */
 const MAX_WHOLE_VECTOR_RANGES = 64;
 
-/** With this many ranges and `BEACON_WRITERS_MAX` authors, a part takes at most 3,713 bytes. */
+/** With this many ranges and `MAX_BEACON_WRITERS` authors, a part takes at most 3,713 bytes. */
 const MAX_PART_RANGES = 96;
 
 /**
  * The limit for the receiver's merged vector. It is higher than the limit for the sender's vector, because the merged
  * parts may still have gaps that the sender's vector has closed.
  */
-const MAX_MERGED_RANGES = 2 * BEACON_RANGES_MAX;
+const MAX_MERGED_RANGES = 2 * MAX_BEACON_RANGES;
 
 /**
  * By default, an honest member sends four additions per second. A limit is needed because merging an addition may take
@@ -47,30 +47,30 @@ export class VectorSender {
    * Returns the next part of the vector, and records that part as sent. The caller must either send the part or stop
    * using the stream.
    */
-  next(vector: VersionVector): VectorPart {
+  takeNextPart(vector: VersionVector): VectorPart {
     const sentDots = this.#sentDots;
     const isAddition = sentDots !== null && shouldSendAddition(sentDots, vector);
-    const unsentDots = isAddition ? vector.without(sentDots) : vector;
+    const unsentDots = isAddition ? vector.subtract(sentDots) : vector;
 
     // Every author has at least one range, so limiting the ranges also limits the number of authors in the part.
-    const maxRanges = unsentDots.authorCount > BEACON_WRITERS_MAX ? BEACON_WRITERS_MAX : MAX_PART_RANGES;
-    if (unsentDots.size <= maxRanges) {
+    const maxRanges = unsentDots.authorCount > MAX_BEACON_WRITERS ? MAX_BEACON_WRITERS : MAX_PART_RANGES;
+    if (unsentDots.rangeCount <= maxRanges) {
       this.#sentDots = vector.clone();
       return { dots: unsentDots, isAddition, hasMore: false };
     }
 
-    const dots = unsentDots.firstRanges(maxRanges);
-    const postponedDots = unsentDots.without(dots);
-    this.#sentDots = vector.without(postponedDots);
+    const dots = unsentDots.takeFirstRanges(maxRanges);
+    const postponedDots = unsentDots.subtract(dots);
+    this.#sentDots = vector.subtract(postponedDots);
     return { dots, isAddition, hasMore: true };
   }
 }
 
 /** Returns whether to send only the new dots of the vector, instead of starting again with the whole vector. */
 function shouldSendAddition(sentDots: VersionVector, vector: VersionVector): boolean {
-  const isTooLargeToSendWhole = vector.size > MAX_WHOLE_VECTOR_RANGES;
-  const hasRoomAtReceiver = sentDots.size + MAX_PART_RANGES <= MAX_MERGED_RANGES;
-  return isTooLargeToSendWhole && hasRoomAtReceiver && sentDots.isWithin(vector);
+  const isTooLargeToSendWhole = vector.rangeCount > MAX_WHOLE_VECTOR_RANGES;
+  const hasRoomAtReceiver = sentDots.rangeCount + MAX_PART_RANGES <= MAX_MERGED_RANGES;
+  return isTooLargeToSendWhole && hasRoomAtReceiver && sentDots.isSubsetOf(vector);
 }
 
 /** Merges the parts that arrive on one stream. */
@@ -84,14 +84,14 @@ export class VectorReceiver {
    * @throws FrameError if the part or the merged vector exceeds the limits
    */
   receive({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
-    if (dots.size > MAX_PART_RANGES) throw new FrameError(`beat with ${dots.size} ranges`);
+    if (dots.rangeCount > MAX_PART_RANGES) throw new FrameError(`beat with ${dots.rangeCount} ranges`);
 
     if (isAddition) this.#mergedDots.join(dots);
     else this.#mergedDots = dots.clone();
 
-    const { size, authorCount } = this.#mergedDots;
-    if (size > MAX_MERGED_RANGES || authorCount > BEACON_AUTHORS_MAX) {
-      throw new FrameError(`beats with ${size} ranges of ${authorCount} authors`);
+    const { rangeCount, authorCount } = this.#mergedDots;
+    if (rangeCount > MAX_MERGED_RANGES || authorCount > MAX_BEACON_AUTHORS) {
+      throw new FrameError(`beats with ${rangeCount} ranges of ${authorCount} authors`);
     }
     return hasMore ? null : this.#mergedDots.clone();
   }
@@ -101,7 +101,7 @@ export class VectorReceiver {
  * Limits how many additions one peer may send per second, across all its streams. Each addition costs time in
  * proportion to the size of the merged vector.
  */
-export class AdditionRate {
+export class AdditionRateLimiter {
   #windowStartMs = -Infinity;
   #count = 0;
 
@@ -110,7 +110,7 @@ export class AdditionRate {
    *
    * @throws FrameError if the peer exceeds the limit. An honest sender then starts again on a new stream.
    */
-  charge(nowMs: number): void {
+  countAddition(nowMs: number): void {
     if (nowMs - this.#windowStartMs >= RATE_WINDOW_MS) {
       this.#windowStartMs = nowMs;
       this.#count = 0;

@@ -7,9 +7,9 @@
  * the hash of the previous commit, so the commits of a node form a chain. commit.ts defines the formats.
  */
 import { always, sometimes } from '../../assertions.ts';
-import { publicKeyOf, type NodeId } from '../../ids.ts';
-import { HASH_BYTES, LEAVES_MAX, PartialTree } from './commit-tree.ts';
-import { hashOfStatement, sealBytes, statementOf, writeSealHead } from './commit.ts';
+import { toPublicKey, type NodeId } from '../../ids.ts';
+import { HASH_BYTES, MAX_COMMIT_RECORDS, PartialCommitTree } from './commit-tree.ts';
+import { hashCommitStatement, computeSealBytes, encodeCommitStatement, writeSealHeader } from './commit.ts';
 import type { LogEntry } from './log-page.ts';
 import type { DraftRecord } from '../record.ts';
 
@@ -35,12 +35,12 @@ export class AuthorLog {
    * @param sign Creates an Ed25519 signature with this node's private key.
    */
   constructor(authorId: NodeId, sign: (bytes: Uint8Array) => Uint8Array) {
-    this.#authorPublicKey = publicKeyOf(authorId);
+    this.#authorPublicKey = toPublicKey(authorId);
     this.#sign = sign;
   }
 
   /** The 32-byte hash of the last commit. It is all zeros if no commit is known. */
-  get head(): Uint8Array {
+  get lastCommitHash(): Uint8Array {
     return this.#lastCommitHash;
   }
 
@@ -89,33 +89,39 @@ export class AuthorLog {
     always(drafts.at(-1)?.dot.sequence === lastSequence, "a commit's sequences have no gap");
     sometimes(leafCount > 1, 'one commit has several records');
 
-    const tree = new PartialTree(leafCount);
-    for (const [index, draft] of drafts.entries()) tree.add(index, draft.id);
+    const tree = new PartialCommitTree(leafCount);
+    for (const [index, draft] of drafts.entries()) tree.addLeaf(index, draft.id);
     // mutation point: root-of-commit
-    const root = tree.join();
+    const root = tree.computeRoot();
 
     const previousHash = this.#lastCommitHash;
-    const statement = statementOf(this.#authorPublicKey, firstSequence, leafCount, previousHash, root);
-    const header = { leaves: leafCount, previous: previousHash, signature: this.#sign(statement) };
+    const statement = encodeCommitStatement(
+      this.#authorPublicKey,
+      firstSequence,
+      leafCount,
+      previousHash,
+      root,
+    );
+    const header = { leafCount, previousHash, signature: this.#sign(statement) };
 
     for (const [index, draft] of drafts.entries()) {
       const body = draft.bytes;
-      const sealedBytes = new Uint8Array(body.length + sealBytes(leafCount, index));
+      const sealedBytes = new Uint8Array(body.length + computeSealBytes(leafCount, index));
       sealedBytes.set(body);
-      const pathOffset = writeSealHead(header, index, sealedBytes, body.length);
+      const pathOffset = writeSealHeader(header, index, sealedBytes, body.length);
       tree.writePath(index, sealedBytes, pathOffset);
       draft.bytes = sealedBytes;
     }
 
-    this.#lastCommitHash = hashOfStatement(statement);
+    this.#lastCommitHash = hashCommitStatement(statement);
     this.#lastSequence = lastSequence;
-    this.#newCommits.push({ first: firstSequence, leaves: leafCount, hash: this.#lastCommitHash });
+    this.#newCommits.push({ firstSequence, recordCount: leafCount, hash: this.#lastCommitHash });
   }
 }
 
 /** Returns the index after the last draft that can share a commit with the draft at `startIndex`. */
 function findCommitEnd(drafts: readonly DraftRecord[], startIndex: number): number {
-  const maxEndIndex = Math.min(drafts.length, startIndex + LEAVES_MAX);
+  const maxEndIndex = Math.min(drafts.length, startIndex + MAX_COMMIT_RECORDS);
   let endIndex = startIndex + 1;
   while (endIndex < maxEndIndex && areConsecutive(drafts[endIndex - 1], drafts[endIndex])) endIndex += 1;
   return endIndex;

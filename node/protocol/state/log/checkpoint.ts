@@ -16,8 +16,8 @@ import { isNodeId, type NodeId } from '../../ids.ts';
 import { HASH_BYTES } from './commit-tree.ts';
 import type { TreeHead } from './log-proofs.ts';
 import type { Signer } from '../signature.ts';
-import { openNote, signNote } from '../proof/signed-note.ts';
-import { base64, base64Of } from '../proof/strict-json.ts';
+import { verifyNote, signNote } from '../proof/signed-note.ts';
+import { toBase64, parseCanonicalBase64 } from '../proof/strict-json.ts';
 
 /** The content of a checkpoint: the size and the root of a log, and which log that is. */
 export interface Checkpoint extends TreeHead {
@@ -32,15 +32,15 @@ const SIGNED_TEXT_PATTERN =
   /^aethel\/log\/v1\/(\w{40,60})\/([1-9][0-9]{0,15})\n([1-9][0-9]{0,15})\n([A-Za-z0-9+/]{43}=)\n/;
 
 /** Returns the first line of a checkpoint, which identifies the log. */
-export function originOf(peerId: NodeId, logName: number): string {
+export function formatCheckpointOrigin(peerId: NodeId, logName: number): string {
   return `aethel/log/v1/${peerId}/${logName}`;
 }
 
 /** Returns the text of the checkpoint, followed by its signature. */
-export function writeCheckpoint(checkpoint: Omit<Checkpoint, 'peerId'>, signer: Signer): string {
+export function signCheckpoint(checkpoint: Omit<Checkpoint, 'peerId'>, signer: Signer): string {
   const { name, size, root } = checkpoint;
-  const origin = originOf(signer.id, name);
-  const text = `${origin}\n${size}\n${base64(root)}\n`;
+  const origin = formatCheckpointOrigin(signer.id, name);
+  const text = `${origin}\n${size}\n${toBase64(root)}\n`;
   return signNote(text, origin, signer);
 }
 
@@ -50,7 +50,7 @@ export function writeCheckpoint(checkpoint: Omit<Checkpoint, 'peerId'>, signer: 
  * @param note The signed checkpoint, which may come from an untrusted source. Its first line names the signer.
  * @throws CodecError if the note is not a checkpoint, or if the node that it names did not sign it.
  */
-export function readCheckpoint(note: string): Checkpoint {
+export function verifyCheckpoint(note: string): Checkpoint {
   const match = SIGNED_TEXT_PATTERN.exec(note);
   const [matchedText, peerId = '', nameText, sizeText, rootBase64] = match ?? [];
   const name = Number(nameText);
@@ -59,9 +59,9 @@ export function readCheckpoint(note: string): Checkpoint {
   if (!isNodeId(peerId) || !hasValidNumbers) throw new CodecError('not a checkpoint');
 
   // The signed text must consist of the three matched lines and nothing else.
-  const signedText = openNote(note, originOf(peerId, name), peerId);
+  const signedText = verifyNote(note, formatCheckpointOrigin(peerId, name), peerId);
   if (signedText !== matchedText) throw new CodecError('malformed checkpoint');
 
-  const root = base64Of(rootBase64, 'the root', HASH_BYTES);
+  const root = parseCanonicalBase64(rootBase64, 'the root', HASH_BYTES);
   return { peerId, name, size, root };
 }

@@ -9,22 +9,28 @@
  * page. A method returns null if its argument lies beyond the end of the log, or if it needs a page that was dropped or
  * is damaged.
  */
-import { PAGE_ENTRIES, subtreesBefore, type LogEntry, type LogPage } from './log-page.ts';
-import { consistencySubtrees, inclusionSubtrees, joined, rootOver, type Subtree } from './log-proofs.ts';
+import { ENTRIES_PER_LOG_PAGE, listPrecedingSubtrees, type LogEntry, type LogPage } from './log-page.ts';
+import {
+  listConsistencyProofSubtrees,
+  listInclusionProofSubtrees,
+  hashChildPair,
+  computeRootFromLeaves,
+  type LogSubtree,
+} from './log-proofs.ts';
 
 /** Gives access to the stored pages of a log. */
-export interface LogPages {
-  readonly newest: LogPage;
+export interface LogPageSource {
+  readonly newestPage: LogPage;
   /** The number of the oldest page that has not been dropped. */
-  readonly oldest: number;
+  readonly oldestPageNumber: number;
   /** Reads any retained page other than the newest. Returns null if the page is damaged. */
-  readonly at: (pageNumber: number) => LogPage | null;
+  readonly readOlderPage: (pageNumber: number) => LogPage | null;
 }
 
 export class CommitLog {
-  readonly #pages: LogPages;
+  readonly #pages: LogPageSource;
 
-  constructor(pages: LogPages) {
+  constructor(pages: LogPageSource) {
     this.#pages = pages;
   }
 
@@ -33,22 +39,22 @@ export class CommitLog {
    * log begins a new log, which therefore has a different name.
    */
   get name(): number {
-    return this.#pages.newest.name;
+    return this.#pages.newestPage.logName;
   }
 
   /** The number of commits in the log, including the commits whose pages were dropped. */
   get size(): number {
-    const newestPage = this.#pages.newest;
-    return newestPage.number * PAGE_ENTRIES + newestPage.entries.length;
+    const newestPage = this.#pages.newestPage;
+    return newestPage.number * ENTRIES_PER_LOG_PAGE + newestPage.entries.length;
   }
 
   /** The smallest size for which the retained pages can still provide a root and proofs. */
-  get sizeMin(): number {
-    return this.#pages.oldest * PAGE_ENTRIES + 1;
+  get minAvailableSize(): number {
+    return this.#pages.oldestPageNumber * ENTRIES_PER_LOG_PAGE + 1;
   }
 
   /** Computes the root that the log had when it had this size. */
-  root(size: number): Uint8Array | null {
+  computeRoot(size: number): Uint8Array | null {
     if (!this.#isSizeAvailable(size)) return null;
     return this.#computeSubtreeRoot({ from: 0, to: size });
   }
@@ -56,16 +62,16 @@ export class CommitLog {
   /**
    * Finds the commit that contains the record with this sequence number. Returns the commit and its index in the log.
    */
-  find(sequence: number): (LogEntry & { readonly index: number }) | null {
+  findCommit(sequence: number): (LogEntry & { readonly index: number }) | null {
     // This is a binary search over the page numbers, which skips damaged pages.
-    let lowPageNumber = this.#pages.oldest;
-    let highPageNumber = this.#pages.newest.number;
+    let lowPageNumber = this.#pages.oldestPageNumber;
+    let highPageNumber = this.#pages.newestPage.number;
 
     while (lowPageNumber <= highPageNumber) {
       const middlePageNumber = Math.floor((lowPageNumber + highPageNumber) / 2);
       const page = this.#findFirstIntactPage(middlePageNumber, highPageNumber);
       const entries = page?.entries ?? [];
-      const indexInPage = entries.findLastIndex((entry) => entry.first <= sequence);
+      const indexInPage = entries.findLastIndex((entry) => entry.firstSequence <= sequence);
       const candidate = entries[indexInPage];
 
       if (page === null || candidate === undefined) {
@@ -73,8 +79,8 @@ export class CommitLog {
         continue;
       }
 
-      const containsSequence = sequence < candidate.first + candidate.leaves;
-      if (containsSequence) return { ...candidate, index: page.number * PAGE_ENTRIES + indexInPage };
+      const containsSequence = sequence < candidate.firstSequence + candidate.recordCount;
+      if (containsSequence) return { ...candidate, index: page.number * ENTRIES_PER_LOG_PAGE + indexInPage };
       lowPageNumber = page.number + 1;
     }
     return null;
@@ -85,23 +91,23 @@ export class CommitLog {
    *
    * @returns The 32-byte hashes of the proof, ordered from the leaf towards the root.
    */
-  inclusion(index: number, size: number): readonly Uint8Array[] | null {
+  createInclusionProof(index: number, size: number): readonly Uint8Array[] | null {
     const isAvailable = this.#isSizeAvailable(index + 1) && this.#isSizeAvailable(size);
     if (!isAvailable || index >= size) return null;
 
-    return this.#computeProofHashes(index, inclusionSubtrees(index, size));
+    return this.#computeProofHashes(index, listInclusionProofSubtrees(index, size));
   }
 
   /** Creates the proof that the log grew from `oldSize` to `newSize` only by appending entries. */
-  consistency(oldSize: number, newSize: number): readonly Uint8Array[] | null {
+  createConsistencyProof(oldSize: number, newSize: number): readonly Uint8Array[] | null {
     const isAvailable = this.#isSizeAvailable(oldSize) && this.#isSizeAvailable(newSize);
     if (!isAvailable || oldSize > newSize) return null;
 
-    return this.#computeProofHashes(oldSize - 1, consistencySubtrees(oldSize, newSize));
+    return this.#computeProofHashes(oldSize - 1, listConsistencyProofSubtrees(oldSize, newSize));
   }
 
   #isSizeAvailable(size: number): boolean {
-    return size >= this.sizeMin && size <= this.size;
+    return size >= this.minAvailableSize && size <= this.size;
   }
 
   /**
@@ -110,14 +116,14 @@ export class CommitLog {
    * The pages before the entry's page may have been dropped. The roots of the subtrees that cover those pages are
    * therefore taken from the entry's page, which stores them.
    */
-  #computeProofHashes(entryIndex: number, subtrees: readonly Subtree[]): readonly Uint8Array[] | null {
-    const page = this.#readPage(Math.floor(entryIndex / PAGE_ENTRIES));
+  #computeProofHashes(entryIndex: number, subtrees: readonly LogSubtree[]): readonly Uint8Array[] | null {
+    const page = this.#readPage(Math.floor(entryIndex / ENTRIES_PER_LOG_PAGE));
     if (page === null) return null;
 
-    const precedingSubtrees = subtreesBefore(page.number);
+    const precedingSubtrees = listPrecedingSubtrees(page.number);
     const roots = subtrees.map((subtree) => {
       const storedRootIndex = precedingSubtrees.findIndex((preceding) => preceding.to === subtree.to);
-      const storedRoot = page.before[storedRootIndex];
+      const storedRoot = page.precedingRoots[storedRootIndex];
       return storedRoot ?? this.#computeSubtreeRoot(subtree);
     });
 
@@ -126,23 +132,25 @@ export class CommitLog {
   }
 
   /** Computes the root of a subtree. Only the page with the subtree's last entry has to be read. */
-  #computeSubtreeRoot(subtree: Subtree): Uint8Array | null {
+  #computeSubtreeRoot(subtree: LogSubtree): Uint8Array | null {
     const lastEntryIndex = subtree.to - 1;
-    const page = this.#readPage(Math.floor(lastEntryIndex / PAGE_ENTRIES));
+    const page = this.#readPage(Math.floor(lastEntryIndex / ENTRIES_PER_LOG_PAGE));
     if (page === null) return null;
 
     // The end of the subtree consists of entries of this page.
-    const pageStartIndex = page.number * PAGE_ENTRIES;
+    const pageStartIndex = page.number * ENTRIES_PER_LOG_PAGE;
     const startInPage = Math.max(0, subtree.from - pageStartIndex);
     const endInPage = subtree.to - pageStartIndex;
     const leafHashes = page.entries.slice(startInPage, endInPage).map((entry) => entry.hash);
 
     // The rest consists of preceding subtrees, whose roots the page stores. Those that start too early are left out.
-    const excludedSubtrees = subtreesBefore(page.number).filter((preceding) => preceding.from < subtree.from);
-    const includedRoots = page.before.slice(excludedSubtrees.length);
+    const excludedSubtrees = listPrecedingSubtrees(page.number).filter(
+      (preceding) => preceding.from < subtree.from,
+    );
+    const includedRoots = page.precedingRoots.slice(excludedSubtrees.length);
 
-    let root = rootOver(leafHashes);
-    for (const leftRoot of includedRoots.toReversed()) root = joined(leftRoot, root);
+    let root = computeRootFromLeaves(leafHashes);
+    for (const leftRoot of includedRoots.toReversed()) root = hashChildPair(leftRoot, root);
     return root;
   }
 
@@ -156,7 +164,7 @@ export class CommitLog {
   }
 
   #readPage(pageNumber: number): LogPage | null {
-    const { newest, at } = this.#pages;
-    return pageNumber === newest.number ? newest : at(pageNumber);
+    const { newestPage, readOlderPage } = this.#pages;
+    return pageNumber === newestPage.number ? newestPage : readOlderPage(pageNumber);
   }
 }

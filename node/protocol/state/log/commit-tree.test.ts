@@ -3,19 +3,22 @@ import fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import {
   HASH_BYTES,
-  lackingIn,
-  lackingOfRun,
-  LEAVES_MAX,
-  PartialTree,
-  pathLength,
-  rootFrom,
+  listMissingHashes,
+  countMissingHashes,
+  MAX_COMMIT_RECORDS,
+  PartialCommitTree,
+  countPathHashes,
+  computeRootFromPath,
 } from './commit-tree.ts';
 
 const ids = Array.from(
-  { length: LEAVES_MAX },
+  { length: MAX_COMMIT_RECORDS },
   (_, i) => sha(Buffer.from([i >> 8, i & 0xff])).toString('hex') as RecordId,
 );
-const sizes = fc.oneof(fc.integer({ min: 1, max: 40 }), fc.constantFrom(255, 256, 257, 511, LEAVES_MAX));
+const sizes = fc.oneof(
+  fc.integer({ min: 1, max: 40 }),
+  fc.constantFrom(255, 256, 257, 511, MAX_COMMIT_RECORDS),
+);
 /** A tree, and some of its leaves in ascending order. */
 const someOf = sizes.chain((leaves) =>
   fc.record({
@@ -28,7 +31,7 @@ const someOf = sizes.chain((leaves) =>
 
 describe('the tree of a commit', () => {
   it('has the root that RFC 6962 defines, also from each leaf and its path', () => {
-    for (const leaves of [1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 31, 33, 500, LEAVES_MAX]) {
+    for (const leaves of [1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 31, 33, 500, MAX_COMMIT_RECORDS]) {
       const tree = treeOf(leaves);
       const root = mth(ids.slice(0, leaves));
       expect(Buffer.from(tree.root)).toEqual(root);
@@ -37,7 +40,7 @@ describe('the tree of a commit', () => {
       )) {
         const path = pathOf(tree.tree, leaves, index);
         expect(path.length).toBeLessThanOrEqual(9 * HASH_BYTES);
-        expect(Buffer.from(rootFrom(ids[index] as RecordId, leaves, index, path))).toEqual(root);
+        expect(Buffer.from(computeRootFromPath(ids[index] as RecordId, leaves, index, path))).toEqual(root);
       }
     }
   });
@@ -47,11 +50,11 @@ describe('the tree of a commit', () => {
       fc.property(someOf, ({ leaves, there }) => {
         const { tree, root } = treeOf(leaves);
         const paths = there.map((index) => ({ index, path: pathOf(tree, leaves, index) }));
-        const lacking = lackingIn(leaves, paths);
+        const lacking = listMissingHashes(leaves, paths);
         const given = lacking.values();
-        const partial = new PartialTree(leaves);
-        for (const index of there) partial.add(index, ids[index] as RecordId);
-        const joined = partial.join(() => {
+        const partial = new PartialCommitTree(leaves);
+        for (const index of there) partial.addLeaf(index, ids[index] as RecordId);
+        const joined = partial.computeRoot(() => {
           const { value } = given.next();
           if (value === undefined) throw new Error('asks for more');
           return value;
@@ -69,24 +72,24 @@ describe('the tree of a commit', () => {
         const [from, to] = [one % leaves, other % leaves].toSorted((a, b) => a - b) as [number, number];
         const { tree } = treeOf(leaves);
         const run = Array.from({ length: to - from + 1 }, (_, i) => from + i);
-        const lacking = lackingIn(
+        const lacking = listMissingHashes(
           leaves,
           run.map((index) => ({ index, path: pathOf(tree, leaves, index) })),
         );
-        expect(lackingOfRun(leaves, from, to)).toBe(lacking.length);
+        expect(countMissingHashes(leaves, from, to)).toBe(lacking.length);
       }),
     );
   });
 });
 
-function treeOf(leaves: number): { readonly tree: PartialTree; readonly root: Uint8Array } {
-  const tree = new PartialTree(leaves);
-  for (let index = 0; index < leaves; index += 1) tree.add(index, ids[index] as RecordId);
-  return { tree, root: tree.join() };
+function treeOf(leaves: number): { readonly tree: PartialCommitTree; readonly root: Uint8Array } {
+  const tree = new PartialCommitTree(leaves);
+  for (let index = 0; index < leaves; index += 1) tree.addLeaf(index, ids[index] as RecordId);
+  return { tree, root: tree.computeRoot() };
 }
 
-function pathOf(tree: PartialTree, leaves: number, index: number): Uint8Array {
-  const path = new Uint8Array(pathLength(leaves, index) * HASH_BYTES);
+function pathOf(tree: PartialCommitTree, leaves: number, index: number): Uint8Array {
+  const path = new Uint8Array(countPathHashes(leaves, index) * HASH_BYTES);
   expect(tree.writePath(index, path, 0)).toBe(path.length);
   return path;
 }

@@ -18,15 +18,15 @@
  * hashes at all if it has the whole commit.
  */
 import type { RecordId } from '../../ids.ts';
-import { copyDigest, HASH_BYTES, sha256, writeDigest } from '../memory/hash-words.ts';
+import { copyDigest, HASH_BYTES, computeSha256, writeDigest } from '../memory/digest-buffers.ts';
 
 export { HASH_BYTES };
 
 /** The maximum number of records in a commit. It limits a path to nine hashes. */
-export const LEAVES_MAX = 512;
+export const MAX_COMMIT_RECORDS = 512;
 /** The number of levels in the largest tree, including the leaves and the root. */
 const MAX_LEVELS = 10;
-const MAX_NODES = computeMaxNodeCount(LEAVES_MAX);
+const MAX_NODES = computeMaxNodeCount(MAX_COMMIT_RECORDS);
 
 // The input of a hash consists of a prefix byte, followed by either a record's id or the hashes of two children.
 const INNER_NODE_PREFIX = 1;
@@ -79,7 +79,7 @@ export function getParentLevelWidth(levelWidth: number): number {
 }
 
 /** Returns the number of hashes in the path of a leaf. */
-export function pathLength(leafCount: number, leafIndex: number): number {
+export function countPathHashes(leafCount: number, leafIndex: number): number {
   let hashCount = 0;
   let indexInLevel = leafIndex;
   for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
@@ -95,7 +95,12 @@ export function pathLength(leafCount: number, leafIndex: number): number {
  * @param path The concatenated hashes of the path, ordered from the leaf towards the root.
  * @returns A shared buffer, which the next call overwrites.
  */
-export function rootFrom(id: RecordId, leafCount: number, leafIndex: number, path: Uint8Array): Uint8Array {
+export function computeRootFromPath(
+  id: RecordId,
+  leafCount: number,
+  leafIndex: number,
+  path: Uint8Array,
+): Uint8Array {
   const currentHash = pathResultBuffer;
   writeLeafHash(id, currentHash, 0);
 
@@ -109,7 +114,7 @@ export function rootFrom(id: RecordId, leafCount: number, leafIndex: number, pat
       const isRightChild = indexInLevel % 2 === 1;
       currentHash.copy(innerNodeHashInput, isRightChild ? RIGHT_CHILD_OFFSET : LEFT_CHILD_OFFSET);
       innerNodeHashInput.set(siblingHash, isRightChild ? LEFT_CHILD_OFFSET : RIGHT_CHILD_OFFSET);
-      writeDigest(sha256(innerNodeHashInput), currentHash, 0);
+      writeDigest(computeSha256(innerNodeHashInput), currentHash, 0);
     }
     indexInLevel = getParentIndex(indexInLevel);
   }
@@ -117,7 +122,7 @@ export function rootFrom(id: RecordId, leafCount: number, leafIndex: number, pat
 }
 
 /** A record's position in the tree of its commit, and its path. */
-export interface Leaf {
+export interface LeafWithPath {
   readonly index: number;
   /** The concatenated hashes of the path, ordered from the leaf towards the root. */
   readonly path: Uint8Array;
@@ -137,7 +142,10 @@ interface ComputableNode {
  * @param leafCount The number of leaves in the whole tree.
  * @param presentLeaves The leaves that are present, sorted by index.
  */
-export function lackingIn(leafCount: number, presentLeaves: readonly Leaf[]): readonly Uint8Array[] {
+export function listMissingHashes(
+  leafCount: number,
+  presentLeaves: readonly LeafWithPath[],
+): readonly Uint8Array[] {
   const missingHashes: Uint8Array[] = [];
   if (presentLeaves.length === leafCount) return missingHashes;
 
@@ -172,7 +180,7 @@ export function lackingIn(leafCount: number, presentLeaves: readonly Leaf[]): re
  * Counts the hashes that `listMissingHashes` returns if the present leaves are all the leaves from `firstLeafIndex` up
  * to and including `lastLeafIndex`.
  */
-export function lackingOfRun(leafCount: number, firstLeafIndex: number, lastLeafIndex: number): number {
+export function countMissingHashes(leafCount: number, firstLeafIndex: number, lastLeafIndex: number): number {
   let missingCount = 0;
   let firstIndex = firstLeafIndex;
   let lastIndex = lastLeafIndex;
@@ -196,7 +204,7 @@ export function lackingOfRun(leafCount: number, firstLeafIndex: number, lastLeaf
  *
  * All instances share the same memory, so creating an instance invalidates the previous instance.
  */
-export class PartialTree {
+export class PartialCommitTree {
   readonly #leafCount: number;
 
   /** @param leafCount The number of leaves in the whole tree. */
@@ -205,15 +213,15 @@ export class PartialTree {
     computedNodeFlags.fill(0, 0, computeMaxNodeCount(leafCount));
   }
 
-  add(leafIndex: number, id: RecordId): void {
+  addLeaf(leafIndex: number, id: RecordId): void {
     writeLeafHash(id, nodeHashes, leafIndex * HASH_BYTES);
     computedNodeFlags[leafIndex] = 1;
   }
 
   /** Works like `addLeaf`, but reads the 32 bytes of the record's id from `source`. */
-  addIn(leafIndex: number, source: Buffer, idOffset: number): void {
+  addLeafFromBytes(leafIndex: number, source: Buffer, idOffset: number): void {
     copyDigest(source, idOffset, leafHashInput, ID_OFFSET);
-    writeDigest(sha256(leafHashInput), nodeHashes, leafIndex * HASH_BYTES);
+    writeDigest(computeSha256(leafHashInput), nodeHashes, leafIndex * HASH_BYTES);
     computedNodeFlags[leafIndex] = 1;
   }
 
@@ -223,7 +231,7 @@ export class PartialTree {
    * @param readMissingHash Supplies the next 32-byte hash that cannot be computed from the added leaves. These hashes
    *   are requested level by level, from left to right. The argument may be omitted if all leaves were added.
    */
-  join(readMissingHash: () => Uint8Array = throwMissingLeafError): Uint8Array {
+  computeRoot(readMissingHash: () => Uint8Array = throwMissingLeafError): Uint8Array {
     let levelStart = 0;
     for (let levelWidth = this.#leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
       for (let leftIndex = 0; leftIndex < levelWidth; leftIndex += 2) {
@@ -290,7 +298,7 @@ export class PartialTree {
 
     innerNodeHashInput.set(getNodeHash(leftNode), LEFT_CHILD_OFFSET);
     innerNodeHashInput.set(getNodeHash(rightNode), RIGHT_CHILD_OFFSET);
-    writeDigest(sha256(innerNodeHashInput), nodeHashes, parentNode * HASH_BYTES);
+    writeDigest(computeSha256(innerNodeHashInput), nodeHashes, parentNode * HASH_BYTES);
   }
 }
 
@@ -317,5 +325,5 @@ function getNodeHash(node: number): Uint8Array {
 
 function writeLeafHash(id: RecordId, target: Buffer, offset: number): void {
   leafHashInput.write(id, ID_OFFSET, 'hex');
-  writeDigest(sha256(leafHashInput), target, offset);
+  writeDigest(computeSha256(leafHashInput), target, offset);
 }

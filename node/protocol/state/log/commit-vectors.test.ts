@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
-import { hashOfStatement } from './commit.ts';
-import { decodeRecord, signedOf, verifyRecord, type SignedRecord } from '../record.ts';
+import { hashCommitStatement } from './commit.ts';
+import { decodeRecord, getSignedStatement, verifyRecord, type SignedRecord } from '../record.ts';
 
 interface CommitVector {
   /** hex, as everything else: what the author signed, its signature, and what the next commit names as `previous` */
@@ -40,7 +40,7 @@ it('the vectors of commits are kept to', () => {
 function vectorOf(commit: readonly SignedRecord[]): CommitVector {
   const [first] = commit;
   if (first === undefined) throw new Error('a commit without records');
-  const { message, signature } = signedOf(first);
+  const { message, signature } = getSignedStatement(first);
   const all = commit.map((_, index) => index);
   const chosen = [all, all.slice(-1), all.filter((index) => index % 5 === 1)].filter(
     (some) => some.length > 0,
@@ -48,7 +48,7 @@ function vectorOf(commit: readonly SignedRecord[]): CommitVector {
   return {
     statement: hexOf(message),
     signature: hexOf(signature),
-    hash: hexOf(hashOfStatement(message)),
+    hash: hexOf(hashCommitStatement(message)),
     records: commit.map(({ bytes }) => hexOf(bytes)),
     messages: chosen.map((some) => {
       const writer = new ByteWriter(BYTES_MAX);

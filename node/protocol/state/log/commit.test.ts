@@ -1,12 +1,12 @@
 /** What an author signs, and what a liar can make of it. */
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { CodecError } from '../../codec.ts';
-import { hashOfStatement } from './commit.ts';
+import { hashCommitStatement } from './commit.ts';
 import {
-  bodyBytesOf,
+  computeBodyLength,
   decodeRecord,
-  sealOf,
-  signedOf,
+  readRecordSeal,
+  getSignedStatement,
   verifyRecord,
   type SignedRecord,
   type VerifiedRecord,
@@ -22,13 +22,13 @@ describe('a commit', () => {
     for (const { bytes } of commits.flat()) expect(verifyRecord(decodeRecord(bytes))).not.toBeNull();
     for (const commit of commits)
       expect(
-        new Set(commit.map((record) => Buffer.from(signedOf(record).message).toString('hex'))).size,
+        new Set(commit.map((record) => Buffer.from(getSignedStatement(record).message).toString('hex'))).size,
       ).toBe(1);
   });
 
   it('names the one before it', () => {
-    const previous = commits.map(([first]) => first && sealOf(first).previous);
-    const heads = commits.map(([first]) => first && hashOfStatement(signedOf(first).message));
+    const previous = commits.map(([first]) => first && readRecordSeal(first).previousHash);
+    const heads = commits.map(([first]) => first && hashCommitStatement(getSignedStatement(first).message));
     expect(previous.map(hexOf)).toEqual([new Uint8Array(32), ...heads.slice(0, 2)].map(hexOf));
   });
 });
@@ -81,7 +81,7 @@ function changed(
   change: (byte: number) => number,
 ): SignedRecord {
   const bytes = Uint8Array.from(record?.bytes ?? []);
-  const place = bodyBytesOf(bytes) + at;
+  const place = computeBodyLength(bytes) + at;
   bytes[place] = change(bytes[place] ?? 0);
   return decodeRecord(bytes);
 }
@@ -94,8 +94,8 @@ function spliced(
   to: number,
 ): SignedRecord {
   const bytes = Uint8Array.from(record?.bytes ?? []);
-  const taken = other?.bytes.subarray(bodyBytesOf(other.bytes)).subarray(from, to) ?? [];
-  bytes.set(taken, bodyBytesOf(bytes) + from);
+  const taken = other?.bytes.subarray(computeBodyLength(other.bytes)).subarray(from, to) ?? [];
+  bytes.set(taken, computeBodyLength(bytes) + from);
   return decodeRecord(bytes);
 }
 
@@ -105,7 +105,7 @@ function sealedAs(record: VerifiedRecord | undefined, other: VerifiedRecord | un
     Uint8Array,
   ];
   return decodeRecord(
-    Buffer.concat([bytes.subarray(0, bodyBytesOf(bytes)), seal.subarray(bodyBytesOf(seal))]),
+    Buffer.concat([bytes.subarray(0, computeBodyLength(bytes)), seal.subarray(computeBodyLength(seal))]),
   );
 }
 

@@ -31,17 +31,17 @@
  */
 import { hash } from 'node:crypto';
 import { ByteReader, CodecError } from '../../codec.ts';
-import { PUBLIC_KEY_BYTES, publicKeyOf, type NodeId, type RecordId } from '../../ids.ts';
-import { HASH_BYTES, LEAVES_MAX, pathLength, rootFrom } from './commit-tree.ts';
-import { areEqual } from '../memory/hash-words.ts';
+import { PUBLIC_KEY_BYTES, toPublicKey, type NodeId, type RecordId } from '../../ids.ts';
+import { HASH_BYTES, MAX_COMMIT_RECORDS, countPathHashes, computeRootFromPath } from './commit-tree.ts';
+import { areByteRangesEqual } from '../memory/digest-buffers.ts';
 import { SIGNATURE_BYTES } from '../signature.ts';
 
 /** The fields of a seal that are the same for all records of a commit. */
-export interface CommitHead {
+export interface CommitHeader {
   /** The number of records in the commit. */
-  readonly leaves: number;
+  readonly leafCount: number;
   /** The 32-byte hash of the author's previous commit. */
-  readonly previous: Uint8Array;
+  readonly previousHash: Uint8Array;
   readonly signature: Uint8Array;
 }
 
@@ -74,13 +74,13 @@ export const SEAL_INDEX_OFFSET = LEAF_COUNT_BYTES;
 export const SEAL_PREVIOUS_HASH_OFFSET = SEAL_INDEX_OFFSET + INDEX_BYTES;
 const SEAL_SIGNATURE_OFFSET = SEAL_PREVIOUS_HASH_OFFSET + HASH_BYTES;
 /** The length of a seal without its path. */
-export const SEAL_HEAD_BYTES = SEAL_SIGNATURE_OFFSET + SIGNATURE_BYTES;
-const MAX_PATH_HASHES = Math.ceil(Math.log2(LEAVES_MAX));
-export const SEAL_BYTES_MAX = SEAL_HEAD_BYTES + MAX_PATH_HASHES * HASH_BYTES;
+export const SEAL_HEADER_BYTES = SEAL_SIGNATURE_OFFSET + SIGNATURE_BYTES;
+const MAX_PATH_HASHES = Math.ceil(Math.log2(MAX_COMMIT_RECORDS));
+export const MAX_SEAL_BYTES = SEAL_HEADER_BYTES + MAX_PATH_HASHES * HASH_BYTES;
 
 /** Returns the length of the seal of the record at this index of a commit. */
-export function sealBytes(leafCount: number, index: number): number {
-  return SEAL_HEAD_BYTES + pathLength(leafCount, index) * HASH_BYTES;
+export function computeSealBytes(leafCount: number, index: number): number {
+  return SEAL_HEADER_BYTES + countPathHashes(leafCount, index) * HASH_BYTES;
 }
 
 /**
@@ -88,21 +88,26 @@ export function sealBytes(leafCount: number, index: number): number {
  *
  * @returns The offset at which the caller must write the path.
  */
-export function writeSealHead(commit: CommitHead, index: number, target: Uint8Array, offset: number): number {
-  writeUint16(target, offset, commit.leaves);
+export function writeSealHeader(
+  commit: CommitHeader,
+  index: number,
+  target: Uint8Array,
+  offset: number,
+): number {
+  writeUint16(target, offset, commit.leafCount);
   writeUint16(target, offset + SEAL_INDEX_OFFSET, index);
-  target.set(commit.previous, offset + SEAL_PREVIOUS_HASH_OFFSET);
+  target.set(commit.previousHash, offset + SEAL_PREVIOUS_HASH_OFFSET);
   target.set(commit.signature, offset + SEAL_SIGNATURE_OFFSET);
-  return offset + SEAL_HEAD_BYTES;
+  return offset + SEAL_HEADER_BYTES;
 }
 
 /**
  * Reads a seal without copying it. The views of its byte fields are created on demand, because they are never needed
  * for most records of a message.
  */
-export class Seal implements CommitHead {
+export class Seal implements CommitHeader {
   /** The number of records in the commit. */
-  readonly leaves: number;
+  readonly leafCount: number;
   /** The position of the record in its commit. */
   readonly index: number;
   readonly #bytes: Uint8Array;
@@ -115,19 +120,19 @@ export class Seal implements CommitHead {
    */
   constructor(bytes: Uint8Array, offset: number, sequence: number) {
     const length = bytes.length - offset;
-    if (length < SEAL_HEAD_BYTES) throw new CodecError(`seal of ${length} bytes`);
+    if (length < SEAL_HEADER_BYTES) throw new CodecError(`seal of ${length} bytes`);
 
-    this.leaves = readUint16(bytes, offset);
+    this.leafCount = readUint16(bytes, offset);
     this.index = readUint16(bytes, offset + SEAL_INDEX_OFFSET);
     this.#bytes = bytes;
     this.#offset = offset;
 
-    checkPlace(this.leaves, this.index, sequence);
-    const expectedLength = sealBytes(this.leaves, this.index);
+    checkPositionInCommit(this.leafCount, this.index, sequence);
+    const expectedLength = computeSealBytes(this.leafCount, this.index);
     if (length !== expectedLength) throw new CodecError(`seal of ${length} bytes`);
   }
 
-  get previous(): Uint8Array {
+  get previousHash(): Uint8Array {
     return this.#bytes.subarray(
       this.#offset + SEAL_PREVIOUS_HASH_OFFSET,
       this.#offset + SEAL_SIGNATURE_OFFSET,
@@ -135,22 +140,22 @@ export class Seal implements CommitHead {
   }
 
   get signature(): Uint8Array {
-    return this.#bytes.subarray(this.#offset + SEAL_SIGNATURE_OFFSET, this.#offset + SEAL_HEAD_BYTES);
+    return this.#bytes.subarray(this.#offset + SEAL_SIGNATURE_OFFSET, this.#offset + SEAL_HEADER_BYTES);
   }
 
   get path(): Uint8Array {
-    return this.#bytes.subarray(this.#offset + SEAL_HEAD_BYTES);
+    return this.#bytes.subarray(this.#offset + SEAL_HEADER_BYTES);
   }
 
   /** Returns whether the other seal has the same leaf count, previous hash and signature. */
-  hasHeadOf(other: Seal): boolean {
-    if (this.leaves !== other.leaves) return false;
+  hasSameCommitHeader(other: Seal): boolean {
+    if (this.leafCount !== other.leafCount) return false;
 
     // The previous hash and the signature are adjacent, so they are compared as one range of bytes.
-    const rangeBytes = SEAL_HEAD_BYTES - SEAL_PREVIOUS_HASH_OFFSET;
+    const rangeBytes = SEAL_HEADER_BYTES - SEAL_PREVIOUS_HASH_OFFSET;
     const rangeStart = this.#offset + SEAL_PREVIOUS_HASH_OFFSET;
     const otherRangeStart = other.#offset + SEAL_PREVIOUS_HASH_OFFSET;
-    return areEqual(this.#bytes, rangeStart, other.#bytes, otherRangeStart, rangeBytes);
+    return areByteRangesEqual(this.#bytes, rangeStart, other.#bytes, otherRangeStart, rangeBytes);
   }
 }
 
@@ -159,8 +164,8 @@ export class Seal implements CommitHead {
  *
  * @throws CodecError if that is impossible.
  */
-export function checkPlace(leafCount: number, index: number, sequence: number): void {
-  if (leafCount < 1 || leafCount > LEAVES_MAX) throw new CodecError(`commit of ${leafCount} records`);
+export function checkPositionInCommit(leafCount: number, index: number, sequence: number): void {
+  if (leafCount < 1 || leafCount > MAX_COMMIT_RECORDS) throw new CodecError(`commit of ${leafCount} records`);
   if (index >= leafCount) throw new CodecError(`record ${index} of a commit of ${leafCount}`);
 
   const firstSequence = sequence - index;
@@ -170,15 +175,20 @@ export function checkPlace(leafCount: number, index: number, sequence: number): 
 }
 
 /** Rebuilds the statement that the author must have signed if this seal belongs to the record with this id. */
-export function statementFrom(author: NodeId, sequence: number, id: RecordId, seal: Seal): Uint8Array {
-  const { leaves, index, previous, path } = seal;
-  const root = rootFrom(id, leaves, index, path);
+export function rebuildCommitStatement(
+  author: NodeId,
+  sequence: number,
+  id: RecordId,
+  seal: Seal,
+): Uint8Array {
+  const { leafCount, index, previousHash, path } = seal;
+  const root = computeRootFromPath(id, leafCount, index, path);
   const firstSequence = sequence - index;
-  return statementOf(publicKeyOf(author), firstSequence, leaves, previous, root);
+  return encodeCommitStatement(toPublicKey(author), firstSequence, leafCount, previousHash, root);
 }
 
 /** Returns the bytes that an author signs for a commit. */
-export function statementOf(
+export function encodeCommitStatement(
   authorPublicKey: Uint8Array,
   firstSequence: number,
   leafCount: number,
@@ -203,13 +213,13 @@ export function statementOf(
 }
 
 /** Decodes a complete statement. The prefix is not checked, so use `isCommitStatement` first for untrusted bytes. */
-export function readStatement(statement: Uint8Array): CommitStatementFields {
+export function decodeCommitStatement(statement: Uint8Array): CommitStatementFields {
   const reader = new ByteReader(statement.subarray(COMMIT_DOMAIN.length));
   return {
-    authorPublicKey: reader.bytes(PUBLIC_KEY_BYTES),
-    firstSequence: reader.u64(),
-    leafCount: reader.u16(),
-    previousHash: reader.bytes(HASH_BYTES),
+    authorPublicKey: reader.readBytes(PUBLIC_KEY_BYTES),
+    firstSequence: reader.readU64(),
+    leafCount: reader.readU16(),
+    previousHash: reader.readBytes(HASH_BYTES),
   };
 }
 
@@ -218,12 +228,12 @@ export function readStatement(statement: Uint8Array): CommitStatementFields {
  *
  * @param signedCommit An object whose `message` is the commit's statement.
  */
-export function sharedBy(signedCommit: { readonly message: Uint8Array }): number {
+export function getCommitRecordCount(signedCommit: { readonly message: Uint8Array }): number {
   return readUint16(signedCommit.message, STATEMENT_LEAF_COUNT_OFFSET);
 }
 
 /** Returns whether the message has the length and the prefix of a statement. */
-export function isStatement(message: Uint8Array): boolean {
+export function isCommitStatement(message: Uint8Array): boolean {
   if (message.length !== STATEMENT_BYTES) return false;
   return COMMIT_DOMAIN.every((byte, offset) => message[offset] === byte);
 }
@@ -232,7 +242,7 @@ export function isStatement(message: Uint8Array): boolean {
  * Computes the 32-byte hash that identifies a commit. The author's next commit includes it as its previous hash. It is
  * also the commit's leaf hash in the author's RFC 6962 log (commit-log.ts).
  */
-export function hashOfStatement(statement: Uint8Array): Uint8Array {
+export function hashCommitStatement(statement: Uint8Array): Uint8Array {
   const hashInput = Buffer.concat([LEAF_HASH_PREFIX, statement]);
   const hashHex = hash('sha256', hashInput, 'hex');
   return Buffer.from(hashHex, 'hex');

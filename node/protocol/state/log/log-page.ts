@@ -15,10 +15,10 @@
  */
 import { ByteReader, ByteWriter, CodecError } from '../../codec.ts';
 import { HASH_BYTES } from './commit-tree.ts';
-import { joined, rootOver, type Subtree } from './log-proofs.ts';
+import { hashChildPair, computeRootFromLeaves, type LogSubtree } from './log-proofs.ts';
 
 /** This must be a power of two. With 64 entries, an encoded page fits into one page of the LMDB database. */
-export const PAGE_ENTRIES = 64;
+export const ENTRIES_PER_LOG_PAGE = 64;
 
 const U64_BYTES = 8;
 const U16_BYTES = 2;
@@ -26,14 +26,15 @@ const PAGE_HEADER_BYTES = 2 * U64_BYTES;
 const ENTRY_BYTES = U64_BYTES + U16_BYTES + HASH_BYTES;
 /** A page number has at most 47 bits, and a page has one preceding root for each set bit. */
 const MAX_PRECEDING_ROOTS = 47;
-const MAX_PAGE_BYTES = PAGE_HEADER_BYTES + MAX_PRECEDING_ROOTS * HASH_BYTES + PAGE_ENTRIES * ENTRY_BYTES;
+const MAX_PAGE_BYTES =
+  PAGE_HEADER_BYTES + MAX_PRECEDING_ROOTS * HASH_BYTES + ENTRIES_PER_LOG_PAGE * ENTRY_BYTES;
 
 /** Describes one commit in its author's log. */
 export interface LogEntry {
   /** The sequence number of the commit's first record. */
-  readonly first: number;
+  readonly firstSequence: number;
   /** The number of records in the commit. */
-  readonly leaves: number;
+  readonly recordCount: number;
   /** The commit's 32-byte leaf hash in the log, as computed by `hashCommitStatement`. */
   readonly hash: Uint8Array;
 }
@@ -41,10 +42,10 @@ export interface LogEntry {
 /** A decoded page. It contains everything that is needed to compute the root of the log up to the end of the page. */
 export interface LogPage {
   /** The name of the log to which the page belongs. */
-  readonly name: number;
+  readonly logName: number;
   readonly number: number;
   /** The roots of the subtrees that `listPrecedingSubtrees` returns for this page. */
-  readonly before: readonly Uint8Array[];
+  readonly precedingRoots: readonly Uint8Array[];
   /** Between 1 and 64 consecutive commits, sorted by sequence number. */
   readonly entries: readonly LogEntry[];
 }
@@ -53,10 +54,10 @@ export interface LogPage {
  * Lists the complete subtrees that together cover all entries before a page, largest first. There is one subtree for
  * each set bit of the page number. For example, page 5 (binary 101) is preceded by subtrees of 4 pages and of 1 page.
  */
-export function subtreesBefore(pageNumber: number): readonly Subtree[] {
-  const subtrees: Subtree[] = [];
-  let subtreeEnd = pageNumber * PAGE_ENTRIES;
-  let subtreeSize = PAGE_ENTRIES;
+export function listPrecedingSubtrees(pageNumber: number): readonly LogSubtree[] {
+  const subtrees: LogSubtree[] = [];
+  let subtreeEnd = pageNumber * ENTRIES_PER_LOG_PAGE;
+  let subtreeSize = ENTRIES_PER_LOG_PAGE;
 
   for (let remainingBits = pageNumber; remainingBits > 0; remainingBits = Math.floor(remainingBits / 2)) {
     const isBitSet = remainingBits % 2 !== 0;
@@ -77,16 +78,24 @@ export function subtreesBefore(pageNumber: number): readonly Subtree[] {
  * @returns The pages to store, which are the updated newest page and any new pages after it. The list is empty if the
  *   log is still empty.
  */
-export function appended(newestPage: LogPage | null, entries: readonly LogEntry[]): readonly LogPage[] {
+export function appendLogEntries(
+  newestPage: LogPage | null,
+  entries: readonly LogEntry[],
+): readonly LogPage[] {
   const newEntries = filterNewEntries(newestPage, entries);
   const [firstNewEntry] = newEntries;
   if (firstNewEntry === undefined) return newestPage === null ? [] : [newestPage];
 
   const pages: LogPage[] = [];
-  let page = newestPage ?? { name: firstNewEntry.first, number: 0, before: [], entries: [] };
+  let page = newestPage ?? {
+    logName: firstNewEntry.firstSequence,
+    number: 0,
+    precedingRoots: [],
+    entries: [],
+  };
   let appendedCount = 0;
   for (;;) {
-    const freeEntryCount = PAGE_ENTRIES - page.entries.length;
+    const freeEntryCount = ENTRIES_PER_LOG_PAGE - page.entries.length;
     const entriesForPage = newEntries.slice(appendedCount, appendedCount + freeEntryCount);
     const updatedPage = { ...page, entries: [...page.entries, ...entriesForPage] };
     pages.push(updatedPage);
@@ -99,13 +108,13 @@ export function appended(newestPage: LogPage | null, entries: readonly LogEntry[
 
 export function encodePage(page: LogPage): Uint8Array {
   const writer = new ByteWriter(MAX_PAGE_BYTES);
-  writer.u64(page.name);
-  writer.u64(page.number);
-  for (const root of page.before) writer.bytes(root);
+  writer.writeU64(page.logName);
+  writer.writeU64(page.number);
+  for (const root of page.precedingRoots) writer.writeBytes(root);
   for (const entry of page.entries) {
-    writer.u64(entry.first);
-    writer.u16(entry.leaves);
-    writer.bytes(entry.hash);
+    writer.writeU64(entry.firstSequence);
+    writer.writeU16(entry.recordCount);
+    writer.writeBytes(entry.hash);
   }
   return writer.finish();
 }
@@ -117,20 +126,24 @@ export function encodePage(page: LogPage): Uint8Array {
  */
 export function decodePage(bytes: Uint8Array): LogPage {
   const reader = new ByteReader(bytes);
-  const logName = reader.u64();
-  const pageNumber = reader.u64();
-  const precedingRoots = subtreesBefore(pageNumber).map(() => reader.bytes(HASH_BYTES));
+  const logName = reader.readU64();
+  const pageNumber = reader.readU64();
+  const precedingRoots = listPrecedingSubtrees(pageNumber).map(() => reader.readBytes(HASH_BYTES));
 
-  const entryCount = reader.remaining / ENTRY_BYTES;
-  const isValidCount = Number.isInteger(entryCount) && entryCount >= 1 && entryCount <= PAGE_ENTRIES;
+  const entryCount = reader.remainingBytes / ENTRY_BYTES;
+  const isValidCount = Number.isInteger(entryCount) && entryCount >= 1 && entryCount <= ENTRIES_PER_LOG_PAGE;
   if (!isValidCount) throw new CodecError(`log page of ${bytes.length} bytes`);
 
   const entries = Array.from({ length: entryCount }, () => readEntry(reader));
-  return { name: logName, number: pageNumber, before: precedingRoots, entries };
+  return { logName, number: pageNumber, precedingRoots, entries };
 }
 
 function readEntry(reader: ByteReader): LogEntry {
-  return { first: reader.u64(), leaves: reader.u16(), hash: reader.bytes(HASH_BYTES) };
+  return {
+    firstSequence: reader.readU64(),
+    recordCount: reader.readU16(),
+    hash: reader.readBytes(HASH_BYTES),
+  };
 }
 
 /**
@@ -139,12 +152,12 @@ function readEntry(reader: ByteReader): LogEntry {
  */
 function filterNewEntries(newestPage: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
   const newEntries: LogEntry[] = [];
-  let lastEntryStart = newestPage?.entries.at(-1)?.first ?? 0;
+  let lastEntryStart = newestPage?.entries.at(-1)?.firstSequence ?? 0;
 
   for (const entry of entries) {
-    if (entry.first > lastEntryStart) {
+    if (entry.firstSequence > lastEntryStart) {
       newEntries.push(entry);
-      lastEntryStart = entry.first;
+      lastEntryStart = entry.firstSequence;
     }
   }
   return newEntries;
@@ -152,8 +165,8 @@ function filterNewEntries(newestPage: LogPage | null, entries: readonly LogEntry
 
 /** Creates the empty page that follows a full page. */
 function createNextPage(fullPage: LogPage): LogPage {
-  const precedingRoots = [...fullPage.before];
-  let newRoot = rootOver(fullPage.entries.map((entry) => entry.hash));
+  const precedingRoots = [...fullPage.precedingRoots];
+  let newRoot = computeRootFromLeaves(fullPage.entries.map((entry) => entry.hash));
 
   // Two subtrees of the same size merge into one, like a carry in binary addition. This happens once for each trailing
   // 1 bit of the full page's number.
@@ -163,9 +176,9 @@ function createNextPage(fullPage: LogPage): LogPage {
     remainingBits = (remainingBits - 1) / 2
   ) {
     const leftRoot = precedingRoots.pop() as Uint8Array;
-    newRoot = joined(leftRoot, newRoot);
+    newRoot = hashChildPair(leftRoot, newRoot);
   }
   precedingRoots.push(newRoot);
 
-  return { name: fullPage.name, number: fullPage.number + 1, before: precedingRoots, entries: [] };
+  return { logName: fullPage.logName, number: fullPage.number + 1, precedingRoots, entries: [] };
 }

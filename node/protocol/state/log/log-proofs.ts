@@ -12,7 +12,7 @@
 import { hash } from 'node:crypto';
 
 /** A subtree, identified by the range of entries that it covers. */
-export interface Subtree {
+export interface LogSubtree {
   /** The index of the first entry. */
   readonly from: number;
   /** The index after the last entry. */
@@ -30,33 +30,33 @@ export interface TreeHead {
 /** The result of walking down from the root of a log. */
 interface Descent {
   /** The siblings of the subtrees that the walk entered, ordered from the bottom to the top. */
-  readonly siblings: readonly Subtree[];
-  readonly finalSubtree: Subtree;
+  readonly siblings: readonly LogSubtree[];
+  readonly finalSubtree: LogSubtree;
 }
 
 const INNER_NODE_PREFIX = Uint8Array.of(1);
 
 /** Computes the hash of an inner node from the hashes of its children. */
-export function joined(left: Uint8Array, right: Uint8Array): Uint8Array {
+export function hashChildPair(left: Uint8Array, right: Uint8Array): Uint8Array {
   return hash('sha256', Buffer.concat([INNER_NODE_PREFIX, left, right]), 'buffer');
 }
 
 /** Computes the root of the tree with these leaves. The list must not be empty. */
-export function rootOver(leafHashes: readonly Uint8Array[]): Uint8Array {
+export function computeRootFromLeaves(leafHashes: readonly Uint8Array[]): Uint8Array {
   if (leafHashes.length === 1) return leafHashes[0] as Uint8Array;
 
   const leftSize = computeLeftSubtreeSize(leafHashes.length);
-  const leftRoot = rootOver(leafHashes.slice(0, leftSize));
-  const rightRoot = rootOver(leafHashes.slice(leftSize));
-  return joined(leftRoot, rightRoot);
+  const leftRoot = computeRootFromLeaves(leafHashes.slice(0, leftSize));
+  const rightRoot = computeRootFromLeaves(leafHashes.slice(leftSize));
+  return hashChildPair(leftRoot, rightRoot);
 }
 
 /**
  * Lists the subtrees whose roots prove that a log of this size contains the entry at `entryIndex`. They are ordered
  * from the bottom of the tree to the top.
  */
-export function inclusionSubtrees(entryIndex: number, logSize: number): readonly Subtree[] {
-  const isLeaf = (subtree: Subtree): boolean => subtree.to - subtree.from === 1;
+export function listInclusionProofSubtrees(entryIndex: number, logSize: number): readonly LogSubtree[] {
+  const isLeaf = (subtree: LogSubtree): boolean => subtree.to - subtree.from === 1;
   return descendTowardsEntry(entryIndex, logSize, isLeaf).siblings;
 }
 
@@ -66,8 +66,8 @@ export function inclusionSubtrees(entryIndex: number, logSize: number): readonly
  *
  * @param oldSize Must be at least 1 and at most `newSize`.
  */
-export function consistencySubtrees(oldSize: number, newSize: number): readonly Subtree[] {
-  const endsWithOldLog = (subtree: Subtree): boolean => subtree.to === oldSize;
+export function listConsistencyProofSubtrees(oldSize: number, newSize: number): readonly LogSubtree[] {
+  const endsWithOldLog = (subtree: LogSubtree): boolean => subtree.to === oldSize;
   const { siblings, finalSubtree } = descendTowardsEntry(oldSize - 1, newSize, endsWithOldLog);
 
   // The verifier already has the root of the old log, so the proof leaves that root out.
@@ -80,7 +80,7 @@ export function consistencySubtrees(oldSize: number, newSize: number): readonly 
  *
  * @param entryIndex Must be an integer.
  */
-export function isIncluded(
+export function isValidInclusionProof(
   leafHash: Uint8Array,
   entryIndex: number,
   proof: readonly Uint8Array[],
@@ -88,23 +88,29 @@ export function isIncluded(
 ): boolean {
   if (entryIndex < 0 || entryIndex >= log.size) return false;
 
-  const subtrees = inclusionSubtrees(entryIndex, log.size);
+  const subtrees = listInclusionProofSubtrees(entryIndex, log.size);
   if (subtrees.length !== proof.length) return false;
 
   let computedRoot = leafHash;
   for (const [i, siblingHash] of proof.entries()) {
     const siblingStart = subtrees[i]?.from ?? 0;
     const isRightSibling = siblingStart > entryIndex;
-    computedRoot = isRightSibling ? joined(computedRoot, siblingHash) : joined(siblingHash, computedRoot);
+    computedRoot = isRightSibling
+      ? hashChildPair(computedRoot, siblingHash)
+      : hashChildPair(siblingHash, computedRoot);
   }
   return Buffer.compare(computedRoot, log.root) === 0;
 }
 
 /** Returns whether the proof shows that `newLog` begins with all entries of `oldLog`, in the same order. */
-export function isConsistent(oldLog: TreeHead, newLog: TreeHead, proof: readonly Uint8Array[]): boolean {
+export function isValidConsistencyProof(
+  oldLog: TreeHead,
+  newLog: TreeHead,
+  proof: readonly Uint8Array[],
+): boolean {
   if (oldLog.size < 1 || oldLog.size > newLog.size) return false;
 
-  const subtrees = consistencySubtrees(oldLog.size, newLog.size);
+  const subtrees = listConsistencyProofSubtrees(oldLog.size, newLog.size);
   if (subtrees.length !== proof.length) return false;
 
   // Both roots are computed upwards from the subtree that ends where the old log ends. That subtree is the whole old
@@ -118,11 +124,11 @@ export function isConsistent(oldLog: TreeHead, newLog: TreeHead, proof: readonly
       computedNewRoot = subtreeRoot;
     } else if (subtreeEnd < oldLog.size) {
       // A sibling on the left belongs to both logs.
-      computedOldRoot = joined(subtreeRoot, computedOldRoot);
-      computedNewRoot = joined(subtreeRoot, computedNewRoot);
+      computedOldRoot = hashChildPair(subtreeRoot, computedOldRoot);
+      computedNewRoot = hashChildPair(subtreeRoot, computedNewRoot);
     } else {
       // A sibling on the right belongs only to the new log.
-      computedNewRoot = joined(computedNewRoot, subtreeRoot);
+      computedNewRoot = hashChildPair(computedNewRoot, subtreeRoot);
     }
   }
 
@@ -134,10 +140,10 @@ export function isConsistent(oldLog: TreeHead, newLog: TreeHead, proof: readonly
 function descendTowardsEntry(
   entryIndex: number,
   logSize: number,
-  shouldStop: (subtree: Subtree) => boolean,
+  shouldStop: (subtree: LogSubtree) => boolean,
 ): Descent {
-  const siblings: Subtree[] = [];
-  let subtree: Subtree = { from: 0, to: logSize };
+  const siblings: LogSubtree[] = [];
+  let subtree: LogSubtree = { from: 0, to: logSize };
 
   while (!shouldStop(subtree)) {
     const splitIndex = subtree.from + computeLeftSubtreeSize(subtree.to - subtree.from);

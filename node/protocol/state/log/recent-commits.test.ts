@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
-import { doContradict, claimOfStatement } from './contradiction.ts';
+import { areContradictory, extractClaimFromStatement } from './contradiction.ts';
 import type { Incident } from '../incidents.ts';
-import { RECENT_AUTHORS_MAX, RECENT_COMMITS_MAX } from '../options.ts';
-import { trustStored, type SignedRecord } from '../record.ts';
+import { MAX_RECENT_AUTHORS, MAX_RECENT_COMMITS } from '../options.ts';
+import { trustStoredRecord, type SignedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';
 
 const ada = testIdentity(1);
@@ -55,11 +55,11 @@ it('accuses no honest author, in whatever order and parts its commits come', () 
 });
 
 it.each([
-  ['own commits', RECENT_COMMITS_MAX - 1, 1],
-  ['own commits', RECENT_COMMITS_MAX, 0],
-  ['commits of another author', 2 * RECENT_COMMITS_MAX, 1],
-  ['other authors', RECENT_AUTHORS_MAX - 1, 1],
-  ['other authors', RECENT_AUTHORS_MAX, 0],
+  ['own commits', MAX_RECENT_COMMITS - 1, 1],
+  ['own commits', MAX_RECENT_COMMITS, 0],
+  ['commits of another author', 2 * MAX_RECENT_COMMITS, 1],
+  ['other authors', MAX_RECENT_AUTHORS - 1, 1],
+  ['other authors', MAX_RECENT_AUTHORS, 0],
 ] as const)('has a bounded memory: with %s in between (%i), it accuses %i times', (what, count, times) => {
   const sizes = Array.from({ length: count }, () => 1);
   const [first = [], ...own] = testCommits(eve, [2, ...sizes]);
@@ -84,12 +84,12 @@ function receive(replica: Replica, records: readonly SignedRecord[]): readonly I
   const writer = new ByteWriter(BYTES_MAX);
   writeRecords(writer, records);
   for (const record of readRecords(new ByteReader(writer.finish()), BYTES_MAX))
-    replica.merge(trustStored(record), NOW);
+    replica.merge(trustStoredRecord(record), NOW);
   return replica.drainIncidents();
 }
 
 function isProven(incident: Incident): boolean {
   if (incident.type !== 'equivocation') return false;
-  const [one, other] = incident.evidence.map((hex) => claimOfStatement(Buffer.from(hex, 'hex')));
-  return Boolean(one && other && doContradict(one, other));
+  const [one, other] = incident.evidence.map((hex) => extractClaimFromStatement(Buffer.from(hex, 'hex')));
+  return Boolean(one && other && areContradictory(one, other));
 }

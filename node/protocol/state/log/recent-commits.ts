@@ -7,13 +7,13 @@
  * the commit's sequence numbers (commit.ts).
  */
 import type { NodeId } from '../../ids.ts';
-import { readStatement } from './commit.ts';
-import { bufferOf } from '../kept-record.ts';
-import { RECENT_AUTHORS_MAX, RECENT_COMMITS_MAX } from '../options.ts';
-import type { Signed } from '../record.ts';
+import { decodeCommitStatement } from './commit.ts';
+import { viewAsBuffer } from '../stored-form.ts';
+import { MAX_RECENT_AUTHORS, MAX_RECENT_COMMITS } from '../options.ts';
+import type { SignedStatement } from '../record.ts';
 
 /** Describes two different commits of one author that have a sequence number in common. */
-export interface Overlap {
+export interface CommitOverlap {
   /** The lowest sequence number that both commits include. */
   readonly sequence: number;
   /** The two commits in the order of their arrival. Each is its statement followed by its signature, in hex. */
@@ -42,7 +42,7 @@ interface AuthorHistory {
 export class RecentCommits {
   /** The map is ordered by the time at which each author was added. */
   readonly #historyByAuthor = new Map<NodeId, AuthorHistory>();
-  #lastSignedCommit: Signed | null = null;
+  #lastSignedCommit: SignedStatement | null = null;
 
   /**
    * Remembers a commit, and compares it with the author's other commits.
@@ -50,7 +50,7 @@ export class RecentCommits {
    * @param signedCommit The commit's statement and signature. The caller must have verified the signature.
    * @returns The overlap with another commit, or null if there is none or if this commit was already known.
    */
-  add(author: NodeId, signedCommit: Signed): Overlap | null {
+  add(author: NodeId, signedCommit: SignedStatement): CommitOverlap | null {
     // The records of a commit that arrived in one message share this object, so only the first needs to be checked.
     if (signedCommit === this.#lastSignedCommit) return null;
     this.#lastSignedCommit = signedCommit;
@@ -62,7 +62,7 @@ export class RecentCommits {
     if (isAlreadyKnown) return null;
 
     history.commits.push(commit);
-    if (history.commits.length > RECENT_COMMITS_MAX) history.commits.shift();
+    if (history.commits.length > MAX_RECENT_COMMITS) history.commits.shift();
     history.highestSequence = Math.max(history.highestSequence, commit.lastSequence);
 
     const conflictingCommit = overlappingCommits.at(-1);
@@ -77,7 +77,7 @@ export class RecentCommits {
     const existingHistory = this.#historyByAuthor.get(author);
     if (existingHistory !== undefined) return existingHistory;
 
-    if (this.#historyByAuthor.size >= RECENT_AUTHORS_MAX) {
+    if (this.#historyByAuthor.size >= MAX_RECENT_AUTHORS) {
       const [oldestAuthor] = this.#historyByAuthor.keys();
       if (oldestAuthor !== undefined) this.#historyByAuthor.delete(oldestAuthor);
     }
@@ -88,13 +88,13 @@ export class RecentCommits {
   }
 }
 
-function toRememberedCommit({ message, signature }: Signed): RememberedCommit {
-  const { firstSequence, leafCount } = readStatement(message);
+function toRememberedCommit({ message, signature }: SignedStatement): RememberedCommit {
+  const { firstSequence, leafCount } = decodeCommitStatement(message);
   return {
     firstSequence,
     lastSequence: firstSequence + (leafCount - 1),
-    statement: bufferOf(message).toString('latin1'),
-    signature: bufferOf(signature).toString('latin1'),
+    statement: viewAsBuffer(message).toString('latin1'),
+    signature: viewAsBuffer(signature).toString('latin1'),
   };
 }
 

@@ -8,21 +8,27 @@
  * To hash a bucket, call `writeBucketEntry` for each entry, and then call `hashBucket`. All callers share one buffer,
  * so they must finish one bucket before they begin the next.
  */
-import { BUCKET_MAX } from '../merkle.ts';
-import { HASH_WORDS, PAIR_BYTES, PAIR_WORDS, sha256, WORD_BYTES } from './hash-words.ts';
+import { MAX_BUCKET_ENTRIES } from '../merkle.ts';
+import {
+  HASH_WORDS,
+  PATH_AND_ID_BYTES,
+  PATH_AND_ID_WORDS,
+  computeSha256,
+  WORD_BYTES,
+} from './digest-buffers.ts';
 
 /** The input of the hash begins with one zero byte, which marks it as a bucket. */
 const PREFIX_BYTES = 1;
 const ID_COUNT_BYTES = 2;
 /** In the input of the hash, each entry consists of its path, the number of its ids, and its single id. */
-const ENTRY_BYTES = PAIR_BYTES + ID_COUNT_BYTES;
+const ENTRY_BYTES = PATH_AND_ID_BYTES + ID_COUNT_BYTES;
 /** Words are written in the byte order in which the processor read them, which reproduces the original bytes. */
 const IS_LITTLE_ENDIAN = true;
 
-const hashInput = new DataView(new ArrayBuffer(PREFIX_BYTES + BUCKET_MAX * ENTRY_BYTES));
+const hashInput = new DataView(new ArrayBuffer(PREFIX_BYTES + MAX_BUCKET_ENTRIES * ENTRY_BYTES));
 /** Has a view of the start of `hashInput` for each possible number of entries, so that hashing allocates no view. */
 const hashInputsByEntryCount = Array.from(
-  { length: BUCKET_MAX + 1 },
+  { length: MAX_BUCKET_ENTRIES + 1 },
   (_, entryCount) => new Uint8Array(hashInput.buffer, 0, PREFIX_BYTES + entryCount * ENTRY_BYTES),
 );
 
@@ -32,7 +38,7 @@ const hashInputsByEntryCount = Array.from(
  * @param entryIndex The position of the entry in the bucket.
  * @param source Contains the entry's path at `wordOffset`, followed by its id.
  */
-export function putInBucket(entryIndex: number, source: Uint32Array, wordOffset: number): void {
+export function writeBucketEntry(entryIndex: number, source: Uint32Array, wordOffset: number): void {
   let byteOffset = PREFIX_BYTES + entryIndex * ENTRY_BYTES;
 
   // Copy the path.
@@ -46,7 +52,7 @@ export function putInBucket(entryIndex: number, source: Uint32Array, wordOffset:
   byteOffset += ID_COUNT_BYTES;
 
   // Copy the id.
-  for (let i = HASH_WORDS; i < PAIR_WORDS; i++) {
+  for (let i = HASH_WORDS; i < PATH_AND_ID_WORDS; i++) {
     hashInput.setUint32(byteOffset, source[wordOffset + i] ?? 0, IS_LITTLE_ENDIAN);
     byteOffset += WORD_BYTES;
   }
@@ -60,5 +66,5 @@ export function putInBucket(entryIndex: number, source: Uint32Array, wordOffset:
 export function hashBucket(entryCount: number): string {
   const input = hashInputsByEntryCount[entryCount];
   if (input === undefined) throw new RangeError(`${entryCount} entries in a bucket`);
-  return sha256(input);
+  return computeSha256(input);
 }

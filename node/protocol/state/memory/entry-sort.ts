@@ -11,12 +11,18 @@
  * their whole paths.
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { bigEndian, comparePaths, PAIR_BYTES, PAIR_WORDS, WORD_BYTES } from './hash-words.ts';
+import {
+  toBigEndian,
+  comparePaths,
+  PATH_AND_ID_BYTES,
+  PATH_AND_ID_WORDS,
+  WORD_BYTES,
+} from './digest-buffers.ts';
 import type { SortedEntries } from './trie-bulk-build.ts';
 
 /** A full chunk holds 2^19 entries, which take 32 MiB. */
 const CHUNK_ENTRIES_LOG2 = 19;
-export const CHUNK_ENTRIES = 1 << CHUNK_ENTRIES_LOG2;
+export const ENTRIES_PER_CHUNK = 1 << CHUNK_ENTRIES_LOG2;
 
 /** The sort lets other work run after this many entries, which take about a millisecond. */
 const ENTRIES_PER_YIELD = 65_536;
@@ -35,29 +41,29 @@ export interface EntryChunk {
 }
 
 /** Creates a chunk with room for this many entries. Its memory is not initialised. */
-export function newEntries(capacity: number): EntryChunk {
-  const { buffer } = Buffer.allocUnsafeSlow(capacity * PAIR_BYTES);
+export function createEntryChunk(capacity: number): EntryChunk {
+  const { buffer } = Buffer.allocUnsafeSlow(capacity * PATH_AND_ID_BYTES);
   return { bytes: Buffer.from(buffer), words: new Uint32Array(buffer) };
 }
 
 /** Returns the chunk that holds the entry with this number. */
-export function entryIn(chunks: readonly EntryChunk[], entryNumber: number): EntryChunk {
+export function getEntryChunk(chunks: readonly EntryChunk[], entryNumber: number): EntryChunk {
   const chunk = chunks[entryNumber >>> CHUNK_ENTRIES_LOG2];
   if (chunk === undefined) throw new RangeError(`no entry ${entryNumber}`);
   return chunk;
 }
 
 /** Returns the offset in bytes at which an entry begins in its chunk. */
-export function startOf(entryNumber: number): number {
-  return (entryNumber % CHUNK_ENTRIES) * PAIR_BYTES;
+export function getEntryByteOffset(entryNumber: number): number {
+  return (entryNumber % ENTRIES_PER_CHUNK) * PATH_AND_ID_BYTES;
 }
 
 function getEntryWordOffset(entryNumber: number): number {
-  return startOf(entryNumber) / WORD_BYTES;
+  return getEntryByteOffset(entryNumber) / WORD_BYTES;
 }
 
 /** Sorts the entries by path. If several entries have the same path, the result includes only the last of them. */
-export function* sorting(
+export function* sortEntries(
   chunks: readonly EntryChunk[],
   entryCount: number,
 ): CooperativeTask<SortedEntryView> {
@@ -68,8 +74,8 @@ export function* sorting(
   let spareItems = scratch.subarray(wordsPerArray, 2 * wordsPerArray);
 
   for (let entryNumber = 0; entryNumber < entryCount; entryNumber++) {
-    const { words } = entryIn(chunks, entryNumber);
-    const prefix = bigEndian(words[getEntryWordOffset(entryNumber)] ?? 0);
+    const { words } = getEntryChunk(chunks, entryNumber);
+    const prefix = toBigEndian(words[getEntryWordOffset(entryNumber)] ?? 0);
     // An item's initial rank is the number of its entry.
     setItem(items, entryNumber, entryNumber, prefix);
     if (entryNumber % ENTRIES_PER_YIELD === 0) yield;
@@ -99,15 +105,15 @@ class SortedEntryView implements SortedEntries {
     this.count = count;
   }
 
-  words(rank: number): Uint32Array {
-    return entryIn(this.#chunks, getItemEntryNumber(this.items, rank)).words;
+  getWords(rank: number): Uint32Array {
+    return getEntryChunk(this.#chunks, getItemEntryNumber(this.items, rank)).words;
   }
 
-  word(rank: number): number {
+  getWordOffset(rank: number): number {
     return getEntryWordOffset(getItemEntryNumber(this.items, rank));
   }
 
-  head(rank: number): number {
+  getPathPrefix(rank: number): number {
     return getItemPrefix(this.items, rank);
   }
 }
@@ -245,8 +251,8 @@ function compareEntryPaths(
   entryNumberA: number,
   entryNumberB: number,
 ): number {
-  const wordsA = entryIn(chunks, entryNumberA).words;
-  const wordsB = entryIn(chunks, entryNumberB).words;
+  const wordsA = getEntryChunk(chunks, entryNumberA).words;
+  const wordsB = getEntryChunk(chunks, entryNumberB).words;
   return comparePaths(wordsA, getEntryWordOffset(entryNumberA), wordsB, getEntryWordOffset(entryNumberB));
 }
 
@@ -259,7 +265,7 @@ function reserveScratchWords(
   entryCount: number,
   wordCount: number,
 ): Uint32Array<ArrayBuffer> {
-  const firstChunk = chunks[0] ?? newEntries(0);
-  const freeWords = firstChunk.words.subarray(entryCount * PAIR_WORDS);
+  const firstChunk = chunks[0] ?? createEntryChunk(0);
+  const freeWords = firstChunk.words.subarray(entryCount * PATH_AND_ID_WORDS);
   return freeWords.length >= wordCount ? freeWords : new Uint32Array(wordCount);
 }

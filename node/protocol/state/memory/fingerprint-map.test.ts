@@ -21,13 +21,15 @@ describe('fingerprint map', () => {
             model.set(name, { fingerprint: print, number });
           }
           const later = [...model.values()].map((pair) => pair.fingerprint).filter((other) => other > print);
-          expect(map.ceiling(print + 1)).toBe(later.length === 0 ? null : Math.min(...later));
+          expect(map.findFingerprintAtOrAbove(print + 1)).toBe(
+            later.length === 0 ? null : Math.min(...later),
+          );
           const same = [...model.values()].filter((pair) => pair.fingerprint === print);
           expect(numbersOf(map, print)).toEqual(same.map((pair) => pair.number).sort((a, b) => a - b));
         }
         expect(map.size).toBe(model.size);
         const all = [...model.values()].map((pair) => pair.number);
-        expect([...map.numbers()].sort((a, b) => a - b)).toEqual(all.sort((a, b) => a - b));
+        expect([...map.listValues()].sort((a, b) => a - b)).toEqual(all.sort((a, b) => a - b));
       }),
       { numRuns: 200 },
     );
@@ -50,15 +52,15 @@ describe('fingerprint map', () => {
     const prints = Array.from({ length: 40_000 }, (_, i) => (i * 2_654_435_761) % 2 ** 32);
     const sizes = new Set<number>();
     const wobble = (away: () => unknown, back: () => unknown): void => {
-      const { bytes } = map;
-      if (sizes.has(bytes)) return;
-      sizes.add(bytes);
+      const { heldBytes } = map;
+      if (sizes.has(heldBytes)) return;
+      sizes.add(heldBytes);
       // Each size costs a pass over all entries.
       expect(sizes.size).toBeLessThan(40);
       away();
-      expect(map.bytes).toBe(bytes);
+      expect(map.heldBytes).toBe(heldBytes);
       back();
-      expect(map.bytes).toBe(bytes);
+      expect(map.heldBytes).toBe(heldBytes);
     };
     for (const [number, print] of prints.entries()) {
       const add = (): void => map.add(print, number);
@@ -77,10 +79,10 @@ describe('fingerprint map', () => {
     const map = new FingerprintMap();
     const prints = Array.from({ length: 20_000 }, (_, i) => (i * 2_654_435_761) % 2 ** 32);
     for (const [number, print] of prints.entries()) map.add(print, number);
-    const most = map.bytes;
+    const most = map.heldBytes;
     expect(most / map.size).toBeLessThan(12);
     for (const [number, print] of prints.entries()) if (number > 100) map.remove(print, number);
-    expect(map.bytes).toBeLessThan(most / 50);
+    expect(map.heldBytes).toBeLessThan(most / 50);
   });
 });
 
@@ -89,9 +91,11 @@ describe('fingerprinter', () => {
     const one = new Fingerprinter(Uint8Array.of(1));
     const other = new Fingerprinter(Uint8Array.of(2));
     const digests = Array.from({ length: 500 }, (_, i) => i.toString(16).padStart(16, '0').padEnd(64, 'a'));
-    expect(new Set(digests.map((digest) => one.of(digest))).size).toBe(500);
-    expect(one.of('0'.repeat(64))).toBe(new Fingerprinter(Uint8Array.of(1)).of('0'.repeat(64)));
-    expect(one.of('0'.repeat(64))).not.toBe(other.of('0'.repeat(64)));
+    expect(new Set(digests.map((digest) => one.hashHexDigest(digest))).size).toBe(500);
+    expect(one.hashHexDigest('0'.repeat(64))).toBe(
+      new Fingerprinter(Uint8Array.of(1)).hashHexDigest('0'.repeat(64)),
+    );
+    expect(one.hashHexDigest('0'.repeat(64))).not.toBe(other.hashHexDigest('0'.repeat(64)));
   });
 
   it('is the same for text and bytes', () => {
@@ -99,7 +103,9 @@ describe('fingerprinter', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 8, maxLength: 32 }), fc.nat(5), (digest, from) => {
         const bytes = Buffer.concat([Buffer.alloc(from), digest]);
-        expect(fingerprinter.in(bytes, from)).toBe(fingerprinter.of(Buffer.from(digest).toString('hex')));
+        expect(fingerprinter.hashBinaryDigest(bytes, from)).toBe(
+          fingerprinter.hashHexDigest(Buffer.from(digest).toString('hex')),
+        );
       }),
     );
   });
@@ -107,6 +113,6 @@ describe('fingerprinter', () => {
 
 function numbersOf(map: FingerprintMap, fingerprint: number): readonly number[] {
   const numbers: number[] = [];
-  for (let at = map.first(fingerprint); at >= 0; at = map.next(at)) numbers.push(map.at(at));
+  for (let at = map.first(fingerprint); at >= 0; at = map.findNext(at)) numbers.push(map.getValue(at));
   return numbers.sort((a, b) => a - b);
 }

@@ -15,7 +15,7 @@
  * The fingerprints must be evenly distributed, even if an attacker chooses the data (see `Fingerprinter`). Otherwise
  * the table is slow, although it remains correct.
  */
-import { freeNow } from './slab.ts';
+import { freeMemoryNow } from './slab.ts';
 
 /** The cursor that `findFirst` and `findNext` return if there is no matching entry. */
 export const NO_CURSOR = -1;
@@ -51,7 +51,7 @@ export class FingerprintMap {
   }
 
   /** The memory that the table takes. */
-  get bytes(): number {
+  get heldBytes(): number {
     return this.#table.byteLength;
   }
 
@@ -71,7 +71,7 @@ export class FingerprintMap {
   }
 
   /** Moves all entries of the list into this map, which must be empty. */
-  fill(list: FingerprintList): void {
+  loadFromList(list: FingerprintList): void {
     this.#size = list.size;
     // The sorted list has the same layout as a table without empty slots, so `#rebuild` can spread it out.
     this.#table = list.drainSorted();
@@ -81,7 +81,7 @@ export class FingerprintMap {
   /** Removes the entry with this fingerprint and this value, and returns whether there was such an entry. */
   remove(fingerprint: number, value: number): boolean {
     let cursor = this.first(fingerprint);
-    while (cursor !== NO_CURSOR && this.at(cursor) !== value) cursor = this.next(cursor);
+    while (cursor !== NO_CURSOR && this.getValue(cursor) !== value) cursor = this.findNext(cursor);
     if (cursor === NO_CURSOR) return false;
 
     this.#deleteSlot(cursor);
@@ -104,19 +104,19 @@ export class FingerprintMap {
   }
 
   /** Returns a cursor that points to the next entry with the same fingerprint, or `NO_CURSOR` if there is none. */
-  next(cursor: number): number {
+  findNext(cursor: number): number {
     const fingerprint = readFingerprint(this.#table, cursor);
     const nextOffset = cursor + WORDS_PER_SLOT;
     return hasFingerprintAt(this.#table, nextOffset, fingerprint) ? nextOffset : NO_CURSOR;
   }
 
   /** Returns the value of the entry to which the cursor points. */
-  at(cursor: number): number {
+  getValue(cursor: number): number {
     return readValue(this.#table, cursor);
   }
 
   /** Returns the smallest fingerprint in the map that is at least `minFingerprint`, or null if there is none. */
-  ceiling(minFingerprint: number): number | null {
+  findFingerprintAtOrAbove(minFingerprint: number): number | null {
     if (minFingerprint >= FINGERPRINT_LIMIT) return null;
 
     const table = this.#table;
@@ -126,7 +126,7 @@ export class FingerprintMap {
   }
 
   /** Returns all values, in no particular order. */
-  numbers(): Uint32Array {
+  listValues(): Uint32Array {
     const values = new Uint32Array(this.#size);
     let valueCount = 0;
     for (let offset = 0; offset < this.#table.length; offset += WORDS_PER_SLOT) {
@@ -195,7 +195,7 @@ export class FingerprintMap {
     }
 
     this.#table = newTable;
-    freeNow(oldTable);
+    freeMemoryNow(oldTable);
   }
 }
 
@@ -221,7 +221,7 @@ export class FingerprintList {
   }
 
   /** Sorts the list. For each fingerprint that occurs more than once, yields all of its values except the lowest. */
-  *repeated(): Generator<number, void, undefined> {
+  *iterateDuplicates(): Generator<number, void, undefined> {
     this.#sort();
     for (let offset = WORDS_PER_SLOT; offset < WORDS_PER_SLOT * this.#size; offset += WORDS_PER_SLOT) {
       const previousFingerprint = readFingerprint(this.#slots, offset - WORDS_PER_SLOT);
@@ -249,7 +249,7 @@ export class FingerprintList {
   #grow(): void {
     const largerSlots = new Uint32Array(2 * this.#slots.length);
     largerSlots.set(this.#slots);
-    freeNow(this.#slots);
+    freeMemoryNow(this.#slots);
     this.#slots = largerSlots;
   }
 }

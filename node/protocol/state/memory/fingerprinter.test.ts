@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { nodeIdOf } from '../../ids.ts';
+import { toNodeId } from '../../ids.ts';
 import { Fingerprinter } from './fingerprinter.ts';
 
 const CACHED_MAX = 8_192;
@@ -8,9 +8,9 @@ const CACHED_MAX = 8_192;
 class Counting extends Fingerprinter {
   misses = 0;
 
-  override of(digest: string): number {
+  override hashHexDigest(digest: string): number {
     this.misses += 1;
-    return super.of(digest);
+    return super.hashHexDigest(digest);
   }
 }
 
@@ -25,8 +25,8 @@ it('keeps a bounded number of invented authors', () => {
 /** Also checks that both passes give the same fingerprints. */
 function missesOfSecondPass(authors: number): number {
   const fingerprinter = new Counting(Buffer.from('secret'));
-  const ids = Array.from({ length: authors }, (_, i) => nodeIdOf(hash('sha256', String(i), 'buffer')));
-  const pass = (): string => ids.map((author) => fingerprinter.ofDot({ author, sequence: 1 })).join();
+  const ids = Array.from({ length: authors }, (_, i) => toNodeId(hash('sha256', String(i), 'buffer')));
+  const pass = (): string => ids.map((author) => fingerprinter.hashDot({ author, sequence: 1 })).join();
   const first = pass();
   fingerprinter.misses = 0;
   expect(pass()).toBe(first);

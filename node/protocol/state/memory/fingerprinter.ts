@@ -14,7 +14,7 @@
 import { hash } from 'node:crypto';
 import type { NodeId } from '../../ids.ts';
 import type { Dot } from '../record.ts';
-import { HASH_WORDS, WORD_BYTES } from './hash-words.ts';
+import { HASH_WORDS, WORD_BYTES } from './digest-buffers.ts';
 
 /** Only this many bytes at the start of a digest contribute to its fingerprint. */
 const DIGEST_PREFIX_BYTES = 8;
@@ -51,7 +51,7 @@ export class Fingerprinter {
   }
 
   /** @param digest At least 16 hex digits in lower case. */
-  of(digest: string): number {
+  hashHexDigest(digest: string): number {
     if (digest.length < DIGEST_DIGITS) throw new RangeError('a digest has at least 16 digits');
 
     let fingerprint = 0;
@@ -63,7 +63,7 @@ export class Fingerprinter {
   }
 
   /** Returns the same fingerprint as `hashHexDigest`, for a digest whose raw bytes begin at `offset`. */
-  in(bytes: Uint8Array, offset: number): number {
+  hashBinaryDigest(bytes: Uint8Array, offset: number): number {
     let fingerprint = 0;
     for (let i = 0; i < DIGEST_PREFIX_BYTES; i++) {
       // Each byte consists of two hex digits.
@@ -74,7 +74,7 @@ export class Fingerprinter {
     return fingerprint >>> 0;
   }
 
-  ofDot({ author, sequence }: Dot): number {
+  hashDot({ author, sequence }: Dot): number {
     let fingerprint = this.#hashAuthor(author);
 
     // Bit operators work on 32 bits, so the sequence number is split into two halves.
@@ -98,7 +98,7 @@ export class Fingerprinter {
     const cachedFingerprint = this.#fingerprintsByAuthor.get(author);
     if (cachedFingerprint !== undefined) return cachedFingerprint;
 
-    const fingerprint = this.of(hash('sha256', author, 'hex'));
+    const fingerprint = this.hashHexDigest(hash('sha256', author, 'hex'));
     if (this.#fingerprintsByAuthor.size >= MAX_CACHED_AUTHORS) this.#fingerprintsByAuthor.clear();
     this.#fingerprintsByAuthor.set(author, fingerprint);
     return fingerprint;

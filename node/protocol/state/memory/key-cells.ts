@@ -5,8 +5,8 @@
  * indexes refer to cells, so they need no update when the allocator moves a record. A cell holds the position of one
  * record. If a key has several conflicting records, the additional positions are kept in a separate map.
  */
-import type { Position } from './blocks.ts';
-import { WORD_BYTES } from './hash-words.ts';
+import type { BlockPosition } from './block-allocator.ts';
+import { WORD_BYTES } from './digest-buffers.ts';
 import { Slab } from './slab.ts';
 
 /** Cells are allocated in chunks of 2^14, which take 64 KiB. */
@@ -16,15 +16,15 @@ const POSITION_WORD = 0;
 
 export class KeyCells {
   readonly #cells = new Slab(WORD_BYTES, CELLS_PER_CHUNK_LOG2);
-  readonly #additionalPositionsByCell = new Map<number, readonly Position[]>();
+  readonly #additionalPositionsByCell = new Map<number, readonly BlockPosition[]>();
 
   /** The memory that the cells take, without the additional positions. */
-  get bytes(): number {
-    return this.#cells.bytes;
+  get heldBytes(): number {
+    return this.#cells.heldBytes;
   }
 
   /** Creates a cell for a key with one record, and returns the cell's number, which is never 0. */
-  add(position: Position): number {
+  create(position: BlockPosition): number {
     const cell = this.#cells.allocate();
     this.#setFirstPosition(cell, position);
     return cell;
@@ -35,18 +35,18 @@ export class KeyCells {
     this.#cells.free(cell);
   }
 
-  first(cell: number): Position {
+  getFirstPosition(cell: number): BlockPosition {
     return this.#cells.readWord(cell, POSITION_WORD);
   }
 
-  all(cell: number): readonly Position[] {
-    const firstPosition = this.first(cell);
+  listPositions(cell: number): readonly BlockPosition[] {
+    const firstPosition = this.getFirstPosition(cell);
     const additionalPositions = this.#additionalPositionsByCell.get(cell);
     return additionalPositions === undefined ? [firstPosition] : [firstPosition, ...additionalPositions];
   }
 
   /** Replaces all positions of a cell. An empty list leaves a stale first position, so the cell must then be freed. */
-  set(cell: number, positions: readonly Position[]): void {
+  setPositions(cell: number, positions: readonly BlockPosition[]): void {
     const [firstPosition, ...additionalPositions] = positions;
     if (firstPosition !== undefined) this.#setFirstPosition(cell, firstPosition);
 
@@ -55,8 +55,8 @@ export class KeyCells {
   }
 
   /** Replaces one position of a cell. Returns false, and changes nothing, if the cell does not have `oldPosition`. */
-  replace(cell: number, oldPosition: Position, newPosition: Position): boolean {
-    if (this.first(cell) === oldPosition) {
+  replacePosition(cell: number, oldPosition: BlockPosition, newPosition: BlockPosition): boolean {
+    if (this.getFirstPosition(cell) === oldPosition) {
       this.#setFirstPosition(cell, newPosition);
       return true;
     }
@@ -71,7 +71,7 @@ export class KeyCells {
     return true;
   }
 
-  #setFirstPosition(cell: number, position: Position): void {
+  #setFirstPosition(cell: number, position: BlockPosition): void {
     this.#cells.writeWord(cell, POSITION_WORD, position);
   }
 }

@@ -33,14 +33,14 @@ function make() {
   const keys = new Map<number, Buffer>();
   const reads = { count: 0 };
   const order = new KeyOrder({
-    cells: () => Uint32Array.from(keys.keys()),
-    keyOf: (cell) => {
-      const memory = keys.get(cell);
-      if (memory === undefined) throw new Error(`cell ${cell} has no key`);
+    listCells: () => Uint32Array.from(keys.keys()),
+    getKeyBytes: (cell) => {
+      const buffer = keys.get(cell);
+      if (buffer === undefined) throw new Error(`cell ${cell} has no key`);
       reads.count += 1;
-      return { memory, start: 0, end: memory.length };
+      return { buffer, start: 0, end: buffer.length };
     },
-    released: () => undefined,
+    onCellReleased: () => undefined,
   });
   let last = 0;
   const add = (key: string): void => {
@@ -51,6 +51,6 @@ function make() {
     keys.delete(cell);
     order.remove(cell);
   };
-  const list = () => Array.from(order.within(ALL_KEYS, false), (cell) => String(keys.get(cell)));
+  const list = () => Array.from(order.iterateRange(ALL_KEYS, false), (cell) => String(keys.get(cell)));
   return { keys, reads, add, remove, list };
 }

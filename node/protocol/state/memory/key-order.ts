@@ -7,18 +7,18 @@
  * listing, the sorted array is discarded. As a result, only the first page of a listing pays for sorting all keys.
  * Writes and later pages never do.
  */
-import { firstIndex } from '../binary-search.ts';
+import { findFirstIndex } from '../binary-search.ts';
 import type { KeyRange } from '../key-range.ts';
-import { WORD_BYTES } from './hash-words.ts';
+import { WORD_BYTES } from './digest-buffers.ts';
 import type { KeyBytes } from './packed-records.ts';
 
 /** Gives `KeyOrder` access to the keys that it sorts. */
-export interface OrderedKeys {
+export interface KeySource {
   /** Returns a new array with the cells of all keys, in any order. */
-  cells(): Uint32Array;
-  keyOf(cell: number): KeyBytes;
+  listCells(): Uint32Array;
+  getKeyBytes(cell: number): KeyBytes;
   /** Is called when `KeyOrder` no longer refers to the cell of a removed key. The cell's number may then be reused. */
-  released(cell: number): void;
+  onCellReleased(cell: number): void;
 }
 
 /** The sorted array is discarded when the pending changes exceed this fraction of its length. */
@@ -29,13 +29,13 @@ const ALWAYS_ALLOWED_CHANGES = 1_024;
 const MIN_GROUP_SIZE_FOR_WORD_SORT = 16;
 
 export class KeyOrder {
-  readonly #keySource: OrderedKeys;
+  readonly #keySource: KeySource;
   /** The cells in the order of their keys, without the pending changes. Null if the keys are not currently sorted. */
   #sortedCells: Uint32Array | null = null;
   #pendingAdditions: number[] = [];
   readonly #pendingRemovals = new Set<number>();
 
-  constructor(keySource: OrderedKeys) {
+  constructor(keySource: KeySource) {
     this.#keySource = keySource;
   }
 
@@ -50,7 +50,7 @@ export class KeyOrder {
   /** Notes a removed key. The cell must not be reused until `onCellReleased` is called, which happens now or later. */
   remove(cell: number): void {
     if (this.#sortedCells === null) {
-      this.#keySource.released(cell);
+      this.#keySource.onCellReleased(cell);
       return;
     }
 
@@ -62,7 +62,7 @@ export class KeyOrder {
    * Yields the cells of the keys in the range, in ascending order, or in descending order if `isReverse` is true. The
    * iteration must not be continued after a key has been added or removed.
    */
-  *within(range: KeyRange, isReverse: boolean): Generator<number, void, undefined> {
+  *iterateRange(range: KeyRange, isReverse: boolean): Generator<number, void, undefined> {
     const cells = this.#updateSortedCells();
     const startIndex = range.from === null ? 0 : this.#findLowerBound(cells, 0, range.from);
     const endIndex = range.to === null ? cells.length : this.#findLowerBound(cells, startIndex, range.to);
@@ -77,10 +77,10 @@ export class KeyOrder {
   /** Returns the first index, from `startIndex` on, whose key is not less than `bound`. */
   #findLowerBound(sortedCells: Uint32Array, startIndex: number, bound: Uint8Array): number {
     const isAtOrAboveBound = (index: number): boolean => {
-      const key = this.#keySource.keyOf(sortedCells[index] ?? 0);
+      const key = this.#keySource.getKeyBytes(sortedCells[index] ?? 0);
       return compareKeyWithBound(key, bound) >= 0;
     };
-    return firstIndex(startIndex, sortedCells.length, isAtOrAboveBound);
+    return findFirstIndex(startIndex, sortedCells.length, isAtOrAboveBound);
   }
 
   #discardOrderIfTooStale(sortedCount: number): void {
@@ -95,7 +95,7 @@ export class KeyOrder {
   /** Brings the sorted array up to date, and returns it. */
   #updateSortedCells(): Uint32Array {
     if (this.#sortedCells === null) {
-      this.#sortedCells = this.#keySource.cells();
+      this.#sortedCells = this.#keySource.listCells();
       sortCellsByKey(this.#sortedCells, this.#keySource);
       return this.#sortedCells;
     }
@@ -133,7 +133,7 @@ export class KeyOrder {
         strideStart += stride;
       }
       const strideEnd = Math.min(strideStart + stride, oldCells.length);
-      const insertionIndex = firstIndex(strideStart, strideEnd, isAfterAddedCell);
+      const insertionIndex = findFirstIndex(strideStart, strideEnd, isAfterAddedCell);
 
       // In the result, everything is shifted by the number of cells that have already been added.
       mergedCells.set(oldCells.subarray(copiedOldCount, insertionIndex), copiedOldCount + addedIndex);
@@ -147,7 +147,7 @@ export class KeyOrder {
 
   #clearPendingChanges(): void {
     this.#pendingAdditions = [];
-    for (const cell of this.#pendingRemovals) this.#keySource.released(cell);
+    for (const cell of this.#pendingRemovals) this.#keySource.onCellReleased(cell);
     this.#pendingRemovals.clear();
   }
 }
@@ -179,7 +179,7 @@ function removeCells(cells: Uint32Array, removedCells: ReadonlySet<number>): Uin
  * number, which the JavaScript engine sorts natively. Each group of keys with the same word is then sorted by the next
  * word. This is four times as fast as comparing whole keys.
  */
-function sortCellsByKey(cells: Uint32Array, keySource: OrderedKeys): void {
+function sortCellsByKey(cells: Uint32Array, keySource: KeySource): void {
   // Each 64-bit number consists of a cell followed by a word of its key. On a little-endian processor, the key's word
   // is the more significant half. All processors that Node.js supports are little-endian, except for s390x.
   const halves = new Uint32Array(2 * cells.length);
@@ -191,7 +191,7 @@ function sortCellsByKey(cells: Uint32Array, keySource: OrderedKeys): void {
     for (let i = start; i < end; i++) {
       const cell = cells[i] ?? 0;
       halves[2 * i] = cell;
-      halves[2 * i + 1] = readKeyWord(keySource.keyOf(cell), keyOffset);
+      halves[2 * i + 1] = readKeyWord(keySource.getKeyBytes(cell), keyOffset);
     }
     combinedNumbers.subarray(start, end).sort();
     for (let i = start; i < end; i++) cells[i] = halves[2 * i] ?? 0;
@@ -227,17 +227,17 @@ function sortCellsByKey(cells: Uint32Array, keySource: OrderedKeys): void {
  * Returns the length in bytes of the prefix that the keys of all these cells have in common. The first
  * `knownPrefixBytes` bytes are not compared, and the result is never less than that.
  */
-function measureCommonPrefix(cells: Uint32Array, keySource: OrderedKeys, knownPrefixBytes: number): number {
-  const firstKey = keySource.keyOf(cells[0] ?? 0);
+function measureCommonPrefix(cells: Uint32Array, keySource: KeySource, knownPrefixBytes: number): number {
+  const firstKey = keySource.getKeyBytes(cells[0] ?? 0);
   let commonBytes = firstKey.end - firstKey.start;
 
   for (let i = 1; i < cells.length && commonBytes > knownPrefixBytes; i++) {
-    const key = keySource.keyOf(cells[i] ?? 0);
+    const key = keySource.getKeyBytes(cells[i] ?? 0);
     const maxMatchingBytes = Math.min(commonBytes, key.end - key.start);
 
     let matchingBytes = knownPrefixBytes;
     while (matchingBytes < maxMatchingBytes) {
-      if (key.memory[key.start + matchingBytes] !== firstKey.memory[firstKey.start + matchingBytes]) break;
+      if (key.buffer[key.start + matchingBytes] !== firstKey.buffer[firstKey.start + matchingBytes]) break;
       matchingBytes += 1;
     }
     commonBytes = matchingBytes;
@@ -246,26 +246,26 @@ function measureCommonPrefix(cells: Uint32Array, keySource: OrderedKeys, knownPr
 }
 
 /** Compares the keys of two cells. The result is negative if the key of `cellA` comes first. */
-function compareCells(keySource: OrderedKeys, cellA: number, cellB: number): number {
-  const keyA = keySource.keyOf(cellA);
-  const keyB = keySource.keyOf(cellB);
+function compareCells(keySource: KeySource, cellA: number, cellB: number): number {
+  const keyA = keySource.getKeyBytes(cellA);
+  const keyB = keySource.getKeyBytes(cellB);
   // `Buffer.compare` takes the range of the other buffer first, and then its own range.
-  return keyA.memory.compare(keyB.memory, keyB.start, keyB.end, keyA.start, keyA.end);
+  return keyA.buffer.compare(keyB.buffer, keyB.start, keyB.end, keyA.start, keyA.end);
 }
 
 function compareKeyWithBound(key: KeyBytes, bound: Uint8Array): number {
-  return key.memory.compare(bound, 0, bound.length, key.start, key.end);
+  return key.buffer.compare(bound, 0, bound.length, key.start, key.end);
 }
 
 /** Reads four bytes of a key as a big-endian number. Bytes after the end of the key count as zeros. */
 function readKeyWord(key: KeyBytes, keyOffset: number): number {
   const wordStart = key.start + keyOffset;
   const wordEnd = wordStart + WORD_BYTES;
-  if (wordEnd <= key.end) return key.memory.readUInt32BE(wordStart);
+  if (wordEnd <= key.end) return key.buffer.readUInt32BE(wordStart);
 
   let word = 0;
   for (let offset = wordStart; offset < wordEnd; offset++) {
-    const byte = offset < key.end ? (key.memory[offset] ?? 0) : 0;
+    const byte = offset < key.end ? (key.buffer[offset] ?? 0) : 0;
     word = word * 256 + byte;
   }
   return word;

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { countCalls } from '../../../test/support/count-calls.ts';
 import type { NodeId } from '../../ids.ts';
-import { nodeIdOf } from '../../ids.ts';
+import { toNodeId } from '../../ids.ts';
 import type { Dot } from '../record.ts';
 import { VersionVector } from '../version-vector.ts';
 import { LiveDots } from './live-dots.ts';
 
-const AUTHORS: readonly NodeId[] = [1, 2, 3].map((n) => nodeIdOf(new Uint8Array(32).fill(n))).toSorted();
+const AUTHORS: readonly NodeId[] = [1, 2, 3].map((n) => toNodeId(new Uint8Array(32).fill(n))).toSorted();
 /** As an author's first sequence: the time in µs. */
 const START = 1_767_225_600_000_000;
 
@@ -38,10 +38,10 @@ it('finds the live dots among those of a vector, in their order', () => {
           if (isAdded) live.add(nameOf(one));
           else live.delete(nameOf(one));
         }
-        const expected = [...seen.dots(after)].filter((one) => live.has(nameOf(one)));
-        expect([...dots.among(seen, after)]).toEqual(expected);
+        const expected = [...seen.iterateDots(after)].filter((one) => live.has(nameOf(one)));
+        expect([...dots.iterateWithinVector(seen, after)]).toEqual(expected);
         for (const author of AUTHORS)
-          expect(dots.countOf(author)).toBe([...live].filter((name) => name.startsWith(author)).length);
+          expect(dots.countByAuthor(author)).toBe([...live].filter((name) => name.startsWith(author)).length);
       },
     ),
   );
@@ -51,13 +51,13 @@ it('takes no memory for what is gone', () => {
   const dots = new LiveDots();
   const [author] = AUTHORS as [NodeId];
   dots.add({ author, sequence: START });
-  const { bytes } = dots;
+  const { heldBytes } = dots;
   for (let n = 1; n <= 100_000; n += 1) {
     dots.add({ author, sequence: START + 1_000 * n });
     dots.remove({ author, sequence: START + 1_000 * (n - 1) });
   }
-  expect(dots.bytes).toBe(bytes);
-  expect(dots.first(author, START, START + 10 ** 8)).toBe(START + 10 ** 8);
+  expect(dots.heldBytes).toBe(heldBytes);
+  expect(dots.findFirstSequence(author, START, START + 10 ** 8)).toBe(START + 10 ** 8);
 });
 
 it('finds the first live dot of any range while pages come and go', () => {
@@ -74,7 +74,7 @@ it('finds the first live dot of any range while pages come and go', () => {
           dots.add({ author, sequence });
         }
         const within = [...live].filter((one) => one >= from && one <= to);
-        expect(dots.first(author, from, to)).toBe(within.length > 0 ? Math.min(...within) : -1);
+        expect(dots.findFirstSequence(author, from, to)).toBe(within.length > 0 ? Math.min(...within) : -1);
       }
     }),
   );
@@ -85,7 +85,7 @@ it('does not look up the pages of replaced records', () => {
   const [author] = AUTHORS as [NodeId];
   for (let n = 0; n <= 1_000; n += 1) dots.add({ author, sequence: START + 1_000 * n });
   for (let n = 1; n < 1_000; n += 1) dots.remove({ author, sequence: START + 1_000 * n });
-  const first = (): number => dots.first(author, START + 1, START + 10 ** 7);
+  const first = (): number => dots.findFirstSequence(author, START + 1, START + 10 ** 7);
   expect(first()).toBe(START + 10 ** 6);
   expect(countCalls(Map.prototype, 'get', first)).toBeLessThan(10);
 });

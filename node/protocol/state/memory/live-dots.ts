@@ -49,12 +49,12 @@ export class LiveDots {
   #lastPage = { author: '' as NodeId, pageNumber: NOT_FOUND, offset: NOT_FOUND };
 
   /** The memory that the pages take. */
-  get bytes(): number {
+  get heldBytes(): number {
     return this.#words.byteLength;
   }
 
   /** Returns the number of live dots that this author has. */
-  countOf(author: NodeId): number {
+  countByAuthor(author: NodeId): number {
     return this.#pagesByAuthor.get(author)?.dotCount ?? 0;
   }
 
@@ -104,7 +104,7 @@ export class LiveDots {
    * Returns the author's lowest live sequence number from `minSequence` up to and including `maxSequence`, or -1 if
    * there is none.
    */
-  first(author: NodeId, minSequence: number, maxSequence: number): number {
+  findFirstSequence(author: NodeId, minSequence: number, maxSequence: number): number {
     const pages = this.#pagesByAuthor.get(author);
     if (pages === undefined) return NOT_FOUND;
 
@@ -132,15 +132,15 @@ export class LiveDots {
    *
    * @param afterDot The iteration resumes after this dot. Pass null to start at the beginning.
    */
-  *among(vector: VersionVector, afterDot: Dot | null): Generator<Dot, void, undefined> {
-    for (const range of vector.ranges(afterDot)) {
+  *iterateWithinVector(vector: VersionVector, afterDot: Dot | null): Generator<Dot, void, undefined> {
+    for (const range of vector.iterateRanges(afterDot)) {
       const { author } = range;
-      let sequence = this.first(author, range.from, range.to);
+      let sequence = this.findFirstSequence(author, range.from, range.to);
 
       while (sequence !== NOT_FOUND) {
         yield { author, sequence };
         if (sequence >= range.to) break;
-        sequence = this.first(author, sequence + 1, range.to);
+        sequence = this.findFirstSequence(author, sequence + 1, range.to);
       }
     }
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
-import { pathOf } from '../merkle.ts';
+import { computeKeyPath } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
 
 const VECTORS = new URL('../../../test/vectors/merkle-v1.json', import.meta.url);
@@ -18,10 +18,10 @@ describe('merkle trie', () => {
           if (set.length === 0) model.delete(at);
           else model.set(at, set);
           // Asking now and then leaves some digests fresh and some stale.
-          if (step % 7 === 0) trie.root();
+          if (step % 7 === 0) trie.getRoot();
         }
-        expect(trie.root()).toBe(trieOf(shuffled(model)).root());
-        expect(trie.root()).toBe(specified(model, ''));
+        expect(trie.getRoot()).toBe(trieOf(shuffled(model)).getRoot());
+        expect(trie.getRoot()).toBe(specified(model, ''));
         expect(trie.size).toBe(model.size);
       }),
       { numRuns: 150 },
@@ -30,12 +30,12 @@ describe('merkle trie', () => {
 
   it('shrinks back to the shape of what is left', () => {
     const trie = new MerkleTrie();
-    const model = new Map(Array.from({ length: 300 }, (_, i) => [pathOf(`k${i}`), [idOf(i)]]));
+    const model = new Map(Array.from({ length: 300 }, (_, i) => [computeKeyPath(`k${i}`), [idOf(i)]]));
     for (const [at, set] of model) trie.set(at, set);
     for (const at of model.keys()) {
       trie.set(at, []);
       model.delete(at);
-      expect(trie.root()).toBe(specified(model, ''));
+      expect(trie.getRoot()).toBe(specified(model, ''));
     }
   });
 
@@ -43,8 +43,8 @@ describe('merkle trie', () => {
     fc.assert(
       fc.property(entries(), entries(), (a, b) => {
         const isEqual = textOf(a) === textOf(b);
-        expect(trieOf([...a]).root() === trieOf([...b]).root()).toBe(isEqual);
-        expect(trieOf([...a]).root()).toBe(trieOf(shuffled(a)).root());
+        expect(trieOf([...a]).getRoot() === trieOf([...b]).getRoot()).toBe(isEqual);
+        expect(trieOf([...a]).getRoot()).toBe(trieOf(shuffled(a)).getRoot());
       }),
     );
   });
@@ -56,14 +56,14 @@ describe('merkle trie', () => {
         const prefix = at.slice(0, depth);
         const below = [...model].filter(([p]) => p.startsWith(prefix)).sort();
         const all = below.flatMap(([, set]) => set.toSorted());
-        expect(trie.digest(prefix)).toBe(specified(model, prefix));
-        expect(trie.count(prefix)).toBe(below.length);
-        expect(trie.ids(prefix, 1000)).toEqual(all);
-        expect(trie.ids(prefix, 3)).toEqual(all.slice(0, 3));
+        expect(trie.getDigest(prefix)).toBe(specified(model, prefix));
+        expect(trie.countKeys(prefix)).toBe(below.length);
+        expect(trie.listRecordIds(prefix, 1000)).toEqual(all);
+        expect(trie.listRecordIds(prefix, 3)).toEqual(all.slice(0, 3));
         const children = Array.from('0123456789abcdef').map((digit) => specified(model, prefix + digit));
-        expect(trie.children(prefix)).toEqual(below.length > 16 ? children : null);
+        expect(trie.getChildDigests(prefix)).toEqual(below.length > 16 ? children : null);
         const found = below.map(([path, set]) => ({ path, ids: set.toSorted() }));
-        expect(trie.entries(prefix)).toEqual(below.length > 16 ? null : found);
+        expect(trie.getLeafEntries(prefix)).toEqual(below.length > 16 ? null : found);
       }),
     );
   });
@@ -82,20 +82,20 @@ describe('merkle trie', () => {
   });
 
   it('hashes nothing as an empty leaf', () => {
-    expect(new MerkleTrie().root()).toBe(sha256('00'));
-    expect(new MerkleTrie().digest('abc')).toBe(sha256('00'));
+    expect(new MerkleTrie().getRoot()).toBe(sha256('00'));
+    expect(new MerkleTrie().getDigest('abc')).toBe(sha256('00'));
   });
 
   it('takes ids in any order', () => {
     const a = new MerkleTrie();
     const b = new MerkleTrie();
-    a.set(pathOf('k'), [idOf(1), idOf(2)]);
-    b.set(pathOf('k'), [idOf(2), idOf(1)]);
-    expect(a.root()).toBe(b.root());
+    a.set(computeKeyPath('k'), [idOf(1), idOf(2)]);
+    b.set(computeKeyPath('k'), [idOf(2), idOf(1)]);
+    expect(a.getRoot()).toBe(b.getRoot());
   });
 
   it('separates paths from all other hashes', () => {
-    expect(pathOf('k')).toBe(createHash('sha256').update('aethel/path/v1\0k').digest('hex'));
+    expect(computeKeyPath('k')).toBe(createHash('sha256').update('aethel/path/v1\0k').digest('hex'));
   });
 
   it('keeps to the published vectors', () => {
@@ -107,8 +107,8 @@ describe('merkle trie', () => {
     const trie = new MerkleTrie();
     const before = process.memoryUsage().arrayBuffers;
     for (let i = 0; i < 100_000; i++) {
-      trie.set(pathOf(`k${i}`), [idOf(i)]);
-      if (i >= 100) trie.set(pathOf(`k${i - 100}`), []);
+      trie.set(computeKeyPath(`k${i}`), [idOf(i)]);
+      if (i >= 100) trie.set(computeKeyPath(`k${i - 100}`), []);
     }
     // A hundred thousand entries would be 7 MB.
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1_000_000);
@@ -117,47 +117,47 @@ describe('merkle trie', () => {
 
   it('forgets a conflict when it is resolved or removed', () => {
     const trie = new MerkleTrie();
-    const model = new Map(Array.from({ length: 40 }, (_, i) => [pathOf(`k${i}`), [idOf(i)]]));
+    const model = new Map(Array.from({ length: 40 }, (_, i) => [computeKeyPath(`k${i}`), [idOf(i)]]));
     for (const [at, set] of model) trie.set(at, [idOf(7000), idOf(7001), ...set]);
     for (const [at, set] of model) {
       trie.set(at, set);
       if (set.includes(idOf(3))) trie.set(at, []);
     }
-    model.delete(pathOf('k3'));
-    expect(trie.root()).toBe(specified(model, ''));
-    trie.set(pathOf('other'), [idOf(99)]);
-    expect(trie.root()).toBe(specified(new Map([...model, [pathOf('other'), [idOf(99)]]]), ''));
+    model.delete(computeKeyPath('k3'));
+    expect(trie.getRoot()).toBe(specified(model, ''));
+    trie.set(computeKeyPath('other'), [idOf(99)]);
+    expect(trie.getRoot()).toBe(specified(new Map([...model, [computeKeyPath('other'), [idOf(99)]]]), ''));
   });
 
   it('changes nothing when a path or id is not 64 hex digits', () => {
     const trie = new MerkleTrie();
-    trie.set(pathOf('k'), [idOf(1)]);
-    const before = trie.root();
-    for (const bad of ['', 'ab', 'g'.repeat(64), `${pathOf('k')}0`]) {
+    trie.set(computeKeyPath('k'), [idOf(1)]);
+    const before = trie.getRoot();
+    for (const bad of ['', 'ab', 'g'.repeat(64), `${computeKeyPath('k')}0`]) {
       expect(() => trie.set(bad, [idOf(1)])).toThrow(RangeError);
-      expect(() => trie.set(pathOf('k'), [idOf(2), bad as RecordId])).toThrow(RangeError);
+      expect(() => trie.set(computeKeyPath('k'), [idOf(2), bad as RecordId])).toThrow(RangeError);
     }
-    expect(trie.root()).toBe(before);
+    expect(trie.getRoot()).toBe(before);
   });
 
   it('refuses a prefix that is not hex', () => {
     const trie = new MerkleTrie();
-    for (let i = 0; i < 40; i++) trie.set(pathOf(`k${i}`), [idOf(i)]);
-    expect(() => trie.digest('G')).toThrow(RangeError);
+    for (let i = 0; i < 40; i++) trie.set(computeKeyPath(`k${i}`), [idOf(i)]);
+    expect(() => trie.getDigest('G')).toThrow(RangeError);
   });
 });
 
 /** Sets with their roots and the digests of some prefixes, as another implementation should find them. */
 function goldenVectors(): readonly object[] {
   const keyed = (count: number, ids: (i: number) => readonly RecordId[]): Entries =>
-    new Map(Array.from({ length: count }, (_, i) => [pathOf(`k${i}`), ids(i)]));
+    new Map(Array.from({ length: count }, (_, i) => [computeKeyPath(`k${i}`), ids(i)]));
   const one = (i: number): readonly RecordId[] => [idOf(i)];
   const crowded = new Map(
     Array.from({ length: 17 }, (_, i) => [`${'ab'.repeat(31)}${i.toString(16).padStart(2, '0')}`, one(i)]),
   );
   const sets: readonly (readonly [string, Entries, readonly string[]])[] = [
     ['nothing', new Map(), ['', 'a']],
-    ['one key', keyed(1, one), ['', '0', pathOf('k0')]],
+    ['one key', keyed(1, one), ['', '0', computeKeyPath('k0')]],
     ['one key in conflict', keyed(1, () => [idOf(2), idOf(1), idOf(3)]), ['']],
     ['sixteen keys, still a leaf', keyed(16, one), ['', '4']],
     ['seventeen keys, an inner node', keyed(17, one), ['', '4', '47']],
@@ -173,8 +173,12 @@ function goldenVectors(): readonly object[] {
     return {
       name,
       entries: [...model].sort().map(([at, set]) => ({ path: at, ids: set.toSorted() })),
-      root: trie.root(),
-      digests: prefixes.map((prefix) => ({ prefix, digest: trie.digest(prefix), keys: trie.count(prefix) })),
+      root: trie.getRoot(),
+      digests: prefixes.map((prefix) => ({
+        prefix,
+        digest: trie.getDigest(prefix),
+        keys: trie.countKeys(prefix),
+      })),
     };
   });
 }
@@ -203,11 +207,11 @@ function descend(
   right: MerkleTrie,
   prefix: string,
 ): { ours: RecordId[]; theirs: RecordId[] } {
-  if (left.digest(prefix) === right.digest(prefix)) return { ours: [], theirs: [] };
-  const children = left.children(prefix);
+  if (left.getDigest(prefix) === right.getDigest(prefix)) return { ours: [], theirs: [] };
+  const children = left.getChildDigests(prefix);
   if (children === null) {
-    const ours = left.ids(prefix, 10_000);
-    const theirs = right.ids(prefix, 10_000);
+    const ours = left.listRecordIds(prefix, 10_000);
+    const theirs = right.listRecordIds(prefix, 10_000);
     return {
       ours: ours.filter((id) => !theirs.includes(id)),
       theirs: theirs.filter((id) => !ours.includes(id)),
@@ -215,7 +219,7 @@ function descend(
   }
   const unlike = children.map((digest, i) => ({ digest, child: prefix + i.toString(16) }));
   const found = unlike
-    .filter(({ digest, child }) => right.digest(child) !== digest)
+    .filter(({ digest, child }) => right.getDigest(child) !== digest)
     .map(({ child }) => descend(left, right, child));
   return { ours: found.flatMap(({ ours }) => ours), theirs: found.flatMap(({ theirs }) => theirs) };
 }
@@ -237,7 +241,7 @@ function textOf(model: Entries): string {
 
 /** Few distinct paths, many with long prefixes in common: hits, splits and merges of buckets at several depths. */
 function path(): fc.Arbitrary<string> {
-  const spread = fc.nat(80).map((n) => pathOf(String(n)));
+  const spread = fc.nat(80).map((n) => computeKeyPath(String(n)));
   const crowded = fc.tuple(fc.constantFrom('', 'a', 'ab', 'abc0'), spread);
   return crowded.map(([prefix, rest]) => (prefix + rest).slice(0, 64));
 }

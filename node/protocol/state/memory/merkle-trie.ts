@@ -12,13 +12,19 @@
 import { always } from '../../assertions.ts';
 import type { Digest, RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
-import { HASH_BYTES, MAX_QUOTED_CHARACTERS, PAIR_BYTES, PAIR_WORDS, writeHex } from './hash-words.ts';
-import { newChunk } from './slab.ts';
+import { hashLeaf, TRIE_FAN_OUT, type TrieEntry, type TrieView } from '../merkle.ts';
+import {
+  HASH_BYTES,
+  MAX_QUOTED_CHARACTERS,
+  PATH_AND_ID_BYTES,
+  PATH_AND_ID_WORDS,
+  writeHexDigest,
+} from './digest-buffers.ts';
+import { createMemoryChunk } from './slab.ts';
 import { TrieDigests } from './trie-digests.ts';
-import { isInner, TrieNodes, type Subtree } from './trie-nodes.ts';
-import { bulkBuilding, type SortedEntries } from './trie-bulk-build.ts';
-import { TrieTree } from './trie-tree.ts';
+import { isInnerNode, TrieNodes, type SubtreeRef } from './trie-nodes.ts';
+import { buildTrieFromSortedEntries, type SortedEntries } from './trie-bulk-build.ts';
+import { TrieStructure } from './trie-structure.ts';
 
 /** The hash of an entry encodes the number of its ids in 16 bits. */
 const MAX_IDS_PER_ENTRY = 0xffff;
@@ -29,10 +35,10 @@ const ENTRIES_PER_YIELD = 256;
 /** See `TrieView` for the documentation of the methods that read the trie. */
 export class MerkleTrie implements TrieView {
   readonly #nodes = new TrieNodes();
-  readonly #structure = new TrieTree(this.#nodes);
+  readonly #structure = new TrieStructure(this.#nodes);
   readonly #digests = new TrieDigests(this.#nodes);
   /** A reused buffer for the path and the id of the entry that is being set. */
-  readonly #pathAndId = newChunk(PAIR_BYTES);
+  readonly #pathAndId = createMemoryChunk(PATH_AND_ID_BYTES);
   /** This is null if the trie has changed since the root was last computed. */
   #cachedRoot: Digest | null = null;
 
@@ -41,8 +47,8 @@ export class MerkleTrie implements TrieView {
   }
 
   /** The memory that the trie takes, not counting the ids of keys that have several records. */
-  get bytes(): number {
-    return this.#nodes.bytes;
+  get heldBytes(): number {
+    return this.#nodes.heldBytes;
   }
 
   /**
@@ -53,9 +59,9 @@ export class MerkleTrie implements TrieView {
   set(path: string, ids: readonly RecordId[]): void {
     if (ids.length > MAX_IDS_PER_ENTRY) throw new RangeError(`${ids.length} live records of one key`);
 
-    writeHex(path, this.#pathAndId.bytes, 0);
+    writeHexDigest(path, this.#pathAndId.bytes, 0);
     // The buffer's id is used only if there is exactly one. Every id is written anyway, because that validates it.
-    for (const id of ids) writeHex(id, this.#pathAndId.bytes, HASH_BYTES);
+    for (const id of ids) writeHexDigest(id, this.#pathAndId.bytes, HASH_BYTES);
 
     if (ids.length === 0) {
       const wasRemoved = this.#structure.remove(this.#pathAndId, 0);
@@ -72,8 +78,8 @@ export class MerkleTrie implements TrieView {
    *
    * @param source Contains the 32 bytes of the path at `offset`, followed by the 32 bytes of the id.
    */
-  setIn(source: Buffer, offset: number): void {
-    source.copy(this.#pathAndId.bytes, 0, offset, offset + PAIR_BYTES);
+  setFromBytes(source: Buffer, offset: number): void {
+    source.copy(this.#pathAndId.bytes, 0, offset, offset + PATH_AND_ID_BYTES);
     this.#putBufferedEntry(null);
   }
 
@@ -83,46 +89,46 @@ export class MerkleTrie implements TrieView {
    * An empty trie is built from the bottom up, which is several times faster than inserting the entries one by one. In
    * that case the trie appears empty until the task finishes, and must not be changed in the meantime.
    */
-  *filling(entries: SortedEntries): CooperativeTask<void> {
+  *addSortedEntries(entries: SortedEntries): CooperativeTask<void> {
     if (this.size > 0) {
       yield* this.#insertOneByOne(entries);
       return;
     }
 
-    const rootNode = yield* bulkBuilding(this.#nodes, this.#digests, entries);
+    const rootNode = yield* buildTrieFromSortedEntries(this.#nodes, this.#digests, entries);
     always(this.size === 0, 'a trie does not change while it is being filled');
-    this.#structure.install(rootNode, entries.count);
+    this.#structure.adoptTree(rootNode, entries.count);
     this.#cachedRoot = null;
   }
 
-  root(): Digest {
-    this.#cachedRoot ??= this.#digests.of(this.#structure.top);
+  getRoot(): Digest {
+    this.#cachedRoot ??= this.#digests.computeDigest(this.#structure.rootNode);
     return this.#cachedRoot;
   }
 
-  digest(prefix: string): Digest {
-    if (prefix === '') return this.root();
+  getDigest(prefix: string): Digest {
+    if (prefix === '') return this.getRoot();
 
     const subtree = this.#findSubtree(prefix);
-    if (isInner(subtree)) return this.#digests.of(subtree);
-    return hashLeaf(this.#nodes.read(subtree, prefix));
+    if (isInnerNode(subtree)) return this.#digests.computeDigest(subtree);
+    return hashLeaf(this.#nodes.readBucket(subtree, prefix));
   }
 
-  children(prefix: string): readonly Digest[] | null {
+  getChildDigests(prefix: string): readonly Digest[] | null {
     const subtree = this.#findSubtree(prefix);
-    return isInner(subtree) ? this.#digests.ofChildren(subtree) : null;
+    return isInnerNode(subtree) ? this.#digests.computeChildDigests(subtree) : null;
   }
 
-  ids(prefix: string, limit: number): readonly RecordId[] {
+  listRecordIds(prefix: string, limit: number): readonly RecordId[] {
     const collectedIds: RecordId[] = [];
 
-    const collectIds = (subtree: Subtree): void => {
-      if (!isInner(subtree)) {
-        for (const entry of this.#nodes.read(subtree, prefix)) collectedIds.push(...entry.ids);
+    const collectIds = (subtree: SubtreeRef): void => {
+      if (!isInnerNode(subtree)) {
+        for (const entry of this.#nodes.readBucket(subtree, prefix)) collectedIds.push(...entry.ids);
         return;
       }
-      for (let digit = 0; digit < WIDTH && collectedIds.length < limit; digit++) {
-        collectIds(this.#nodes.child(subtree, digit));
+      for (let digit = 0; digit < TRIE_FAN_OUT && collectedIds.length < limit; digit++) {
+        collectIds(this.#nodes.getChild(subtree, digit));
       }
     };
 
@@ -130,20 +136,22 @@ export class MerkleTrie implements TrieView {
     return collectedIds.slice(0, limit);
   }
 
-  count(prefix: string): number {
+  countKeys(prefix: string): number {
     const subtree = this.#findSubtree(prefix);
-    return isInner(subtree) ? this.#nodes.count(subtree) : this.#nodes.read(subtree, prefix).length;
+    return isInnerNode(subtree)
+      ? this.#nodes.getEntryCount(subtree)
+      : this.#nodes.readBucket(subtree, prefix).length;
   }
 
-  entries(prefix: string): readonly TrieEntry[] | null {
+  getLeafEntries(prefix: string): readonly TrieEntry[] | null {
     const subtree = this.#findSubtree(prefix);
-    return isInner(subtree) ? null : this.#nodes.read(subtree, prefix);
+    return isInnerNode(subtree) ? null : this.#nodes.readBucket(subtree, prefix);
   }
 
   *#insertOneByOne(entries: SortedEntries): CooperativeTask<void> {
     for (let rank = 0; rank < entries.count; rank++) {
-      const wordOffset = entries.word(rank);
-      const entryWords = entries.words(rank).subarray(wordOffset, wordOffset + PAIR_WORDS);
+      const wordOffset = entries.getWordOffset(rank);
+      const entryWords = entries.getWords(rank).subarray(wordOffset, wordOffset + PATH_AND_ID_WORDS);
       this.#pathAndId.words.set(entryWords);
       this.#putBufferedEntry(null);
       if (rank % ENTRIES_PER_YIELD === 0) yield;
@@ -163,10 +171,10 @@ export class MerkleTrie implements TrieView {
   /**
    * Returns the inner node for this prefix, or else the bucket (leaf node) that contains the entries with this prefix.
    */
-  #findSubtree(prefix: string): Subtree {
+  #findSubtree(prefix: string): SubtreeRef {
     if (!PATH_PREFIX_PATTERN.test(prefix)) {
       throw new RangeError(`invalid path prefix: ${prefix.slice(0, MAX_QUOTED_CHARACTERS)}`);
     }
-    return this.#structure.find(prefix);
+    return this.#structure.findSubtree(prefix);
   }
 }

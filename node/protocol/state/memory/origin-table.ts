@@ -6,9 +6,9 @@
  *
  * Origins are never removed, even when their records are gone. The node's version vector keeps authors in the same way.
  */
-import { nodeIdOf, PUBLIC_KEY_BYTES } from '../../ids.ts';
+import { toNodeId, PUBLIC_KEY_BYTES } from '../../ids.ts';
 import type { Dot } from '../record.ts';
-import { areEqual } from './hash-words.ts';
+import { areByteRangesEqual } from './digest-buffers.ts';
 
 /** Bases are multiples of this number, so that the distance from the base fits into a varint of three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
@@ -45,7 +45,7 @@ export class OriginTable {
    *
    * @param bytes Contains the author's public key at `publicKeyOffset`.
    */
-  numberOf(bytes: Buffer, publicKeyOffset: number, sequence: number): number {
+  intern(bytes: Buffer, publicKeyOffset: number, sequence: number): number {
     const firstKeyByte = bytes[publicKeyOffset] ?? 0;
     const cacheHash = firstKeyByte + Math.floor(sequence / SEQUENCES_PER_ORIGIN);
     const cacheSlot = cacheHash & (CACHE_SLOT_COUNT - 1);
@@ -63,9 +63,9 @@ export class OriginTable {
    *
    * @returns null if the origin is new and the table is too large to add it.
    */
-  numberInContext(bytes: Buffer, publicKeyOffset: number, sequence: number): number | null {
+  internForContext(bytes: Buffer, publicKeyOffset: number, sequence: number): number | null {
     const canAddOrigin = this.#origins.length < MAX_ORIGINS_FOR_CONTEXTS;
-    if (canAddOrigin) return this.numberOf(bytes, publicKeyOffset, sequence);
+    if (canAddOrigin) return this.intern(bytes, publicKeyOffset, sequence);
 
     const publicKeyText = readPublicKeyText(bytes, publicKeyOffset);
     const lookupKey = formatLookupKey(publicKeyText, computeBaseSequence(sequence));
@@ -73,14 +73,14 @@ export class OriginTable {
   }
 
   /** Returns the author and the base sequence number of an origin. */
-  originOf(originNumber: number): Dot {
+  getOrigin(originNumber: number): Dot {
     const origin = this.#origins[originNumber];
     if (origin === undefined) throw new RangeError(`no origin ${originNumber}`);
     return origin;
   }
 
   /** Copies the public key of an origin's author into `target`. */
-  writeKey(originNumber: number, target: Buffer, targetOffset: number): void {
+  writePublicKey(originNumber: number, target: Buffer, targetOffset: number): void {
     const sourceOffset = originNumber * PUBLIC_KEY_BYTES;
     this.#publicKeys.copy(target, targetOffset, sourceOffset, sourceOffset + PUBLIC_KEY_BYTES);
   }
@@ -92,7 +92,7 @@ export class OriginTable {
 
     const distance = sequence - origin.sequence;
     if (distance < 0 || distance >= SEQUENCES_PER_ORIGIN) return false;
-    return areEqual(
+    return areByteRangesEqual(
       bytes,
       publicKeyOffset,
       this.#publicKeys,
@@ -128,7 +128,7 @@ export class OriginTable {
 
     const publicKey = bytes.subarray(publicKeyOffset, publicKeyOffset + PUBLIC_KEY_BYTES);
     publicKey.copy(this.#publicKeys, targetOffset);
-    this.#origins.push({ author: nodeIdOf(publicKey), sequence: base });
+    this.#origins.push({ author: toNodeId(publicKey), sequence: base });
     this.#numbersByLookupKey.set(lookupKey, originNumber);
     return originNumber;
   }

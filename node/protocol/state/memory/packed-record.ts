@@ -29,31 +29,31 @@
  *
  * This file does not validate bytes. They come from a record that this node has created, decoded or stored itself.
  */
-import { nodeIdOf, PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
-import type { Stamp } from '../clock.ts';
-import { bufferOf } from '../kept-record.ts';
+import { toNodeId, PUBLIC_KEY_BYTES, type RecordId } from '../../ids.ts';
+import type { Timestamp } from '../clock.ts';
+import { viewAsBuffer } from '../stored-form.ts';
 import { SEAL_INDEX_OFFSET } from '../log/commit.ts';
 import {
-  AUTHOR_AT,
-  bodyBytesOf,
-  dotRange,
-  EXPIRES,
+  RECORD_AUTHOR_OFFSET,
+  computeBodyLength,
+  createDotRange,
+  EXPIRES_FLAG,
   EXPIRY_BYTES,
-  FLAGS_AT,
-  flagsOf,
-  idOf,
+  RECORD_FLAGS_OFFSET,
+  getRecordFlags,
+  computeRecordId,
   RANGE_BYTES,
   RECORD_VERSION,
-  STAMP_AT,
-  TOMBSTONE,
+  RECORD_TIMESTAMP_OFFSET,
+  TOMBSTONE_FLAG,
   type Dot,
   type DotRange,
   type SignedRecord,
 } from '../record.ts';
 import type { StoredRecord } from '../write.ts';
-import { areEqual, HASH_BYTES } from './hash-words.ts';
+import { areByteRangesEqual, HASH_BYTES } from './digest-buffers.ts';
 import type { OriginTable } from './origin-table.ts';
-import type { SealLink, Seals } from './seals.ts';
+import type { SealLink, SealStore } from './seal-store.ts';
 
 // These are the sizes and offsets of fields in the canonical encoding.
 const CANONICAL_DOT_BYTES = PUBLIC_KEY_BYTES + 8;
@@ -62,7 +62,7 @@ const COUNTER_BYTES = 2;
 const KEY_LENGTH_BYTES = 2;
 const RANGE_COUNT_BYTES = 2;
 const VALUE_LENGTH_BYTES = 4;
-const CANONICAL_COUNTER_OFFSET = STAMP_AT + WALL_MS_BYTES;
+const CANONICAL_COUNTER_OFFSET = RECORD_TIMESTAMP_OFFSET + WALL_MS_BYTES;
 const CANONICAL_KEY_LENGTH_OFFSET = CANONICAL_COUNTER_OFFSET + COUNTER_BYTES;
 const CANONICAL_KEY_OFFSET = CANONICAL_KEY_LENGTH_OFFSET + KEY_LENGTH_BYTES;
 
@@ -91,34 +91,34 @@ const MICROSECONDS_PER_MS = 1_000;
 const NO_BYTES = new Uint8Array(0);
 
 /** The input of `packRecord`. */
-export interface Packable {
+export interface PackableRecord {
   /** Contains the canonical encoding of a valid record, from `offset` to the end. */
   readonly bytes: Buffer;
-  readonly from: number;
+  readonly offset: number;
   /** The 32 bytes of the record's id if its body stays on disk, or null to pack the whole record. */
   readonly id: Buffer | null;
 }
 
 /** Identifies the body of a large record, which is kept on disk. */
-export interface BodyOnDisk {
+export interface BodyReference {
   readonly id: RecordId;
   /** The length of the record's canonical encoding without the seal. */
-  readonly bytes: number;
+  readonly bodyBytes: number;
 }
 
 /** The tables and functions that supply the parts of a record that its packed form only refers to. */
-export interface Shared {
+export interface PackingDependencies {
   readonly origins: OriginTable;
-  readonly seals: Seals;
+  readonly seals: SealStore;
   /** Returns the canonical bytes of a large record, or null if they are not available. */
-  readonly bodyOf: (serial: number, id: RecordId) => Uint8Array | null;
+  readonly readBody: (serial: number, id: RecordId) => Uint8Array | null;
 }
 
 /** The fields that can be read from a packed record cheaply, without unpacking the whole record. */
-export interface PackedHead {
+export interface PackedRecordSummary {
   readonly serial: number;
   readonly dot: Dot;
-  readonly stamp: Stamp;
+  readonly stamp: Timestamp;
 }
 
 interface PackedDot {
@@ -154,7 +154,7 @@ interface PackedMetadata {
  * Returns the maximum number of bytes that `packRecord` writes for a valid record with this canonical length. In the
  * worst case, packing adds the serial number, the seal's trailer, and one byte for each range of the context.
  */
-export function packedBytesMax(canonicalLength: number): number {
+export function computeMaxPackedBytes(canonicalLength: number): number {
   const maxRangeCount = Math.ceil(canonicalLength / CANONICAL_DOT_BYTES);
   return canonicalLength + maxRangeCount + MAX_VARINT_BYTES + SEAL_TRAILER_BYTES;
 }
@@ -165,8 +165,13 @@ export function packedBytesMax(canonicalLength: number): number {
  * @param target Must have room for the number of bytes that `computeMaxPackedBytes` returns.
  * @returns The number of bytes written.
  */
-export function pack(serial: number, record: Packable, dependencies: Shared, target: Buffer): number {
-  const { bytes: canonical, from: recordStart, id } = record;
+export function packRecord(
+  serial: number,
+  record: PackableRecord,
+  dependencies: PackingDependencies,
+  target: Buffer,
+): number {
+  const { bytes: canonical, offset: recordStart, id } = record;
   const { origins, seals } = dependencies;
 
   // Locate the fields of variable length in the canonical encoding.
@@ -176,19 +181,20 @@ export function pack(serial: number, record: Packable, dependencies: Shared, tar
   const rangeCount = canonical.readUInt16BE(keyEnd);
   const rangesStart = keyEnd + RANGE_COUNT_BYTES;
   const rangesEnd = rangesStart + rangeCount * RANGE_BYTES;
-  const bodyLength = bodyBytesOf(canonical, recordStart);
+  const bodyLength = computeBodyLength(canonical, recordStart);
   const bodyEnd = recordStart + bodyLength;
 
   let offset = writeVarint(target, 0, keyLength);
   offset += canonical.copy(target, offset, keyStart, keyEnd);
   offset = writeVarint(target, offset, serial);
 
-  const flags = canonical.readUInt8(recordStart + FLAGS_AT) + (id === null ? 0 : BODY_ON_DISK_FLAG);
+  const flags =
+    canonical.readUInt8(recordStart + RECORD_FLAGS_OFFSET) + (id === null ? 0 : BODY_ON_DISK_FLAG);
   offset = writeVarint(target, offset, combineRangeCountAndFlags(rangeCount, flags));
-  offset = packDot(canonical, recordStart + AUTHOR_AT, origins, target, offset);
+  offset = packDot(canonical, recordStart + RECORD_AUTHOR_OFFSET, origins, target, offset);
   offset = packTimestamp(canonical, recordStart, target, offset);
 
-  const hasExpiry = (flags & EXPIRES) !== 0;
+  const hasExpiry = (flags & EXPIRES_FLAG) !== 0;
   if (hasExpiry) {
     const expiresAt = canonical.readUIntBE(bodyEnd - EXPIRY_BYTES, EXPIRY_BYTES);
     offset = writeVarint(target, offset, expiresAt);
@@ -226,7 +232,7 @@ export function pack(serial: number, record: Packable, dependencies: Shared, tar
 export function packSeal(
   canonical: Buffer,
   sealOffset: number,
-  seals: Seals,
+  seals: SealStore,
   packed: Buffer,
   packedEnd: number,
 ): void {
@@ -239,7 +245,12 @@ export function packSeal(
  * Unpacks the record that lies between `start` and `end`. If it is a large record whose body is lost, the result has
  * empty bytes and an empty value (see `isBodyAvailable`).
  */
-export function unpack(packed: Buffer, start: number, end: number, dependencies: Shared): StoredRecord {
+export function unpackRecord(
+  packed: Buffer,
+  start: number,
+  end: number,
+  dependencies: PackingDependencies,
+): StoredRecord {
   const metadata = readPackedMetadata(packed, start);
   const isBodyOnDisk = (metadata.flags & BODY_ON_DISK_FLAG) !== 0;
   const record = isBodyOnDisk
@@ -253,7 +264,7 @@ export function unpack(packed: Buffer, start: number, end: number, dependencies:
  *
  * @param body The record's canonical bytes, or null to create a copy without bytes (see `isBodyAvailable`).
  */
-export function withBody(record: SignedRecord, body: Uint8Array | null): SignedRecord {
+export function copyRecordWithBody(record: SignedRecord, body: Uint8Array | null): SignedRecord {
   const { key, expiresAt, dot, context, stamp, id } = record;
   const bytes = body ?? NO_BYTES;
   const value = readCanonicalValue(bytes, Buffer.byteLength(key), context.length);
@@ -264,12 +275,12 @@ export function withBody(record: SignedRecord, body: Uint8Array | null): SignedR
  * Returns whether the packed record between `start` and `end` is identical to the given valid record, including the
  * seal. The record is not unpacked. A large record, whose body is on disk, is compared only by its id.
  */
-export function isPacked(
+export function matchesPackedRecord(
   record: SignedRecord,
   packed: Buffer,
   start: number,
   end: number,
-  dependencies: Shared,
+  dependencies: PackingDependencies,
 ): boolean {
   const { bytes: canonical, context } = record;
   const reader = new PackedFieldReader(packed, start);
@@ -280,14 +291,14 @@ export function isPacked(
   const rangeCountAndFlags = reader.readVarint();
   const isBodyOnDisk = (rangeCountAndFlags & BODY_ON_DISK_FLAG) !== 0;
   if (isBodyOnDisk) return readLargeRecordId(packed, end) === record.id;
-  if (rangeCountAndFlags !== combineRangeCountAndFlags(context.length, flagsOf(record))) return false;
+  if (rangeCountAndFlags !== combineRangeCountAndFlags(context.length, getRecordFlags(record))) return false;
   if (!matchesFieldsAfterFlags(record, reader, dependencies.origins)) return false;
 
   // The reader has now reached the value. The key, the value and the seal are compared with the canonical bytes.
   const valueLength = end - SEAL_TRAILER_BYTES - reader.offset;
   const canonicalValueOffset = computeValueLengthOffset(keyLength, context.length) + VALUE_LENGTH_BYTES;
   const expiryLength = record.expiresAt === undefined ? 0 : EXPIRY_BYTES;
-  const bodyLength = bodyBytesOf(canonical);
+  const bodyLength = computeBodyLength(canonical);
   if (bodyLength !== canonicalValueOffset + valueLength + expiryLength) return false;
   if (!haveSameBytes(packed, keyOffset, canonical, CANONICAL_KEY_OFFSET, keyLength)) return false;
   if (!haveSameBytes(packed, reader.offset, canonical, canonicalValueOffset, valueLength)) return false;
@@ -298,7 +309,7 @@ export function isPacked(
 }
 
 /** Reads the serial number, the dot and the timestamp of the record that is packed at `start`. */
-export function unpackHead(packed: Buffer, start: number, origins: OriginTable): PackedHead {
+export function unpackSummary(packed: Buffer, start: number, origins: OriginTable): PackedRecordSummary {
   const reader = new PackedFieldReader(packed, start);
   reader.skipKey();
   const serial = reader.readVarint();
@@ -318,32 +329,32 @@ export function unpackDot(packed: Buffer, start: number, origins: OriginTable): 
 }
 
 /** Returns the id and the body length of a large record, or null if the whole record is packed. */
-export function packedElsewhere(packed: Buffer, start: number, end: number): BodyOnDisk | null {
+export function readBodyReference(packed: Buffer, start: number, end: number): BodyReference | null {
   const isBodyOnDisk = hasPackedFlag(packed, start, BODY_ON_DISK_FLAG);
   if (!isBodyOnDisk) return null;
 
-  return { id: readLargeRecordId(packed, end), bytes: packed.readUInt32LE(end - BODY_LENGTH_BYTES) };
+  return { id: readLargeRecordId(packed, end), bodyBytes: packed.readUInt32LE(end - BODY_LENGTH_BYTES) };
 }
 
 /** Returns whether the record that is packed at `start` is a tombstone, which is the record of a delete. */
 export function isPackedTombstone(packed: Buffer, start: number): boolean {
-  return hasPackedFlag(packed, start, TOMBSTONE);
+  return hasPackedFlag(packed, start, TOMBSTONE_FLAG);
 }
 
-export function packedSerial(packed: Buffer, start: number): number {
+export function readPackedSerial(packed: Buffer, start: number): number {
   const reader = new PackedFieldReader(packed, start);
   reader.skipKey();
   return reader.readVarint();
 }
 
 /** Returns the link to a record's seal, or null if the record is not signed yet. The record must not be large. */
-export function packedSealLink(packed: Buffer, end: number): SealLink | null {
+export function readPackedSealLink(packed: Buffer, end: number): SealLink | null {
   const link = packed.readUInt32LE(end - SEAL_LINK_BYTES);
   return link === NO_SEAL_LINK ? null : link;
 }
 
 /** Returns the offset of the key of the record that is packed at `start`. */
-export function packedKeyStart(packed: Buffer, start: number): number {
+export function getPackedKeyOffset(packed: Buffer, start: number): number {
   const firstByte = packed[start] ?? 0;
   const lengthFieldBytes = firstByte < VARINT_BASE ? 1 : 2;
   return start + lengthFieldBytes;
@@ -353,7 +364,7 @@ export function packedKeyStart(packed: Buffer, start: number): number {
  * Returns the length of the key in bytes. A key has at most 16,383 bytes, so its length is a varint of one or two
  * bytes.
  */
-export function packedKeyBytes(packed: Buffer, start: number): number {
+export function readPackedKeyLength(packed: Buffer, start: number): number {
   const firstByte = packed[start] ?? 0;
   if (firstByte < VARINT_BASE) return firstByte;
 
@@ -372,16 +383,16 @@ function packDot(
   targetOffset: number,
 ): number {
   const sequence = readCanonicalSequence(canonical, dotOffset);
-  const originNumber = origins.numberOf(canonical, dotOffset, sequence);
-  const distanceFromBase = sequence - origins.originOf(originNumber).sequence;
+  const originNumber = origins.intern(canonical, dotOffset, sequence);
+  const distanceFromBase = sequence - origins.getOrigin(originNumber).sequence;
 
   const offset = writeVarint(target, targetOffset, originNumber);
   return writeVarint(target, offset, distanceFromBase);
 }
 
 function packTimestamp(canonical: Buffer, recordStart: number, target: Buffer, targetOffset: number): number {
-  const sequence = readCanonicalSequence(canonical, recordStart + AUTHOR_AT);
-  const wallMs = canonical.readUIntBE(recordStart + STAMP_AT, WALL_MS_BYTES);
+  const sequence = readCanonicalSequence(canonical, recordStart + RECORD_AUTHOR_OFFSET);
+  const wallMs = canonical.readUIntBE(recordStart + RECORD_TIMESTAMP_OFFSET, WALL_MS_BYTES);
   const counter = canonical.readUInt16BE(recordStart + CANONICAL_COUNTER_OFFSET);
 
   const offset = writeVarint(target, targetOffset, encodeWallTime(wallMs, sequence));
@@ -402,7 +413,7 @@ function packContextRange(
   // A canonical range consists of its last dot, followed by the sequence number just before its first dot.
   const dotEnd = rangeOffset + CANONICAL_DOT_BYTES;
   const lastSequence = readCanonicalSequence(canonical, rangeOffset);
-  const originNumber = origins.numberInContext(canonical, rangeOffset, lastSequence);
+  const originNumber = origins.internForContext(canonical, rangeOffset, lastSequence);
   const sequenceBeforeRange = readUint64(canonical, dotEnd);
   let offset = writeVarint(target, targetOffset, lastSequence - sequenceBeforeRange);
 
@@ -412,7 +423,7 @@ function packContextRange(
     return offset;
   }
 
-  const distanceFromBase = lastSequence - origins.originOf(originNumber).sequence;
+  const distanceFromBase = lastSequence - origins.getOrigin(originNumber).sequence;
   offset = writeVarint(target, offset, originNumber + 1);
   return writeVarint(target, offset, distanceFromBase);
 }
@@ -478,7 +489,7 @@ function readPackedMetadata(packed: Buffer, start: number): PackedMetadata {
   const packedDot = reader.readDot();
   const encodedWallTime = reader.readVarint();
   const counter = reader.readVarint();
-  const hasExpiry = (flags & EXPIRES) !== 0;
+  const hasExpiry = (flags & EXPIRES_FLAG) !== 0;
   const expiresAt = hasExpiry ? reader.readVarint() : undefined;
 
   const ranges: PackedRange[] = [];
@@ -504,7 +515,7 @@ function unpackLargeRecord(
   packed: Buffer,
   end: number,
   metadata: PackedMetadata,
-  dependencies: Shared,
+  dependencies: PackingDependencies,
 ): SignedRecord {
   const { keyOffset, keyLength, expiresAt, ranges } = metadata;
   const key = packed.toString('utf8', keyOffset, keyOffset + keyLength);
@@ -513,11 +524,11 @@ function unpackLargeRecord(
 
   const context = ranges.map((range) => {
     const lastDot = decodeDot(range.lastDot, dependencies.origins);
-    return dotRange(lastDot, lastDot.sequence - range.length);
+    return createDotRange(lastDot, lastDot.sequence - range.length);
   });
 
   const id = readLargeRecordId(packed, end);
-  const bytes = dependencies.bodyOf(metadata.serial, id) ?? NO_BYTES;
+  const bytes = dependencies.readBody(metadata.serial, id) ?? NO_BYTES;
   const value = readCanonicalValue(bytes, keyLength, ranges.length);
   return { key, value, expiresAt, dot, context, stamp, id, bytes };
 }
@@ -527,7 +538,7 @@ function unpackSmallRecord(
   packed: Buffer,
   end: number,
   metadata: PackedMetadata,
-  dependencies: Shared,
+  dependencies: PackingDependencies,
 ): SignedRecord {
   const { keyOffset, keyLength, flags, counter, expiresAt, ranges, valueOffset } = metadata;
   const { origins, seals } = dependencies;
@@ -546,10 +557,10 @@ function unpackSmallRecord(
 
   // Write the fields of fixed size.
   canonical[0] = RECORD_VERSION;
-  canonical[FLAGS_AT] = flags & (TOMBSTONE | EXPIRES);
-  const dot = restoreCanonicalDot(metadata.packedDot, origins, canonical, AUTHOR_AT);
+  canonical[RECORD_FLAGS_OFFSET] = flags & (TOMBSTONE_FLAG | EXPIRES_FLAG);
+  const dot = restoreCanonicalDot(metadata.packedDot, origins, canonical, RECORD_AUTHOR_OFFSET);
   const wallMs = decodeWallTime(metadata.encodedWallTime, dot.sequence);
-  canonical.writeUIntBE(wallMs, STAMP_AT, WALL_MS_BYTES);
+  canonical.writeUIntBE(wallMs, RECORD_TIMESTAMP_OFFSET, WALL_MS_BYTES);
   canonical.writeUInt16BE(counter, CANONICAL_COUNTER_OFFSET);
 
   // Write the key and the context.
@@ -569,9 +580,9 @@ function unpackSmallRecord(
   seal.copy(canonical, bodyLength);
 
   const key = packed.toString('utf8', keyOffset, keyEnd);
-  const isTombstone = (flags & TOMBSTONE) !== 0;
+  const isTombstone = (flags & TOMBSTONE_FLAG) !== 0;
   const value = isTombstone ? null : packed.toString('utf8', valueOffset, valueEnd);
-  const id = idOf(canonical, bodyLength);
+  const id = computeRecordId(canonical, bodyLength);
   return { key, value, expiresAt, dot, context, stamp: { wallMs, counter }, id, bytes };
 }
 
@@ -616,8 +627,8 @@ function hasPackedFlag(packed: Buffer, start: number, flag: number): boolean {
 /**
  * Returns a packed record's seal, which is empty if the record is not signed yet. The next call overwrites the result.
  */
-function readSeal(packed: Buffer, end: number, seals: Seals): Buffer {
-  const link = packedSealLink(packed, end);
+function readSeal(packed: Buffer, end: number, seals: SealStore): Buffer {
+  const link = readPackedSealLink(packed, end);
   if (link === null) return packed.subarray(0, 0);
 
   const indexInCommit = packed.readUInt16LE(end - SEAL_TRAILER_BYTES);
@@ -630,11 +641,11 @@ function readLargeRecordId(packed: Buffer, end: number): RecordId {
 
 function decodeDot(encodedDot: EncodedDot, origins: OriginTable): Dot {
   if (encodedDot instanceof Uint8Array) {
-    const author = nodeIdOf(encodedDot.subarray(0, PUBLIC_KEY_BYTES));
+    const author = toNodeId(encodedDot.subarray(0, PUBLIC_KEY_BYTES));
     return { author, sequence: readCanonicalSequence(encodedDot, 0) };
   }
 
-  const origin = origins.originOf(encodedDot.originNumber);
+  const origin = origins.getOrigin(encodedDot.originNumber);
   return { author: origin.author, sequence: origin.sequence + encodedDot.distanceFromBase };
 }
 
@@ -650,7 +661,7 @@ function haveSameBytes(
   offsetB: number,
   byteCount: number,
 ): boolean {
-  if (byteCount <= MAX_LOOP_COMPARISON_BYTES) return areEqual(a, offsetA, b, offsetB, byteCount);
+  if (byteCount <= MAX_LOOP_COMPARISON_BYTES) return areByteRangesEqual(a, offsetA, b, offsetB, byteCount);
   return a.compare(b, offsetB, offsetB + byteCount, offsetA, offsetA + byteCount) === 0;
 }
 
@@ -665,7 +676,7 @@ function computeValueLengthOffset(keyLength: number, rangeCount: number): number
 function readCanonicalValue(canonical: Uint8Array, keyLength: number, rangeCount: number): string {
   if (canonical.length === 0) return '';
 
-  const buffer = bufferOf(canonical);
+  const buffer = viewAsBuffer(canonical);
   const valueLengthOffset = computeValueLengthOffset(keyLength, rangeCount);
   const valueLength = buffer.readUInt32BE(valueLengthOffset);
   const valueStart = valueLengthOffset + VALUE_LENGTH_BYTES;
@@ -685,7 +696,7 @@ function restoreCanonicalDot(
 ): Dot {
   const dot = decodeDot(encodedDot, origins);
   if (encodedDot instanceof Uint8Array) encodedDot.copy(target, offset);
-  else origins.writeKey(encodedDot.originNumber, target, offset);
+  else origins.writePublicKey(encodedDot.originNumber, target, offset);
 
   writeUint64(target, offset + PUBLIC_KEY_BYTES, dot.sequence);
   return dot;
@@ -701,7 +712,7 @@ function restoreCanonicalRange(
   const lastDot = restoreCanonicalDot(range.lastDot, origins, target, offset);
   const sequenceBeforeRange = lastDot.sequence - range.length;
   writeUint64(target, offset + CANONICAL_DOT_BYTES, sequenceBeforeRange);
-  return dotRange(lastDot, sequenceBeforeRange);
+  return createDotRange(lastDot, sequenceBeforeRange);
 }
 
 function readUint64(source: Buffer, offset: number): number {

@@ -7,7 +7,7 @@
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { ID_AT, PATH_AT, type KeptRecord } from '../kept-record.ts';
+import { STORED_ID_OFFSET, STORED_PATH_OFFSET, type StoredFormReader } from '../stored-form.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import { FingerprintList, FingerprintMap, NO_CURSOR } from './fingerprint-map.ts';
 import { Fingerprinter } from './fingerprinter.ts';
@@ -22,7 +22,7 @@ export class RecordIndex {
   /** Has one entry for each record, even if a malicious author has signed several records with the same dot. */
   readonly byDot = new FingerprintMap();
   /** The dots of all records, in a form that can be searched by range. */
-  readonly dots = new LiveDots();
+  readonly liveDots = new LiveDots();
   /** Collects the entries while the store is loaded from disk. The lists are empty afterwards. */
   readonly #pendingEntries = {
     byPath: new FingerprintList(),
@@ -36,58 +36,58 @@ export class RecordIndex {
   }
 
   /** The memory that all indexes take. */
-  get bytes(): number {
-    return this.byPath.bytes + this.byId.bytes + this.byDot.bytes + this.dots.bytes;
+  get heldBytes(): number {
+    return this.byPath.heldBytes + this.byId.heldBytes + this.byDot.heldBytes + this.liveDots.heldBytes;
   }
 
   /** @param path The hash of a key, as 64 hex digits. */
-  ofPath(path: string): number {
-    return this.#fingerprinter.of(path);
+  computePathFingerprint(path: string): number {
+    return this.#fingerprinter.hashHexDigest(path);
   }
 
-  ofId(id: RecordId): number {
-    return this.#fingerprinter.of(id);
+  computeIdFingerprint(id: RecordId): number {
+    return this.#fingerprinter.hashHexDigest(id);
   }
 
-  ofDot(dot: Dot): number {
-    return this.#fingerprinter.ofDot(dot);
+  computeDotFingerprint(dot: Dot): number {
+    return this.#fingerprinter.hashDot(dot);
   }
 
   /** Computes the fingerprint of a path or an id whose raw bytes begin at `offset`. */
-  ofDigestIn(bytes: Buffer, offset: number): number {
-    return this.#fingerprinter.in(bytes, offset);
+  computeDigestFingerprint(bytes: Buffer, offset: number): number {
+    return this.#fingerprinter.hashBinaryDigest(bytes, offset);
   }
 
   /** Indexes a record by its id and by its dot. */
   add({ id, dot }: SignedRecord, cell: number): void {
-    this.byId.add(this.ofId(id), cell);
+    this.byId.add(this.computeIdFingerprint(id), cell);
     this.addDot(dot, cell);
   }
 
   addDot(dot: Dot, cell: number): void {
-    this.byDot.add(this.ofDot(dot), cell);
-    this.dots.add(dot);
+    this.byDot.add(this.computeDotFingerprint(dot), cell);
+    this.liveDots.add(dot);
   }
 
   /** Removes the entries for a record's id and its dot. */
   remove({ id, dot }: Pick<SignedRecord, 'id' | 'dot'>, cell: number): void {
-    this.byId.remove(this.ofId(id), cell);
-    const dotFingerprint = this.ofDot(dot);
+    this.byId.remove(this.computeIdFingerprint(id), cell);
+    const dotFingerprint = this.computeDotFingerprint(dot);
     this.byDot.remove(dotFingerprint, cell);
 
     // If the fingerprint is still there, either another record has the same dot, or another dot has the same
     // fingerprint. The two cases cannot be distinguished here, so the dot remains marked as live in both.
     const mayStillBeLive = this.byDot.first(dotFingerprint) !== NO_CURSOR;
-    if (!mayStillBeLive) this.dots.remove(dot);
+    if (!mayStillBeLive) this.liveDots.remove(dot);
   }
 
   /** Indexes a record from disk by its path, its id and its dot. Lookups find the record only after `finishLoading`. */
-  load(storedForm: KeptRecord, cell: number): void {
+  load(storedForm: StoredFormReader, cell: number): void {
     const { bytes, dot } = storedForm;
-    this.#pendingEntries.byPath.add(this.#fingerprinter.in(bytes, PATH_AT), cell);
-    this.#pendingEntries.byId.add(this.#fingerprinter.in(bytes, ID_AT), cell);
-    this.#pendingEntries.byDot.add(this.#fingerprinter.ofDot(dot), cell);
-    this.dots.add(dot);
+    this.#pendingEntries.byPath.add(this.#fingerprinter.hashBinaryDigest(bytes, STORED_PATH_OFFSET), cell);
+    this.#pendingEntries.byId.add(this.#fingerprinter.hashBinaryDigest(bytes, STORED_ID_OFFSET), cell);
+    this.#pendingEntries.byDot.add(this.#fingerprinter.hashDot(dot), cell);
+    this.liveDots.add(dot);
   }
 
   /**
@@ -96,15 +96,15 @@ export class RecordIndex {
    * @returns The cells whose path has the same fingerprint as the path of an earlier cell. Such a cell may have the
    *   same key as the earlier cell.
    */
-  *loaded(): CooperativeTask<readonly number[]> {
+  *finishLoading(): CooperativeTask<readonly number[]> {
     const pendingEntries = this.#pendingEntries;
-    const possibleDuplicateCells = [...pendingEntries.byPath.repeated()];
+    const possibleDuplicateCells = [...pendingEntries.byPath.iterateDuplicates()];
     yield;
-    this.byPath.fill(pendingEntries.byPath);
+    this.byPath.loadFromList(pendingEntries.byPath);
     yield;
-    this.byId.fill(pendingEntries.byId);
+    this.byId.loadFromList(pendingEntries.byId);
     yield;
-    this.byDot.fill(pendingEntries.byDot);
+    this.byDot.loadFromList(pendingEntries.byDot);
     yield;
     return possibleDuplicateCells;
   }

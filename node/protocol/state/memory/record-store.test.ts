@@ -1,9 +1,9 @@
 import { runToEnd } from '../../cooperative-task.ts';
 import fc from 'fast-check';
 import { countCalls } from '../../../test/support/count-calls.ts';
-import { keptForm, KeptRecord } from '../kept-record.ts';
-import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
-import { contextOf } from '../context.ts';
+import { toStoredForm, StoredFormReader } from '../stored-form.ts';
+import { ALL_KEYS, createRangeAfterKey, createPrefixRange, type KeyRange } from '../key-range.ts';
+import { computeContext } from '../context.ts';
 import { mergeKey } from '../merge.ts';
 
 import { decodeRecord, signRecord, type SignedRecord, type VerifiedRecord } from '../record.ts';
@@ -37,9 +37,9 @@ describe('record store', () => {
     const author = testIdentity(1);
     const record = testRecord({ author, expiresAt });
     store.put(1, record);
-    expect(Array.from(store.heads(), ({ read }) => read())).toEqual([record]);
-    expect(store.holds(record)).toBe(true);
-    expect(store.holds(testRecord({ author, expiresAt: 5 }))).toBe(false);
+    expect(Array.from(store.iterateSummaries(), ({ read }) => read())).toEqual([record]);
+    expect(store.hasRecord(record)).toBe(true);
+    expect(store.hasRecord(testRecord({ author, expiresAt: 5 }))).toBe(false);
   });
 
   it('caches no record that lies in shared memory', () => {
@@ -49,23 +49,23 @@ describe('record store', () => {
       const dot = { author: author.id, sequence: at + 1 };
       const fields = { key, value: '1', dot, context: [], stamp: { wallMs: 1, counter: 0 } };
       const record = signRecord(fields, (bytes) => author.sign(bytes));
-      const kept = Buffer.from(keptForm(record));
-      store.put(at + 1, { ...record, kept, bytes: kept.subarray(-record.bytes.length) });
-      store.live('another');
-      store.live(key);
+      const storedForm = Buffer.from(toStoredForm(record));
+      store.put(at + 1, { ...record, storedForm, bytes: storedForm.subarray(-record.bytes.length) });
+      store.getLiveRecords('another');
+      store.getLiveRecords(key);
     }
-    expect(store.live('a')[0]?.bytes.buffer.byteLength).toBeLessThan(1_000);
+    expect(store.getLiveRecords('a')[0]?.bytes.buffer.byteLength).toBeLessThan(1_000);
   });
 
   it.each([2, 3])('caches no shared memory for a conflict of %i records', (count) => {
     const store = new RecordStore(SECRET);
     const records = AUTHORS.slice(0, count).map((author) => testRecord({ author, key: 'a' }));
     for (const [at, record] of records.entries()) {
-      const kept = Buffer.from(keptForm(record));
-      store.put(at + 1, { ...record, kept, bytes: kept.subarray(-record.bytes.length) });
+      const storedForm = Buffer.from(toStoredForm(record));
+      store.put(at + 1, { ...record, storedForm, bytes: storedForm.subarray(-record.bytes.length) });
     }
     store.put(9, testRecord({ author: testIdentity(9), key: 'b' }));
-    const live = store.live('a');
+    const live = store.getLiveRecords('a');
     for (const { bytes } of live) expect(bytes.buffer.byteLength).toBeLessThan(1_000);
     expect(new Set(live)).toEqual(new Set(records));
   });
@@ -86,10 +86,12 @@ describe('record store', () => {
         for (const [at, { key, author, kind, size }] of steps.entries()) {
           const live = model.live(key);
           if (kind === 'list') {
-            const range = [keysBehind(key), { from: null, to: Buffer.from(key) }, keysWithPrefix(key)][
-              at % 3
-            ];
-            expect([...store.keysIn(range, size < 2)]).toEqual(model.keysIn(range, size < 2));
+            const range = [
+              createRangeAfterKey(key),
+              { from: null, to: Buffer.from(key) },
+              createPrefixRange(key),
+            ][at % 3];
+            expect([...store.iterateKeys(range, size < 2)]).toEqual(model.keysIn(range, size < 2));
           } else if (kind === 'remove') {
             for (const { id } of live) expect(store.remove(id)).toBe(model.remove(id));
           } else {
@@ -103,7 +105,7 @@ describe('record store', () => {
                 model.remove(id),
               );
           }
-          expect(store.live(key)).toEqual(model.live(key));
+          expect(store.getLiveRecords(key)).toEqual(model.live(key));
         }
         expectSame(store, model);
       }),
@@ -136,22 +138,23 @@ describe('record store', () => {
         for (const { serial, record } of stored.filter((_, at) => isFirst[at])) model.put(serial, record);
 
         const store = new RecordStore(SECRET);
-        for (const { serial, record } of stored) store.load(serial, new KeptRecord(keptForm(record)));
-        const left = [...runToEnd(store.loaded())];
+        for (const { serial, record } of stored)
+          store.load(serial, new StoredFormReader(toStoredForm(record)));
+        const left = [...runToEnd(store.finishLoading())];
         expect(left.map(({ serial }) => serial)).toEqual(
           stored.flatMap(({ serial }, at) => (isFirst[at] ? [] : [serial])),
         );
         for (const { record, serial } of left) expect(record).toEqual(records[serial]);
         expect(store.count).toBe([...model.entries()].length);
-        expect([...store.keysIn()]).toEqual(model.keysIn());
+        expect([...store.iterateKeys()]).toEqual(model.keysIn());
         for (const { serial, record } of left) {
           store.put(serial, record);
           model.put(serial, record);
         }
         for (const { record } of model.entries())
-          expect(store.live(record.key)).toEqual(model.live(record.key));
+          expect(store.getLiveRecords(record.key)).toEqual(model.live(record.key));
         for (const { id } of records) expect(store.remove(id)).toBe(model.remove(id));
-        expect(store.memory()).toMatchObject({ records: 0, liveBytes: 0 });
+        expect(store.getMemoryUse()).toMatchObject({ recordCount: 0, liveBytes: 0 });
       }),
       { numRuns: volume(60, 300) },
     );
@@ -173,9 +176,9 @@ describe('record store', () => {
     const store = new RecordStore(SECRET);
     for (const [serial, record] of records.entries()) store.put(Number.MAX_SAFE_INTEGER - serial, record);
     for (const [serial, record] of records.entries()) {
-      expect(store.record(record.id)).toStrictEqual(record);
-      expect(store.record(record.id)).toStrictEqual(decodeRecord(record.bytes));
-      expect(store.serialOf(record.id)).toBe(Number.MAX_SAFE_INTEGER - serial);
+      expect(store.findRecord(record.id)).toStrictEqual(record);
+      expect(store.findRecord(record.id)).toStrictEqual(decodeRecord(record.bytes));
+      expect(store.findSerial(record.id)).toBe(Number.MAX_SAFE_INTEGER - serial);
     }
   });
 
@@ -190,22 +193,22 @@ describe('record store', () => {
     store.put(9, testRecord({ author: other, key: 'a', sequence: 2 ** 40 }));
     const idsOf = (): readonly string[] =>
       store
-        .ofDot({ author: author.id, sequence: 2 ** 40 })
+        .getRecordsByDot({ author: author.id, sequence: 2 ** 40 })
         .map(({ id }) => id)
         .sort();
     expect(idsOf()).toEqual(twins.map(({ id }) => id).sort());
     for (const [serial, { id }] of twins.slice(0, 2).entries()) expect(store.remove(id)).toBe(serial);
     expect(idsOf()).toEqual(twins.slice(2).map(({ id }) => id));
-    expect(store.ofDot({ author: author.id, sequence: 2 ** 40 + 1 })).toEqual([]);
-    expect(store.ofDot({ author: author.id, sequence: 2 ** 8 })).toEqual([]);
+    expect(store.getRecordsByDot({ author: author.id, sequence: 2 ** 40 + 1 })).toEqual([]);
+    expect(store.getRecordsByDot({ author: author.id, sequence: 2 ** 8 })).toEqual([]);
   });
 
   it('does not confuse a lone surrogate with its replacement character', () => {
     const store = new RecordStore(SECRET);
     const record = nextRecord(0, 'a\ufffd', [], 1, 1);
     store.put(1, record);
-    expect(store.live('a\ud800')).toEqual([]);
-    expect(store.live('a\ufffd')).toEqual([record]);
+    expect(store.getLiveRecords('a\ud800')).toEqual([]);
+    expect(store.getLiveRecords('a\ufffd')).toEqual([record]);
   });
 
   it('recognises a record by its bytes, and the same fact with another signature', () => {
@@ -214,9 +217,9 @@ describe('record store', () => {
     const bytes = Uint8Array.from(held.bytes);
     bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1;
     const absent = testRecord({ author: testIdentity(1), key: 'other' });
-    expect(store.holds(held)).toBe(false);
+    expect(store.hasRecord(held)).toBe(false);
     store.put(1, held);
-    expect([held, { ...held, bytes }, absent].map((record) => store.holds(record))).toEqual([
+    expect([held, { ...held, bytes }, absent].map((record) => store.hasRecord(record))).toEqual([
       true,
       true,
       false,
@@ -252,7 +255,7 @@ describe('record store', () => {
       // What was put last is shown as it is; this is put after it.
       const next = testRecord({ author: testIdentity(4), key: 'next' });
       store.put(2, next);
-      const shown = store.record(held.id);
+      const shown = store.findRecord(held.id);
       expect(shown).toEqual(held);
       expect(shown === sharedRecords).toBe(sharedRecords === twin);
     }
@@ -274,13 +277,13 @@ describe('record store', () => {
       const record = nextRecord(serial % 3, `key-${serial}`, [], serial, size);
       store.put(serial, record);
       model.put(serial, record);
-      const { heldBytes, liveBytes } = store.memory();
+      const { heldBytes, liveBytes } = store.getMemoryUse();
       expect(heldBytes).toBeLessThanOrEqual((12 / 11) * liveBytes + 1.5 * slabBytes);
     }
     expectSame(store, model);
     for (const id of model.ids()) store.remove(id);
-    expect(store.memory()).toMatchObject({ records: 0, liveBytes: 0 });
-    expect(store.memory().heldBytes).toBeLessThanOrEqual(slabBytes);
+    expect(store.getMemoryUse()).toMatchObject({ recordCount: 0, liveBytes: 0 });
+    expect(store.getMemoryUse().heldBytes).toBeLessThanOrEqual(slabBytes);
   });
 
   it('finds each record after it was moved, even when records share a dot or a key', () => {
@@ -305,19 +308,19 @@ describe('record store', () => {
           if (ids.length > 20 && id !== undefined) expect(store.remove(id)).toBe(model.remove(id));
         }
         for (const { serial, record } of model.entries()) {
-          expect(store.record(record.id)).toEqual(record);
-          expect(store.serialOf(record.id)).toBe(serial);
-          expect(store.live(record.key)).toEqual(model.live(record.key));
+          expect(store.findRecord(record.id)).toEqual(record);
+          expect(store.findSerial(record.id)).toBe(serial);
+          expect(store.getLiveRecords(record.key)).toEqual(model.live(record.key));
         }
         for (const id of model.ids()) expect(store.remove(id)).not.toBeNull();
-        expect(store.memory()).toMatchObject({ records: 0, liveBytes: 0 });
+        expect(store.getMemoryUse()).toMatchObject({ recordCount: 0, liveBytes: 0 });
       }),
       { numRuns: volume(8, 25) },
     );
   });
 
   it('finds and removes records whose ids have the same fingerprint', () => {
-    const ofId = import.meta.jest.spyOn(RecordIndex.prototype, 'ofId');
+    const ofId = import.meta.jest.spyOn(RecordIndex.prototype, 'computeIdFingerprint');
     ofId.mockImplementation((id) => (id < '8' ? 7 : 2 ** 32 - 1));
     try {
       const store = new RecordStore(SECRET);
@@ -325,7 +328,7 @@ describe('record store', () => {
         [0, 1].map((author) => nextRecord(author, key, [], at + 1, 1)),
       );
       for (const [serial, record] of records.entries()) store.put(serial, record);
-      for (const { id } of records) expect(store.record(id)?.id).toBe(id);
+      for (const { id } of records) expect(store.findRecord(id)?.id).toBe(id);
       for (const { id } of records) if (id < '8') store.remove(id);
       expect(records.map(({ id }) => store.has(id))).toEqual(records.map(({ id }) => id >= '8'));
     } finally {
@@ -353,8 +356,10 @@ describe('record store', () => {
     ] as const) {
       for (let i = 0; i < more; i++) add((serial += 1));
       for (const id of [...model.ids()].slice(0, fewer)) expect(store.remove(id)).toBe(model.remove(id));
-      expect([...store.keysIn()]).toEqual(model.keysIn());
-      expect([...store.keysIn(keysBehind('h'))]).toEqual(model.keysIn(keysBehind('h')));
+      expect([...store.iterateKeys()]).toEqual(model.keysIn());
+      expect([...store.iterateKeys(createRangeAfterKey('h'))]).toEqual(
+        model.keysIn(createRangeAfterKey('h')),
+      );
     }
     expectSame(store, model);
   });
@@ -400,15 +405,15 @@ class Model {
 function expectSame(store: RecordStore, model: Model): void {
   let count = 0;
   for (const { serial, record } of model.entries()) {
-    expect(store.record(record.id)).toEqual(record);
-    expect(store.serialOf(record.id)).toBe(serial);
-    expect(store.ofDot(record.dot)).toEqual([record]);
-    expect(store.hasValue(record.key)).toBe(store.live(record.key)[0]?.value !== null);
+    expect(store.findRecord(record.id)).toEqual(record);
+    expect(store.findSerial(record.id)).toBe(serial);
+    expect(store.getRecordsByDot(record.dot)).toEqual([record]);
+    expect(store.hasValue(record.key)).toBe(store.getLiveRecords(record.key)[0]?.value !== null);
     count += 1;
   }
   const keys = model.keysIn();
   expect([store.count, store.keyCount]).toEqual([count, keys.length]);
-  expect([...store.keysIn()]).toEqual(keys);
+  expect([...store.iterateKeys()]).toEqual(keys);
 }
 
 function nextRecord(
@@ -425,7 +430,7 @@ function nextRecord(
     key,
     value,
     sequence: at,
-    context: contextOf(seen),
+    context: computeContext(seen),
     stamp: { wallMs: at, counter: 0 },
   });
 }

@@ -21,30 +21,30 @@
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import type { Form } from '../former-record.ts';
-import { DIGEST_BYTES, ID_AT, PATH_AT, type KeptRecord } from '../kept-record.ts';
+import type { RecordForm } from '../former-record.ts';
+import { DIGEST_BYTES, STORED_ID_OFFSET, STORED_PATH_OFFSET, type StoredFormReader } from '../stored-form.ts';
 import { ALL_KEYS, type KeyRange } from '../key-range.ts';
 import { hasValue } from '../key-view.ts';
-import { LOADED_PIECE_RECORDS } from '../options.ts';
-import { greatestFirst } from '../merge.ts';
-import { pathOf } from '../merkle.ts';
+import { RECORDS_PER_LOAD_BATCH } from '../options.ts';
+import { compareWinnerFirst } from '../merge.ts';
+import { computeKeyPath } from '../merkle.ts';
 import type { ReceivedRecord } from '../received-record.ts';
 import type { Dot, SignedRecord } from '../record.ts';
 import type { StoredDraft, StoredRecord } from '../write.ts';
-import type { Position } from './blocks.ts';
-import { Bodies, isWhole } from './bodies.ts';
+import type { BlockPosition } from './block-allocator.ts';
+import { RecordBodies, isBodyAvailable } from './record-bodies.ts';
 import { NO_CURSOR } from './fingerprint-map.ts';
 import { KeyCells } from './key-cells.ts';
 import { KeyOrder } from './key-order.ts';
-import { LiveCache } from './live-cache.ts';
+import { LiveRecordCache } from './live-record-cache.ts';
 import type { LiveDots } from './live-dots.ts';
-import type { PackedHead } from './packed-record.ts';
+import type { PackedRecordSummary } from './packed-record.ts';
 import {
   PackedRecords,
-  type FindShared,
+  type SharedRecordLookup,
   type KeyBytes,
   type LargeRecordReference,
-  type LargeStep,
+  type LargeRecordScanStep,
   type MemoryUse,
   type TombstoneUsage,
 } from './packed-records.ts';
@@ -64,7 +64,7 @@ type IndexedFields = Pick<SignedRecord, 'key' | 'id' | 'dot'>;
 /** The result of a search by id. */
 interface RecordLocation {
   readonly cell: number;
-  readonly position: Position;
+  readonly position: BlockPosition;
   /** The unpacked record, or null if it is a large record that the search did not have to unpack. */
   readonly record: SignedRecord | null;
 }
@@ -85,9 +85,9 @@ export class RecordStore {
   readonly #cells = new KeyCells();
   readonly #keyOrder: KeyOrder;
   readonly #unsealedRecords = new UnsealedRecords();
-  readonly #cache = new LiveCache();
+  readonly #cache = new LiveRecordCache();
   /** Caches the record that was added or unpacked last, because it is often needed again immediately. */
-  #lastRecord: (StoredRecord & { readonly position: Position }) | null = null;
+  #lastRecord: (StoredRecord & { readonly position: BlockPosition }) | null = null;
   /** Caches the lookup of the last key, because several consecutive calls often concern the same key. */
   #lastKeyLookup: KeyLookup | null = null;
 
@@ -98,8 +98,8 @@ export class RecordStore {
    */
   constructor(
     secret: Uint8Array,
-    findSharedRecord: FindShared | null = null,
-    bodies: Bodies = new Bodies(null),
+    findSharedRecord: SharedRecordLookup | null = null,
+    bodies: RecordBodies = new RecordBodies(null),
   ) {
     this.#packedRecords = new PackedRecords(
       (newPosition, oldPosition, dot) => this.#handleRecordMoved(newPosition, oldPosition, dot),
@@ -108,9 +108,9 @@ export class RecordStore {
     );
     this.#index = new RecordIndex(secret);
     this.#keyOrder = new KeyOrder({
-      cells: () => this.#index.byPath.numbers(),
-      keyOf: (cell) => this.#getKeyBytes(cell),
-      released: (cell) => this.#cells.free(cell),
+      listCells: () => this.#index.byPath.listValues(),
+      getKeyBytes: (cell) => this.#getKeyBytes(cell),
+      onCellReleased: (cell) => this.#cells.free(cell),
     });
   }
 
@@ -124,53 +124,53 @@ export class RecordStore {
   }
 
   /** Estimates the memory that a record would take, including its index entries. */
-  costOf(record: SignedRecord): number {
-    return this.#packedRecords.sizeOf(record) + INDEX_BYTES_PER_RECORD;
+  estimateMemoryCost(record: SignedRecord): number {
+    return this.#packedRecords.estimateRecordBytes(record) + INDEX_BYTES_PER_RECORD;
   }
 
   /** An estimate of the memory that all records take, including the indexes. Bodies on disk do not count. */
-  get bytes(): number {
+  get estimatedMemoryBytes(): number {
     return this.#packedRecords.liveBytes + this.count * INDEX_BYTES_PER_RECORD;
   }
 
   /** An estimate of the space that all records take on disk. */
-  get storeBytes(): number {
-    return this.#packedRecords.storeBytes;
+  get estimatedDiskBytes(): number {
+    return this.#packedRecords.estimatedDiskBytes;
   }
 
   /** An upper bound for how much the cluster's own keys (reserved.ts) contribute to each of the two estimates above. */
-  get reservedBytes(): number {
-    return this.#packedRecords.reservedBytes;
+  get reservedKeyBytes(): number {
+    return this.#packedRecords.reservedKeyBytes;
   }
 
   /** An estimate of the memory and the disk space that tombstones (the records of deletes) take. */
-  get tombstoneBytes(): TombstoneUsage {
-    return this.#packedRecords.tombstoneBytes(this.count, INDEX_BYTES_PER_RECORD);
+  get tombstoneUsage(): TombstoneUsage {
+    return this.#packedRecords.estimateTombstoneUsage(this.count, INDEX_BYTES_PER_RECORD);
   }
 
   /** Returns the actual sizes of the store's buffers. */
-  memory(): MemoryUse {
+  getMemoryUse(): MemoryUse {
     const { heldBytes, liveBytes } = this.#packedRecords;
-    const indexBytes = this.#index.bytes + this.#cells.bytes;
-    return { records: this.count, heldBytes, liveBytes, indexBytes };
+    const indexBytes = this.#index.heldBytes + this.#cells.heldBytes;
+    return { recordCount: this.count, heldBytes, liveBytes, indexBytes };
   }
 
   /** Adds a record that the store does not have yet. Any other records of its key remain. */
   put(serial: number, record: SignedRecord): void {
     const { key } = record;
-    const cachedRecords = this.#cache.ofLast(key);
+    const cachedRecords = this.#cache.findIfLastKey(key);
     const lookup = this.#getKeyLookup(key);
     // If the cache already shows that the key has no records, the search for its cell is skipped.
     const isNewKey = cachedRecords?.length === 0 || this.#findCell(key) === NO_CELL;
 
     const position = this.#packedRecords.add(serial, record);
     if (isNewKey) {
-      lookup.cell = this.#cells.add(position);
+      lookup.cell = this.#cells.create(position);
       this.#index.byPath.add(lookup.pathFingerprint, lookup.cell);
       this.#keyOrder.add(lookup.cell);
     } else {
-      const existingPositions = this.#cells.all(lookup.cell);
-      this.#cells.set(lookup.cell, [...existingPositions, position]);
+      const existingPositions = this.#cells.listPositions(lookup.cell);
+      this.#cells.setPositions(lookup.cell, [...existingPositions, position]);
     }
     this.#index.add(record, lookup.cell);
     this.#lastRecord = { position, serial, record };
@@ -178,8 +178,8 @@ export class RecordStore {
     // The key's new list of records is cached only if it is known without unpacking anything.
     let updatedRecords: SignedRecord[] | null = null;
     if (isNewKey) updatedRecords = [record];
-    else if (cachedRecords !== null) updatedRecords = [record, ...cachedRecords].sort(greatestFirst);
-    this.#cache.changed(key, updatedRecords);
+    else if (cachedRecords !== null) updatedRecords = [record, ...cachedRecords].sort(compareWinnerFirst);
+    this.#cache.onKeyChanged(key, updatedRecords);
   }
 
   /**
@@ -188,8 +188,8 @@ export class RecordStore {
    *
    * @param bytes Contains the 32 bytes of the key's path (its hash) at `pathOffset`.
    */
-  lacks(bytes: Buffer, pathOffset: number): boolean {
-    const pathFingerprint = this.#index.ofDigestIn(bytes, pathOffset);
+  isKeyCertainlyAbsent(bytes: Buffer, pathOffset: number): boolean {
+    const pathFingerprint = this.#index.computeDigestFingerprint(bytes, pathOffset);
     return this.#index.byPath.first(pathFingerprint) === NO_CURSOR;
   }
 
@@ -197,18 +197,18 @@ export class RecordStore {
    * A faster form of `put` that performs no lookups. Use it only if `isKeyCertainlyAbsent` is true for the record's
    * key.
    */
-  putFirst(serial: number, record: ReceivedRecord): void {
+  putFirstOfKey(serial: number, record: ReceivedRecord): void {
     const position = this.#packedRecords.add(serial, record);
-    const cell = this.#cells.add(position);
+    const cell = this.#cells.create(position);
 
-    const pathFingerprint = this.#index.ofDigestIn(record.kept, PATH_AT);
-    const idFingerprint = this.#index.ofDigestIn(record.kept, ID_AT);
+    const pathFingerprint = this.#index.computeDigestFingerprint(record.storedForm, STORED_PATH_OFFSET);
+    const idFingerprint = this.#index.computeDigestFingerprint(record.storedForm, STORED_ID_OFFSET);
     this.#index.byPath.add(pathFingerprint, cell);
     this.#index.byId.add(idFingerprint, cell);
     this.#index.addDot(record.dot, cell);
 
     this.#keyOrder.add(cell);
-    this.#cache.keep(record.key, [record]);
+    this.#cache.remember(record.key, [record]);
   }
 
   /**
@@ -219,11 +219,11 @@ export class RecordStore {
   replace(oldRecord: SignedRecord, replacement: StoredRecord): number {
     const { serial, record } = replacement;
     const cell = this.#findCell(record.key);
-    const oldPosition = this.#cells.first(cell);
-    const oldSerial = this.#packedRecords.serialOf(oldPosition);
+    const oldPosition = this.#cells.getFirstPosition(cell);
+    const oldSerial = this.#packedRecords.readSerial(oldPosition);
 
     const position = this.#packedRecords.add(serial, record);
-    this.#cells.replace(cell, oldPosition, position);
+    this.#cells.replacePosition(cell, oldPosition, position);
     this.#index.add(record, cell);
     this.#index.remove(oldRecord, cell);
     this.#unsealedRecords.remove(oldSerial);
@@ -231,7 +231,7 @@ export class RecordStore {
 
     // Releasing may move other records, which requires the cells and the indexes to be up to date.
     this.#packedRecords.release(oldPosition);
-    this.#cache.changed(record.key, [record]);
+    this.#cache.onKeyChanged(record.key, [record]);
     return oldSerial;
   }
 
@@ -244,11 +244,11 @@ export class RecordStore {
   }
 
   /** Stores the seals (signatures and proofs) of all drafts. Call this after all drafts have been signed. */
-  sealed(): void {
+  onDraftsSealed(): void {
     for (const { serial, cell, record } of this.#unsealedRecords.drain()) {
-      for (const position of this.#cells.all(cell)) {
-        const isDraftPosition = this.#packedRecords.serialOf(position) === serial;
-        if (isDraftPosition) this.#packedRecords.seal(position, record.bytes);
+      for (const position of this.#cells.listPositions(cell)) {
+        const isDraftPosition = this.#packedRecords.readSerial(position) === serial;
+        if (isDraftPosition) this.#packedRecords.attachSeal(position, record.bytes);
       }
     }
   }
@@ -257,9 +257,9 @@ export class RecordStore {
    * Adds a record from disk at startup, before any call of `put`. This is twice as fast as `put`, because it gives
    * every record a cell of its own without looking up the key. Lookups find the record only after `finishLoading`.
    */
-  load(serial: number, storedForm: KeptRecord): void {
+  load(serial: number, storedForm: StoredFormReader): void {
     const position = this.#packedRecords.load(serial, storedForm);
-    const cell = this.#cells.add(position);
+    const cell = this.#cells.create(position);
     this.#index.load(storedForm, cell);
   }
 
@@ -270,25 +270,26 @@ export class RecordStore {
    *   them and add back those that are still live, because the store is inconsistent until then. Each record is
    *   unpacked and removed only when the iteration reaches it, since there may be too many to hold as objects.
    */
-  *loaded(): CooperativeTask<Iterable<StoredRecord>> {
-    const possibleDuplicateCells = yield* this.#index.loaded();
+  *finishLoading(): CooperativeTask<Iterable<StoredRecord>> {
+    const possibleDuplicateCells = yield* this.#index.finishLoading();
 
     const duplicateCells: number[] = [];
     for (const cell of possibleDuplicateCells) {
       if (this.#isFirstCellOfKey(cell)) continue;
 
       duplicateCells.push(cell);
-      if (duplicateCells.length % LOADED_PIECE_RECORDS === 0) yield;
+      if (duplicateCells.length % RECORDS_PER_LOAD_BATCH === 0) yield;
     }
 
-    const readCellSerial = (cell: number): number => this.#packedRecords.serialOf(this.#cells.first(cell));
+    const readCellSerial = (cell: number): number =>
+      this.#packedRecords.readSerial(this.#cells.getFirstPosition(cell));
     duplicateCells.sort((cellA, cellB) => readCellSerial(cellA) - readCellSerial(cellB));
     return this.#extractRecords(duplicateCells);
   }
 
   /** Returns whether no earlier cell has the same key. Only loading can create several cells for one key. */
   #isFirstCellOfKey(cell: number): boolean {
-    const { key } = this.#packedRecords.nameOf(this.#cells.first(cell));
+    const { key } = this.#packedRecords.readKeyAndDot(this.#cells.getFirstPosition(cell));
     const { pathFingerprint } = this.#getKeyLookup(key);
 
     // After loading, entries with equal fingerprints are sorted by cell, so the search finds the key's first cell.
@@ -299,10 +300,10 @@ export class RecordStore {
   /** Removes the single record of each of these cells, and yields it. */
   *#extractRecords(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
     for (const cell of cells) {
-      const position = this.#cells.first(cell);
+      const position = this.#cells.getFirstPosition(cell);
       const storedRecord = this.#readRecord(position);
       this.#removeAt(cell, position, storedRecord.record);
-      this.#cache.changed(storedRecord.record.key, null);
+      this.#cache.onKeyChanged(storedRecord.record.key, null);
       yield storedRecord;
     }
   }
@@ -313,17 +314,17 @@ export class RecordStore {
     if (location === null) return null;
 
     const { cell, position } = location;
-    const serial = this.#packedRecords.serialOf(position);
+    const serial = this.#packedRecords.readSerial(position);
     this.#unsealedRecords.remove(serial);
 
-    const indexedFields = location.record ?? { id, ...this.#packedRecords.nameOf(position) };
+    const indexedFields = location.record ?? { id, ...this.#packedRecords.readKeyAndDot(position) };
     this.#removeAt(cell, position, indexedFields);
     return serial;
   }
 
   /** Returns the records of a key, sorted by precedence with the winning record first. */
-  live(key: string): readonly SignedRecord[] {
-    return this.#cache.ofLast(key) ?? this.#readKeyRecords(key, 'whole');
+  getLiveRecords(key: string): readonly SignedRecord[] {
+    return this.#cache.findIfLastKey(key) ?? this.#readKeyRecords(key, 'whole');
   }
 
   /**
@@ -332,17 +333,17 @@ export class RecordStore {
    * @param storedForm The stored form (stored-form.ts) of any record of this key. It contains the key's hash, which
    *   then does not have to be computed.
    */
-  beforeChange(key: string, storedForm?: Buffer): readonly SignedRecord[] {
+  getLiveRecordsOrStubs(key: string, storedForm?: Buffer): readonly SignedRecord[] {
     if (storedForm !== undefined) {
       // This call puts the path into the lookup cache, where the search below finds it.
-      const path = storedForm.toString('hex', PATH_AT, PATH_AT + DIGEST_BYTES);
+      const path = storedForm.toString('hex', STORED_PATH_OFFSET, STORED_PATH_OFFSET + DIGEST_BYTES);
       this.#getKeyLookup(key, path);
     }
-    return this.#cache.ofLast(key) ?? this.#readKeyRecords(key, 'stub');
+    return this.#cache.findIfLastKey(key) ?? this.#readKeyRecords(key, 'stub');
   }
 
   /** Returns the key's path in the Merkle trie, which is its hash. The result for the last key is cached. */
-  path(key: string): string {
+  getKeyPath(key: string): string {
     return this.#getKeyLookup(key).path;
   }
 
@@ -358,15 +359,15 @@ export class RecordStore {
     const cell = this.#findCell(key);
     if (cell === NO_CELL) return false;
 
-    const hasConflict = this.#cells.all(cell).length > 1;
-    if (hasConflict) return hasValue(this.beforeChange(key));
-    return !this.#packedRecords.isTombstone(this.#cells.first(cell));
+    const hasConflict = this.#cells.listPositions(cell).length > 1;
+    if (hasConflict) return hasValue(this.getLiveRecordsOrStubs(key));
+    return !this.#packedRecords.isTombstone(this.#cells.getFirstPosition(cell));
   }
 
   /** Returns the record with this id, or null if there is no such record or if its body on disk is lost. */
-  record(id: RecordId): SignedRecord | null {
-    const record = this.recordOrStub(id, 'whole');
-    if (record === null || !isWhole(record)) return null;
+  findRecord(id: RecordId): SignedRecord | null {
+    const record = this.findRecordOrStub(id, 'whole');
+    if (record === null || !isBodyAvailable(record)) return null;
     return record;
   }
 
@@ -375,7 +376,7 @@ export class RecordStore {
    *
    * @param form Selects whether a large record is returned with its body or as a stub.
    */
-  recordOrStub(id: RecordId, form: Form): SignedRecord | null {
+  findRecordOrStub(id: RecordId, form: RecordForm): SignedRecord | null {
     const location = this.#locate(id);
     if (location === null) return null;
     return location.record ?? this.#readRecordAs(form, location.position);
@@ -386,12 +387,12 @@ export class RecordStore {
   }
 
   /** Returns the same result as `has(record.id)`, but is faster if the store has exactly these bytes. */
-  holds(record: SignedRecord): boolean {
+  hasRecord(record: SignedRecord): boolean {
     const { byId } = this.#index;
-    const idFingerprint = this.#index.ofId(record.id);
-    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.next(cursor)) {
-      for (const position of this.#cells.all(byId.at(cursor))) {
-        if (this.#packedRecords.equals(position, record)) return true;
+    const idFingerprint = this.#index.computeIdFingerprint(record.id);
+    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.findNext(cursor)) {
+      for (const position of this.#cells.listPositions(byId.getValue(cursor))) {
+        if (this.#packedRecords.isIdenticalTo(position, record)) return true;
       }
     }
 
@@ -405,12 +406,12 @@ export class RecordStore {
    *
    * @param form Selects whether large records are returned with their bodies or as stubs.
    */
-  ofDot(dot: Dot, form: Form = 'whole'): readonly SignedRecord[] {
+  getRecordsByDot(dot: Dot, form: RecordForm = 'whole'): readonly SignedRecord[] {
     const records: SignedRecord[] = [];
     for (const cell of this.#listCandidateCellsForDot(dot)) {
-      for (const position of this.#cells.all(cell)) {
+      for (const position of this.#cells.listPositions(cell)) {
         // A key may have many records, and reading only the dot is faster than unpacking a record.
-        const { author, sequence } = this.#packedRecords.dotAt(position);
+        const { author, sequence } = this.#packedRecords.readDot(position);
         const hasSameDot = author === dot.author && sequence === dot.sequence;
         if (hasSameDot) records.push(this.#readRecordAs(form, position));
       }
@@ -421,43 +422,47 @@ export class RecordStore {
   /** Lists, without duplicates, the cells that the index has for the fingerprint of this dot. */
   #listCandidateCellsForDot(dot: Dot): readonly number[] {
     const { byDot } = this.#index;
-    const dotFingerprint = this.#index.ofDot(dot);
+    const dotFingerprint = this.#index.computeDotFingerprint(dot);
 
     const cells: number[] = [];
-    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.next(cursor)) {
-      const cell = byDot.at(cursor);
+    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.findNext(cursor)) {
+      const cell = byDot.getValue(cursor);
       if (!cells.includes(cell)) cells.push(cell);
     }
     return cells;
   }
 
   /** A read-only view of the dots of all records. */
-  get dots(): Pick<LiveDots, 'among' | 'countOf' | 'first'> {
-    return this.#index.dots;
+  get liveDots(): Pick<LiveDots, 'iterateWithinVector' | 'countByAuthor' | 'findFirstSequence'> {
+    return this.#index.liveDots;
   }
 
   /** Returns the serial number of the record with this id, or null if there is no such record. */
-  serialOf(id: RecordId): number | null {
+  findSerial(id: RecordId): number | null {
     const location = this.#locate(id);
-    return location === null ? null : this.#packedRecords.serialOf(location.position);
+    return location === null ? null : this.#packedRecords.readSerial(location.position);
   }
 
   /**
    * Yields a summary of every record, in no particular order. The `read` function of a summary unpacks the whole
    * record. The iteration must not be continued after the store has changed.
    */
-  *heads(): Generator<PackedHead & { readonly read: () => SignedRecord }, void, undefined> {
-    for (const cell of this.#index.byPath.numbers()) {
-      for (const position of this.#cells.all(cell)) {
-        const summary = this.#packedRecords.headOf(position);
+  *iterateSummaries(): Generator<
+    PackedRecordSummary & { readonly read: () => SignedRecord },
+    void,
+    undefined
+  > {
+    for (const cell of this.#index.byPath.listValues()) {
+      for (const position of this.#cells.listPositions(cell)) {
+        const summary = this.#packedRecords.readSummary(position);
         yield Object.assign(summary, { read: () => this.#readRecord(position).record });
       }
     }
   }
 
   /** Whether the body of at least one record is kept on disk. */
-  get hasLarge(): boolean {
-    return this.#packedRecords.hasLarge;
+  get hasLargeRecords(): boolean {
+    return this.#packedRecords.hasLargeRecords;
   }
 
   /**
@@ -468,20 +473,20 @@ export class RecordStore {
    * @param scanCursor Pass 0 to start a scan, and then the `nextCursor` of the previous step.
    * @returns null if the scan is complete.
    */
-  largeFrom(scanCursor: number): LargeStep | null {
+  scanLargeRecords(scanCursor: number): LargeRecordScanStep | null {
     const { byPath } = this.#index;
-    const pathFingerprint = byPath.ceiling(scanCursor);
+    const pathFingerprint = byPath.findFingerprintAtOrAbove(scanCursor);
     if (pathFingerprint === null) return null;
 
     const largeRecords: LargeRecordReference[] = [];
-    for (let cursor = byPath.first(pathFingerprint); cursor !== NO_CURSOR; cursor = byPath.next(cursor)) {
-      for (const position of this.#cells.all(byPath.at(cursor))) {
-        const bodyReference = this.#packedRecords.elsewhere(position);
+    for (let cursor = byPath.first(pathFingerprint); cursor !== NO_CURSOR; cursor = byPath.findNext(cursor)) {
+      for (const position of this.#cells.listPositions(byPath.getValue(cursor))) {
+        const bodyReference = this.#packedRecords.findBodyReference(position);
         if (bodyReference === null) continue;
-        largeRecords.push({ ...bodyReference, serial: this.#packedRecords.serialOf(position) });
+        largeRecords.push({ ...bodyReference, serial: this.#packedRecords.readSerial(position) });
       }
     }
-    return { large: largeRecords, next: pathFingerprint + 1 };
+    return { largeRecords, nextCursor: pathFingerprint + 1 };
   }
 
   /**
@@ -491,42 +496,44 @@ export class RecordStore {
    * @param isReverse Whether to begin with the last key.
    * @param shouldSkipDeleted Whether to leave out the keys that have only tombstones.
    */
-  *keysIn(range: KeyRange = ALL_KEYS, isReverse = false, shouldSkipDeleted = false): Iterable<string> {
-    for (const cell of this.#keyOrder.within(range, isReverse)) {
+  *iterateKeys(range: KeyRange = ALL_KEYS, isReverse = false, shouldSkipDeleted = false): Iterable<string> {
+    for (const cell of this.#keyOrder.iterateRange(range, isReverse)) {
       if (shouldSkipDeleted && this.#hasOnlyTombstones(cell)) continue;
 
-      const { memory, start, end } = this.#getKeyBytes(cell);
-      yield memory.toString('utf8', start, end);
+      const { buffer, start, end } = this.#getKeyBytes(cell);
+      yield buffer.toString('utf8', start, end);
     }
   }
 
   #hasOnlyTombstones(cell: number): boolean {
-    return this.#cells.all(cell).every((position) => this.#packedRecords.isTombstone(position));
+    return this.#cells.listPositions(cell).every((position) => this.#packedRecords.isTombstone(position));
   }
 
   /** Returns the records of a key that is not the cache's last key, with the winning record first, and caches them. */
-  #readKeyRecords(key: string, form: Form): readonly SignedRecord[] {
+  #readKeyRecords(key: string, form: RecordForm): readonly SignedRecord[] {
     const cell = this.#findCell(key);
-    if (cell === NO_CELL) return this.#cache.keep(key, []);
+    if (cell === NO_CELL) return this.#cache.remember(key, []);
 
-    const positions = this.#cells.all(cell);
+    const positions = this.#cells.listPositions(cell);
     const hasConflict = positions.length > 1;
-    const cachedConflict = hasConflict ? this.#cache.ofConflict(key) : null;
-    if (cachedConflict !== null) return this.#cache.keep(key, cachedConflict);
+    const cachedConflict = hasConflict ? this.#cache.findConflict(key) : null;
+    if (cachedConflict !== null) return this.#cache.remember(key, cachedConflict);
 
     const records = positions.map((position) => this.#readRecordAs(form, position));
-    if (hasConflict) records.sort(greatestFirst);
+    if (hasConflict) records.sort(compareWinnerFirst);
 
     // A record without its body is not cached, because the body may be available on the next read.
-    if (records.every(isWhole)) this.#cache.keep(key, records);
+    if (records.every(isBodyAvailable)) this.#cache.remember(key, records);
     return records;
   }
 
   /** Removes the record at this position, and also removes its key if the key has no other record. */
-  #removeAt(cell: number, position: Position, record: IndexedFields): void {
+  #removeAt(cell: number, position: BlockPosition, record: IndexedFields): void {
     this.#index.remove(record, cell);
-    const remainingPositions = this.#cells.all(cell).filter((otherPosition) => otherPosition !== position);
-    this.#cells.set(cell, remainingPositions);
+    const remainingPositions = this.#cells
+      .listPositions(cell)
+      .filter((otherPosition) => otherPosition !== position);
+    this.#cells.setPositions(cell, remainingPositions);
     if (this.#lastRecord?.position === position) this.#lastRecord = null;
     this.#packedRecords.release(position);
 
@@ -538,19 +545,19 @@ export class RecordStore {
       this.#keyOrder.remove(cell);
     }
 
-    const cachedRecords = this.#cache.ofLast(record.key);
+    const cachedRecords = this.#cache.findIfLastKey(record.key);
     const remainingRecords = cachedRecords?.filter(({ id }) => id !== record.id) ?? null;
-    this.#cache.changed(record.key, remainingRecords);
+    this.#cache.onKeyChanged(record.key, remainingRecords);
   }
 
   /** Finds the record with this id, and returns null if there is none. */
   #locate(id: RecordId): RecordLocation | null {
     const { byId } = this.#index;
-    const cachedRecord = this.#cache.last.find((record) => record.id === id);
-    const idFingerprint = this.#index.ofId(id);
+    const cachedRecord = this.#cache.lastKeyRecords.find((record) => record.id === id);
+    const idFingerprint = this.#index.computeIdFingerprint(id);
 
-    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.next(cursor)) {
-      const location = this.#locateInCell(byId.at(cursor), id, cachedRecord);
+    for (let cursor = byId.first(idFingerprint); cursor !== NO_CURSOR; cursor = byId.findNext(cursor)) {
+      const location = this.#locateInCell(byId.getValue(cursor), id, cachedRecord);
       if (location !== null) return location;
     }
     return null;
@@ -558,19 +565,19 @@ export class RecordStore {
 
   /** @param cachedRecord The record with this id if the cache has it, and otherwise undefined. */
   #locateInCell(cell: number, id: RecordId, cachedRecord: SignedRecord | undefined): RecordLocation | null {
-    const positions = this.#cells.all(cell);
+    const positions = this.#cells.listPositions(cell);
 
     // If the key has several records, comparing their bytes with the cached record is faster than unpacking them all.
     if (cachedRecord !== undefined && positions.length > 1) {
       for (const position of positions) {
-        if (this.#packedRecords.equals(position, cachedRecord))
+        if (this.#packedRecords.isIdenticalTo(position, cachedRecord))
           return { cell, position, record: cachedRecord };
       }
     }
 
     // Only a large record stores its id. Any other record has to be unpacked, which computes the id.
     for (const position of positions) {
-      const bodyReference = this.#packedRecords.elsewhere(position);
+      const bodyReference = this.#packedRecords.findBodyReference(position);
       if (bodyReference === null) {
         const { record } = this.#readRecord(position);
         if (record.id === id) return { cell, position, record };
@@ -582,32 +589,37 @@ export class RecordStore {
   }
 
   /** Returns a stub if that form is requested and the record is large, and otherwise the complete record. */
-  #readRecordAs(form: Form, position: Position): SignedRecord {
-    const stub = form === 'stub' ? this.#packedRecords.stub(position) : null;
+  #readRecordAs(form: RecordForm, position: BlockPosition): SignedRecord {
+    const stub = form === 'stub' ? this.#packedRecords.readStub(position) : null;
     return stub ?? this.#readRecord(position).record;
   }
 
-  #readRecord(position: Position): StoredRecord {
+  #readRecord(position: BlockPosition): StoredRecord {
     if (this.#lastRecord?.position === position) return this.#lastRecord;
 
     const storedRecord = this.#findDraft(position) ?? this.#packedRecords.read(position);
     const { serial, record } = storedRecord;
-    if (isWhole(record)) this.#lastRecord = { position, serial, record };
+    if (isBodyAvailable(record)) this.#lastRecord = { position, serial, record };
     return storedRecord;
   }
 
   /** Returns the original object of the record at this position if the record is not signed yet. */
-  #findDraft(position: Position): StoredDraft | undefined {
+  #findDraft(position: BlockPosition): StoredDraft | undefined {
     if (this.#unsealedRecords.isEmpty) return undefined;
-    return this.#unsealedRecords.find(this.#packedRecords.serialOf(position));
+    return this.#unsealedRecords.find(this.#packedRecords.readSerial(position));
   }
 
   /** @param knownPath The key's hash, if the caller already has it. */
   #getKeyLookup(key: string, knownPath?: string): KeyLookup {
     if (this.#lastKeyLookup?.key === key) return this.#lastKeyLookup;
 
-    const path = knownPath ?? pathOf(key);
-    this.#lastKeyLookup = { key, path, pathFingerprint: this.#index.ofPath(path), cell: NO_CELL };
+    const path = knownPath ?? computeKeyPath(key);
+    this.#lastKeyLookup = {
+      key,
+      path,
+      pathFingerprint: this.#index.computePathFingerprint(path),
+      cell: NO_CELL,
+    };
     return this.#lastKeyLookup;
   }
 
@@ -622,9 +634,9 @@ export class RecordStore {
     const firstCursor = this.#index.byPath.first(lookup.pathFingerprint);
     if (firstCursor === NO_CURSOR) return NO_CELL;
 
-    const keyBuffer = this.#packedRecords.scratch(key.length * MAX_UTF8_BYTES_PER_CODE_UNIT);
+    const keyBuffer = this.#packedRecords.getScratchBuffer(key.length * MAX_UTF8_BYTES_PER_CODE_UNIT);
     const keyLength = keyBuffer.write(key, 0, 'utf8');
-    lookup.cell = this.#findCellWithKey(firstCursor, { memory: keyBuffer, start: 0, end: keyLength });
+    lookup.cell = this.#findCellWithKey(firstCursor, { buffer: keyBuffer, start: 0, end: keyLength });
     return lookup.cell;
   }
 
@@ -635,31 +647,31 @@ export class RecordStore {
    */
   #findCellWithKey(firstCursor: number, key: KeyBytes): number {
     const { byPath } = this.#index;
-    for (let cursor = firstCursor; cursor !== NO_CURSOR; cursor = byPath.next(cursor)) {
-      const cell = byPath.at(cursor);
+    for (let cursor = firstCursor; cursor !== NO_CURSOR; cursor = byPath.findNext(cursor)) {
+      const cell = byPath.getValue(cursor);
       const cellKey = this.#getKeyBytes(cell);
       const isSameKey =
-        cellKey.memory.compare(key.memory, key.start, key.end, cellKey.start, cellKey.end) === 0;
+        cellKey.buffer.compare(key.buffer, key.start, key.end, cellKey.start, cellKey.end) === 0;
       if (isSameKey) return cell;
     }
     return NO_CELL;
   }
 
   #getKeyBytes(cell: number): KeyBytes {
-    return this.#packedRecords.keyOf(this.#cells.first(cell));
+    return this.#packedRecords.getKeyBytes(this.#cells.getFirstPosition(cell));
   }
 
   /**
    * Updates a record's cell after the allocator has moved the record. A packed record does not contain the number of
    * its cell, so the cell is found through the record's dot.
    */
-  #handleRecordMoved(newPosition: Position, oldPosition: Position, dot: Dot): void {
+  #handleRecordMoved(newPosition: BlockPosition, oldPosition: BlockPosition, dot: Dot): void {
     this.#lastRecord = null;
 
     const { byDot } = this.#index;
-    const dotFingerprint = this.#index.ofDot(dot);
-    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.next(cursor)) {
-      const wasUpdated = this.#cells.replace(byDot.at(cursor), oldPosition, newPosition);
+    const dotFingerprint = this.#index.computeDotFingerprint(dot);
+    for (let cursor = byDot.first(dotFingerprint); cursor !== NO_CURSOR; cursor = byDot.findNext(cursor)) {
+      const wasUpdated = this.#cells.replacePosition(byDot.getValue(cursor), oldPosition, newPosition);
       if (wasUpdated) return;
     }
     throw new Error(`no record lies at ${newPosition}`);

@@ -18,12 +18,12 @@ describe('slab', () => {
           const item = slab.allocate();
           expect(item).toBeGreaterThan(0);
           expect(kept.has(item)).toBe(false);
-          slab.chunk(item).words.fill(step, slab.word(item), slab.word(item) + 3);
+          slab.getChunk(item).words.fill(step, slab.getWordOffset(item), slab.getWordOffset(item) + 3);
           kept.set(item, step);
         }
         for (const [item, step] of kept) {
-          const { words, bytes } = slab.chunk(item);
-          const at = slab.word(item);
+          const { words, bytes } = slab.getChunk(item);
+          const at = slab.getWordOffset(item);
           expect(Array.from(words.subarray(at, at + 3))).toEqual([step, step, step]);
           expect(bytes.readUInt32LE(4 * at)).toBe(step);
         }

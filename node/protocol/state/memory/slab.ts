@@ -7,10 +7,10 @@
  * before the slab grows. The first chunk starts small, and doubles until it has the full size. After that, the slab
  * grows by whole chunks, so growing copies almost nothing and at most one chunk is unused.
  */
-import { WORD_BYTES } from './hash-words.ts';
+import { WORD_BYTES } from './digest-buffers.ts';
 
 /** A piece of memory. The two fields are views of the same bytes. */
-export interface Chunk {
+export interface MemoryChunk {
   readonly bytes: Buffer;
   readonly words: Uint32Array;
 }
@@ -25,7 +25,7 @@ export class Slab {
   readonly #itemsPerChunkLog2: number;
   /** Extracts an item's index within its chunk from the item's number. */
   readonly #indexInChunkMask: number;
-  readonly #chunks: Chunk[] = [];
+  readonly #chunks: MemoryChunk[] = [];
   /** The number of items that fit into the existing chunks. */
   #capacity = 0;
   /** The lowest item number that has never been allocated. */
@@ -44,7 +44,7 @@ export class Slab {
   }
 
   /** The memory that the chunks take, including the items that are not in use. */
-  get bytes(): number {
+  get heldBytes(): number {
     return this.#capacity * this.#wordsPerItem * WORD_BYTES;
   }
 
@@ -71,33 +71,33 @@ export class Slab {
   }
 
   /** Returns the chunk that contains the item. */
-  chunk(item: number): Chunk {
+  getChunk(item: number): MemoryChunk {
     const chunk = this.#chunks[item >>> this.#itemsPerChunkLog2];
     if (chunk === undefined) throw new RangeError(`no item ${item}`);
     return chunk;
   }
 
   /** Returns the index at which the item begins in the `words` of its chunk. */
-  word(item: number): number {
+  getWordOffset(item: number): number {
     const indexInChunk = item & this.#indexInChunkMask;
     return indexInChunk * this.#wordsPerItem;
   }
 
   /** Returns the index at which the item begins in the `bytes` of its chunk. */
   getByteOffset(item: number): number {
-    return this.word(item) * WORD_BYTES;
+    return this.getWordOffset(item) * WORD_BYTES;
   }
 
   /** Reads one 32-bit word of an item. */
   readWord(item: number, wordInItem: number): number {
-    const { words } = this.chunk(item);
-    return words[this.word(item) + wordInItem] ?? 0;
+    const { words } = this.getChunk(item);
+    return words[this.getWordOffset(item) + wordInItem] ?? 0;
   }
 
   /** Writes one 32-bit word of an item. */
   writeWord(item: number, wordInItem: number, value: number): void {
-    const { words } = this.chunk(item);
-    words[this.word(item) + wordInItem] = value;
+    const { words } = this.getChunk(item);
+    words[this.getWordOffset(item) + wordInItem] = value;
   }
 
   #grow(): void {
@@ -119,13 +119,13 @@ export class Slab {
     this.#capacity = newCapacity;
   }
 
-  #createChunk(itemCount: number): Chunk {
-    return newChunk(itemCount * this.#wordsPerItem * WORD_BYTES);
+  #createChunk(itemCount: number): MemoryChunk {
+    return createMemoryChunk(itemCount * this.#wordsPerItem * WORD_BYTES);
   }
 }
 
 /** Creates a chunk that is filled with zeros. */
-export function newChunk(byteLength: number): Chunk {
+export function createMemoryChunk(byteLength: number): MemoryChunk {
   const memory = new ArrayBuffer(byteLength);
   return { bytes: Buffer.from(memory), words: new Uint32Array(memory) };
 }
@@ -134,7 +134,7 @@ export function newChunk(byteLength: number): Chunk {
  * Frees the memory behind a view immediately, instead of at the next garbage collection. All views of that memory
  * become empty. Calling this again for the same memory does nothing.
  */
-export function freeNow(view: Uint32Array<ArrayBuffer> | Buffer): void {
+export function freeMemoryNow(view: Uint32Array<ArrayBuffer> | Buffer): void {
   const { buffer } = view;
   // Transferring the content to a new buffer of length 0 detaches the old buffer and releases its memory.
   if (buffer instanceof ArrayBuffer && !buffer.detached) buffer.transfer(0);

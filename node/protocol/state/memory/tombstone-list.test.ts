@@ -21,14 +21,15 @@ it('behaves like a sorted map', () => {
           for (const serial of serials) list.add(serial, from, idOf(serial));
           for (const serial of serials) model.set(serial, from);
         } else {
-          for (const at of list.places()) if (list.serialAt(at) < 2 * from) remove(list.serialAt(at));
+          for (const at of list.iterateOffsets())
+            if (list.getSerial(at) < 2 * from) remove(list.getSerial(at));
           expect(Math.min(...model.keys())).toBeGreaterThanOrEqual(2 * from);
           list.trim();
         }
-        const entries = Array.from(list.places(), (at) => [
-          list.serialAt(at),
-          list.wallMsAt(at),
-          list.idAt(at),
+        const entries = Array.from(list.iterateOffsets(), (at) => [
+          list.getSerial(at),
+          list.getWallMs(at),
+          list.getId(at),
         ]);
         const sorted = [...model].sort(([a], [b]) => a - b);
         expect(entries.join()).toBe(sorted.map(([serial, wallMs]) => [serial, wallMs, idOf(serial)]).join());

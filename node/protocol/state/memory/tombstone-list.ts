@@ -12,7 +12,7 @@
  * Removing an entry only marks it as a hole. Holes disappear when the list is rebuilt, in order to grow or to shrink.
  */
 import type { RecordId } from '../../ids.ts';
-import { firstIndex } from '../binary-search.ts';
+import { findFirstIndex } from '../binary-search.ts';
 
 const WALL_MS_OFFSET = 8;
 const ID_OFFSET = 16;
@@ -95,7 +95,7 @@ export class TombstoneList {
    * Yields the offset of each entry, starting with the lowest serial number. Pass an offset to `getSerial`, `getWallMs`
    * or `getId` to read the entry. During the iteration, entries may be removed, but they must not be added.
    */
-  *places(): Generator<number, void, undefined> {
+  *iterateOffsets(): Generator<number, void, undefined> {
     for (let offset = this.#startOffset; offset < this.#endOffset; offset += ENTRY_BYTES) {
       if (!this.#isHole(offset)) {
         yield offset;
@@ -106,25 +106,25 @@ export class TombstoneList {
     }
   }
 
-  serialAt(offset: number): number {
+  getSerial(offset: number): number {
     return this.#buffer.readDoubleLE(offset);
   }
 
-  wallMsAt(offset: number): number {
+  getWallMs(offset: number): number {
     return this.#buffer.readDoubleLE(offset + WALL_MS_OFFSET);
   }
 
-  idAt(offset: number): RecordId {
+  getId(offset: number): RecordId {
     return this.#buffer.toString('hex', offset + ID_OFFSET, offset + ENTRY_BYTES) as RecordId;
   }
 
   #isHole(offset: number): boolean {
-    return this.wallMsAt(offset) === HOLE_MARKER;
+    return this.getWallMs(offset) === HOLE_MARKER;
   }
 
   /** Returns whether there is an entry or a hole with this serial number at the offset. */
   #hasSerialAt(offset: number, serial: number): boolean {
-    return offset !== this.#endOffset && this.serialAt(offset) === serial;
+    return offset !== this.#endOffset && this.getSerial(offset) === serial;
   }
 
   #computeTargetCapacityBytes(): number {
@@ -134,11 +134,11 @@ export class TombstoneList {
 
   /** Returns the offset of the first entry or hole with at least this serial number, or the end of the list. */
   #findLowerBound(serial: number): number {
-    const belongsAtEnd = this.#endOffset === 0 || this.serialAt(this.#endOffset - ENTRY_BYTES) < serial;
+    const belongsAtEnd = this.#endOffset === 0 || this.getSerial(this.#endOffset - ENTRY_BYTES) < serial;
     if (belongsAtEnd) return this.#endOffset;
 
     const slotCount = this.#endOffset / ENTRY_BYTES;
-    const slotIndex = firstIndex(0, slotCount, (index) => this.serialAt(index * ENTRY_BYTES) >= serial);
+    const slotIndex = findFirstIndex(0, slotCount, (index) => this.getSerial(index * ENTRY_BYTES) >= serial);
     return slotIndex * ENTRY_BYTES;
   }
 

@@ -8,11 +8,11 @@
  * only once.
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
-import { BUCKET_MAX, WIDTH } from '../merkle.ts';
-import { putInBucket } from './bucket-hash.ts';
-import { bigEndian, DIGITS_PER_WORD, PAIR_WORDS } from './hash-words.ts';
+import { MAX_BUCKET_ENTRIES, TRIE_FAN_OUT } from '../merkle.ts';
+import { writeBucketEntry } from './bucket-hash.ts';
+import { toBigEndian, DIGITS_PER_WORD, PATH_AND_ID_WORDS } from './digest-buffers.ts';
 import type { TrieDigests } from './trie-digests.ts';
-import { NEXT_ENTRY_WORD, NO_ENTRY, PATH_WORD, type Subtree, type TrieNodes } from './trie-nodes.ts';
+import { NEXT_ENTRY_WORD, NO_ENTRY, PATH_WORD, type SubtreeRef, type TrieNodes } from './trie-nodes.ts';
 
 const BITS_PER_DIGIT = 4;
 const DIGIT_MASK = 0xf;
@@ -32,21 +32,21 @@ const prefetchSink = new Int32Array(1);
 export interface SortedEntries {
   readonly count: number;
   /** Returns the array that contains the entry. Its words are in the processor's byte order. */
-  words(rank: number): Uint32Array;
+  getWords(rank: number): Uint32Array;
   /** Returns the index at which the entry begins in the array that `getWords` returns. */
-  word(rank: number): number;
+  getWordOffset(rank: number): number;
   /** Returns the first eight hex digits of the entry's path, as a number. */
-  head(rank: number): number;
+  getPathPrefix(rank: number): number;
 }
 
 /** Builds the nodes for all entries, and returns the root node of the new trie. */
-export function* bulkBuilding(
+export function* buildTrieFromSortedEntries(
   nodes: TrieNodes,
   digests: TrieDigests,
   entries: SortedEntries,
-): CooperativeTask<Subtree> {
+): CooperativeTask<SubtreeRef> {
   const { count } = entries;
-  if (count <= BUCKET_MAX) return buildBucket(nodes, entries, 0, count);
+  if (count <= MAX_BUCKET_ENTRIES) return buildBucket(nodes, entries, 0, count);
   return yield* buildInnerNode(nodes, digests, entries, 0, count, 0);
 }
 
@@ -62,14 +62,14 @@ function* buildInnerNode(
   startRank: number,
   endRank: number,
   depth: number,
-): CooperativeTask<Subtree> {
+): CooperativeTask<SubtreeRef> {
   const entryCount = endRank - startRank;
   const isLargeSubtree = entryCount > MAX_SMALL_SUBTREE_ENTRIES;
-  const innerNode = nodes.newInner(false);
-  nodes.setCount(innerNode, entryCount);
+  const innerNode = nodes.createInnerNode(false);
+  nodes.setEntryCount(innerNode, entryCount);
 
   let childStart = startRank;
-  for (let digit = 0; digit < WIDTH; digit++) {
+  for (let digit = 0; digit < TRIE_FAN_OUT; digit++) {
     let childEnd = childStart;
     while (childEnd < endRank && getPathDigit(entries, childEnd, depth) === digit) childEnd += 1;
     const childEntryCount = childEnd - childStart;
@@ -78,12 +78,12 @@ function* buildInnerNode(
     const isSmallChild = childEntryCount <= MAX_SMALL_SUBTREE_ENTRIES;
     if (isLargeSubtree && isSmallChild) prefetchEntries(entries, childStart, childEnd);
 
-    let child: Subtree;
-    if (childEntryCount <= BUCKET_MAX) child = buildBucket(nodes, entries, childStart, childEnd);
+    let child: SubtreeRef;
+    if (childEntryCount <= MAX_BUCKET_ENTRIES) child = buildBucket(nodes, entries, childStart, childEnd);
     else child = yield* buildInnerNode(nodes, digests, entries, childStart, childEnd, depth + 1);
 
     nodes.setChild(innerNode, digit, child);
-    digests.install(innerNode, digit, child, childEntryCount);
+    digests.storeNewChildDigest(innerNode, digit, child, childEntryCount);
     childStart = childEnd;
   }
 
@@ -98,10 +98,10 @@ function* buildInnerNode(
 function prefetchEntries(entries: SortedEntries, startRank: number, endRank: number): void {
   let combinedWords = 0;
   for (let rank = startRank; rank < endRank; rank++) {
-    const words = entries.words(rank);
-    const wordOffset = entries.word(rank);
+    const words = entries.getWords(rank);
+    const wordOffset = entries.getWordOffset(rank);
     const firstWord = words[wordOffset] ?? 0;
-    const lastWord = words[wordOffset + PAIR_WORDS - 1] ?? 0;
+    const lastWord = words[wordOffset + PATH_AND_ID_WORDS - 1] ?? 0;
     combinedWords ^= firstWord ^ lastWord;
   }
   prefetchSink[0] = combinedWords;
@@ -111,25 +111,30 @@ function prefetchEntries(entries: SortedEntries, startRank: number, endRank: num
  * Builds a bucket as a linked list of entries, and returns its first entry. The entries are also written to the shared
  * buffer of bucket-hash.ts, from which `TrieDigests.storeNewChildDigest` then hashes the bucket.
  */
-function buildBucket(nodes: TrieNodes, entries: SortedEntries, startRank: number, endRank: number): Subtree {
+function buildBucket(
+  nodes: TrieNodes,
+  entries: SortedEntries,
+  startRank: number,
+  endRank: number,
+): SubtreeRef {
   let firstEntry = NO_ENTRY;
   let previousEntry = NO_ENTRY;
 
   for (let rank = startRank; rank < endRank; rank++) {
-    const sourceWords = entries.words(rank);
-    const sourceOffset = entries.word(rank);
+    const sourceWords = entries.getWords(rank);
+    const sourceOffset = entries.getWordOffset(rank);
 
     const entry = nodes.entries.allocate();
-    const targetWords = nodes.entries.chunk(entry).words;
-    const targetOffset = nodes.entries.word(entry);
+    const targetWords = nodes.entries.getChunk(entry).words;
+    const targetOffset = nodes.entries.getWordOffset(entry);
     targetWords[targetOffset + NEXT_ENTRY_WORD] = NO_ENTRY;
-    for (let i = 0; i < PAIR_WORDS; i++) {
+    for (let i = 0; i < PATH_AND_ID_WORDS; i++) {
       targetWords[targetOffset + PATH_WORD + i] = sourceWords[sourceOffset + i] ?? 0;
     }
-    putInBucket(rank - startRank, sourceWords, sourceOffset);
+    writeBucketEntry(rank - startRank, sourceWords, sourceOffset);
 
     if (previousEntry === NO_ENTRY) firstEntry = entry;
-    else nodes.setNext(previousEntry, entry);
+    else nodes.setNextEntry(previousEntry, entry);
     previousEntry = entry;
   }
   return firstEntry;
@@ -138,11 +143,11 @@ function buildBucket(nodes: TrieNodes, entries: SortedEntries, startRank: number
 /** Returns one hex digit of an entry's path. The first digit has the depth 0. */
 function getPathDigit(entries: SortedEntries, rank: number, depth: number): number {
   // The first word is available without touching the entry's memory.
-  if (depth < DIGITS_PER_WORD) return getDigitInWord(entries.head(rank), depth);
+  if (depth < DIGITS_PER_WORD) return getDigitInWord(entries.getPathPrefix(rank), depth);
 
-  const wordOffset = entries.word(rank) + Math.floor(depth / DIGITS_PER_WORD);
-  const word = entries.words(rank)[wordOffset] ?? 0;
-  return getDigitInWord(bigEndian(word), depth % DIGITS_PER_WORD);
+  const wordOffset = entries.getWordOffset(rank) + Math.floor(depth / DIGITS_PER_WORD);
+  const word = entries.getWords(rank)[wordOffset] ?? 0;
+  return getDigitInWord(toBigEndian(word), depth % DIGITS_PER_WORD);
 }
 
 /** Returns one hex digit of a 32-bit number. The most significant digit has the index 0. */

@@ -7,20 +7,20 @@
  */
 import { hash } from 'node:crypto';
 import type { Digest } from '../../ids.ts';
-import { hashLeaf, WIDTH } from '../merkle.ts';
-import { hashBucket, putInBucket } from './bucket-hash.ts';
-import { HASH_BYTES, sha256, writeDigest } from './hash-words.ts';
+import { hashLeaf, TRIE_FAN_OUT } from '../merkle.ts';
+import { hashBucket, writeBucketEntry } from './bucket-hash.ts';
+import { HASH_BYTES, computeSha256, writeDigest } from './digest-buffers.ts';
 import {
-  CHILD_WORD,
+  FIRST_CHILD_WORD,
   EMPTY_BUCKET,
-  innerOf,
-  isInner,
-  MANY,
-  MARKS_WORD,
+  getInnerNodeNumber,
+  isInnerNode,
+  CONFLICT_FLAG,
+  STALE_MASK_WORD,
   NEXT_ENTRY_WORD,
   NO_ENTRY,
   PATH_WORD,
-  type Subtree,
+  type SubtreeRef,
   type TrieNodes,
 } from './trie-nodes.ts';
 
@@ -35,18 +35,18 @@ export class TrieDigests {
   }
 
   /** Returns the digest of a subtree, in hex. */
-  of(subtree: Subtree): Digest {
-    if (!isInner(subtree)) return this.#hashAnyBucket(subtree);
+  computeDigest(subtree: SubtreeRef): Digest {
+    if (!isInnerNode(subtree)) return this.#hashAnyBucket(subtree);
     return hash('sha256', this.#getFreshHashInput(subtree), 'hex') as Digest;
   }
 
   /** Returns the digests of the 16 children of an inner node, in hex. */
-  ofChildren(innerNode: Subtree): readonly Digest[] {
+  computeChildDigests(innerNode: SubtreeRef): readonly Digest[] {
     this.#refreshStaleDigests(innerNode);
 
-    const { bytes } = this.#nodes.inners.chunk(innerOf(innerNode));
-    const digestsOffset = this.#nodes.digestsAt(innerNode);
-    return Array.from({ length: WIDTH }, (_, digit) => {
+    const { bytes } = this.#nodes.innerNodes.getChunk(getInnerNodeNumber(innerNode));
+    const digestsOffset = this.#nodes.getChildDigestsOffset(innerNode);
+    return Array.from({ length: TRIE_FAN_OUT }, (_, digit) => {
       const digestOffset = digestsOffset + digit * HASH_BYTES;
       return bytes.toString('hex', digestOffset, digestOffset + HASH_BYTES) as Digest;
     });
@@ -58,51 +58,58 @@ export class TrieDigests {
    *
    * @param digit The child's index in the inner node.
    */
-  install(innerNode: Subtree, digit: number, child: Subtree, childEntryCount: number): void {
-    const { bytes } = this.#nodes.inners.chunk(innerOf(innerNode));
-    const digestOffset = this.#nodes.digestsAt(innerNode) + digit * HASH_BYTES;
+  storeNewChildDigest(
+    innerNode: SubtreeRef,
+    digit: number,
+    child: SubtreeRef,
+    childEntryCount: number,
+  ): void {
+    const { bytes } = this.#nodes.innerNodes.getChunk(getInnerNodeNumber(innerNode));
+    const digestOffset = this.#nodes.getChildDigestsOffset(innerNode) + digit * HASH_BYTES;
     if (child === EMPTY_BUCKET) {
       bytes.set(EMPTY_BUCKET_DIGEST, digestOffset);
       return;
     }
 
-    const digest = isInner(child) ? sha256(this.#getFreshHashInput(child)) : hashBucket(childEntryCount);
+    const digest = isInnerNode(child)
+      ? computeSha256(this.#getFreshHashInput(child))
+      : hashBucket(childEntryCount);
     writeDigest(digest, bytes, digestOffset);
   }
 
   /** Brings the cached digests of an inner node up to date, and returns the bytes whose hash is the node's digest. */
-  #getFreshHashInput(innerNode: Subtree): Uint8Array {
+  #getFreshHashInput(innerNode: SubtreeRef): Uint8Array {
     this.#refreshStaleDigests(innerNode);
-    return this.#nodes.hashed(innerNode);
+    return this.#nodes.getHashInput(innerNode);
   }
 
   /** Recomputes the cached digests of those children of an inner node that have changed. */
-  #refreshStaleDigests(innerNode: Subtree): void {
-    const nodeNumber = innerOf(innerNode);
-    const { words, bytes } = this.#nodes.inners.chunk(nodeNumber);
-    const nodeOffset = this.#nodes.inners.word(nodeNumber);
-    const digestsOffset = this.#nodes.digestsAt(innerNode);
+  #refreshStaleDigests(innerNode: SubtreeRef): void {
+    const nodeNumber = getInnerNodeNumber(innerNode);
+    const { words, bytes } = this.#nodes.innerNodes.getChunk(nodeNumber);
+    const nodeOffset = this.#nodes.innerNodes.getWordOffset(nodeNumber);
+    const digestsOffset = this.#nodes.getChildDigestsOffset(innerNode);
 
-    let staleMask = words[nodeOffset + MARKS_WORD] ?? 0;
+    let staleMask = words[nodeOffset + STALE_MASK_WORD] ?? 0;
     while (staleMask !== 0) {
       // Take the highest set bit out of the mask. Its index is the digit of a child with a stale digest.
       const digit = 31 - Math.clz32(staleMask);
       staleMask ^= 1 << digit;
 
-      const child = words[nodeOffset + CHILD_WORD + digit] ?? EMPTY_BUCKET;
+      const child = words[nodeOffset + FIRST_CHILD_WORD + digit] ?? EMPTY_BUCKET;
       this.#writeSubtreeDigest(child, bytes, digestsOffset + digit * HASH_BYTES);
     }
-    words[nodeOffset + MARKS_WORD] = 0;
+    words[nodeOffset + STALE_MASK_WORD] = 0;
   }
 
-  #writeSubtreeDigest(subtree: Subtree, target: Buffer, offset: number): void {
+  #writeSubtreeDigest(subtree: SubtreeRef, target: Buffer, offset: number): void {
     if (subtree === EMPTY_BUCKET) {
       target.set(EMPTY_BUCKET_DIGEST, offset);
       return;
     }
 
-    const digest = isInner(subtree)
-      ? sha256(this.#getFreshHashInput(subtree))
+    const digest = isInnerNode(subtree)
+      ? computeSha256(this.#getFreshHashInput(subtree))
       : this.#hashBucketQuickly(subtree);
     writeDigest(digest, target, offset);
   }
@@ -112,23 +119,23 @@ export class TrieDigests {
    *
    * @returns The digest as a string with one character for each byte.
    */
-  #hashBucketQuickly(bucket: Subtree): string {
+  #hashBucketQuickly(bucket: SubtreeRef): string {
     const { entries } = this.#nodes;
     let entryCount = 0;
     let entry = bucket;
 
     while (entry !== NO_ENTRY) {
-      const { words } = entries.chunk(entry);
-      const entryOffset = entries.word(entry);
+      const { words } = entries.getChunk(entry);
+      const entryOffset = entries.getWordOffset(entry);
       const nextEntryAndFlag = words[entryOffset + NEXT_ENTRY_WORD] ?? 0;
 
-      const hasConflict = (nextEntryAndFlag & MANY) !== 0;
+      const hasConflict = (nextEntryAndFlag & CONFLICT_FLAG) !== 0;
       if (hasConflict) {
         const hexDigest = this.#hashAnyBucket(bucket);
         return Buffer.from(hexDigest, 'hex').toString('binary');
       }
 
-      putInBucket(entryCount, words, entryOffset + PATH_WORD);
+      writeBucketEntry(entryCount, words, entryOffset + PATH_WORD);
       entryCount += 1;
       // The flag is not set, so the word is just the number of the next entry.
       entry = nextEntryAndFlag;
@@ -137,8 +144,8 @@ export class TrieDigests {
   }
 
   /** Hashes a bucket with the slower, general implementation in merkle.ts, and returns the digest in hex. */
-  #hashAnyBucket(bucket: Subtree): Digest {
-    const allEntries = this.#nodes.read(bucket, '');
+  #hashAnyBucket(bucket: SubtreeRef): Digest {
+    const allEntries = this.#nodes.readBucket(bucket, '');
     return hashLeaf(allEntries);
   }
 }

@@ -27,8 +27,8 @@
  * with conflicting records has several ids. Conflicts are rare, so their ids are kept in an ordinary map.
  */
 import type { RecordId } from '../../ids.ts';
-import { WIDTH, type TrieEntry } from '../merkle.ts';
-import { HASH_BYTES, HASH_WORDS, PAIR_BYTES, WORD_BYTES } from './hash-words.ts';
+import { TRIE_FAN_OUT, type TrieEntry } from '../merkle.ts';
+import { HASH_BYTES, HASH_WORDS, PATH_AND_ID_BYTES, WORD_BYTES } from './digest-buffers.ts';
 import { Slab } from './slab.ts';
 
 /**
@@ -38,31 +38,31 @@ import { Slab } from './slab.ts';
  * - For a bucket, it is the number of the bucket's first entry.
  * - For an empty bucket, it is `EMPTY_BUCKET`.
  */
-export type Subtree = number;
+export type SubtreeRef = number;
 
 /** Marks the end of a bucket's linked list. */
 export const NO_ENTRY = 0;
-export const EMPTY_BUCKET: Subtree = NO_ENTRY;
+export const EMPTY_BUCKET: SubtreeRef = NO_ENTRY;
 const INNER_NODE_FLAG = 0x4000_0000;
 /** This bit of an entry's first word is set if the key has several ids, which are then in `conflictIdsByEntry`. */
-export const MANY = 0x4000_0000;
+export const CONFLICT_FLAG = 0x4000_0000;
 
 // The constants that end in `_WORD` are the positions of fields within an entry or an inner node, counted in 32-bit
 // words.
 export const NEXT_ENTRY_WORD = 0;
 export const PATH_WORD = 1;
 export const ID_WORD = PATH_WORD + HASH_WORDS;
-const ENTRY_BYTES = WORD_BYTES + PAIR_BYTES;
+const ENTRY_BYTES = WORD_BYTES + PATH_AND_ID_BYTES;
 
 const ENTRY_COUNT_WORD = 0;
-export const MARKS_WORD = 1;
-export const CHILD_WORD = 2;
-const HASH_INPUT_WORD = CHILD_WORD + WIDTH;
+export const STALE_MASK_WORD = 1;
+export const FIRST_CHILD_WORD = 2;
+const HASH_INPUT_WORD = FIRST_CHILD_WORD + TRIE_FAN_OUT;
 const HASH_PREFIX = 0x01;
 const HASH_PREFIX_BYTES = 1;
-const HASH_INPUT_BYTES = HASH_PREFIX_BYTES + WIDTH * HASH_BYTES;
+const HASH_INPUT_BYTES = HASH_PREFIX_BYTES + TRIE_FAN_OUT * HASH_BYTES;
 const INNER_NODE_BYTES = 588;
-const ALL_STALE_MASK = (1 << WIDTH) - 1;
+const ALL_STALE_MASK = (1 << TRIE_FAN_OUT) - 1;
 
 // With these numbers of items, a chunk of either slab takes about 140 KiB.
 const ENTRIES_PER_CHUNK_LOG2 = 11;
@@ -71,39 +71,39 @@ const INNER_NODES_PER_CHUNK_LOG2 = 8;
 /** Holds the entries and the inner nodes of one trie. */
 export class TrieNodes {
   readonly entries = new Slab(ENTRY_BYTES, ENTRIES_PER_CHUNK_LOG2);
-  readonly inners = new Slab(INNER_NODE_BYTES, INNER_NODES_PER_CHUNK_LOG2);
+  readonly innerNodes = new Slab(INNER_NODE_BYTES, INNER_NODES_PER_CHUNK_LOG2);
   /** The sorted record ids of each entry that has more than one id. */
-  readonly conflicts = new Map<number, readonly RecordId[]>();
+  readonly conflictIdsByEntry = new Map<number, readonly RecordId[]>();
 
   /** The memory that the two slabs take. The ids of conflicts are not included. */
-  get bytes(): number {
-    return this.entries.bytes + this.inners.bytes;
+  get heldBytes(): number {
+    return this.entries.heldBytes + this.innerNodes.heldBytes;
   }
 
   /** Returns the entry that follows in the same bucket, or `NO_ENTRY`. */
-  next(entry: number): number {
-    return this.entries.readWord(entry, NEXT_ENTRY_WORD) & ~MANY;
+  getNextEntry(entry: number): number {
+    return this.entries.readWord(entry, NEXT_ENTRY_WORD) & ~CONFLICT_FLAG;
   }
 
-  setNext(entry: number, nextEntry: number): void {
-    const conflictBit = this.entries.readWord(entry, NEXT_ENTRY_WORD) & MANY;
+  setNextEntry(entry: number, nextEntry: number): void {
+    const conflictBit = this.entries.readWord(entry, NEXT_ENTRY_WORD) & CONFLICT_FLAG;
     this.entries.writeWord(entry, NEXT_ENTRY_WORD, conflictBit | nextEntry);
   }
 
   /** Returns the number of entries in a bucket, or 0 if the subtree is an inner node. */
-  bucketLength(subtree: Subtree): number {
-    if (isInner(subtree)) return 0;
+  countBucketEntries(subtree: SubtreeRef): number {
+    if (isInnerNode(subtree)) return 0;
 
     let entryCount = 0;
-    for (let entry = subtree; entry !== NO_ENTRY; entry = this.next(entry)) entryCount += 1;
+    for (let entry = subtree; entry !== NO_ENTRY; entry = this.getNextEntry(entry)) entryCount += 1;
     return entryCount;
   }
 
   /** Returns those entries of a bucket whose paths begin with the given hex digits. */
-  read(bucket: Subtree, pathPrefix: string): readonly TrieEntry[] {
+  readBucket(bucket: SubtreeRef, pathPrefix: string): readonly TrieEntry[] {
     const matchingEntries: TrieEntry[] = [];
-    for (let entry = bucket; entry !== NO_ENTRY; entry = this.next(entry)) {
-      const { bytes } = this.entries.chunk(entry);
+    for (let entry = bucket; entry !== NO_ENTRY; entry = this.getNextEntry(entry)) {
+      const { bytes } = this.entries.getChunk(entry);
       const pathOffset = this.entries.getByteOffset(entry) + PATH_WORD * WORD_BYTES;
       const idOffset = pathOffset + HASH_BYTES;
 
@@ -111,7 +111,7 @@ export class TrieNodes {
       if (!path.startsWith(pathPrefix)) continue;
 
       const id = bytes.toString('hex', idOffset, idOffset + HASH_BYTES) as RecordId;
-      matchingEntries.push({ path, ids: this.conflicts.get(entry) ?? [id] });
+      matchingEntries.push({ path, ids: this.conflictIdsByEntry.get(entry) ?? [id] });
     }
     return matchingEntries;
   }
@@ -121,36 +121,36 @@ export class TrieNodes {
    *
    * @param areDigestsStale Whether to mark all cached digests as stale. If not, the caller must write all of them.
    */
-  newInner(areDigestsStale: boolean): Subtree {
-    const nodeNumber = this.inners.allocate();
-    const { words, bytes } = this.inners.chunk(nodeNumber);
-    const nodeOffset = this.inners.word(nodeNumber);
+  createInnerNode(areDigestsStale: boolean): SubtreeRef {
+    const nodeNumber = this.innerNodes.allocate();
+    const { words, bytes } = this.innerNodes.getChunk(nodeNumber);
+    const nodeOffset = this.innerNodes.getWordOffset(nodeNumber);
 
     words.fill(0, nodeOffset, nodeOffset + HASH_INPUT_WORD);
-    if (areDigestsStale) words[nodeOffset + MARKS_WORD] = ALL_STALE_MASK;
+    if (areDigestsStale) words[nodeOffset + STALE_MASK_WORD] = ALL_STALE_MASK;
     bytes[this.#getHashInputOffset(nodeNumber)] = HASH_PREFIX;
     return nodeNumber | INNER_NODE_FLAG;
   }
 
-  freeInner(innerNode: Subtree): void {
-    this.inners.free(innerOf(innerNode));
+  freeInnerNode(innerNode: SubtreeRef): void {
+    this.innerNodes.free(getInnerNodeNumber(innerNode));
   }
 
   /** Returns the number of entries below an inner node. */
-  count(innerNode: Subtree): number {
-    return this.inners.readWord(innerOf(innerNode), ENTRY_COUNT_WORD);
+  getEntryCount(innerNode: SubtreeRef): number {
+    return this.innerNodes.readWord(getInnerNodeNumber(innerNode), ENTRY_COUNT_WORD);
   }
 
-  setCount(innerNode: Subtree, entryCount: number): void {
-    this.inners.writeWord(innerOf(innerNode), ENTRY_COUNT_WORD, entryCount);
+  setEntryCount(innerNode: SubtreeRef, entryCount: number): void {
+    this.innerNodes.writeWord(getInnerNodeNumber(innerNode), ENTRY_COUNT_WORD, entryCount);
   }
 
-  child(innerNode: Subtree, digit: number): Subtree {
-    return this.inners.readWord(innerOf(innerNode), CHILD_WORD + digit);
+  getChild(innerNode: SubtreeRef, digit: number): SubtreeRef {
+    return this.innerNodes.readWord(getInnerNodeNumber(innerNode), FIRST_CHILD_WORD + digit);
   }
 
-  setChild(innerNode: Subtree, digit: number, child: Subtree): void {
-    this.inners.writeWord(innerOf(innerNode), CHILD_WORD + digit, child);
+  setChild(innerNode: SubtreeRef, digit: number, child: SubtreeRef): void {
+    this.innerNodes.writeWord(getInnerNodeNumber(innerNode), FIRST_CHILD_WORD + digit, child);
   }
 
   /**
@@ -159,43 +159,43 @@ export class TrieNodes {
    * @param entryCountChange Is 1 if an entry was added below the child, -1 if one was removed, and 0 if one was
    *   updated.
    */
-  changed(innerNode: Subtree, digit: number, entryCountChange: number): void {
-    const nodeNumber = innerOf(innerNode);
-    const { words } = this.inners.chunk(nodeNumber);
-    const nodeOffset = this.inners.word(nodeNumber);
+  markChildChanged(innerNode: SubtreeRef, digit: number, entryCountChange: number): void {
+    const nodeNumber = getInnerNodeNumber(innerNode);
+    const { words } = this.innerNodes.getChunk(nodeNumber);
+    const nodeOffset = this.innerNodes.getWordOffset(nodeNumber);
 
     const entryCount = words[nodeOffset + ENTRY_COUNT_WORD] ?? 0;
     words[nodeOffset + ENTRY_COUNT_WORD] = entryCount + entryCountChange;
 
-    const staleMask = words[nodeOffset + MARKS_WORD] ?? 0;
-    words[nodeOffset + MARKS_WORD] = staleMask | (1 << digit);
+    const staleMask = words[nodeOffset + STALE_MASK_WORD] ?? 0;
+    words[nodeOffset + STALE_MASK_WORD] = staleMask | (1 << digit);
   }
 
   /**
    * Returns the bytes whose hash is an inner node's digest. The result is a view, which is faster to create than a
    * copy.
    */
-  hashed(innerNode: Subtree): Uint8Array {
-    const nodeNumber = innerOf(innerNode);
-    const { words } = this.inners.chunk(nodeNumber);
+  getHashInput(innerNode: SubtreeRef): Uint8Array {
+    const nodeNumber = getInnerNodeNumber(innerNode);
+    const { words } = this.innerNodes.getChunk(nodeNumber);
     return new Uint8Array(words.buffer, this.#getHashInputOffset(nodeNumber), HASH_INPUT_BYTES);
   }
 
   /** Returns the byte offset, within the inner node's chunk, at which the cached digests of its children begin. */
-  digestsAt(innerNode: Subtree): number {
-    return this.#getHashInputOffset(innerOf(innerNode)) + HASH_PREFIX_BYTES;
+  getChildDigestsOffset(innerNode: SubtreeRef): number {
+    return this.#getHashInputOffset(getInnerNodeNumber(innerNode)) + HASH_PREFIX_BYTES;
   }
 
   #getHashInputOffset(nodeNumber: number): number {
-    return this.inners.getByteOffset(nodeNumber) + HASH_INPUT_WORD * WORD_BYTES;
+    return this.innerNodes.getByteOffset(nodeNumber) + HASH_INPUT_WORD * WORD_BYTES;
   }
 }
 
-export function isInner(subtree: Subtree): boolean {
+export function isInnerNode(subtree: SubtreeRef): boolean {
   return (subtree & INNER_NODE_FLAG) !== 0;
 }
 
 /** Returns the number of an inner node in its slab. */
-export function innerOf(innerNode: Subtree): number {
+export function getInnerNodeNumber(innerNode: SubtreeRef): number {
   return innerNode & ~INNER_NODE_FLAG;
 }

@@ -5,7 +5,7 @@
  * The seal is then added to the original draft object. Until that happens, the store must return that object to its
  * readers, because a copy that was unpacked from memory would never get the seal.
  */
-import { firstIndex } from '../binary-search.ts';
+import { findFirstIndex } from '../binary-search.ts';
 import type { StoredDraft } from '../write.ts';
 
 export interface UnsealedRecord extends StoredDraft {
@@ -35,7 +35,7 @@ export class UnsealedRecords {
   find(serial: number): UnsealedRecord | undefined {
     const drafts = this.#drafts;
     const isAtOrAfterSerial = (index: number): boolean => (drafts[index]?.serial ?? 0) >= serial;
-    const candidateIndex = firstIndex(0, drafts.length, isAtOrAfterSerial);
+    const candidateIndex = findFirstIndex(0, drafts.length, isAtOrAfterSerial);
 
     const candidate = drafts[candidateIndex];
     return candidate?.serial === serial ? candidate : undefined;

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 import { volume } from '../../../../chaos/test/support/volume.ts';
-import { proofDocument, signRoot, verifyDocument } from './proof-document.ts';
+import { createProofDocument, signRoot, verifyProofDocument } from './proof-document.ts';
 import type { VerifiedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';
 
@@ -21,7 +21,7 @@ it('proves a key whose collected tombstone has returned beside a record that rep
 
   const replica = playAndProve([['merge', tombstone], ['collect'], ['merge', unclosed], ['merge', value]]);
 
-  expect(replica.live(KEY).map(({ id }) => id)).toEqual([unclosed.id, tombstone.id]);
+  expect(replica.getLiveRecords(KEY).map(({ id }) => id)).toEqual([unclosed.id, tombstone.id]);
 });
 
 it('proves a key after any records, claims and collections', () => {
@@ -61,12 +61,15 @@ function playAndProve(script: readonly Step[]): Replica {
   const replica = new Replica({ self: ada.id, sign: (bytes) => ada.sign(bytes) }, REPLICA_DEFAULTS);
   for (const [action, record] of script) {
     if (action === 'merge') replica.merge(record, NOW);
-    else if (action === 'concede') replica.evidence.concede(record.id);
-    else if (action === 'revive') replica.evidence.revive(record);
-    else if (action === 'collect') replica.collect(replica.lastSerial, Infinity, liars.length);
+    else if (action === 'concede') replica.replacementChecker.handleReplacementClaim(record.id);
+    else if (action === 'revive') replica.replacementChecker.revive(record);
+    else if (action === 'collect') replica.collectTombstones(replica.lastSerial, Infinity, liars.length);
     else replica.write([{ key: KEY, value: '2' }], null, NOW);
     replica.drainChanges();
-    const verdict = verifyDocument(proofDocument(replica, KEY, signRoot(replica.root(), NOW, ada)), ada.id);
+    const verdict = verifyProofDocument(
+      createProofDocument(replica, KEY, signRoot(replica.getRoot(), NOW, ada)),
+      ada.id,
+    );
     expect(verdict.ok ? verdict.winner?.id : verdict.reason).toBe(replica.get(KEY)?.winner.id);
   }
   return replica;

@@ -3,14 +3,14 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../../../../sim/code-point.ts';
 import type { RecordId } from '../../ids.ts';
 import { mergeKey } from '../merge.ts';
-import { pathOf } from '../merkle.ts';
+import { computeKeyPath } from '../merkle.ts';
 import { MerkleTrie } from '../memory/merkle-trie.ts';
-import { prove } from './proof.ts';
+import { createMerkleProof } from './proof.ts';
 import {
-  proofDocument,
+  createProofDocument,
   signRoot,
-  verifyDocument,
-  type DocumentVerdict,
+  verifyProofDocument,
+  type DocumentVerificationResult,
   type ProofDocument,
   type ProofSource,
 } from './proof-document.ts';
@@ -28,31 +28,31 @@ let made: ProofSource | null = null;
 
 describe('proof document', () => {
   it('proves a value', () => {
-    const verdict = verifyDocument(documentOf('greeting'), ada.id);
+    const verdict = verifyProofDocument(documentOf('greeting'), ada.id);
     expect(verdict).toMatchObject({ ok: true, key: 'greeting', state: 'value', siblings: [] });
     expect(winnerOf(verdict)?.value).toBe('"hello"');
   });
 
   it('proves a delete', () => {
-    const verdict = verifyDocument(documentOf('deleted'), ada.id);
+    const verdict = verifyProofDocument(documentOf('deleted'), ada.id);
     expect(verdict).toMatchObject({ ok: true, state: 'tombstone', siblings: [] });
   });
 
   it('proves a conflict with its winner', () => {
-    const verdict = verifyDocument(documentOf('disputed'), ada.id);
+    const verdict = verifyProofDocument(documentOf('disputed'), ada.id);
     expect(verdict).toMatchObject({ ok: true, state: 'value', siblings: [{ value: '"ada"' }] });
     expect(winnerOf(verdict)?.value).toBe('"bob"');
   });
 
   it('proves that nothing is known of a key', () => {
-    const verdict = verifyDocument(documentOf('nowhere'), ada.id);
+    const verdict = verifyProofDocument(documentOf('nowhere'), ada.id);
     expect(verdict).toMatchObject({ ok: true, state: 'absent', winner: null });
   });
 
   it('proves a key of an empty state', () => {
     const empty: ProofSource = { trie: new MerkleTrie(), get: () => null };
-    const document = proofDocument(empty, 'k', signRoot(empty.trie.root(), NOW, ada));
-    expect(verifyDocument(document, ada.id)).toMatchObject({ ok: true, state: 'absent' });
+    const document = createProofDocument(empty, 'k', signRoot(empty.trie.getRoot(), NOW, ada));
+    expect(verifyProofDocument(document, ada.id)).toMatchObject({ ok: true, state: 'absent' });
   });
 
   it('can be made from a replica', () => {
@@ -60,22 +60,24 @@ describe('proof document', () => {
     for (let i = 0; i < 40; i++) replica.write([{ key: `key ${i}`, value: String(i) }], null, NOW);
     replica.write([{ key: 'key 7', value: null }], null, NOW);
     replica.seal();
-    const signed = signRoot(replica.root(), NOW, ada);
+    const signed = signRoot(replica.getRoot(), NOW, ada);
     const verdicts = ['key 3', 'key 7', 'key 40'].map((key) =>
-      verifyDocument(JSON.parse(JSON.stringify(proofDocument(replica, key, signed))), ada.id),
+      verifyProofDocument(JSON.parse(JSON.stringify(createProofDocument(replica, key, signed))), ada.id),
     );
     expect(verdicts).toMatchObject([{ state: 'value' }, { state: 'tombstone' }, { state: 'absent' }]);
     expect(winnerOf(verdicts[0] ?? { ok: false, reason: '' })?.value).toBe('3');
   });
 
   it('accepts the document’s own signer only when no signer is expected', () => {
-    expect(verifyDocument(documentOf('greeting'), null).ok).toBe(true);
-    expect(reasonOf(verifyDocument(documentOf('greeting'), eve.id))).toMatch(/is signed by .*, not by /);
+    expect(verifyProofDocument(documentOf('greeting'), null).ok).toBe(true);
+    expect(reasonOf(verifyProofDocument(documentOf('greeting'), eve.id))).toMatch(/is signed by .*, not by /);
   });
 
   it('is made only for the current root', () => {
     const moved = new MerkleTrie();
-    expect(() => proofDocument(source(), 'greeting', signRoot(moved.root(), NOW, ada))).toThrow(RangeError);
+    expect(() => createProofDocument(source(), 'greeting', signRoot(moved.getRoot(), NOW, ada))).toThrow(
+      RangeError,
+    );
   });
 
   it('is invalid when any one character changes its meaning', () => {
@@ -92,7 +94,7 @@ describe('proof document', () => {
           return;
         }
         const isSame = JSON.stringify(json) === text;
-        expect(verifyDocument(json, ada.id).ok).toBe(isSame);
+        expect(verifyProofDocument(json, ada.id).ok).toBe(isSame);
       }),
       { numRuns: 1500 },
     );
@@ -110,7 +112,7 @@ describe('proof document', () => {
           const a = documentOf(key);
           const b = documentOf(other, NOW + 1);
           const bent = { ...a, ...Object.fromEntries(swapped.map((field) => [field, b[field]])) };
-          const verdict = verifyDocument(bent, ada.id);
+          const verdict = verifyProofDocument(bent, ada.id);
           if (!verdict.ok) return;
           const truth = source().get(bent.key);
           expect(verdict.winner?.id).toBe(truth?.winner.id);
@@ -137,7 +139,7 @@ describe('proof document', () => {
     );
     fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), shapes), (json) => {
-        expect(verifyDocument(json, null).ok).toBe(false);
+        expect(verifyProofDocument(json, null).ok).toBe(false);
       }),
     );
   });
@@ -180,12 +182,12 @@ describe('proof document', () => {
         /Record 2 is there already/,
       ],
     ])('%s', (_name, document, reason) => {
-      expect(reasonOf(verifyDocument(document, null))).toMatch(reason);
+      expect(reasonOf(verifyProofDocument(document, null))).toMatch(reason);
     });
 
     it('a node that keeps what was replaced', () => {
       const document = withReplaced();
-      expect(reasonOf(verifyDocument(document, ada.id))).toBe(
+      expect(reasonOf(verifyProofDocument(document, ada.id))).toBe(
         'Record 2 is replaced by one before it, so it is not live.',
       );
     });
@@ -193,8 +195,8 @@ describe('proof document', () => {
     it('a node that hides the record under its own path', () => {
       const honest = source();
       const forgetful: ProofSource = { trie: honest.trie, get: () => null };
-      const document = proofDocument(forgetful, 'greeting', signRoot(honest.trie.root(), NOW, ada));
-      expect(reasonOf(verifyDocument(document, ada.id))).toMatch(/has 1 records/);
+      const document = createProofDocument(forgetful, 'greeting', signRoot(honest.trie.getRoot(), NOW, ada));
+      expect(reasonOf(verifyProofDocument(document, ada.id))).toMatch(/has 1 records/);
     });
   });
 
@@ -203,11 +205,12 @@ describe('proof document', () => {
     const published = JSON.parse(readFileSync(VECTORS, 'utf8')) as typeof vectors;
     expect(vectors).toEqual(published);
     for (const { document, state, value } of published.valid) {
-      const verdict = verifyDocument(document, ada.id);
+      const verdict = verifyProofDocument(document, ada.id);
       expect(verdict).toMatchObject({ ok: true, state });
       expect(winnerOf(verdict)?.value ?? null).toBe(value);
     }
-    for (const { document } of published.invalid) expect(verifyDocument(document, ada.id).ok).toBe(false);
+    for (const { document } of published.invalid)
+      expect(verifyProofDocument(document, ada.id).ok).toBe(false);
   });
 });
 
@@ -221,7 +224,7 @@ function goldenVectors() {
     })),
     { name: 'a replaced tombstone as a sibling', document: withReplaced(tombstone) },
   ].map(({ name, document }) => {
-    const verdict = verifyDocument(document, ada.id);
+    const verdict = verifyProofDocument(document, ada.id);
     return {
       name,
       state: verdict.ok ? verdict.state : verdict.reason,
@@ -237,10 +240,13 @@ function goldenVectors() {
   const invalid = [
     { name: 'another time', document: { ...greeting, timestamp: NOW + 1 } },
     { name: 'the record missing', document: { ...greeting, records: [] } },
-    { name: 'the path of another key', document: { ...greeting, path: prove(source().trie, pathOf('k1')) } },
+    {
+      name: 'the path of another key',
+      document: { ...greeting, path: createMerkleProof(source().trie, computeKeyPath('k1')) },
+    },
     {
       name: 'signed by another',
-      document: proofDocument(source(), 'greeting', signRoot(source().trie.root(), NOW, bob)),
+      document: createProofDocument(source(), 'greeting', signRoot(source().trie.getRoot(), NOW, bob)),
     },
     {
       name: 'the loser first',
@@ -258,13 +264,13 @@ function goldenVectors() {
 function withReplaced(old = older()): ProofDocument {
   const fresh = replacing();
   const trie = new MerkleTrie();
-  trie.set(pathOf('greeting'), [old.id, fresh.id]);
+  trie.set(computeKeyPath('greeting'), [old.id, fresh.id]);
   const both: ProofSource = { trie, get: () => ({ winner: fresh, siblings: [old] }) };
-  return proofDocument(both, 'greeting', signRoot(trie.root(), NOW, ada));
+  return createProofDocument(both, 'greeting', signRoot(trie.getRoot(), NOW, ada));
 }
 
 function documentOf(key: string, timestamp = NOW): ProofDocument {
-  return proofDocument(source(), key, signRoot(source().trie.root(), timestamp, ada));
+  return createProofDocument(source(), key, signRoot(source().trie.getRoot(), timestamp, ada));
 }
 
 function source(): ProofSource {
@@ -286,7 +292,7 @@ function makeSource(): ProofSource {
   const trie = new MerkleTrie();
   for (const [key, records] of live) {
     trie.set(
-      pathOf(key),
+      computeKeyPath(key),
       records.map(({ id }): RecordId => id),
     );
   }
@@ -325,10 +331,10 @@ function base64({ bytes }: SignedRecord): string {
   return Buffer.from(bytes).toString('base64');
 }
 
-function winnerOf(verdict: DocumentVerdict): SignedRecord | null {
+function winnerOf(verdict: DocumentVerificationResult): SignedRecord | null {
   return verdict.ok ? verdict.winner : null;
 }
 
-function reasonOf(verdict: DocumentVerdict): string {
+function reasonOf(verdict: DocumentVerificationResult): string {
   return verdict.ok ? 'valid' : verdict.reason;
 }

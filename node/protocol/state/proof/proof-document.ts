@@ -11,13 +11,27 @@
  * state-note.ts for a signed summary of the whole state.
  */
 import { CodecError } from '../../codec.ts';
-import { isNodeId, publicKeyOf, type Digest, type NodeId } from '../../ids.ts';
+import { isNodeId, toPublicKey, type Digest, type NodeId } from '../../ids.ts';
 import { compareRecords, isCovered } from '../merge.ts';
-import { pathOf } from '../merkle.ts';
-import { parseProof, prove, verifyProof, type MerkleProof, type ProvableTrie } from './proof.ts';
+import { computeKeyPath } from '../merkle.ts';
+import {
+  parseMerkleProof,
+  createMerkleProof,
+  verifyMerkleProof,
+  type MerkleProof,
+  type ProvableTrie,
+} from './proof.ts';
 import { decodeRecord, RECORD_LIMITS, verifyRecord, type SignedRecord } from '../record.ts';
 import { SIGNATURE_BYTES, verifySignature, type Signer } from '../signature.ts';
-import { base64, base64Of, fieldsOf, hex32Of, listOf, quoted, textOf } from './strict-json.ts';
+import {
+  toBase64,
+  parseCanonicalBase64,
+  parseStrictObject,
+  parseHex32,
+  parseBoundedList,
+  quoteUntrustedText,
+  parseBoundedString,
+} from './strict-json.ts';
 
 const DOCUMENT_VERSION = 1;
 /**
@@ -62,7 +76,7 @@ export interface ProofSource {
 }
 
 /** The result of `verifyProofDocument`. */
-export type DocumentVerdict =
+export type DocumentVerificationResult =
   | {
       readonly ok: true;
       readonly key: string;
@@ -105,8 +119,9 @@ export function signRoot(root: Digest, timestamp: number, identity: Signer): Sig
  *   so that the root cannot change between the calls.
  * @throws RangeError if the root of `source` has changed since it was signed.
  */
-export function proofDocument(source: ProofSource, key: string, signedRoot: SignedRoot): ProofDocument {
-  if (source.trie.root() !== signedRoot.root) throw new RangeError('the signed root is not the present one');
+export function createProofDocument(source: ProofSource, key: string, signedRoot: SignedRoot): ProofDocument {
+  if (source.trie.getRoot() !== signedRoot.root)
+    throw new RangeError('the signed root is not the present one');
 
   const view = source.get(key);
   // mutation point: records-of-proof
@@ -117,9 +132,9 @@ export function proofDocument(source: ProofSource, key: string, signedRoot: Sign
     root: signedRoot.root,
     timestamp: signedRoot.timestamp,
     peer_id: signedRoot.peerId,
-    signature: base64(signedRoot.signature),
-    records: records.map(({ bytes }) => base64(bytes)),
-    path: prove(source.trie, pathOf(key)),
+    signature: toBase64(signedRoot.signature),
+    records: records.map(({ bytes }) => toBase64(bytes)),
+    path: createMerkleProof(source.trie, computeKeyPath(key)),
   };
 }
 
@@ -129,7 +144,10 @@ export function proofDocument(source: ProofSource, key: string, signedRoot: Sign
  * @param document Parsed JSON, which may come from an untrusted source.
  * @param expectedSigner The node that must have signed the root, or null to accept the node that the document names.
  */
-export function verifyDocument(document: unknown, expectedSigner: NodeId | null): DocumentVerdict {
+export function verifyProofDocument(
+  document: unknown,
+  expectedSigner: NodeId | null,
+): DocumentVerificationResult {
   try {
     return verifyParsedDocument(parseDocument(document), expectedSigner);
   } catch (error) {
@@ -138,12 +156,15 @@ export function verifyDocument(document: unknown, expectedSigner: NodeId | null)
   }
 }
 
-function verifyParsedDocument(document: ParsedDocument, expectedSigner: NodeId | null): DocumentVerdict {
+function verifyParsedDocument(
+  document: ParsedDocument,
+  expectedSigner: NodeId | null,
+): DocumentVerificationResult {
   const { key, signedRoot, merkleProof, encodedRecords } = document;
   const signatureProblem = findSignatureProblem(signedRoot, expectedSigner);
   if (signatureProblem !== null) return createFailure(signatureProblem);
 
-  const proofResult = verifyProof(merkleProof, signedRoot.root, pathOf(key));
+  const proofResult = verifyMerkleProof(merkleProof, signedRoot.root, computeKeyPath(key));
   if (!proofResult.ok) return createFailure(`The path is wrong: ${proofResult.reason}.`);
   const provenIds = proofResult.ids;
 
@@ -159,7 +180,9 @@ function verifyParsedDocument(document: ParsedDocument, expectedSigner: NodeId |
     }
 
     if (record.key !== key)
-      return createFailure(`${label} is of the key ${quoted(record.key)}, not ${quoted(key)}.`);
+      return createFailure(
+        `${label} is of the key ${quoteUntrustedText(record.key)}, not ${quoteUntrustedText(key)}.`,
+      );
     if (verifyRecord(record) === null)
       return createFailure(`${label} does not have the signature of its author ${record.dot.author}.`);
     if (!provenIds.includes(record.id))
@@ -186,7 +209,7 @@ function findSignatureProblem(signedRoot: SignedRoot, expectedSigner: NodeId | n
     return `The root is signed by ${peerId}, not by ${expectedSigner}.`;
 
   const signedText = Buffer.from(formatSignedText(root, timestamp, peerId), 'utf8');
-  if (!verifySignature(signature, signedText, publicKeyOf(peerId)))
+  if (!verifySignature(signature, signedText, toPublicKey(peerId)))
     return `The signature of the root is not ${peerId}'s over this root and time.`;
   return null;
 }
@@ -197,7 +220,7 @@ function findSignatureProblem(signedRoot: SignedRoot, expectedSigner: NodeId | n
  *
  * A tombstone (the record of a delete) may be in the list even if another record replaces it. An honest node has to
  * keep such a tombstone if a malicious member's record replaces the tombstone but not the deleted value (see
- * ../evidence.ts).
+ * ../replacement-checker.ts).
  *
  * @returns A sentence that explains the problem, or null if there is none.
  */
@@ -230,7 +253,7 @@ interface ParsedDocument {
 
 /** @throws CodecError if the JSON does not have the shape of a `ProofDocument`. */
 function parseDocument(json: unknown): ParsedDocument {
-  const fields = fieldsOf(json, 'document', [
+  const fields = parseStrictObject(json, 'document', [
     'version',
     'key',
     'root',
@@ -248,31 +271,31 @@ function parseDocument(json: unknown): ParsedDocument {
   if (typeof timestamp !== 'number' || !Number.isSafeInteger(timestamp) || timestamp < 0)
     throw new CodecError('timestamp is not a number of milliseconds');
 
-  const peerId = textOf(fields.peer_id, 'peer_id', MAX_PEER_ID_LENGTH);
+  const peerId = parseBoundedString(fields.peer_id, 'peer_id', MAX_PEER_ID_LENGTH);
   if (!isNodeId(peerId)) throw new CodecError('peer_id is not an Ed25519 peer id');
 
-  const root = hex32Of(fields.root, 'root') as Digest;
-  const signature = base64Of(fields.signature, 'signature', SIGNATURE_BYTES);
-  const base64Records = listOf(fields.records, 'records', 0, MAX_RECORDS);
+  const root = parseHex32(fields.root, 'root') as Digest;
+  const signature = parseCanonicalBase64(fields.signature, 'signature', SIGNATURE_BYTES);
+  const base64Records = parseBoundedList(fields.records, 'records', 0, MAX_RECORDS);
   return {
     key,
     signedRoot: { root, timestamp, peerId, signature },
-    encodedRecords: base64Records.map((record) => base64Of(record, 'a record', MAX_RECORD_BYTES)),
-    merkleProof: parseProof(fields.path),
+    encodedRecords: base64Records.map((record) => parseCanonicalBase64(record, 'a record', MAX_RECORD_BYTES)),
+    merkleProof: parseMerkleProof(fields.path),
   };
 }
 
 function parseKey(json: unknown): string {
-  const { keyBytesMax } = RECORD_LIMITS;
-  const key = textOf(json, 'key', keyBytesMax);
+  const { maxKeyBytes } = RECORD_LIMITS;
+  const key = parseBoundedString(json, 'key', maxKeyBytes);
 
   // The key must be well-formed Unicode. A lone surrogate would be hashed as U+FFFD, so the proof would be about a
   // different key.
-  if (key === '' || !key.isWellFormed() || Buffer.byteLength(key) > keyBytesMax)
-    throw new CodecError(`key is not 1 to ${keyBytesMax} bytes of UTF-8`);
+  if (key === '' || !key.isWellFormed() || Buffer.byteLength(key) > maxKeyBytes)
+    throw new CodecError(`key is not 1 to ${maxKeyBytes} bytes of UTF-8`);
   return key;
 }
 
-function createFailure(reason: string): DocumentVerdict {
+function createFailure(reason: string): DocumentVerificationResult {
   return { ok: false, reason };
 }

@@ -1,18 +1,18 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
-import { pathOf } from '../merkle.ts';
+import { computeKeyPath } from '../merkle.ts';
 import { MerkleTrie } from '../memory/merkle-trie.ts';
-import { parseProof, prove, verifyProof, type MerkleProof } from './proof.ts';
+import { parseMerkleProof, createMerkleProof, verifyMerkleProof, type MerkleProof } from './proof.ts';
 
 describe('merkle proof', () => {
   it('proves the ids of every key, and the absence of every other key', () => {
     fc.assert(
       fc.property(fc.nat(400), fc.nat(1000), (size, probe) => {
         const trie = trieOf(size);
-        const path = pathOf(`k${probe}`);
-        const proof = prove(trie, path);
-        expect(verifyProof(proof, trie.root(), path)).toEqual({
+        const path = computeKeyPath(`k${probe}`);
+        const proof = createMerkleProof(trie, path);
+        expect(verifyMerkleProof(proof, trie.getRoot(), path)).toEqual({
           ok: true,
           ids: probe < size ? idsOf(probe) : [],
         });
@@ -22,8 +22,8 @@ describe('merkle proof', () => {
 
   it('survives JSON', () => {
     const trie = trieOf(300);
-    const proof = prove(trie, pathOf('k9'));
-    expect(parseProof(JSON.parse(JSON.stringify(proof)))).toEqual(proof);
+    const proof = createMerkleProof(trie, computeKeyPath('k9'));
+    expect(parseMerkleProof(JSON.parse(JSON.stringify(proof)))).toEqual(proof);
   });
 
   it('holds for paths that differ only near the end', () => {
@@ -34,40 +34,40 @@ describe('merkle proof', () => {
     );
     for (const [i, path] of paths.entries()) trie.set(path, idsOf(i));
     const [first = ''] = paths;
-    const proof = prove(trie, first);
+    const proof = createMerkleProof(trie, first);
     expect(proof.siblings).toHaveLength(63);
-    expect(verifyProof(proof, trie.root(), first)).toEqual({ ok: true, ids: idsOf(0) });
+    expect(verifyMerkleProof(proof, trie.getRoot(), first)).toEqual({ ok: true, ids: idsOf(0) });
   });
 
   it('does not hold for another root, nor for a key of another bucket', () => {
     const trie = trieOf(1000);
-    const proof = prove(trie, pathOf('k1'));
-    expect(verifyProof(proof, trieOf(999).root(), pathOf('k1')).ok).toBe(false);
+    const proof = createMerkleProof(trie, computeKeyPath('k1'));
+    expect(verifyMerkleProof(proof, trieOf(999).getRoot(), computeKeyPath('k1')).ok).toBe(false);
     for (let i = 2; i < 1000; i++) {
-      const verdict = verifyProof(proof, trie.root(), pathOf(`k${i}`));
+      const verdict = verifyMerkleProof(proof, trie.getRoot(), computeKeyPath(`k${i}`));
       if (verdict.ok) expect(verdict.ids).toEqual(idsOf(i));
     }
   });
 
   it('cannot be changed into a proof that a key is absent', () => {
     const trie = trieOf(200);
-    const path = pathOf('k5');
-    const honest = prove(trie, path);
-    const empty = verifyProof({ ...honest, entries: [] }, trie.root(), path);
+    const path = computeKeyPath('k5');
+    const honest = createMerkleProof(trie, path);
+    const empty = verifyMerkleProof({ ...honest, entries: [] }, trie.getRoot(), path);
     const without = honest.entries.filter((entry) => entry.path !== path);
     expect(empty.ok).toBe(false);
-    expect(verifyProof({ ...honest, entries: without }, trie.root(), path).ok).toBe(false);
+    expect(verifyMerkleProof({ ...honest, entries: without }, trie.getRoot(), path).ok).toBe(false);
     for (let i = 0; i < 300; i++) {
-      const other = prove(trie, pathOf(`k${i}`));
-      const verdict = verifyProof(other, trie.root(), path);
+      const other = createMerkleProof(trie, computeKeyPath(`k${i}`));
+      const verdict = verifyMerkleProof(other, trie.getRoot(), path);
       if (verdict.ok) expect(verdict.ids).toEqual(idsOf(5));
     }
   });
 
   it('is refused when any one digit is changed', () => {
     const trie = trieOf(60);
-    const path = pathOf('k7');
-    const text = JSON.stringify(prove(trie, path));
+    const path = computeKeyPath('k7');
+    const text = JSON.stringify(createMerkleProof(trie, path));
     let tried = 0;
     for (let i = 0; i < text.length; i++) {
       if (!/[0-9a-f]/.test(text.charAt(i))) continue;
@@ -78,7 +78,7 @@ describe('merkle proof', () => {
       } catch {
         continue;
       }
-      expect(verifyProof(bent as MerkleProof, trie.root(), path).ok).toBe(false);
+      expect(verifyMerkleProof(bent as MerkleProof, trie.getRoot(), path).ok).toBe(false);
       tried += 1;
     }
     expect(tried).toBeGreaterThan(1000);
@@ -97,22 +97,27 @@ describe('merkle proof', () => {
     ['entries out of order', (p: MerkleProof) => ({ ...p, entries: p.entries.toReversed() })],
     ['an entry twice', (p: MerkleProof) => ({ ...p, entries: [p.entries[0], p.entries[0]] })],
     ['17 entries', (p: MerkleProof) => ({ ...p, entries: Array.from({ length: 17 }, () => p.entries[0]) })],
-    ['an entry without ids', (p: MerkleProof) => ({ ...p, entries: [{ path: pathOf('x'), ids: [] }] })],
+    [
+      'an entry without ids',
+      (p: MerkleProof) => ({ ...p, entries: [{ path: computeKeyPath('x'), ids: [] }] }),
+    ],
     ['upper case', (p: MerkleProof) => ({ ...p, siblings: [p.siblings[0]?.map((d) => d.toUpperCase())] })],
     ['null', () => null],
     ['a list', () => []],
     ['a text', () => 'proof'],
   ])('is refused with %s', (_name, bend) => {
     const trie = trieOf(60);
-    const bent = bend(prove(trie, pathOf('k1')));
-    expect(() => parseProof(bent)).toThrow('codec');
-    expect(verifyProof(bent as MerkleProof, trie.root(), pathOf('k1')).ok).toBe(false);
+    const bent = bend(createMerkleProof(trie, computeKeyPath('k1')));
+    expect(() => parseMerkleProof(bent)).toThrow('codec');
+    expect(verifyMerkleProof(bent as MerkleProof, trie.getRoot(), computeKeyPath('k1')).ok).toBe(false);
   });
 
   it('never throws on any JSON', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (json) => {
-        expect(verifyProof(json as unknown as MerkleProof, trieOf(3).root(), pathOf('k')).ok).toBe(false);
+        expect(
+          verifyMerkleProof(json as unknown as MerkleProof, trieOf(3).getRoot(), computeKeyPath('k')).ok,
+        ).toBe(false);
       }),
     );
   });
@@ -120,7 +125,7 @@ describe('merkle proof', () => {
 
 function trieOf(size: number): MerkleTrie {
   const trie = new MerkleTrie();
-  for (let i = 0; i < size; i++) trie.set(pathOf(`k${i}`), idsOf(i));
+  for (let i = 0; i < size; i++) trie.set(computeKeyPath(`k${i}`), idsOf(i));
   return trie;
 }
 

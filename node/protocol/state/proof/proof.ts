@@ -12,8 +12,15 @@
  */
 import { CodecError } from '../../codec.ts';
 import type { Digest, RecordId } from '../../ids.ts';
-import { BUCKET_MAX, hashInner, hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
-import { fieldsOf, hex32Of, listOf } from './strict-json.ts';
+import {
+  MAX_BUCKET_ENTRIES,
+  hashInnerNode,
+  hashLeaf,
+  TRIE_FAN_OUT,
+  type TrieEntry,
+  type TrieView,
+} from '../merkle.ts';
+import { parseStrictObject, parseHex32, parseBoundedList } from './strict-json.ts';
 
 const PROOF_VERSION = 1;
 const PATH_DIGITS = 64;
@@ -35,29 +42,29 @@ export interface MerkleProof {
  * The result of `verifyMerkleProof`. `ids` contains the sorted ids of the records under the path, and is empty if the
  * path is not in the trie.
  */
-export type ProofVerdict =
+export type ProofVerificationResult =
   | { readonly ok: true; readonly ids: readonly RecordId[] }
   | { readonly ok: false; readonly reason: string };
 
 /** The methods of a Merkle trie that are needed to create a proof. */
-export type ProvableTrie = Pick<TrieView, 'root' | 'children' | 'entries'>;
+export type ProvableTrie = Pick<TrieView, 'getRoot' | 'getChildDigests' | 'getLeafEntries'>;
 
 /**
  * Creates the proof for one path.
  *
  * @param path The 64 hex digits that `pathOf` computes from a key.
  */
-export function prove(trie: ProvableTrie, path: string): MerkleProof {
+export function createMerkleProof(trie: ProvableTrie, path: string): MerkleProof {
   if (!PATH_PATTERN.test(path))
     throw new RangeError(`invalid path: ${path.slice(0, MAX_QUOTED_PATH_LENGTH)}`);
 
   const siblings: (readonly Digest[])[] = [];
   for (let depth = 0; depth <= PATH_DIGITS; depth++) {
     const prefix = path.slice(0, depth);
-    const bucketEntries = trie.entries(prefix);
+    const bucketEntries = trie.getLeafEntries(prefix);
     if (bucketEntries !== null) return { version: PROOF_VERSION, siblings, entries: bucketEntries };
 
-    const childDigests = trie.children(prefix) ?? [];
+    const childDigests = trie.getChildDigests(prefix) ?? [];
     const otherChildDigests = childDigests.toSpliced(getChildIndex(path, depth), 1);
     siblings.push(otherChildDigests);
   }
@@ -69,11 +76,11 @@ export function prove(trie: ProvableTrie, path: string): MerkleProof {
  *
  * @param proof The proof may come from an untrusted source, because this function also checks its shape.
  */
-export function verifyProof(proof: MerkleProof, root: string, path: string): ProofVerdict {
+export function verifyMerkleProof(proof: MerkleProof, root: string, path: string): ProofVerificationResult {
   if (!PATH_PATTERN.test(path)) return { ok: false, reason: 'the path is not 64 hex digits' };
 
   try {
-    const { siblings, entries } = parseProof(proof);
+    const { siblings, entries } = parseMerkleProof(proof);
     const bucketPrefix = path.slice(0, siblings.length);
     if (!entries.every((entry) => entry.path.startsWith(bucketPrefix))) {
       return { ok: false, reason: 'the bucket of the proof is not the one where the path of this key ends' };
@@ -83,7 +90,7 @@ export function verifyProof(proof: MerkleProof, root: string, path: string): Pro
     const levelsFromBottom = [...siblings.entries()].reverse();
     for (const [depth, otherChildDigests] of levelsFromBottom) {
       const childDigests = otherChildDigests.toSpliced(getChildIndex(path, depth), 0, digest);
-      digest = hashInner(childDigests);
+      digest = hashInnerNode(childDigests);
     }
     if (digest !== root) return { ok: false, reason: 'the proof does not lead to this root' };
 
@@ -100,13 +107,13 @@ export function verifyProof(proof: MerkleProof, root: string, path: string): Pro
  *
  * @throws CodecError if the JSON has a shape that `createMerkleProof` never produces.
  */
-export function parseProof(json: unknown): MerkleProof {
-  const fields = fieldsOf(json, 'proof', ['version', 'siblings', 'entries']);
+export function parseMerkleProof(json: unknown): MerkleProof {
+  const fields = parseStrictObject(json, 'proof', ['version', 'siblings', 'entries']);
   if (fields.version !== PROOF_VERSION) throw new CodecError(`proof version is not ${PROOF_VERSION}`);
 
-  const siblings = listOf(fields.siblings, 'siblings', 0, PATH_DIGITS).map(parseSiblingLevel);
+  const siblings = parseBoundedList(fields.siblings, 'siblings', 0, PATH_DIGITS).map(parseSiblingLevel);
 
-  const entries = listOf(fields.entries, 'entries', 0, BUCKET_MAX).map(parseEntry);
+  const entries = parseBoundedList(fields.entries, 'entries', 0, MAX_BUCKET_ENTRIES).map(parseEntry);
   const paths = entries.map(({ path }) => path);
   if (!isStrictlyAscending(paths)) throw new CodecError('entries not in path order');
 
@@ -114,17 +121,17 @@ export function parseProof(json: unknown): MerkleProof {
 }
 
 function parseSiblingLevel(json: unknown): readonly Digest[] {
-  const siblingCount = WIDTH - 1;
-  const digests = listOf(json, 'a level of siblings', siblingCount, siblingCount);
-  return digests.map((digest) => hex32Of(digest, 'a sibling') as Digest);
+  const siblingCount = TRIE_FAN_OUT - 1;
+  const digests = parseBoundedList(json, 'a level of siblings', siblingCount, siblingCount);
+  return digests.map((digest) => parseHex32(digest, 'a sibling') as Digest);
 }
 
 function parseEntry(json: unknown): TrieEntry {
-  const fields = fieldsOf(json, 'an entry', ['path', 'ids']);
-  const path = hex32Of(fields.path, 'the path of an entry');
+  const fields = parseStrictObject(json, 'an entry', ['path', 'ids']);
+  const path = parseHex32(fields.path, 'the path of an entry');
 
-  const uncheckedIds = listOf(fields.ids, 'the ids of an entry', 1, MAX_IDS_PER_ENTRY);
-  const ids = uncheckedIds.map((id) => hex32Of(id, 'an id of an entry') as RecordId);
+  const uncheckedIds = parseBoundedList(fields.ids, 'the ids of an entry', 1, MAX_IDS_PER_ENTRY);
+  const ids = uncheckedIds.map((id) => parseHex32(id, 'an id of an entry') as RecordId);
   if (!isStrictlyAscending(ids)) throw new CodecError('ids of an entry not in order');
 
   return { path, ids };

@@ -10,9 +10,9 @@
  */
 import { hash } from 'node:crypto';
 import { CodecError } from '../../codec.ts';
-import { publicKeyOf, type NodeId } from '../../ids.ts';
+import { toPublicKey, type NodeId } from '../../ids.ts';
 import { SIGNATURE_BYTES, verifySignature, type Signer } from '../signature.ts';
-import { base64Of } from './strict-json.ts';
+import { parseCanonicalBase64 } from './strict-json.ts';
 
 /** The byte that identifies Ed25519 in the specification. */
 const ED25519_ALGORITHM_ID = 1;
@@ -39,7 +39,7 @@ export function signNote(text: string, keyName: string, signer: Signer): string 
  * @returns The text of the note, without the signature.
  * @throws CodecError if `signer` did not sign the note under this key name.
  */
-export function openNote(note: string, keyName: string, signer: NodeId): string {
+export function verifyNote(note: string, keyName: string, signer: NodeId): string {
   const separatorIndex = note.lastIndexOf(SIGNATURE_SEPARATOR);
   const signatureLine = note.slice(separatorIndex + SIGNATURE_SEPARATOR.length);
   const [claimedKeyName, signatureField, ...extraFields] = signatureLine.split(' ');
@@ -50,19 +50,23 @@ export function openNote(note: string, keyName: string, signer: NodeId): string 
   // The first newline of the separator is part of the signed text.
   const text = note.slice(0, separatorIndex + 1);
   const encodedSignature = signatureField.slice(0, -1);
-  const keyHashAndSignature = base64Of(encodedSignature, 'the signature', KEY_HASH_BYTES + SIGNATURE_BYTES);
+  const keyHashAndSignature = parseCanonicalBase64(
+    encodedSignature,
+    'the signature',
+    KEY_HASH_BYTES + SIGNATURE_BYTES,
+  );
   const claimedKeyHash = keyHashAndSignature.subarray(0, KEY_HASH_BYTES);
   const signature = keyHashAndSignature.subarray(KEY_HASH_BYTES);
 
   const isExpectedKey = claimedKeyName === keyName && computeKeyHash(keyName, signer).equals(claimedKeyHash);
-  if (!isExpectedKey || !verifySignature(signature, Buffer.from(text, 'utf8'), publicKeyOf(signer)))
+  if (!isExpectedKey || !verifySignature(signature, Buffer.from(text, 'utf8'), toPublicKey(signer)))
     throw new CodecError(`the note is not signed by ${signer}`);
   return text;
 }
 
 /** Returns the signer's public key in the text form that other signed-note tools, such as witnesses, expect. */
-export function verifierKey(keyName: string, signer: NodeId): string {
-  const encodedKey = Buffer.from([ED25519_ALGORITHM_ID, ...publicKeyOf(signer)]).toString('base64');
+export function formatVerifierKey(keyName: string, signer: NodeId): string {
+  const encodedKey = Buffer.from([ED25519_ALGORITHM_ID, ...toPublicKey(signer)]).toString('base64');
   const keyHash = computeKeyHash(keyName, signer).toString('hex');
   return `${keyName}+${keyHash}+${encodedKey}`;
 }
@@ -70,7 +74,7 @@ export function verifierKey(keyName: string, signer: NodeId): string {
 /** Computes the short hash by which a signature line identifies its key. */
 function computeKeyHash(keyName: string, signer: NodeId): Buffer {
   const nameLine = Buffer.from(`${keyName}\n`, 'utf8');
-  const input = Buffer.concat([nameLine, Buffer.of(ED25519_ALGORITHM_ID), publicKeyOf(signer)]);
+  const input = Buffer.concat([nameLine, Buffer.of(ED25519_ALGORITHM_ID), toPublicKey(signer)]);
   const digest = Buffer.from(hash('sha256', input, 'hex'), 'hex');
   return digest.subarray(0, KEY_HASH_BYTES);
 }

@@ -4,9 +4,9 @@
 import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { AuthorLog } from '../log/author-log.ts';
-import { doContradict, claimOfNote, claimOfRecord } from '../log/contradiction.ts';
-import { draftRecord, type VerifiedRecord } from '../record.ts';
-import { signNote, verifierKey } from './signed-note.ts';
+import { areContradictory, extractClaimFromNote, extractClaimFromRecord } from '../log/contradiction.ts';
+import { createDraftRecord, type VerifiedRecord } from '../record.ts';
+import { signNote, formatVerifierKey } from './signed-note.ts';
 import { readStateNote, writeStateNote } from './state-note.ts';
 import type { Digest } from '../../ids.ts';
 
@@ -33,16 +33,16 @@ const notes = [
   writeStateNote({ ...said, log: one.end }, ada),
   writeStateNote({ ...said, log: other.end }, ada),
 ];
-const claims = [...notes.map((note) => claimOfNote(readStateNote(note))), one.claim, other.claim];
+const claims = [...notes.map((note) => extractClaimFromNote(readStateNote(note))), one.claim, other.claim];
 
 it('the vectors of notes are kept to', () => {
   const pairs = claims.flatMap((first, i) =>
     claims.flatMap((second, j): [number, number][] =>
-      i < j && first !== null && second !== null && doContradict(first, second) ? [[i, j]] : [],
+      i < j && first !== null && second !== null && areContradictory(first, second) ? [[i, j]] : [],
     ),
   );
   const made: NoteVectors = {
-    verifier_key: verifierKey(`aethel/note/v1/${ada.id}`, ada.id),
+    verifier_key: formatVerifierKey(`aethel/note/v1/${ada.id}`, ada.id),
     notes,
     records: [one, other].map(({ record }) => Buffer.from(record.bytes).toString('hex')),
     contradictions: pairs,
@@ -80,19 +80,19 @@ describe('a note', () => {
 
 describe('claims of an honest log', () => {
   it('never contradict each other', () => {
-    const log = testCommits(ada, [1, 3, 16]).flat().map(claimOfRecord);
-    for (const first of log) for (const second of log) expect(doContradict(first, second)).toBe(false);
+    const log = testCommits(ada, [1, 3, 16]).flat().map(extractClaimFromRecord);
+    for (const first of log) for (const second of log) expect(areContradictory(first, second)).toBe(false);
   });
 
   it('say nothing about another author', () => {
-    expect(doContradict(one.claim, { ...other.claim, author: testIdentity(2).id })).toBe(false);
+    expect(areContradictory(one.claim, { ...other.claim, author: testIdentity(2).id })).toBe(false);
   });
 });
 
 function commit(value: string) {
   const log = new AuthorLog(ada.id, (bytes) => ada.sign(bytes));
   const stamp = { wallMs: 1_000, counter: 0 };
-  const draft = draftRecord({
+  const draft = createDraftRecord({
     key: 'key',
     value: `"${value}"`,
     dot: { author: ada.id, sequence: 7 },
@@ -101,5 +101,5 @@ function commit(value: string) {
   });
   log.seal([draft]);
   const record = draft as unknown as VerifiedRecord;
-  return { end: log.end, record, claim: claimOfRecord(record) };
+  return { end: log.end, record, claim: extractClaimFromRecord(record) };
 }

@@ -22,8 +22,8 @@ import { isNodeId, type Digest, type NodeId } from '../../ids.ts';
 import type { LogEnd } from '../log/author-log.ts';
 import { HASH_BYTES } from '../log/commit-tree.ts';
 import type { Signer } from '../signature.ts';
-import { openNote, signNote } from './signed-note.ts';
-import { base64, base64Of } from './strict-json.ts';
+import { verifyNote, signNote } from './signed-note.ts';
+import { toBase64, parseCanonicalBase64 } from './strict-json.ts';
 
 /** The content of a state note, without the signature. The Merkle proof of a key can be verified against `root`. */
 export interface StateNote {
@@ -52,10 +52,10 @@ const NOTE_PATTERN = new RegExp(
 export function writeStateNote(content: Omit<StateNote, 'peerId'>, signer: Signer): string {
   const { size, root, timestamp, log } = content;
   const keyName = KEY_NAME_PREFIX + signer.id;
-  const encodedRoot = base64(Buffer.from(root, 'hex'));
+  const encodedRoot = toBase64(Buffer.from(root, 'hex'));
 
   const lines = [keyName, size, encodedRoot, `time ${timestamp}`];
-  if (log !== null) lines.push(`log ${log.sequence} ${base64(log.head)}`);
+  if (log !== null) lines.push(`log ${log.sequence} ${toBase64(log.head)}`);
   return signNote(`${lines.join('\n')}\n`, keyName, signer);
 }
 
@@ -69,18 +69,18 @@ export function readStateNote(note: string): StateNote {
   const peerId = FIRST_LINE_PATTERN.exec(note)?.[1] ?? '';
   if (!isNodeId(peerId)) throw new CodecError('not a state note');
 
-  const text = openNote(note, KEY_NAME_PREFIX + peerId, peerId);
+  const text = verifyNote(note, KEY_NAME_PREFIX + peerId, peerId);
   const match = NOTE_PATTERN.exec(text);
   if (match === null) throw new CodecError('malformed state note');
 
   // The first two elements are the whole match and the peer id.
   const [size, encodedRoot = '', timestamp, sequence, encodedHead] = match.slice(2);
-  const rootBytes = base64Of(encodedRoot, 'the root', HASH_BYTES);
+  const rootBytes = parseCanonicalBase64(encodedRoot, 'the root', HASH_BYTES);
   const root = Buffer.from(rootBytes).toString('hex') as Digest;
 
   let log: LogEnd | null = null;
   if (encodedHead !== undefined)
-    log = { sequence: Number(sequence), head: base64Of(encodedHead, 'the hash', HASH_BYTES) };
+    log = { sequence: Number(sequence), head: parseCanonicalBase64(encodedHead, 'the hash', HASH_BYTES) };
 
   return { peerId, size: Number(size), root, timestamp: Number(timestamp), log };
 }

@@ -11,7 +11,7 @@ const HEX_32_BYTES_PATTERN = /^[0-9a-f]{64}$/;
 const MAX_QUOTED_LENGTH = 80;
 
 /** Parses an object that must have exactly the given fields. */
-export function fieldsOf<Name extends string>(
+export function parseStrictObject<Name extends string>(
   value: unknown,
   label: string,
   expectedNames: readonly Name[],
@@ -24,13 +24,14 @@ export function fieldsOf<Name extends string>(
   if (missingName !== undefined) throw new CodecError(`${label} has no ${missingName}`);
 
   const unknownName = actualNames.find((name) => !expectedNames.some((expected) => expected === name));
-  if (unknownName !== undefined) throw new CodecError(`${label} has an unknown field ${quoted(unknownName)}`);
+  if (unknownName !== undefined)
+    throw new CodecError(`${label} has an unknown field ${quoteUntrustedText(unknownName)}`);
 
   return value as Record<Name, unknown>;
 }
 
 /** Parses an array whose length is within the given inclusive bounds. The items are not checked. */
-export function listOf(
+export function parseBoundedList(
   value: unknown,
   label: string,
   minLength: number,
@@ -45,24 +46,24 @@ export function listOf(
 }
 
 /** Parses a string of at most `maxLength` UTF-16 code units. */
-export function textOf(value: unknown, label: string, maxLength: number): string {
+export function parseBoundedString(value: unknown, label: string, maxLength: number): string {
   if (typeof value !== 'string') throw new CodecError(`${label} is not a string`);
   if (value.length > maxLength) throw new CodecError(`${label} is longer than ${maxLength} characters`);
   return value;
 }
 
 /** Parses a string of 64 lower-case hex digits, which encode 32 bytes. */
-export function hex32Of(value: unknown, label: string): string {
+export function parseHex32(value: unknown, label: string): string {
   if (typeof value !== 'string' || !HEX_32_BYTES_PATTERN.test(value))
     throw new CodecError(`${label} is not 64 lower-case hex digits`);
   return value;
 }
 
 /** Decodes base64. Only the canonical, padded form is accepted, so that the same bytes always have the same text. */
-export function base64Of(value: unknown, label: string, maxBytes: number): Uint8Array {
+export function parseCanonicalBase64(value: unknown, label: string, maxBytes: number): Uint8Array {
   // Base64 encodes every 3 bytes as 4 characters.
   const maxLength = Math.ceil(maxBytes / 3) * 4;
-  const text = textOf(value, label, maxLength);
+  const text = parseBoundedString(value, label, maxLength);
 
   const bytes = Buffer.from(text, 'base64');
   if (bytes.toString('base64') !== text) throw new CodecError(`${label} is not canonical base64`);
@@ -71,12 +72,12 @@ export function base64Of(value: unknown, label: string, maxBytes: number): Uint8
 }
 
 /** Encodes bytes in the form that `parseCanonicalBase64` accepts. */
-export function base64(bytes: Uint8Array): string {
+export function toBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
 /** Shortens, escapes and quotes untrusted text, so that an error message can include it. */
-export function quoted(text: string): string {
+export function quoteUntrustedText(text: string): string {
   const shortened = text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, MAX_QUOTED_LENGTH)}…` : text;
   return JSON.stringify(shortened);
 }

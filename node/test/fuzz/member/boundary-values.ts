@@ -3,10 +3,10 @@
  * message. Many do not fit a given field; the codec sorts those out (lie-queue.ts).
  */
 import { hash } from 'node:crypto';
-import { isNodeId, nodeIdOf, type NodeId } from '../../../protocol/ids.ts';
-import { partOf } from '../../../protocol/state/reserved.ts';
+import { isNodeId, toNodeId, type NodeId } from '../../../protocol/ids.ts';
+import { getReservedPrefix } from '../../../protocol/state/reserved.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
-import { vectorUpTo } from '../../../../sim/lies/false-claims.ts';
+import { createVectorUpTo } from '../../../../sim/lies/false-claims.ts';
 import { isRecord, type RecordForger } from './record-forger.ts';
 
 /** What the lying member knows at the moment of a lie. */
@@ -52,8 +52,8 @@ const DIGESTS: Falsifiers<string> = {
 const NODE_IDS: Falsifiers<string> = {
   'the liar': (_truth, { self }) => self,
   'the victim': (_truth, { victim }) => victim,
-  zeros: () => nodeIdOf(new Uint8Array(32)),
-  ones: () => nodeIdOf(new Uint8Array(32).fill(0xff)),
+  zeros: () => toNodeId(new Uint8Array(32)),
+  ones: () => toNodeId(new Uint8Array(32).fill(0xff)),
 };
 
 /** All addresses are on this machine, because the victim may dial them. */
@@ -85,8 +85,8 @@ const TEXTS: Falsifiers<string> = {
   'the deepest JSON': () => '['.repeat(32_768) + ']'.repeat(32_768),
   'its last number as 0': (truth) => truth.replace(/\d+(?=\D*$)/, '0'),
   'its last number with 15 digits': (truth) => truth.replace(/\d+(?=\D*$)/, '9'.repeat(15)),
-  'a reserved key of the victim': (_truth, { victim }) => `${partOf(victim)}rest`,
-  'a reserved key that has no meaning': (_truth, { forger }) => `${partOf(forger.accomplice)}/`,
+  'a reserved key of the victim': (_truth, { victim }) => `${getReservedPrefix(victim)}rest`,
+  'a reserved key that has no meaning': (_truth, { forger }) => `${getReservedPrefix(forger.accomplice)}/`,
 };
 
 const BYTES: Falsifiers<Uint8Array> = {
@@ -98,11 +98,11 @@ const BYTES: Falsifiers<Uint8Array> = {
 const VECTORS: Falsifiers<VersionVector> = {
   empty: () => new VersionVector(),
   'every sequence of all members': (truth, { self, victim }) =>
-    vectorUpTo([...new Set([self, victim, ...truth.authors()])], Number.MAX_SAFE_INTEGER),
+    createVectorUpTo([...new Set([self, victim, ...truth.listAuthors()])], Number.MAX_SAFE_INTEGER),
   'writes that the victim makes soon': (_truth, { victim }) =>
-    vectorUpTo([victim], (Date.now() + SOON_MS) * 1_000),
+    createVectorUpTo([victim], (Date.now() + SOON_MS) * 1_000),
   'only the last sequence': (_truth, { victim }) =>
-    VersionVector.ofRange(victim, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+    VersionVector.fromRange(victim, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   ...Object.fromEntries([64, 4_096].map((count) => [`${count} authors`, () => createWideVector(count)])),
   ...Object.fromEntries(
     [96, 24_576].map((count): [string, Falsifier<VersionVector>] => [
@@ -196,12 +196,12 @@ function isDigest(text: string): boolean {
 function createNthNodeId(index: number): NodeId {
   const publicKey = Buffer.alloc(32, 1);
   publicKey.writeUInt32BE(index + 1);
-  return nodeIdOf(publicKey);
+  return toNodeId(publicKey);
 }
 
 function createWideVector(authorCount: number): VersionVector {
   const authors = Array.from({ length: authorCount }, (_, index) => createNthNodeId(index));
-  return vectorUpTo(authors, 1);
+  return createVectorUpTo(authors, 1);
 }
 
 function createVectorWithHoles(author: NodeId, rangeCount: number): VersionVector {

@@ -10,10 +10,10 @@ import type { NodeId, RecordId } from '../../../protocol/ids.ts';
 import type { Effect, Input } from '../../../protocol/inputs-effects.ts';
 import { RECORD_LIMITS } from '../../../protocol/state/record.ts';
 import type { Signer } from '../../../protocol/state/signature.ts';
-import type { Difference, SyncRequest } from '../../../protocol/sync/messages.ts';
-import { Liar, type Answer } from '../../../../sim/liar.ts';
-import { NO_ROOT } from '../../../../sim/lies/false-claims.ts';
-import { pick, rngOf, type Rng } from '../../../../sim/rng.ts';
+import type { SubtreeDifference, SyncRequest } from '../../../protocol/sync/messages.ts';
+import { MessageFalsifier, type FalsifiableResponse } from '../../../../sim/message-falsifier.ts';
+import { NONEXISTENT_ROOT } from '../../../../sim/lies/false-claims.ts';
+import { pick, createSeededRng, type Rng } from '../../../../sim/rng.ts';
 import type { LieContext } from './boundary-values.ts';
 import { LieQueue, type LieOptions } from './lie-queue.ts';
 import { getMessageTypeNames, MESSAGE_TYPES, STATEMENTS, SYNC_REQUESTS } from './messages.ts';
@@ -55,18 +55,19 @@ export class FuzzingMember {
     this.#self = identity.id;
     this.#order = order;
     this.#forger = new RecordForger(identity);
-    this.#rng = rngOf(order.seed);
+    this.#rng = createSeededRng(order.seed);
     this.#pendingTypes = new Set(getMessageTypeNames(order.lung));
     this.#writeProgress();
 
-    const liar = new Liar({
-      beacon: (truth, to) => (to === order.victim ? { ...truth, root: NO_ROOT } : truth),
-      answer: (truth, request, to) => (to === order.victim ? this.#prolongSession(truth, request) : truth),
+    const liar = new MessageFalsifier({
+      falsifyBeacon: (truth, to) => (to === order.victim ? { ...truth, root: NONEXISTENT_ROOT } : truth),
+      falsifyResponse: (truth, request, to) =>
+        to === order.victim ? this.#prolongSession(truth, request) : truth,
     });
     const step = core.step.bind(core);
     core.step = (input, now) => {
-      if (input.type === 'request-received') liar.asked(input);
-      const effects = step(input, now).flatMap((effect) => this.#addVariants(liar.told(effect)));
+      if (input.type === 'request-received') liar.rememberRequest(input);
+      const effects = step(input, now).flatMap((effect) => this.#addVariants(liar.falsifyEffect(effect)));
       return [...effects, ...this.#createUnsolicited(input)];
     };
   }
@@ -74,7 +75,7 @@ export class FuzzingMember {
   /** Returns the message to send in place of the true one. */
   filter(typeName: string, truth: unknown): unknown {
     // Over HTTP, the victim learns the root from the responses to its polls.
-    const claim = typeName === 'http-state' ? { ...Object(truth), merkle_root: NO_ROOT } : truth;
+    const claim = typeName === 'http-state' ? { ...Object(truth), merkle_root: NONEXISTENT_ROOT } : truth;
     if (!this.#pendingTypes.has(typeName)) return claim;
 
     const context = this.#getContext();
@@ -94,15 +95,16 @@ export class FuzzingMember {
   }
 
   /** Claims a difference that no version vector explains, and that ends in a transfer in both directions. */
-  #prolongSession(truth: Answer, request: SyncRequest): Answer {
-    if (truth.type !== 'differences' || request.type !== 'compare') return { ...truth, root: NO_ROOT };
+  #prolongSession(truth: FalsifiableResponse, request: SyncRequest): FalsifiableResponse {
+    if (truth.type !== 'differences' || request.type !== 'compare')
+      return { ...truth, root: NONEXISTENT_ROOT };
 
     const { prefix } = pick(this.#rng, request.subtrees);
-    const difference: Difference =
+    const difference: SubtreeDifference =
       prefix === ''
-        ? { kind: 'children', prefix, digests: Array.from({ length: 16 }, () => NO_ROOT) }
+        ? { kind: 'children', prefix, digests: Array.from({ length: 16 }, () => NONEXISTENT_ROOT) }
         : { kind: 'entries', prefix, ids: [UNKNOWN_ID] };
-    return { ...truth, root: NO_ROOT, answered: request.subtrees.length, differences: [difference] };
+    return { ...truth, root: NONEXISTENT_ROOT, answered: request.subtrees.length, differences: [difference] };
   }
 
   /** Adds the messages that a node of a small, healthy cluster never sends. */
@@ -158,21 +160,21 @@ export class FuzzingMember {
     const context = this.#getContext();
     const value = JSON.stringify(this.filter(name, MESSAGE_TYPES[name]?.createSample(context)));
     // A value that is too large for a record cannot be sent.
-    if (Buffer.byteLength(value) > RECORD_LIMITS.valueBytesMax) return null;
+    if (Buffer.byteLength(value) > RECORD_LIMITS.maxValueBytes) return null;
 
     const record = this.#forger.createOwn(createEntry(context).key, value);
-    return { type: 'transfer', root: NO_ROOT, want: [], records: [record] };
+    return { type: 'transfer', root: NONEXISTENT_ROOT, want: [], records: [record] };
   }
 
   #getContext(): LieContext {
     const { state } = this.#core;
     const { victim } = this.#order;
-    const [firstKey = ''] = state.keysIn();
+    const [firstKey = ''] = state.iterateKeys();
     return {
       self: this.#self,
       victim,
-      victimRoot: this.#core.peers().find(({ id }) => id === victim)?.root ?? state.root(),
-      knownRecordId: state.live(firstKey)[0]?.id ?? UNKNOWN_ID,
+      victimRoot: this.#core.getPeerReports().find(({ id }) => id === victim)?.root ?? state.getRoot(),
+      knownRecordId: state.getLiveRecords(firstKey)[0]?.id ?? UNKNOWN_ID,
       forger: this.#forger,
     };
   }

@@ -12,24 +12,24 @@ Object.assign(POLICY_DEFAULTS, {
   tickMs: 10,
   deliveryMs: 1,
   polledDeliveryMs: 1,
-  yieldMs: 0,
-  yieldFetchMs: 0,
-  askedHoldMs: 0,
-  sessionBackoffMinMs: 1,
-  sessionBackoffMaxMs: 1,
-  fullPauseMinMs: 1,
-  fullPauseMaxMs: 1,
+  peerStartWaitMs: 0,
+  peerFetchWaitMs: 0,
+  peerSessionTimeoutMs: 0,
+  minSessionBackoffMs: 1,
+  maxSessionBackoffMs: 1,
+  minFullComparisonPauseMs: 1,
+  maxFullComparisonPauseMs: 1,
 } satisfies Partial<typeof POLICY_DEFAULTS>);
 
 Object.assign(MEMBER_LOOKUP_DEFAULTS, {
-  firstMs: LOOKUP_EVERY_MS,
-  askEveryMs: LOOKUP_EVERY_MS,
-  idleEveryMs: LOOKUP_EVERY_MS,
+  initialDelayMs: LOOKUP_EVERY_MS,
+  activeIntervalMs: LOOKUP_EVERY_MS,
+  idleIntervalMs: LOOKUP_EVERY_MS,
 } satisfies Partial<typeof MEMBER_LOOKUP_DEFAULTS>);
 
 // A node requests a member's addresses once for each new link. The lookup sends nothing if it has a working address.
 const lookUp = Reflect.get(AddressLookup.prototype, 'met');
-AddressLookup.prototype.met = function (this: AddressLookup, peer) {
+AddressLookup.prototype.startLookup = function (this: AddressLookup, peer) {
   lookUp.call(this, peer);
   setInterval(() => lookUp.call(this, peer), LOOKUP_EVERY_MS).unref();
 };

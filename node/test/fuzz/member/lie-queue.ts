@@ -1,6 +1,6 @@
 /** The lies about one type of message that are still to be sent: every boundary value in every field, then mixtures. */
 import { hash } from 'node:crypto';
-import { pick, rngOf } from '../../../../sim/rng.ts';
+import { pick, createSeededRng } from '../../../../sim/rng.ts';
 import { getBoundaryValues, WRONG_JSON_TYPES, type Falsifier, type LieContext } from './boundary-values.ts';
 import { listFields, replaceField, type Field } from './fields.ts';
 import { MESSAGE_TYPES, type MessageType } from './messages.ts';
@@ -123,7 +123,7 @@ function createWrongTypeLies(typeName: string, { family = [] }: MessageType): re
 }
 
 function createMixtures(lies: readonly Lie[], { seed, mixtures }: LieOptions): readonly Lie[] {
-  const rng = rngOf(seed);
+  const rng = createSeededRng(seed);
   // The field is drawn first, because otherwise the fields with many values would dominate.
   const liesByField = [...Map.groupBy(lies, ({ field }) => field).values()];
 

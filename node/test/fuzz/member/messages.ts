@@ -2,24 +2,37 @@
  * Every type of message that a member sends, with a sample in which all fields are present. The samples of the binary
  * messages have the types of their codecs, so a new type of message or a new field does not compile until it is here.
  */
-import { HOLDER_HEADER, TWINS_HEADER } from '../../../lungs/http/duplicate-ids.ts';
-import { PORT_HEADER, RECORDS_HEADER, STATE_PATH, WALL_HEADER } from '../../../lungs/http/member.ts';
+import {
+  SENDER_INSTANCE_HEADER,
+  DUPLICATE_INSTANCES_HEADER,
+} from '../../../lungs/http/duplicate-id-detector.ts';
+import {
+  PORT_HEADER,
+  RECORD_COUNT_HEADER,
+  STATE_PATH,
+  WALL_CLOCK_HEADER,
+} from '../../../lungs/http/member-protocol.ts';
 import { decodeMembers, encodeMembers } from '../../../lungs/p2p/peers/peer-exchange.ts';
-import { decodeBeat, encodeBeat, type Beat } from '../../../lungs/p2p/streams/heartbeats.ts';
-import type { ToldMember } from '../../../ports.ts';
+import { decodeHeartbeat, encodeHeartbeat, type Heartbeat } from '../../../lungs/p2p/streams/heartbeats.ts';
+import type { MemberAddresses } from '../../../ports.ts';
 import type { LungName } from '../../../protocol/events.ts';
 import * as gossip from '../../../protocol/gossip/batch.ts';
 import type { Digest, RecordId } from '../../../protocol/ids.ts';
-import { auditEndEntry } from '../../../protocol/members/audit-end.ts';
-import { verdictEntry } from '../../../protocol/members/certificate.ts';
-import { shutdownEntry } from '../../../protocol/members/shutdown.ts';
-import { suspectsEntry } from '../../../protocol/members/suspects.ts';
+import { createAuditEndEntry } from '../../../protocol/members/audit-end.ts';
+import { createCertificateEntry } from '../../../protocol/members/certificate.ts';
+import { createShutdownEntry } from '../../../protocol/members/shutdown.ts';
+import { createSuspectsEntry } from '../../../protocol/members/suspects.ts';
 import type { SignedRecord } from '../../../protocol/state/record.ts';
-import { partOf } from '../../../protocol/state/reserved.ts';
+import { getReservedPrefix } from '../../../protocol/state/reserved.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
 import type { WriteEntry } from '../../../protocol/state/write.ts';
-import { decodeReply, decodeRequest, encodeReply, encodeRequest } from '../../../protocol/sync/codec.ts';
-import type { SyncReply, SyncRequest } from '../../../protocol/sync/messages.ts';
+import {
+  decodeSyncResponse,
+  decodeSyncRequest,
+  encodeSyncResponse,
+  encodeSyncRequest,
+} from '../../../protocol/sync/codec.ts';
+import type { SyncResponse, SyncRequest } from '../../../protocol/sync/messages.ts';
 import type { LieContext } from './boundary-values.ts';
 
 export interface MessageType {
@@ -50,7 +63,7 @@ const unknownId = 'b'.repeat(64) as RecordId;
 const signature = new Uint8Array(64).fill(1);
 const instance = 'c'.repeat(32);
 
-const createVector = ({ victim }: LieContext): VersionVector => VersionVector.ofRange(victim, 1, 1);
+const createVector = ({ victim }: LieContext): VersionVector => VersionVector.fromRange(victim, 1, 1);
 
 export const SYNC_REQUESTS: SampleFactories<SyncRequest> = {
   delta: (context) => ({
@@ -65,7 +78,7 @@ export const SYNC_REQUESTS: SampleFactories<SyncRequest> = {
   transfer: ({ forger }) => ({ type: 'transfer', root, want: [unknownId], records: [forger.create()] }),
 };
 
-const SYNC_RESPONSES: SampleFactories<SyncReply> = {
+const SYNC_RESPONSES: SampleFactories<SyncResponse> = {
   missing: (context) => ({
     type: 'missing',
     root,
@@ -96,7 +109,7 @@ const SYNC_RESPONSES: SampleFactories<SyncReply> = {
 };
 
 const P2P_MESSAGES = {
-  batch: defineP2pMessage<gossip.Batch>(
+  batch: defineP2pMessage<gossip.GossipBatch>(
     ({ forger, self }) => ({ records: [forger.create()], awaited: { by: self, number: 1 } }),
     ({ records, awaited }) => gossip.decodeBatch(gossip.encodeBatch(records, awaited)),
   ),
@@ -104,11 +117,11 @@ const P2P_MESSAGES = {
     () => ({ number: 1, signature }),
     (message) => gossip.decodeAcknowledgement(gossip.encodeAcknowledgement(message)),
   ),
-  relayed: defineP2pMessage<gossip.Relayed>(
+  relayed: defineP2pMessage<gossip.RelayedAcks>(
     ({ self, victim }) => ({ by: victim, number: 1, signatures: [{ member: self, signature }] }),
     (message) => gossip.decodeRelayed(gossip.encodeRelayed(message)),
   ),
-  beat: defineP2pMessage<Beat>(
+  beat: defineP2pMessage<Heartbeat>(
     (context) => ({
       sequence: 1,
       sentMs: 1,
@@ -126,18 +139,18 @@ const P2P_MESSAGES = {
       },
       part: { dots: createVector(context), isAddition: false, hasMore: false },
     }),
-    (message) => decodeBeat(encodeBeat(message)),
+    (message) => decodeHeartbeat(encodeHeartbeat(message)),
   ),
-  members: defineP2pMessage<{ readonly members: readonly ToldMember[] }>(
+  members: defineP2pMessage<{ readonly members: readonly MemberAddresses[] }>(
     ({ forger }) => ({ members: [{ peer: forger.accomplice, addresses: ['/ip4/127.0.0.1/tcp/1'] }] }),
     ({ members }) => decodeMembers(encodeMembers(members)),
   ),
 };
 
 const createSharedHeaders = () => ({
-  [WALL_HEADER]: String(Date.now()),
-  [HOLDER_HEADER]: `${instance} 1`,
-  [TWINS_HEADER]: `${instance} 1`,
+  [WALL_CLOCK_HEADER]: String(Date.now()),
+  [SENDER_INSTANCE_HEADER]: `${instance} 1`,
+  [DUPLICATE_INSTANCES_HEADER]: `${instance} 1`,
 });
 
 /** The fields of the first true message are added to those of each sample, because JSON has no codec to ask. */
@@ -149,7 +162,7 @@ const HTTP_MESSAGES = {
   })),
   'http-response': defineHttpMessage(() => ({
     status: 200,
-    headers: { ...createSharedHeaders(), [RECORDS_HEADER]: '1;healing' },
+    headers: { ...createSharedHeaders(), [RECORD_COUNT_HEADER]: '1;healing' },
   })),
   'http-state': defineHttpMessage(() => ({ merkle_root: root, state_size: 1, vector: 'AA==' })),
   'http-identity': defineHttpMessage(() => ({ listen_addrs: ['/ip4/127.0.0.1/tcp/1'] })),
@@ -160,16 +173,19 @@ const HTTP_MESSAGES = {
 
 /** What a member states about itself and about others, in records under its reserved keys. */
 export const STATEMENTS = {
-  'zone-statement': ({ self }) => ({ key: `${partOf(self)}zone`, value: '{"version":1,"zone":"a"}' }),
-  'suspects-statement': ({ self, victim }) => suspectsEntry(self, new Map([[victim, 1]])),
-  'audit-statement': ({ self }) => auditEndEntry(self, root),
-  'verdict-statement': ({ self, victim }) => verdictEntry(self, victim, 'revoke'),
-  'shutdown-statement': ({ self }) => shutdownEntry(self, 'stopped'),
+  'zone-statement': ({ self }) => ({
+    key: `${getReservedPrefix(self)}zone`,
+    value: '{"version":1,"zone":"a"}',
+  }),
+  'suspects-statement': ({ self, victim }) => createSuspectsEntry(self, new Map([[victim, 1]])),
+  'audit-statement': ({ self }) => createAuditEndEntry(self, root),
+  'verdict-statement': ({ self, victim }) => createCertificateEntry(self, victim, 'revoke'),
+  'shutdown-statement': ({ self }) => createShutdownEntry(self, 'stopped'),
 } satisfies Record<string, (context: LieContext) => WriteEntry>;
 
 export const MESSAGE_TYPES: Readonly<Record<string, MessageType>> = {
-  ...defineFamily(SYNC_REQUESTS, (message: SyncRequest) => decodeRequest(encodeRequest(message))),
-  ...defineFamily(SYNC_RESPONSES, (message: SyncReply) => decodeReply(encodeReply(message))),
+  ...defineFamily(SYNC_REQUESTS, (message: SyncRequest) => decodeSyncRequest(encodeSyncRequest(message))),
+  ...defineFamily(SYNC_RESPONSES, (message: SyncResponse) => decodeSyncResponse(encodeSyncResponse(message))),
   ...P2P_MESSAGES,
   ...HTTP_MESSAGES,
   ...Object.fromEntries(Object.entries(STATEMENTS).map(([name, create]) => [name, defineStatement(create)])),

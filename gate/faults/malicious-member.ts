@@ -1,0 +1,112 @@
+/**
+ * Defines the fault `liar`, in which a malicious member joins the cluster. That member runs the node's real code, but
+ * sends forged messages. Scenarios and logs call each kind of forgery a "lie" (see sim/lies/).
+ *
+ * The fault does not touch any honest node, so it does not excuse any misbehaviour of those nodes. Lifting the fault
+ * stops the malicious member.
+ */
+import { z } from 'zod';
+import { StepFault } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
+import { LIE_NAMES } from '../../sim/lies/table.ts';
+import { poll } from '../util/poll.ts';
+import type { LatticeNode } from '../cluster/cluster.ts';
+import type { ManagedCluster } from './managed-cluster.ts';
+import { explainUnmanagedCluster } from './managed-cluster.ts';
+
+/** The options that a scenario can give this fault. */
+const fields = {
+  lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told in this order, in a loop'),
+  eachMs: z.int().min(100).max(600_000).describe('how long each lie is told'),
+};
+
+/** What the malicious member's log shows about the requested kinds of forgery. */
+interface ForgeryProgress {
+  /** The kinds of forgery that the member has sent at least once. */
+  readonly sent: readonly string[];
+  /**
+   * The kinds of forgery that the log does not mention yet. A kind that only forges responses is in neither list while
+   * the member is waiting for a request to respond to.
+   */
+  readonly missing: readonly string[];
+}
+
+const FIRST_FORGERY_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
+/**
+ * The timing of the wait for the remaining kinds of forgery. They may come later than planned, because the member
+ * moves on to the next kind only when it has been able to send the current kind.
+ */
+const REMAINING_FORGERIES_POLL_TIMING = { everyMs: 500, budgetMs: 20_000 };
+
+export const maliciousMemberFault: FaultKind<InferSpec<typeof fields>, ManagedCluster> = {
+  name: 'liar',
+  label: 'lying member',
+  fields,
+  effect: 'none',
+  docs: {
+    does: 'An extra node joins. It runs a malicious build.',
+    proof:
+      'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
+  },
+  createExamples: () => ({ 'one lie': { lies: ['covers'], eachMs: 1_000 } }),
+  findUnsupportedReason: explainUnmanagedCluster,
+  create: createMaliciousMemberFault,
+};
+
+function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: ManagedCluster): StepFault {
+  const { lies: forgeryKinds, eachMs: durationPerKindMs } = spec;
+  const env = { AETHEL_LIES: forgeryKinds.join(), AETHEL_LIE_MS: String(durationPerKindMs) };
+  /** This is null until the fault is injected. */
+  let maliciousNode: LatticeNode | null = null;
+
+  const readProgress = async (): Promise<ForgeryProgress> => {
+    const log = (await maliciousNode?.readLogs()) ?? '';
+    return {
+      sent: forgeryKinds.filter((kind) => log.includes(`[LIAR] tells the lie ${kind}\n`)),
+      missing: forgeryKinds.filter((kind) => !log.includes(` the lie ${kind}\n`)),
+    };
+  };
+
+  const waitForFirstForgery = (): Promise<unknown> =>
+    poll(async () => {
+      const { missing } = await readProgress();
+      return missing.length < forgeryKinds.length ? true : null;
+    }, FIRST_FORGERY_POLL_TIMING);
+
+  const waitForRemainingForgeries = (): Promise<unknown> =>
+    poll(async () => {
+      const { missing } = await readProgress();
+      return missing.length === 0 ? true : null;
+    }, REMAINING_FORGERIES_POLL_TIMING);
+
+  // The evidence comes from the member's log, and not from a request to the member. The member runs unbundled source
+  // code, so on a busy machine it may be too slow to respond.
+  const checkForgeries = async (): Promise<readonly EvidenceCheck[]> => {
+    await waitForRemainingForgeries();
+    const { sent, missing } = await readProgress();
+
+    const isProven = missing.length === 0 && sent.length > 0;
+    if (!isProven) {
+      const unsentKinds = missing.length > 0 ? missing : forgeryKinds;
+      return [{ claim: `the liar did not tell: ${unsentKinds.join(', ')}`, holds: false }];
+    }
+    return [
+      { claim: `the liar told these lies: ${sent.join(', ')}`, holds: maliciousNode?.state === 'running' },
+    ];
+  };
+
+  return new StepFault({
+    name: 'liar',
+    means: `an extra member that lies: ${forgeryKinds.join(', ')}`,
+    inject: async () => {
+      maliciousNode = await cluster.grow({ program: 'gate/byzantine/node.ts', env });
+      // The fault takes effect with the first forgery, which the member can send only once it has a link to a node.
+      await waitForFirstForgery();
+    },
+    checkActive: checkForgeries,
+    lift: async () => {
+      if (maliciousNode !== null) await cluster.shrink();
+    },
+    checkHealed: async () => [{ claim: 'the liar is gone', holds: maliciousNode?.state !== 'running' }],
+  });
+}

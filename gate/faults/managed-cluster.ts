@@ -1,0 +1,19 @@
+/**
+ * Defines the kind of cluster that the faults in this folder need. Its nodes must be real, and the chaos lab must have
+ * started them itself.
+ */
+import type { Cluster, FaultSpec } from 'aethel-chaos/plugin';
+import type { ContainerCluster } from '../cluster/containers/cluster.ts';
+import type { ProcessCluster } from '../cluster/processes/cluster.ts';
+
+/** A cluster of real nodes that the lab has started, as containers or as processes. */
+export type ManagedCluster = ContainerCluster | ProcessCluster;
+
+/** Explains why the fault cannot run on this cluster. Returns null if the cluster is a `ManagedCluster`. */
+export function explainUnmanagedCluster({ kind }: FaultSpec, cluster: Cluster): string | null {
+  if (cluster.backend === 'simulated') return `the simulator does not model ${kind}`;
+
+  // An adopted cluster was started by the user, and the lab has only attached to it.
+  const isAdopted = 'isAdopted' in cluster && cluster.isAdopted === true;
+  return isAdopted ? `${kind} needs a lattice that the lab has started` : null;
+}

@@ -1,0 +1,134 @@
+/**
+ * Implements the checker `in-time` for the ledger, our sample payment system (see ledger/README.md). Every payment has
+ * a deadline. The ledger must not accept a payment after its deadline, and must not let it expire before.
+ *
+ * The check uses the payers' own clocks. The time in a receipt is only what the ledger claims, so that time can reveal
+ * a violation but can never excuse one.
+ *
+ * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. A payer cannot
+ * distinguish that from a slow response. Such payments are therefore not violations, and are only counted as having
+ * been "in doubt" at their deadline.
+ */
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Finding } from 'aethel-chaos/plugin';
+import { parseTransferId, type Payment } from './operations.ts';
+import { createPaymentViolation, type PaymentHistory } from './payment-history.ts';
+
+/** The largest difference that is tolerated between the clocks of two processes on one machine. */
+const MAX_CLOCK_SKEW_MS = 50;
+
+/** What a payer has observed of one transfer id. All times are milliseconds since the epoch. */
+interface Observation {
+  /** The first call that received a settlement or a rejection. */
+  readonly payment: Payment;
+  readonly deadlineMs: number;
+  /** When the id was sent for the first time, which may have been in an earlier call than `payment`. */
+  readonly firstSentMs: number;
+  /** When the payer received the response to `payment`. */
+  readonly receivedMs: number;
+}
+
+export function checkDeadlines(payments: PaymentHistory): Finding {
+  const observations = [...payments.callsByTransferId.values()].flatMap(({ firstCall, decidedCall }) =>
+    decidedCall === undefined ? [] : [toObservation(firstCall, decidedCall)],
+  );
+  const decidedAfterDeadline = findDecidedAfterDeadline(observations);
+  const violations = observations.flatMap((observation) => {
+    const problem = findProblem(observation, decidedAfterDeadline.has(observation));
+    return problem === null ? [] : [createPaymentViolation(observation.payment, problem)];
+  });
+
+  const expiredCount = observations.filter(({ payment }) => payment.outcome === 'expired').length;
+  const lateSettlements = observations.filter(
+    ({ payment, deadlineMs, receivedMs }) => payment.outcome === 'settled' && receivedMs > deadlineMs,
+  );
+
+  const lateSuffix = formatLateSettlements(lateSettlements);
+  const detail = `${observations.length} outcomes, ${expiredCount} of them expired${lateSuffix}`;
+  const finding = createFinding(violations, detail, {
+    expired: expiredCount,
+    confirmedLate: lateSettlements.length,
+  });
+  return requireCoverage(finding, [expiredCount > 0, 'no payment came after its deadline']);
+}
+
+function toObservation(firstCall: Payment, decidedCall: Payment): Observation {
+  return {
+    payment: decidedCall,
+    deadlineMs: parseTransferId(decidedCall.id).deadlineMs,
+    firstSentMs: firstCall.sentMs,
+    // The history has its own clock, so the call's duration is added to the wall-clock time of its request.
+    receivedMs: decidedCall.sentMs + decidedCall.endedAt - decidedCall.invokedAt,
+  };
+}
+
+/** Describes the settlements whose response came after their deadline. Returns an empty text if there are none. */
+function formatLateSettlements(settlements: readonly Observation[]): string {
+  if (settlements.length === 0) return '';
+
+  const delaysMs = settlements.map(({ receivedMs, deadlineMs }) => Math.round(receivedMs - deadlineMs));
+  const maxDelayMs = delaysMs.reduce((max, delayMs) => Math.max(max, delayMs), 0);
+  const lateCount = settlements.length;
+  const description = `${lateCount} were in doubt at their deadline and settled up to ${maxDelayMs} ms after it`;
+  return `; ${description}`;
+}
+
+/** Describes how the payment violates its deadline. Returns null if the payment is correct. */
+function findProblem(observation: Observation, wasDecidedAfterDeadline: boolean): string | null {
+  const { payment, deadlineMs, firstSentMs, receivedMs } = observation;
+  const isSettled = payment.outcome === 'settled';
+  const isExpired = payment.outcome === 'expired';
+
+  if (isSettled && firstSentMs > deadlineMs) return 'was sent after its deadline, and settled';
+  if (isSettled && wasDecidedAfterDeadline)
+    return 'was accepted after a payment that was sent after its deadline';
+  if (isExpired && receivedMs + MAX_CLOCK_SKEW_MS < deadlineMs) return 'expired before its deadline';
+
+  // If the receipt has no time, all comparisons with NaN are false, and so the time counts as implausible.
+  const receiptTimeMs = payment.finalMs ?? NaN;
+  const isSettledWithLateReceipt = isSettled && receiptTimeMs > deadlineMs;
+  const isExpiredWithTimelyReceipt = isExpired && receiptTimeMs <= deadlineMs;
+  if (isSettledWithLateReceipt || isExpiredWithTimelyReceipt)
+    return `is ${payment.outcome}, which the time in its receipt contradicts`;
+
+  const isReceiptTimePlausible =
+    firstSentMs - MAX_CLOCK_SKEW_MS <= receiptTimeMs && receiptTimeMs <= receivedMs + MAX_CLOCK_SKEW_MS;
+  return isReceiptTimePlausible
+    ? null
+    : 'has a receipt whose time is not between its request and its response';
+}
+
+/**
+ * Finds the payments that were provably decided after their deadline, whatever time their receipts show.
+ *
+ * A site decides payments in numbered entries, which form a chain. An entry cannot be older than the first request of
+ * any payment in that entry or in an earlier entry. That gives an earliest possible creation time for each entry.
+ */
+function findDecidedAfterDeadline(observations: readonly Observation[]): ReadonlySet<Observation> {
+  const lateObservations = new Set<Observation>();
+  const observationsBySite = Map.groupBy(observations, ({ payment }) => parseTransferId(payment.id).site);
+
+  for (const siteObservations of observationsBySite.values()) {
+    let earliestCreationMs = 0;
+    for (const entryObservations of groupByEntry(siteObservations)) {
+      const sendTimesMs = entryObservations.map(({ firstSentMs }) => firstSentMs);
+      earliestCreationMs = Math.max(earliestCreationMs, ...sendTimesMs);
+
+      for (const observation of entryObservations) {
+        const isAfterDeadline = observation.deadlineMs + MAX_CLOCK_SKEW_MS < earliestCreationMs;
+        // If the response came before the entry can have existed, the chain has forked. The checker `money-kept`
+        // reports forks.
+        const isOnSameChain = earliestCreationMs <= observation.receivedMs;
+        if (isAfterDeadline && isOnSameChain) lateObservations.add(observation);
+      }
+    }
+  }
+  return lateObservations;
+}
+
+/** Groups one site's observations by the entry that has decided them, in the order of the entries. */
+function groupByEntry(observations: readonly Observation[]): readonly (readonly Observation[])[] {
+  const observationsByEntry = Map.groupBy(observations, ({ payment }) => payment.entry ?? 0);
+  const sortedGroups = [...observationsByEntry].sort(([entryA], [entryB]) => entryA - entryB);
+  return sortedGroups.map(([_entry, group]) => group);
+}

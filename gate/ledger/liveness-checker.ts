@@ -1,0 +1,242 @@
+/**
+ * Defines the checker `payments-go-on`, which checks the liveness of the ledger, our sample payment system (see
+ * ledger/README.md).
+ *
+ * Each site of the ledger has a few nodes, its witnesses, which vote on payments. The site must keep settling payments
+ * as long as one of its processes runs and reaches a quorum (a majority) of those witnesses. The checker derives these
+ * periods from the faults in the run's history. It then looks for long pauses in them between the site's steady
+ * payments, which clients send at a fixed rate.
+ *
+ * Unless a name says otherwise, times are milliseconds on the history's clock.
+ */
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
+import { Reachability } from '../reachability.ts';
+import { UnstarvedClock } from '../unstarved-clock.ts';
+import { isRefillingStore } from '../fault-windows.ts';
+import { areFullyPartitioned, type ProcessPlacement } from './layout.ts';
+import { parseTransferId } from './operations.ts';
+import { type TimeSpan, PauseTracker } from './pause-tracker.ts';
+import { createPaymentViolation, PaymentHistory } from './payment-history.ts';
+
+export const livenessChecker: Checker = {
+  name: 'payments-go-on',
+  claim: 'a site settles payments while one of its processes reaches a quorum, and none stays pending',
+  begin: (_nodes, getSharedState) => {
+    const sources = {
+      payments: getSharedState(PaymentHistory),
+      pauseTracker: getSharedState(PauseTracker),
+      reachability: getSharedState(Reachability),
+      clock: getSharedState(UnstarvedClock),
+    };
+    // The shared states receive every operation of the history, so the checker itself has nothing to collect.
+    return { add: () => undefined, evaluate: () => sources.clock.annotateFinding(checkLiveness(sources)) };
+  },
+};
+
+/** The views of the history that the checker reads. */
+interface HistorySources {
+  readonly payments: PaymentHistory;
+  readonly pauseTracker: PauseTracker;
+  readonly reachability: Reachability;
+  /** Measures durations without the time in which the test machine lacked CPU time. */
+  readonly clock: UnstarvedClock;
+}
+
+/** A process of the ledger, with the periods in which a fault had disabled it. */
+interface ProcessAvailability {
+  /** The node beside the process. The process is cut off from the same nodes as this node. */
+  readonly homeNodeName: string;
+  readonly downtimes: readonly TimeSpan[];
+}
+
+/** How long a site may keep a payer waiting. As with the nodes' time budgets, it is three times the goal of 1 s. */
+const MAX_PAYMENT_DELAY_MS = 3_000;
+/** A pause includes the interval between two steady payments. The limit allows at least this long for that interval. */
+const MIN_PAYMENT_INTERVAL_MS = 1_000;
+/** The time that a site gets after it has regained its quorum. Its nodes catch up, and old connections time out. */
+const RECOVERY_GRACE_MS = 5_000;
+
+function checkLiveness(sources: HistorySources): Finding {
+  const { payments, pauseTracker, clock } = sources;
+  const violations = [
+    ...payments.unservedPaymentViolations,
+    ...findWrongRejections(payments),
+    ...findFailedProcesses(payments),
+  ];
+
+  const failureTimes = listFailureTimes(sources);
+  const pauseLimitMs =
+    MAX_PAYMENT_DELAY_MS + Math.max(MIN_PAYMENT_INTERVAL_MS, payments.steadyPaymentIntervalMs);
+  // These are the failures after which a site still had its quorum. Without any, the run has not tested the claim.
+  const survivableFailureTimes = new Set<number>();
+  let longestPauseMs = 0;
+
+  for (const site of listSites(payments)) {
+    for (const span of listSpansWithQuorum(site, sources)) {
+      for (const time of failureTimes) {
+        if (containsTime(span, time)) survivableFailureTimes.add(time);
+      }
+
+      for (const pause of pauseTracker.listPauses(site, span.from, span.to)) {
+        const pauseMs = Math.round(pause.to - pause.from);
+        longestPauseMs = Math.max(longestPauseMs, pauseMs);
+        if (clock.exceedsLimit(pause.from, pause.to, pauseLimitMs)) {
+          const description = `${site} had a quorum, and settled nothing for ${pauseMs} ms`;
+          violations.push({ what: description, at: pause.from, node: `ledger-${site}` });
+        }
+      }
+    }
+  }
+
+  const failureCount = survivableFailureTimes.size;
+  const detail = `${failureCount} failures left a site its quorum; longest pause: ${longestPauseMs} ms`;
+  return requireCoverage(
+    createFinding(violations, detail, { failures: failureCount, pauseMs: longestPauseMs }),
+    [failureCount > 0, 'no failure left a site its quorum'],
+    [payments.counts.wholeBalances > 0, 'no whole balance was spent in the end'],
+  );
+}
+
+function listSites(payments: PaymentHistory): readonly string[] {
+  return Object.keys(payments.layout?.witnesses ?? {});
+}
+
+/** Finds the processes that do not serve requests at the end of the run. */
+function findFailedProcesses(payments: PaymentHistory): readonly Violation[] {
+  return payments.finalReports
+    .filter((report) => report.status !== 'serving')
+    .map((report) => ({ what: `the process ends as ${report.status}`, at: report.at, node: report.process }));
+}
+
+/** Lists the times at which a fault took effect on the nodes or on a process of the ledger. */
+function listFailureTimes({ payments, reachability }: HistorySources): readonly number[] {
+  const nodeFailureTimes = reachability.faults.all.map(({ completeAt }) => completeAt);
+  const processFailures = payments.processEvents.filter((event) => event.value.state !== 'started');
+  return [...nodeFailureTimes, ...processFailures.map((event) => event.time)];
+}
+
+/** Lists the periods in which the site must settle payments. They are the gaps between its excused periods. */
+function listSpansWithQuorum(site: string, sources: HistorySources): readonly TimeSpan[] {
+  const { payments } = sources;
+
+  const spans: TimeSpan[] = [];
+  let spanStart = payments.firstSteadyPaymentAt;
+  for (const excusedSpan of listExcusedSpans(site, sources)) {
+    spans.push({ from: spanStart, to: excusedSpan.from });
+    spanStart = excusedSpan.to;
+  }
+  spans.push({ from: spanStart, to: payments.lastSteadyPaymentAt });
+
+  // Excused periods may overlap, which leaves no gap between them.
+  return spans.filter(({ from, to }) => from < to);
+}
+
+/** Lists the periods in which the site had no quorum, in order. Each period is extended by the time for a recovery. */
+function listExcusedSpans(site: string, { payments, reachability }: HistorySources): readonly TimeSpan[] {
+  const firstPaymentAt = payments.firstSteadyPaymentAt;
+  const lastPaymentAt = payments.lastSteadyPaymentAt;
+  const witnessNames = payments.layout?.witnesses[site] ?? [];
+  const placements = (payments.layout?.processes ?? []).filter((placement) => placement.site === site);
+  const processes = placements.map((placement) => ({
+    homeNodeName: placement.homeNode,
+    downtimes: listDowntimes(placement, payments),
+  }));
+
+  // The site can gain or lose its quorum only at these times.
+  const connectivityChangeTimes = reachability
+    .listPeriods(firstPaymentAt, lastPaymentAt)
+    .map(({ from }) => from);
+  const recoveryTimes = reachability.faults.all
+    .map(({ recoveredAt }) => recoveredAt)
+    .filter((time) => time > firstPaymentAt);
+  const processChangeTimes = processes
+    .flatMap(({ downtimes }) => downtimes)
+    .flatMap(({ from, to }) => [from, to]);
+  const changeTimes = [...connectivityChangeTimes, ...recoveryTimes, ...processChangeTimes]
+    .filter((time) => time < lastPaymentAt)
+    .sort((a, b) => a - b);
+
+  return changeTimes.flatMap((from, i) => {
+    const to = changeTimes[i + 1] ?? lastPaymentAt;
+    const midpoint = (from + to) / 2;
+    if (hasQuorum(processes, witnessNames, reachability, midpoint)) return [];
+    return [{ from, to: to + RECOVERY_GRACE_MS }];
+  });
+}
+
+/** Returns whether, at this time, a running process reaches a majority of the witnesses that also reach each other. */
+function hasQuorum(
+  processes: readonly ProcessAvailability[],
+  witnessNames: readonly string[],
+  reachability: Reachability,
+  time: number,
+): boolean {
+  const faults = reachability.faults.all;
+  const connectivity = reachability.computeSnapshot(time);
+  // A witness that has lost records has no vote until it has been restored or replaced.
+  const voters = witnessNames.filter((witness) => !isRefillingStore(faults, witness, time));
+
+  return processes.some(({ homeNodeName, downtimes }) => {
+    const isDown = downtimes.some((downtime) => containsTime(downtime, time));
+    if (isDown) return false;
+
+    const reachableVoters = voters.filter((voter) => !areFullyPartitioned(faults, homeNodeName, voter, time));
+    return reachableVoters.some((voter) => {
+      const connectedVoters = connectivity
+        .listExpectedReaders(voter)
+        .filter((other) => reachableVoters.includes(other));
+      const groupSize = 1 + connectedVoters.length;
+      return groupSize > witnessNames.length / 2;
+    });
+  });
+}
+
+/** Lists the periods from each fault of a process until the process, after that fault, first reports that it serves. */
+function listDowntimes({ name }: ProcessPlacement, payments: PaymentHistory): readonly TimeSpan[] {
+  const events = payments.processEvents.filter((event) => event.value.name === name);
+
+  return events.flatMap((event, i) => {
+    if (event.value.state === 'started') return [];
+
+    const healedAt = events[i + 1]?.time ?? Infinity;
+    const firstServingReport = payments.reports.find(
+      (report) => report.process === name && report.status === 'serving' && report.at > healedAt,
+    );
+    return [{ from: event.time, to: firstServingReport?.at ?? Infinity }];
+  });
+}
+
+/**
+ * Finds the payments that were rejected for lack of funds, although the site must have had the money. Each site starts
+ * with an equal share of every account. If that share covers all payments that a payer has ever attempted, no site may
+ * reject any of those payments.
+ */
+function findWrongRejections(payments: PaymentHistory): readonly Violation[] {
+  const siteCount = listSites(payments).length;
+  const remainingShares = new Map<string, number>();
+  for (const [account, initialBalance] of payments.initialBalances)
+    remainingShares.set(account, initialBalance / siteCount);
+
+  // The payments of a whole balance are left out, because they are sent after all other payments have their outcome.
+  const regularPayments = payments.decidedPayments.filter(({ purpose }) => purpose !== 'whole-balance');
+  for (const { from: payer, amount } of regularPayments)
+    remainingShares.set(payer, (remainingShares.get(payer) ?? 0) - amount);
+
+  const wrongRejections = regularPayments.filter(({ outcome, from: payer }) => {
+    // This matches the outcomes `no-funds` and `funds-unreachable`.
+    const isRejectedForFunds = outcome.includes('funds');
+    const hasEnoughMoney = (remainingShares.get(payer) ?? 0) >= 0;
+    return isRejectedForFunds && hasEnoughMoney;
+  });
+  return wrongRejections.map((payment) =>
+    createPaymentViolation(
+      payment,
+      `was rejected, although ${parseTransferId(payment.id).site} had the money`,
+    ),
+  );
+}
+
+function containsTime({ from, to }: TimeSpan, time: number): boolean {
+  return from <= time && time < to;
+}

@@ -1,0 +1,185 @@
+/**
+ * Defines the operations that a run's history records for the ledger, our sample payment system (see ledger/README.md).
+ * The payers write these operations, and the checkers read them. Histories are stored in files, so the names of the
+ * fields must not change.
+ *
+ * All amounts are centavos. Each site of the ledger holds a share of every account, and decides transfers by appending
+ * numbered entries to its own hash chain.
+ */
+import { z } from 'zod';
+import { defineCall, defineEvent } from 'aethel-chaos/plugin';
+import type { Call, Op } from 'aethel-chaos/plugin';
+import { LongText, ShortText } from '../history-fields.ts';
+
+const MAX_LIST_LENGTH = 1_000;
+const MS_PER_SECOND = 1_000;
+
+function createListSchema<T extends z.ZodType>(itemSchema: T) {
+  return z.array(itemSchema).max(MAX_LIST_LENGTH).readonly();
+}
+
+/** The fields of a transfer. `from` and `to` are the names of the paying and the receiving account. */
+const TRANSFER_FIELDS = { id: ShortText, from: ShortText, to: ShortText, amount: z.number() };
+
+const PaymentRequestSchema = z.strictObject({
+  ...TRANSFER_FIELDS,
+  /** When the payer sent the request, in milliseconds since the epoch. */
+  sentMs: z.number(),
+  /**
+   * Marks the payments that checkers treat specially. `steady` marks the honest payments that are sent at a fixed rate.
+   * `whole-balance` marks a payment that spends an account's entire balance while no fault is active.
+   */
+  purpose: z.enum(['steady', 'whole-balance']).optional(),
+});
+export type Transfer = Pick<z.infer<typeof PaymentRequestSchema>, keyof typeof TRANSFER_FIELDS>;
+
+/** The result of a payment. Only a settlement or a rejection has a receipt, from which the optional fields come. */
+const PaymentResultSchema = z.strictObject({
+  /**
+   * The rejections are `no-funds`, `funds-unreachable` and `expired`. `id-reused` means that the id belongs to a
+   * different transfer. `archived` means that the site has forgotten the id. `pending` means that the outcome is
+   * unknown.
+   */
+  outcome: z.enum([
+    'settled',
+    'no-funds',
+    'funds-unreachable',
+    'expired',
+    'id-reused',
+    'archived',
+    'pending',
+  ]),
+  /** The sequence number of the entry that has decided the payment. */
+  entry: z.number().optional(),
+  /** A short hash of that entry. */
+  hash: ShortText.optional(),
+  /** When the ledger claims to have accepted the payment (`accepted_at`), in milliseconds since the epoch. */
+  finalMs: z.number().optional(),
+});
+export type PaymentResult = z.infer<typeof PaymentResultSchema>;
+
+/** The call for one payment. It covers all attempts, until a process of the payment's site returns a final result. */
+export const PAY_CALL = defineCall('ledger.pay', {
+  input: PaymentRequestSchema,
+  output: PaymentResultSchema,
+  failure: PaymentResultSchema,
+});
+
+/** A decided transfer from the ledger's exports. `sequence` is the number of the entry that has decided it. */
+export const RecordedTransfer = z.object({ ...TRANSFER_FIELDS, outcome: ShortText, sequence: z.number() });
+export type RecordedTransfer = z.infer<typeof RecordedTransfer>;
+
+export const LEDGER_EVENTS = {
+  /** The ledger has started. */
+  genesis: defineEvent(
+    'ledger',
+    'genesis',
+    z.strictObject({
+      /** The name and the initial balance of each account. */
+      issued: createListSchema(z.tuple([ShortText, z.number()]).readonly()),
+      /** The names of the cluster's nodes, from which checkers compute the ledger's layout (./layout.ts). */
+      nodes: createListSchema(ShortText),
+      /** The interval between the steady payments at each site. Histories from version 2.0 do not have this field. */
+      payEveryMs: z.number().optional(),
+    }),
+  ),
+
+  /** A process has reported its status and all balances. */
+  balances: defineEvent(
+    'ledger',
+    'balances',
+    z.strictObject({
+      /** The name of the process. */
+      process: ShortText,
+      status: ShortText,
+      /** The name of each account, its balance, and the smallest share that any site has of the account. */
+      accounts: createListSchema(z.tuple([ShortText, z.number(), z.number()]).readonly()),
+      /**
+       * This is false if the process reports that money may be counted twice. That happens while money moves between
+       * two sites, if the process has read the receiver's entry but not yet the sender's entry.
+       */
+      isConsistent: z.boolean(),
+      /** This is true for the last report of each process, at the end of the run. */
+      isFinal: z.literal(true).optional(),
+    }),
+  ),
+
+  /** A fault has disabled a process. The state `started` means that the process runs normally again. */
+  process: defineEvent(
+    'ledger',
+    'process',
+    z.strictObject({ name: ShortText, state: z.enum(['killed', 'frozen', 'wrong-clock', 'started']) }),
+  ),
+
+  /** One page of the decided transfers that the ledger's exports and archives contain at the end of the run. */
+  recorded: defineEvent('ledger', 'recorded', createListSchema(RecordedTransfer)),
+
+  /** The result of the ledger's own audit of its exports and archives. `problem` is null if the audit has passed. */
+  audit: defineEvent('ledger', 'audit', z.strictObject({ problem: LongText.nullable() })),
+};
+
+/** The request, the result and the times of one call. While the call is in progress, `endedAt` is Infinity. */
+export type Payment = z.infer<typeof PaymentRequestSchema> &
+  PaymentResult &
+  Pick<Call, 'invokedAt' | 'endedAt'>;
+
+/**
+ * Converts an operation of the history to the payment that the operation begins or ends.
+ *
+ * @param completedCall The call that this operation completes, or null if the operation completes no call.
+ * @returns The payment, or null if the operation does not belong to a payment.
+ */
+export function toPayment(op: Op, completedCall: Call | null): Payment | null {
+  // The field `f` is the name of the called function, as in Jepsen's histories.
+  const isPaymentStart = op.type === 'invoke' && op.f === PAY_CALL.f;
+  if (isPaymentStart) {
+    const request = PaymentRequestSchema.parse(op.value);
+    return { ...request, outcome: 'pending', invokedAt: op.time, endedAt: Infinity };
+  }
+
+  if (!PAY_CALL.is(completedCall)) return null;
+  return {
+    ...completedCall.input,
+    // This default applies only to a call without an output.
+    outcome: 'pending',
+    ...completedCall.output,
+    invokedAt: completedCall.invokedAt,
+    endedAt: completedCall.endedAt,
+  };
+}
+
+/** Converts the outcome of a payment to the outcome of its call in the history, where `info` means "unknown". */
+export function toCallOutcome(outcome: PaymentResult['outcome']): Call['outcome'] {
+  if (outcome === 'settled') return 'ok';
+  if (outcome === 'pending' || outcome === 'archived') return 'info';
+  return 'fail';
+}
+
+/**
+ * Returns the id for a transfer of the test's own payers. An id has the form `SITE.DEADLINE.NAME`, in which the
+ * deadline is in seconds since the epoch.
+ *
+ * @param serialNumber Makes the id unique.
+ */
+export function formatTransferId(site: string, deadlineMs: number, serialNumber: number): string {
+  const deadlineSeconds = Math.ceil(deadlineMs / MS_PER_SECOND);
+  return `${site}.${deadlineSeconds}.lab-${serialNumber}`;
+}
+
+interface TransferIdParts {
+  /** The site that decides the transfer. */
+  readonly site: string;
+  /** The transfer's deadline, in milliseconds since the epoch. */
+  readonly deadlineMs: number;
+  /** Whether the id comes from the test's own payers. Visitors of the demo's web page may use other ids. */
+  readonly isFromTestPayer: boolean;
+}
+
+export function parseTransferId(id: string): TransferIdParts {
+  const [site = '', deadlineSeconds, name = ''] = id.split('.');
+  return {
+    site,
+    deadlineMs: MS_PER_SECOND * Number(deadlineSeconds),
+    isFromTestPayer: name.startsWith('lab-'),
+  };
+}

@@ -1,0 +1,48 @@
+/**
+ * Measures how long a failure interrupts the payments of the ledger, our sample payment system. Clients send "steady"
+ * payments to each site at a fixed rate, and a pause is the time between two settlements of those payments at one site.
+ */
+import { CallTracker, type Op } from 'aethel-chaos/plugin';
+import { parseTransferId, toPayment } from './operations.ts';
+
+/** An interval, in milliseconds on the clock of the run's history. */
+export interface TimeSpan {
+  readonly from: number;
+  readonly to: number;
+}
+
+export class PauseTracker {
+  readonly #callTracker = new CallTracker();
+  /** The times at which each site has settled a steady payment, in ascending order. */
+  readonly #settlementTimesBySite = new Map<string, number[]>();
+
+  /** Takes the next entry of the history. */
+  add(op: Op): void {
+    const completedCall = this.#callTracker.add(op);
+    const payment = toPayment(op, completedCall);
+    if (payment?.purpose !== 'steady' || payment.outcome !== 'settled') return;
+
+    const { site } = parseTransferId(payment.id);
+    const settlementTimes = this.#settlementTimesBySite.get(site) ?? [];
+    settlementTimes.push(payment.endedAt);
+    this.#settlementTimesBySite.set(site, settlementTimes);
+  }
+
+  /**
+   * Splits the interval at each settlement of the site. The resulting pauses cover the whole interval, so even a
+   * healthy site has pauses that are as long as the time between two steady payments.
+   */
+  listPauses(site: string, from: number, to: number): readonly TimeSpan[] {
+    const allTimes = this.#settlementTimesBySite.get(site) ?? [];
+    const firstIndex = allTimes.findLastIndex((time) => time <= from) + 1;
+    const timesInInterval = allTimes.slice(firstIndex).filter((time) => time < to);
+
+    const endTimes = [...timesInInterval, to];
+    return endTimes.map((endTime, i) => ({ from: endTimes[i - 1] ?? from, to: endTime }));
+  }
+
+  computeLongestPauseMs(site: string, from: number, to: number): number {
+    const pauses = this.listPauses(site, from, to);
+    return pauses.reduce((maxMs, pause) => Math.max(maxMs, pause.to - pause.from), 0);
+  }
+}

@@ -1,0 +1,24 @@
+/**
+ * Defines a scenario in which a malicious member joins the cluster while clients write to the honest nodes. The member
+ * goes through every kind of malicious behaviour that the simulator implements (sim/lies/), in random order.
+ */
+import { defineScenario } from 'aethel-chaos/plugin';
+import { LIE_NAMES } from '../../sim/lies/table.ts';
+import { shuffle } from '../util/random.ts';
+
+/** The duration of each malicious behaviour. It is long enough for the member to synchronise with every honest node. */
+const BEHAVIOUR_DURATION_MS = 3_000;
+
+export const maliciousMemberScenario = defineScenario({
+  name: 'liar',
+  description:
+    'a malicious member joins and forges many kinds of messages: nothing is lost, and the others agree and serve',
+  claims: { 'no-forgery': true },
+  planSteps: ({ random }) => [
+    {
+      at: 500,
+      holdMs: BEHAVIOUR_DURATION_MS * (LIE_NAMES.length + 1),
+      spec: { kind: 'liar', lies: shuffle(LIE_NAMES, random), eachMs: BEHAVIOUR_DURATION_MS },
+    },
+  ],
+});

@@ -1,0 +1,128 @@
+/**
+ * Copies entries from a site's archive directory back into the lattice, the replicated key-value store that holds the
+ * ledger's chains of entries.
+ *
+ * When a site is lost, its archive may contain final entries that no surviving node has received. The process that will
+ * continue the site publishes those entries again, so that all sites can read them and the recovery keeps them.
+ */
+import { existsSync, readdirSync } from 'node:fs';
+import type { Logger } from 'winston';
+import { LatticeError } from '../client/index.ts';
+import { readArchivedContinuation, type ChainPosition } from './branches.ts';
+import { ENTRIES_PER_PAGE, type ChainStore } from './chain-store.ts';
+import type { Entry } from './core/schema.ts';
+import { getQuorumSize, type SiteState } from './core/state.ts';
+import type { LedgerSigner } from './signer.ts';
+import type { NodeClients } from './node-clients.ts';
+
+export interface ArchiveImporterDependencies {
+  readonly signer: LedgerSigner;
+  readonly nodes: NodeClients;
+  readonly chainStore: ChainStore;
+  readonly logger: Logger;
+}
+
+export class ArchiveImporter {
+  readonly #dependencies: ArchiveImporterDependencies;
+  readonly #archiveDirectory: string;
+  #lastLoggedError = '';
+  /** Identifies the start position and the files of the last complete import. Repeating it would only cost time. */
+  #lastImportKey = '';
+
+  constructor(dependencies: ArchiveImporterDependencies, archiveDirectory: string) {
+    this.#dependencies = dependencies;
+    this.#archiveDirectory = archiveDirectory;
+  }
+
+  /** Returns why a recovery after the last entry of this state could lose archived entries, or null if it is safe. */
+  findRecoveryProblem(state: SiteState): string | null {
+    const { signer } = this.#dependencies;
+    try {
+      const [nextEntry] = readArchivedContinuation(signer, this.#archiveDirectory, getNextPosition(state));
+      if (nextEntry === undefined) return null;
+      return `the archive goes on after entry ${state.head.sequence}; wait until GET /sites shows its last entry`;
+    } catch (error) {
+      return `the archive may have later entries, but ${String(error)}; restore that file or move it away`;
+    }
+  }
+
+  /**
+   * Publishes the archived entries that the lattice lacks. An unreadable archive is only logged.
+   *
+   * @param missingSequence The sequence number of a missing entry that keeps this process from reading further, or null
+   *   if no such entry is known.
+   * @throws LatticeError if the nodes fail.
+   */
+  async publishMissingEntries(state: SiteState, missingSequence: number | null): Promise<void> {
+    const hasReadEverything = await this.#hasReadAllThatNodesHave(state, missingSequence);
+    if (!hasReadEverything) return;
+
+    // If the missing entry lies further ahead, the import starts there. The hash of its predecessor is then unknown.
+    const nextPosition = getNextPosition(state);
+    const isGapFurtherAhead = missingSequence !== null && missingSequence > nextPosition.sequence;
+    const startPosition = isGapFurtherAhead
+      ? { ...nextPosition, sequence: missingSequence, previous: null }
+      : nextPosition;
+
+    try {
+      const fileNames = existsSync(this.#archiveDirectory) ? readdirSync(this.#archiveDirectory) : [];
+      const importKey = JSON.stringify([startPosition, fileNames]);
+      if (importKey === this.#lastImportKey) return;
+
+      await this.#publishFrom(startPosition, getQuorumSize(state.witnesses.length));
+      this.#lastImportKey = importKey;
+    } catch (error) {
+      if (error instanceof LatticeError) throw error;
+      this.#logIfNew(String(error));
+    }
+  }
+
+  /**
+   * Returns whether this process has read as much of the chain as the nodes can give it. A quorum of nodes must
+   * respond, because a single node may be empty or behind. Trusting such a node would copy the whole archive into the
+   * lattice.
+   */
+  async #hasReadAllThatNodesHave(state: SiteState, missingSequence: number | null): Promise<boolean> {
+    const { nodes, chainStore } = this.#dependencies;
+    const results = await Promise.allSettled(
+      nodes.clients.map((client) => chainStore.hasNewerData(client, state)),
+    );
+    const responses = results.filter((result) => result.status === 'fulfilled');
+    if (responses.length < getQuorumSize(state.witnesses.length)) return false;
+
+    const isBlockedByGap = missingSequence !== null;
+    const doesAnyNodeHaveMore = responses.some((response) => response.value);
+    return isBlockedByGap || !doesAnyNodeHaveMore;
+  }
+
+  /** @param minCopies The number of nodes that must store each entry. */
+  async #publishFrom(position: ChainPosition, minCopies: number): Promise<void> {
+    const { signer, chainStore, logger } = this.#dependencies;
+    let page: Entry[] = [];
+    let count = 0;
+
+    for (const entry of readArchivedContinuation(signer, this.#archiveDirectory, position)) {
+      count += 1;
+      page.push(entry);
+      if (page.length >= ENTRIES_PER_PAGE) {
+        await chainStore.publishArchived(page, minCopies);
+        page = [];
+      }
+    }
+    await chainStore.publishArchived(page, minCopies);
+
+    if (count > 0) logger.info('archived entries were published again', { from: position.sequence, count });
+  }
+
+  #logIfNew(errorText: string): void {
+    if (errorText === this.#lastLoggedError) return;
+
+    this.#lastLoggedError = errorText;
+    this.#dependencies.logger.error('the archive cannot be read', { error: errorText });
+  }
+}
+
+/** Returns the position that follows the chain's last entry, its head. */
+function getNextPosition({ site, head }: SiteState): ChainPosition {
+  return { site, sequence: head.sequence + 1, previous: head.hash };
+}

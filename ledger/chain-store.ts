@@ -1,0 +1,585 @@
+/**
+ * Stores the ledger's data in the lattice, our replicated key-value store.
+ *
+ * Each site of the ledger records its payments in a hash chain of entries. A few nodes, the site's *witnesses*, decide
+ * each entry with Paxos. Each witness keeps its Paxos state in one key, its *register*. A decided ("final") entry is
+ * published for all sites to read. From time to time, a site stores a *checkpoint*, which is a signed snapshot of its
+ * state, and removes older entries. The *epoch* changes whenever the operator recovers a lost site.
+ *
+ * A site writes only these keys, under `ledger/<site>/<ledger id>/`:
+ *
+ *     register/<epoch>/<peer id>             The register of a witness. It is written only at that witness.
+ *     ring/<position>/<slot>                 A final entry (see ./ring.ts).
+ *     checkpoint/slot/<slot>                 A part of a checkpoint (see ./slots.ts).
+ *     entry/checkpoint                       The name of the newest checkpoint, for readers that have fallen behind.
+ *     entry/<sequence>                       A final entry from an archive, from the operator, or from release 2.0.
+ *     checkpoint/<epoch>/<sequence>/<part>   A part of a checkpoint from release 2.0.
+ *     backlog/…                              Archive files that could not be written to disk yet (see ./backlog.ts).
+ *
+ * All methods throw LatticeError if the nodes fail.
+ */
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { LatticeError, type Json, type LatticeClient } from '../client/index.ts';
+import { Backlog } from './backlog.ts';
+import { Book, type RetainedEntry } from './core/book.ts';
+import { BLANK_REGISTER, type RegisterCall, type RegisterReading, type Register } from './core/proposer.ts';
+import { isRecoveryEntry, SealedEntry, type Entry } from './core/schema.ts';
+import { getOldestRetainedSequence, getQuorumSize, type SiteState } from './core/state.ts';
+import { tryParseJson, type LedgerSigner, type SignedStatement } from './signer.ts';
+import type { NodeClients } from './node-clients.ts';
+import { Ring, type ValuesBySequence } from './ring.ts';
+import { freeSlots, readSlots, storeInPool } from './slots.ts';
+
+/** The number of entries that are read at once. It limits the memory and the time that one step needs. */
+export const ENTRIES_PER_PAGE = 50;
+/** A value may have at most 64 KiB, and JSON escaping may double the size of a checkpoint's text. */
+const CHECKPOINT_PART_CHARACTERS = 30_000;
+const MAX_DELETES_PER_BATCH = 500;
+const HTTP_PRECONDITION_FAILED = 412;
+
+/** A Paxos ballot number. Both of its parts have a fixed width, so ballots can be compared as strings. */
+const Ballot = z.string().regex(/^\d{16}\.\d{16}$/);
+
+const StoredRegister = z.object({
+  /** The witness has promised to accept no ballot below this ballot. */
+  promised: Ballot,
+  /** The ballot with which `entry` was accepted. */
+  ballot: Ballot.optional(),
+  /** The accepted entry, in its signed form. */
+  entry: z.unknown().optional(),
+  /** The last ballot whose proposer knew that some witness had lost its register (see ./core/proposer.ts). */
+  restoration: Ballot.optional(),
+  /** The witness's incarnation when the register was written. A node gets a new incarnation whenever it loses data. */
+  incarnation: z.string().default(''),
+});
+type StoredRegister = z.infer<typeof StoredRegister>;
+
+const CheckpointPart = z.object({
+  /** The name of the checkpoint, `<epoch>/<sequence>/`. Names sort from oldest to newest. */
+  name: z.string(),
+  /** A hash of the checkpoint's whole text, which shows which parts belong together. */
+  digest: z.string(),
+  /** The offset of this part in the whole text. */
+  at: z.int(),
+  text: z.string(),
+});
+type CheckpointPart = z.infer<typeof CheckpointPart>;
+
+interface StoredCheckpoint {
+  readonly name: string;
+  /** The signed checkpoint as JSON. If a part is missing, this text is not valid JSON. */
+  readonly text: string;
+}
+
+/** A section of a chain, as one node has it. */
+export interface ChainPage {
+  readonly entries: readonly Entry[];
+  /** The name of the newest checkpoint, or an empty string if the read found no such name. */
+  readonly checkpointName: string;
+}
+
+export class ChainStore {
+  readonly backlog: Backlog;
+  readonly #signer: LedgerSigner;
+  readonly #nodes: NodeClients;
+  /** The site of this process. The process reads the chains of all sites, but writes only this site's chain. */
+  readonly #ownSite: string;
+  /** This process has freed the storage of all entries with a lower sequence number. */
+  #firstUnfreedSequence = 0;
+
+  constructor(signer: LedgerSigner, nodes: NodeClients, site: string) {
+    this.#signer = signer;
+    this.#nodes = nodes;
+    this.#ownSite = site;
+    this.backlog = new Backlog(signer, nodes, { site, prefix: this.#toKey(site, 'backlog/') });
+  }
+
+  /**
+   * Writes a witness's register if the call includes a write, and then reads the register. The read is needed even
+   * after a successful write. Only the read shows which node has stored the write, and a URL may lead to another node
+   * by now.
+   */
+  async accessRegister({ acceptor, write }: RegisterCall): Promise<RegisterReading> {
+    // An acceptor's name is `<epoch>/<peer id of the witness>`.
+    const witness = acceptor.slice(acceptor.indexOf('/') + 1);
+    const key = this.#toKey(this.#ownSite, `register/${acceptor}`);
+    const client = await this.#nodes.resolveClient(witness);
+
+    const writtenVersion =
+      write === null ? null : await compareAndSwap(client, key, serializeRegister(write), write.version);
+    const stored = await client.get(key);
+    if (stored === null) {
+      return { register: BLANK_REGISTER, version: null, isVote: false, incarnation: null, isLost: false };
+    }
+
+    const { version, author } = stored;
+    const isOwnWrite = write !== null && writtenVersion === version;
+    if (isOwnWrite && author !== witness) {
+      this.#nodes.forgetUrl(witness);
+      throw new LatticeError(`The URL of the witness ${witness} leads to ${author} now.`, 0);
+    }
+
+    // A register counts only if it was written in the witness's current incarnation, that is, since its last data loss.
+    const incarnation = stored.incarnation ?? '';
+    // mutation point: ledger-lost-votes
+    const isCurrent = (register: Pick<StoredRegister, 'incarnation'>): boolean =>
+      register.incarnation === incarnation;
+    if (isOwnWrite && isCurrent(write)) {
+      return { register: write.register, version, isVote: true, incarnation, isLost: false };
+    }
+
+    // Siblings are values that were written concurrently. Values that were written at other nodes do not count.
+    const witnessRecords = [stored, ...stored.siblings].filter((record) => record.author === witness);
+    const registers = witnessRecords.flatMap(({ value }) => StoredRegister.safeParse(value).data ?? []);
+    const currentRegisters = registers.filter(isCurrent);
+    const isLost = currentRegisters.length === 0;
+
+    // A register also appears lost if the URL has led to another node, so the witness's URL is looked up again.
+    if (isLost) this.#nodes.forgetUrl(witness);
+    return { register: this.#mergeRegisters(currentRegisters), version, isVote: false, incarnation, isLost };
+  }
+
+  /** Stores a final entry of our chain on at least `minCopies` nodes. */
+  publish({ sequence, sealed }: RetainedEntry, minCopies: number): Promise<void> {
+    return this.#nodes.sendToAnyNode((client) =>
+      this.#createRing(this.#ownSite).store(client, sequence, sealed, minCopies),
+    );
+  }
+
+  /** Stores final entries that only an archive has. They bypass the ring, because they may far exceed its size. */
+  async publishArchived(entries: readonly RetainedEntry[], minCopies: number): Promise<void> {
+    for (const { sequence, sealed } of entries) {
+      await this.#nodes.put(this.#toEntryKey(this.#ownSite, sequence), sealed, minCopies);
+    }
+  }
+
+  /** Returns whether the node has any entry or checkpoint of the chain that is newer than this state. */
+  async hasNewerData(client: LatticeClient, state: SiteState): Promise<boolean> {
+    const page = await this.readPage(client, state.site, state.head.sequence + 1);
+    return page.entries.length > 0 || isNextEntryMissing(state, page);
+  }
+
+  /**
+   * Reads one page of a site's chain from one node, and verifies the signatures of its entries.
+   *
+   * @param shouldSkip Returns true for the entries that the caller does not need, which saves verifying them.
+   */
+  async readPage(
+    client: LatticeClient,
+    site: string,
+    firstSequence: number,
+    shouldSkip = (_sequence: number) => false,
+  ): Promise<ChainPage> {
+    const [ringValues, numberedPage] = await Promise.all([
+      this.#createRing(site).readUntilEnd(client, firstSequence, firstSequence + ENTRIES_PER_PAGE),
+      this.#readNumberedKeys(client, site, firstSequence),
+    ]);
+
+    const entries: Entry[] = [];
+    for (const [sequence, values] of mergeValues(ringValues, numberedPage.values)) {
+      if (!shouldSkip(sequence)) entries.push(...this.#verifyEntries(values, site, sequence));
+    }
+    return { entries, checkpointName: numberedPage.checkpointName };
+  }
+
+  /**
+   * Rebuilds a site's book (its state and its account shares) from the newest checkpoint after the known state.
+   *
+   * @returns The book or, if it cannot be rebuilt, the sequence number of the first entry that is missing.
+   */
+  async restoreFromCheckpoint(client: LatticeClient, knownState: SiteState): Promise<Book | number> {
+    const { site } = knownState;
+    const knownName = getCheckpointName(knownState);
+    const checkpoints = await this.#readCheckpoints(client, site, knownName);
+    const newerCheckpoints = checkpoints.filter(({ name }) => name > knownName);
+    const signedCheckpoints = newerCheckpoints.map(({ text }) => tryParseJson(text));
+    const snapshot = this.#signer.findLatestCheckpoint(signedCheckpoints, knownState);
+    if (snapshot === null) return knownState.head.sequence + 1;
+
+    const isOwnSite = site === this.#ownSite;
+    const book = new Book(this.#signer.genesis, snapshot, isOwnSite);
+    if (!isOwnSite) return book;
+
+    // Our own book also needs the recent entries before the checkpoint, in order to recognise repeated transfers.
+    const { head } = book.state;
+    const isAfterCheckpoint = (sequence: number): boolean => sequence > head.sequence;
+    let nextSequence = getOldestRetainedSequence(book.state);
+    while (nextSequence <= head.sequence) {
+      const page = await this.readPage(client, site, nextSequence, isAfterCheckpoint);
+      const addedCount = addConsecutiveEntries(book, page.entries, nextSequence);
+      if (addedCount === 0) break;
+      nextSequence += addedCount;
+    }
+
+    // The checkpoint's signature covers the hash of its last entry, and through the hash chain all earlier entries.
+    const isComplete = book.entries.at(-1)?.hash === head.hash;
+    return isComplete ? book : Math.min(nextSequence, head.sequence);
+  }
+
+  /**
+   * Makes sure that the lattice has this checkpoint of our chain. For a new checkpoint, the method also removes the
+   * older checkpoints and the entries that are no longer needed.
+   *
+   * @param isNew Whether this process has not stored the checkpoint before. It is then written even if a node already
+   *   has it, because too few nodes may have it.
+   * @returns `behind` if the lattice has a newer checkpoint, `repaired` if the checkpoint had been lost and was written
+   *   again, and otherwise `kept`.
+   */
+  async ensureCheckpointStored(
+    state: SiteState,
+    signedCheckpoint: SignedStatement,
+    isNew: boolean,
+  ): Promise<'kept' | 'repaired' | 'behind'> {
+    const name = getCheckpointName(state);
+    const text = JSON.stringify(signedCheckpoint);
+    const minCopies = getQuorumSize(state.witnesses.length);
+    const storedCheckpoints = await this.#nodes.sendToAnyNode((client) =>
+      this.#readCheckpoints(client, this.#ownSite, name),
+    );
+    if (storedCheckpoints.some((checkpoint) => checkpoint.name > name)) return 'behind';
+
+    const isMissing = !storedCheckpoints.some((checkpoint) => checkpoint.text === text);
+    if (isNew || isMissing) {
+      const poolPrefix = this.#toKey(this.#ownSite, 'checkpoint/slot/');
+      await this.#nodes.sendToAnyNode((client) =>
+        storeInPool(client, poolPrefix, splitCheckpoint(name, text), minCopies),
+      );
+    }
+
+    const nameKey = this.#toKey(this.#ownSite, 'entry/checkpoint');
+    if (!isNew) {
+      const storedName = await this.#nodes.sendToAnyNode((client) => client.get(nameKey));
+      if (storedName?.value !== name) await this.#nodes.put(nameKey, name, minCopies);
+      return isMissing ? 'repaired' : 'kept';
+    }
+
+    await this.#nodes.put(nameKey, name, minCopies);
+    await this.#removeCheckpointsBefore(name);
+    await this.#removeEntriesBefore(getOldestRetainedSequence(state));
+    return 'kept';
+  }
+
+  /**
+   * Compares one page of our chain in the lattice with the entries that this process has in memory.
+   *
+   * @returns In `lost`, the entries that have been deleted or overwritten in the lattice. In `contested`, the entries
+   *   for which the lattice has a different final entry, which means that this process is on the wrong branch of the
+   *   chain.
+   */
+  async scrub(
+    entries: readonly RetainedEntry[],
+    state: SiteState,
+  ): Promise<Record<'lost' | 'contested', readonly RetainedEntry[]>> {
+    const firstSequence = entries[0]?.sequence ?? 0;
+    const { valuesBySequence, lastSeenSequence } = await this.#nodes.sendToAnyNode((client) =>
+      this.#readForScrub(client, firstSequence, state.head.sequence),
+    );
+    const getStoredValues = (sequence: number): readonly Json[] => valuesBySequence.get(sequence) ?? [];
+
+    const lost = entries.filter(({ sequence, sealed }) => {
+      // The node may simply not have received the entries after its last entry yet.
+      if (sequence > lastSeenSequence) return false;
+      return !getStoredValues(sequence).some((value) => isDeepStrictEqual(value, sealed));
+    });
+
+    const contested = entries.filter((entry) => {
+      const otherValues = getStoredValues(entry.sequence).filter(
+        (value) => !isDeepStrictEqual(value, entry.sealed),
+      );
+      const otherEntries = this.#verifyEntries(otherValues, this.#ownSite, entry.sequence);
+      // Anybody can sign an entry with some key, so only the site's key or the operator's recovery order counts.
+      return otherEntries.some(
+        (other) => other.hash !== entry.hash && (other.key === state.key || isRecoveryEntry(other)),
+      );
+    });
+    return { lost, contested };
+  }
+
+  /**
+   * Merges concurrently written registers into the state that the acceptor would have if it had seen all the writes.
+   */
+  #mergeRegisters(registers: readonly StoredRegister[]): Register {
+    const acceptances = registers.flatMap(({ ballot, entry: sealedEntry }) => {
+      const entry = this.#signer.verifyEntry(sealedEntry, this.#ownSite);
+      return entry === null || ballot === undefined ? [] : [{ ballot, entry }];
+    });
+    acceptances.sort((a, b) => {
+      if (a.ballot === b.ballot) return a.entry.sequence - b.entry.sequence;
+      return a.ballot < b.ballot ? -1 : 1;
+    });
+
+    const promisedBallots = registers.map(({ promised }) => promised).sort();
+    const restorationBallots = registers.map(({ restoration }) => restoration ?? '').sort();
+    return {
+      promised: promisedBallots.at(-1) ?? '',
+      accepted: acceptances.at(-1) ?? null,
+      restoration: restorationBallots.at(-1) ?? '',
+    };
+  }
+
+  /** Returns the distinct, validly signed entries among the values that belong to this site and sequence number. */
+  #verifyEntries(values: readonly Json[], site: string, sequence: number): readonly Entry[] {
+    // The schema is checked first, because comparing two deeply nested values would overflow the stack.
+    const wellFormedValues = values.flatMap((value) => SealedEntry.safeParse(value).data ?? []);
+
+    // The same entry occurs twice if it was written to two nodes concurrently.
+    const isFirstOccurrence = (value: SealedEntry, index: number): boolean =>
+      wellFormedValues.findIndex((other) => isDeepStrictEqual(value, other)) === index;
+    const distinctValues = wellFormedValues.filter(isFirstOccurrence);
+
+    const entries = distinctValues.flatMap((value) => this.#signer.verifyEntry(value, site) ?? []);
+    return entries.filter((entry) => entry.sequence === sequence);
+  }
+
+  /** Reads the stored values for one page of our chain, and finds the highest sequence number that the node has. */
+  async #readForScrub(client: LatticeClient, firstSequence: number, headSequence: number) {
+    const ring = this.#createRing(this.#ownSite);
+    const numberedPage = await this.#readNumberedKeys(client, this.#ownSite, firstSequence);
+    const ringValues = await ring.read(client, firstSequence, firstSequence + ENTRIES_PER_PAGE);
+    const valuesBySequence = mergeValues(ringValues, numberedPage.values);
+
+    const lastSequenceOnPage = Math.max(0, ...valuesBySequence.keys());
+    const expectedLastSequence = Math.min(firstSequence + ENTRIES_PER_PAGE - 1, headSequence);
+    if (lastSequenceOnPage >= expectedLastSequence)
+      return { valuesBySequence, lastSeenSequence: lastSequenceOnPage };
+
+    // The end of the page is missing. The chain's newest entries show whether the node is merely behind.
+    const newestValues = await ring.read(
+      client,
+      Math.max(firstSequence, headSequence - ENTRIES_PER_PAGE),
+      headSequence + 1,
+    );
+    return { valuesBySequence, lastSeenSequence: Math.max(lastSequenceOnPage, ...newestValues.keys()) };
+  }
+
+  /**
+   * Reads one page of the keys `entry/<sequence>`. The key `entry/checkpoint` sorts after all of them, so the last page
+   * also yields the name of the newest checkpoint.
+   */
+  async #readNumberedKeys(client: LatticeClient, site: string, firstSequence: number) {
+    const prefix = this.#toKey(site, 'entry/');
+    const values: ValuesBySequence = new Map();
+    let checkpointName = '';
+
+    for await (const { key, value, siblings } of client.list({
+      prefix,
+      start: this.#toEntryKey(site, firstSequence),
+    })) {
+      const keySuffix = key.slice(prefix.length);
+      if (keySuffix === 'checkpoint' && typeof value === 'string') checkpointName = value;
+
+      const isSequenceNumber = /^\d{12}$/.test(keySuffix);
+      if (!isSequenceNumber) continue;
+
+      values.set(Number(keySuffix), [value, ...siblings.map((sibling) => sibling.value)]);
+      if (values.size === ENTRIES_PER_PAGE) break;
+    }
+    return { values, checkpointName };
+  }
+
+  /** Reads the checkpoints from this name on, oldest first, and joins the parts of each checkpoint. */
+  async #readCheckpoints(
+    client: LatticeClient,
+    site: string,
+    firstName: string,
+  ): Promise<readonly StoredCheckpoint[]> {
+    // The listing starts with the keys from release 2.0. The keys `checkpoint/slot/…` sort after all of those.
+    const prefix = this.#toKey(site, 'checkpoint/');
+    const slots = await readSlots(client, { prefix, start: prefix + firstName });
+    const allParts = slots.flatMap(({ key, values }) =>
+      values.flatMap((value) => parseCheckpointPart(key.slice(prefix.length), value) ?? []),
+    );
+
+    const wantedParts = allParts.filter(({ name }) => name >= firstName);
+    const sortedParts = wantedParts.toSorted(compareCheckpointParts);
+    const partsByCheckpoint = Map.groupBy(sortedParts, ({ name, digest }) => name + digest);
+    return [...partsByCheckpoint.values()].map(joinCheckpointParts);
+  }
+
+  async #removeCheckpointsBefore(name: string): Promise<void> {
+    const prefix = this.#toKey(this.#ownSite, 'checkpoint/slot/');
+    // A value that is not a valid part counts as older too.
+    const isOlder = (value: Json): boolean => {
+      const partName = CheckpointPart.safeParse(value).data?.name ?? '';
+      return partName < name;
+    };
+    await this.#nodes.sendToAnyNode(async (client) => {
+      const slots = await readSlots(client, { prefix });
+      return freeSlots(client, slots, isOlder);
+    });
+
+    // This removes the checkpoints from release 2.0.
+    await this.#deleteKeysBefore('checkpoint/', this.#toKey(this.#ownSite, `checkpoint/${name}`));
+  }
+
+  /** The first call scans the whole ring, because a new process does not know what other processes have left there. */
+  async #removeEntriesBefore(oldestKeptSequence: number): Promise<void> {
+    const ring = this.#createRing(this.#ownSite);
+    const firstSequence = Math.max(this.#firstUnfreedSequence, oldestKeptSequence - ring.size);
+
+    for (let pageStart = firstSequence; pageStart < oldestKeptSequence; pageStart += ENTRIES_PER_PAGE) {
+      const pageEnd = Math.min(pageStart + ENTRIES_PER_PAGE, oldestKeptSequence);
+
+      // The read may be sent to several nodes. The writes go only to the node that has responded, because freeing a
+      // slot at several nodes would cause conflicts.
+      const response = await this.#nodes.sendToAnyNode(async (client) => {
+        const slots = await ring.readSlots(client, pageStart, pageEnd);
+        return { client, slots };
+      });
+      await ring.freeBefore(response.client, response.slots, oldestKeptSequence);
+      this.#firstUnfreedSequence = pageEnd;
+    }
+
+    await this.#deleteKeysBefore('entry/', this.#toEntryKey(this.#ownSite, oldestKeptSequence));
+  }
+
+  /** Deletes our site's keys that begin with `relativePrefix` and sort before `endKey`. */
+  async #deleteKeysBefore(relativePrefix: string, endKey: string): Promise<void> {
+    const prefix = this.#toKey(this.#ownSite, relativePrefix);
+    await this.#nodes.sendToAnyNode(async (client) => {
+      const keys: string[] = [];
+      for await (const key of client.keys({ prefix, end: endKey })) keys.push(key);
+
+      for (let offset = 0; offset < keys.length; offset += MAX_DELETES_PER_BATCH) {
+        const batchKeys = keys.slice(offset, offset + MAX_DELETES_PER_BATCH);
+        await client.batch(batchKeys.map((key) => ({ key, delete: true })));
+      }
+    });
+  }
+
+  #createRing(site: string): Ring {
+    return new Ring(this.#signer.genesis, this.#toKey(site, 'ring/'));
+  }
+
+  #toEntryKey(site: string, sequence: number): string {
+    return this.#toKey(site, `entry/${formatSortableNumber(sequence)}`);
+  }
+
+  #toKey(site: string, relativeKey: string): string {
+    const ledgerId = this.#signer.genesisHash.slice(0, 16);
+    return `ledger/${site}/${ledgerId}/${relativeKey}`;
+  }
+}
+
+/**
+ * Returns whether the page shows that the chain continues beyond the entry that follows this state. After the caller
+ * has applied the page's entries, this means that the next entry is missing.
+ */
+export function isNextEntryMissing(state: SiteState, { entries, checkpointName }: ChainPage): boolean {
+  const nextSequence = state.head.sequence + 1;
+  if (entries.some(({ sequence }) => sequence > nextSequence)) return true;
+  return entries.length === 0 && checkpointName > getCheckpointName(state);
+}
+
+/**
+ * Adds the entries that form an unbroken hash chain from `firstSequence` on to the book's list of entries.
+ *
+ * @returns The number of added entries.
+ */
+function addConsecutiveEntries(book: Book, entries: readonly Entry[], firstSequence: number): number {
+  let addedCount = 0;
+  for (const entry of entries) {
+    const lastEntry = book.entries.at(-1);
+    const followsLastEntry = lastEntry === undefined || entry.previous === lastEntry.hash;
+    if (entry.sequence !== firstSequence + addedCount || !followsLastEntry) continue;
+
+    book.retainEntry(entry);
+    addedCount += 1;
+  }
+  return addedCount;
+}
+
+function getCheckpointName({ epoch, head }: SiteState): string {
+  return `${formatSortableNumber(epoch)}/${formatSortableNumber(head.sequence)}/`;
+}
+
+function splitCheckpoint(name: string, text: string): readonly Json[] {
+  const digest = hash('sha256', text).slice(0, 16);
+  const parts: Json[] = [];
+  for (let offset = 0; offset < text.length; offset += CHECKPOINT_PART_CHARACTERS) {
+    parts.push({ name, digest, at: offset, text: text.slice(offset, offset + CHECKPOINT_PART_CHARACTERS) });
+  }
+  return parts;
+}
+
+/** Sorts parts by their checkpoint, and then by their offset. */
+function compareCheckpointParts(a: CheckpointPart, b: CheckpointPart): number {
+  const nameOrder = a.name.localeCompare(b.name);
+  return nameOrder === 0 ? a.at - b.at : nameOrder;
+}
+
+/** @param parts The sorted parts of one checkpoint. */
+function joinCheckpointParts(parts: readonly CheckpointPart[]): StoredCheckpoint {
+  // The map removes duplicates, which occur if two processes have stored the same part.
+  const textsByOffset = new Map(parts.map((part) => [part.at, part.text]));
+  return { name: parts[0]?.name ?? '', text: [...textsByOffset.values()].join('') };
+}
+
+/**
+ * Returns the part of a checkpoint that a key holds, or undefined if the value is invalid.
+ *
+ * @param keySuffix The rest of the key after `checkpoint/`.
+ */
+function parseCheckpointPart(keySuffix: string, value: Json): CheckpointPart | undefined {
+  // Release 2.0 stored the checkpoint's name and the part's position in the key, and only the text in the value.
+  const legacyKeyMatch = /^(\d{12}\/\d{12}\/)(\d{12})$/.exec(keySuffix);
+  if (legacyKeyMatch === null) return CheckpointPart.safeParse(value).data;
+
+  const [, name, position] = legacyKeyMatch;
+  return CheckpointPart.safeParse({ name, digest: '', at: Number(position), text: value }).data;
+}
+
+/** Combines the values of both maps, and sorts the result by sequence number. */
+function mergeValues(first: ValuesBySequence, second: ValuesBySequence): ValuesBySequence {
+  const sequences = [...new Set([...first.keys(), ...second.keys()])];
+  sequences.sort((a, b) => a - b);
+
+  const merged: ValuesBySequence = new Map();
+  for (const sequence of sequences) {
+    const firstValues = first.get(sequence) ?? [];
+    const secondValues = second.get(sequence) ?? [];
+    merged.set(sequence, [...firstValues, ...secondValues]);
+  }
+  return merged;
+}
+
+/**
+ * Writes a value if the key still has the expected version.
+ *
+ * @param expectedVersion Null means that the key must have no value.
+ * @returns The new version, or null if the key has a different version.
+ */
+async function compareAndSwap(
+  client: LatticeClient,
+  key: string,
+  value: Json,
+  expectedVersion: string | null,
+): Promise<string | null> {
+  try {
+    const { version } = await client.put(
+      key,
+      value,
+      expectedVersion === null ? { ifNoneMatch: '*' } : { ifMatch: expectedVersion },
+    );
+    return version;
+  } catch (error) {
+    if (error instanceof LatticeError && error.status === HTTP_PRECONDITION_FAILED) return null;
+    throw error;
+  }
+}
+
+/** Converts a register to the format `StoredRegister`, and leaves out its empty fields. */
+function serializeRegister({ register, incarnation }: NonNullable<RegisterCall['write']>): Json {
+  const { promised, accepted, restoration } = register;
+  const acceptedFields = accepted === null ? {} : { ballot: accepted.ballot, entry: accepted.entry.sealed };
+  const restorationField = restoration === '' ? {} : { restoration };
+  const incarnationField = incarnation === '' ? {} : { incarnation };
+  return { promised, ...acceptedFields, ...restorationField, ...incarnationField };
+}
+
+/** Pads a number with zeros, so that keys with such numbers sort numerically. */
+function formatSortableNumber(number: number): string {
+  return String(number).padStart(12, '0');
+}

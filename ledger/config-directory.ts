@@ -1,0 +1,94 @@
+/**
+ * Reads and writes the configuration directory of one ledger site, or of the ledger's operator. The directory contains:
+ *
+ * - `genesis.json`, the signed definition of the ledger, with its sites and its opening balances.
+ * - `token`, the bearer token of the ledger's HTTP API.
+ * - Private keys, in files named `*.key`.
+ */
+import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { Genesis } from './core/schema.ts';
+import { tryParseJson, LedgerSigner, derivePublicKey } from './signer.ts';
+
+const MIN_TOKEN_LENGTH = 16;
+
+export class ConfigDirectory {
+  readonly path: string;
+  readonly #privateKeysByPublicKey = new Map<string, KeyObject>();
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /**
+   * Reads the genesis, and returns the object that signs and verifies the data of that ledger.
+   *
+   * @throws If the genesis is invalid or lacks the operator's signature. An edited genesis would silently start a new
+   *   ledger with the old opening balances.
+   */
+  loadSigner(): LedgerSigner {
+    const file = join(this.path, 'genesis.json');
+    // `Object` turns content that is not a JSON object into an object, which the schema then rejects.
+    const content = Object(tryParseJson(readFileSync(file, 'utf8'))) as Record<string, unknown>;
+    const { signature, ...genesisFields } = content;
+    const { data: genesis, error } = Genesis.safeParse(genesisFields);
+    if (error !== undefined) throw new Error(`${file} is no genesis: ${z.prettifyError(error)}`);
+
+    // The signed text is empty, because every signature already covers the hash of the genesis.
+    const signer = new LedgerSigner(genesis);
+    if (!signer.isSignatureValid('genesis', '', String(signature), genesis.operator_key)) {
+      throw new Error(`${file} has been edited. Put the original back; orders open accounts and add sites.`);
+    }
+    return signer;
+  }
+
+  readToken(): string {
+    const token = readFileSync(join(this.path, 'token'), 'utf8').trim();
+    if (token.length < MIN_TOKEN_LENGTH)
+      throw new Error(`the token must have at least ${MIN_TOKEN_LENGTH} characters`);
+    return token;
+  }
+
+  /** Finds the private key for a public key. It also finds a key whose file was added after the process started. */
+  findPrivateKey(publicKey: string): KeyObject | undefined {
+    if (!this.#privateKeysByPublicKey.has(publicKey)) this.#loadPrivateKeys();
+    return this.#privateKeysByPublicKey.get(publicKey);
+  }
+
+  /** Saves a private key, by default a new key, and returns its public key. */
+  writeKey(privateKey = generatePrivateKey()): string {
+    const publicKey = derivePublicKey(privateKey);
+    // The file is named after the first four bytes of the public key.
+    const baseName = Buffer.from(publicKey, 'base64url').toString('hex', 0, 4);
+    this.write(`${baseName}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+    return publicKey;
+  }
+
+  write(fileName: string, content: string | Buffer, mode: number): void {
+    mkdirSync(this.path, { recursive: true });
+    writeFileSync(join(this.path, fileName), content, { mode, flush: true });
+  }
+
+  #loadPrivateKeys(): void {
+    const keyFileNames = readdirSync(this.path).filter((fileName) => fileName.endsWith('.key'));
+    for (const fileName of keyFileNames) {
+      const privateKey = tryReadPrivateKey(join(this.path, fileName));
+      if (privateKey !== null) this.#privateKeysByPublicKey.set(derivePublicKey(privateKey), privateKey);
+    }
+  }
+}
+
+export function generatePrivateKey(): KeyObject {
+  return generateKeyPairSync('ed25519').privateKey;
+}
+
+/** Returns null if the file holds no valid private key, for example because it is still being copied. */
+function tryReadPrivateKey(file: string): KeyObject | null {
+  try {
+    return createPrivateKey(readFileSync(file));
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,248 @@
+/**
+ * Manages the connections of a ledger process to the key-value nodes that store the ledger's data.
+ *
+ * The process is configured with the nodes' URLs, but the ledger identifies the nodes that vote on its entries (its
+ * *witnesses*) by their peer ids. A URL may lead to a different node over time, so this file looks up which URL
+ * currently belongs to a peer id.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
+import type { ClockReport } from './core/clocks.ts';
+import { createBackoffFetch } from './backoff-fetch.ts';
+
+export interface NodeClientsOptions {
+  /** The base URL of each node. */
+  readonly urls: readonly string[];
+  /** The API token of the nodes. */
+  readonly token?: string | undefined;
+}
+
+export interface NodeIdentity {
+  readonly peerId: string;
+  /** An id that changes whenever the node's store loses records. It is absent if that has never happened. */
+  readonly incarnation?: string | undefined;
+}
+
+/** The range in which a node's clock was when the node responded, in milliseconds since the epoch. */
+type ClockRange = Pick<ClockReport, 'earliestMs' | 'latestMs'>;
+
+interface IdentityResponse extends NodeIdentity {
+  /** This is null if the response included no time. */
+  readonly clock: ClockRange | null;
+}
+
+interface TimedIdentity extends IdentityResponse {
+  /** The time at which the request was sent, on the clock of `performance.now()`. */
+  readonly requestedAt: number;
+}
+
+interface NodeResponse<T> {
+  readonly clientIndex: number;
+  readonly result: T;
+  readonly durationMs: number;
+}
+
+/**
+ * Each client talks to exactly one node, and must see exactly what that node has. The client library's sessions, which
+ * keep reads consistent across nodes, are therefore switched off.
+ */
+const CLIENT_OPTIONS = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
+
+/**
+ * If a node is slow, the request is also sent to the next node ("hedging"). That happens after this time, or after a
+ * multiple of the average response time if that is longer. Hedging earlier would add to an overload.
+ */
+const MIN_HEDGE_DELAY_MS = 250;
+const HEDGE_DELAY_FACTOR = 3;
+/** The weight of the latest response time in the moving average. */
+const SMOOTHING_WEIGHT = 0.25;
+
+/** Every vote looks for each witness. Caching keeps a missing witness from causing a request to every URL each time. */
+const IDENTITY_CACHE_MS = 1_000;
+
+const HTTP_INSUFFICIENT_STORAGE = 507;
+
+export class NodeClients {
+  /** One client for each URL, in the same order as the URLs. */
+  readonly clients: readonly LatticeClient[];
+  readonly #options: NodeClientsOptions;
+  readonly #fetch = createBackoffFetch();
+  /** The client through which each node was last found. */
+  readonly #clientsByPeerId = new Map<string, LatticeClient>();
+  readonly #pendingIdentityRequestsByUrl = new Map<string, Promise<TimedIdentity>>();
+  readonly #lastIdentitiesByUrl = new Map<string, TimedIdentity>();
+  /** The index of the client whose node served the last call of `sendToAnyNode`. The next call tries it first. */
+  #preferredClientIndex = 0;
+  #averageResponseMs = 0;
+
+  constructor(options: NodeClientsOptions) {
+    const { urls, token } = options;
+    const tokenOption = token ? { token } : {};
+    this.#options = options;
+    this.clients = urls.map(
+      (url) => new LatticeClient({ ...CLIENT_OPTIONS, endpoints: url, fetch: this.#fetch, ...tokenOption }),
+    );
+  }
+
+  /**
+   * Returns the client whose URL leads to the node with this peer id.
+   *
+   * @throws LatticeError if no URL currently leads to that node.
+   */
+  async resolveClient(peerId: string): Promise<LatticeClient> {
+    const knownClient = this.#clientsByPeerId.get(peerId);
+    if (knownClient !== undefined) return knownClient;
+
+    // Each lookup rejects unless its URL is the right one, so `Promise.any` resolves with the first match.
+    const lookups = this.#options.urls.map(async (url, i) => {
+      const client = this.clients[i];
+      const identity = await this.#lookUpIdentity(url);
+      if (client === undefined || identity.peerId !== peerId) throw new Error('another node');
+      return client;
+    });
+    const client = await Promise.any(lookups).catch(() => null);
+    if (client === null) throw new LatticeError(`The witness ${peerId} answers at none of the URLs.`, 0);
+
+    this.#clientsByPeerId.set(peerId, client);
+    return client;
+  }
+
+  /** @throws LatticeError if the node does not report its time. */
+  async readClock(peerId: string): Promise<ClockReport> {
+    const client = await this.resolveClient(peerId);
+    const url = this.#options.urls[this.clients.indexOf(client)] ?? '';
+    const { peerId: responderId, clock, requestedAt } = await this.#requestIdentity(url);
+
+    const isOtherNode = responderId !== peerId;
+    if (isOtherNode) this.forgetUrl(peerId);
+    if (isOtherNode || clock === null) throw new LatticeError(`The witness ${peerId} reports no time.`, 0);
+
+    return { ...clock, requestedAt };
+  }
+
+  /** Makes the next request look up this node's URL again. Call this if the URL may have led to another node. */
+  forgetUrl(peerId: string): void {
+    this.#clientsByPeerId.delete(peerId);
+    this.#lastIdentitiesByUrl.clear();
+  }
+
+  /**
+   * Sends a request to one node after the other, until a node succeeds. A slow node is not waited for, so the request
+   * may run on several nodes at once.
+   *
+   * @throws If all nodes fail. An error about a full node is preferred to the other errors.
+   */
+  async sendToAnyNode<T>(sendRequest: (client: LatticeClient) => Promise<T>): Promise<T> {
+    const firstIndex = this.#preferredClientIndex;
+    const attempts: Promise<NodeResponse<T>>[] = [];
+
+    for (let offset = 0; offset < this.clients.length; offset += 1) {
+      const clientIndex = (firstIndex + offset) % this.clients.length;
+      attempts.push(this.#startAttempt(clientIndex, sendRequest));
+
+      // The next node is tried when all attempts so far have failed, or when the delay has passed.
+      const firstSuccess = Promise.any(attempts).catch(() => null);
+      const hedgeDelayMs = Math.max(MIN_HEDGE_DELAY_MS, HEDGE_DELAY_FACTOR * this.#averageResponseMs);
+      const earlyResponse = await Promise.race([firstSuccess, sleep(hedgeDelayMs, null)]);
+      if (earlyResponse !== null) break;
+    }
+
+    const response = await Promise.any(attempts).catch(({ errors }: AggregateError) =>
+      Promise.reject(errors.find(isNodeFull) ?? errors[0]),
+    );
+    this.#preferredClientIndex = response.clientIndex;
+    this.#averageResponseMs += (response.durationMs - this.#averageResponseMs) * SMOOTHING_WEIGHT;
+    return response.result;
+  }
+
+  /**
+   * Resolves when at least `minCopies` nodes have the value on disk.
+   *
+   * @throws LatticeError if the nodes fail.
+   */
+  async put(key: string, value: Json, minCopies: number): Promise<void> {
+    await this.sendToAnyNode((client) =>
+      client.put(key, value, { w: minCopies, timeoutMs: CLIENT_OPTIONS.callMs }),
+    );
+  }
+
+  #startAttempt<T>(
+    clientIndex: number,
+    sendRequest: (client: LatticeClient) => Promise<T>,
+  ): Promise<NodeResponse<T>> {
+    const client = this.clients[clientIndex] as LatticeClient;
+    const startedAt = performance.now();
+    return sendRequest(client).then((result) => ({
+      clientIndex,
+      result,
+      durationMs: performance.now() - startedAt,
+    }));
+  }
+
+  async #lookUpIdentity(url: string): Promise<TimedIdentity> {
+    const lastIdentity = this.#lastIdentitiesByUrl.get(url);
+    const isRecent =
+      lastIdentity !== undefined && performance.now() - lastIdentity.requestedAt < IDENTITY_CACHE_MS;
+    return isRecent ? lastIdentity : this.#requestIdentity(url);
+  }
+
+  /**
+   * Concurrent callers share one request. Otherwise each would open a connection to a node that is already too slow.
+   */
+  #requestIdentity(url: string): Promise<TimedIdentity> {
+    const pendingRequest = this.#pendingIdentityRequestsByUrl.get(url);
+    if (pendingRequest !== undefined) return pendingRequest;
+
+    const requestedAt = performance.now();
+    const request = fetchIdentity(url, this.#options.token, this.#fetch)
+      .then((identity) => {
+        const timedIdentity = { ...identity, requestedAt };
+        this.#lastIdentitiesByUrl.set(url, timedIdentity);
+        return timedIdentity;
+      })
+      .finally(() => this.#pendingIdentityRequestsByUrl.delete(url));
+    this.#pendingIdentityRequestsByUrl.set(url, request);
+    return request;
+  }
+}
+
+/**
+ * Returns whether the error, or one of its causes, is a node's refusal of a write because its memory or disk is full.
+ */
+export function isNodeFull(error: unknown): boolean {
+  if (!(error instanceof LatticeError)) return false;
+  return error.status === HTTP_INSUFFICIENT_STORAGE || isNodeFull(error.cause);
+}
+
+/**
+ * Fetches the identity and the time of the node at this URL.
+ *
+ * @throws LatticeError if the node does not respond with its identity.
+ */
+export async function fetchIdentity(
+  url: string,
+  token?: string,
+  fetch = globalThis.fetch,
+): Promise<IdentityResponse> {
+  const headers = token ? { Authorization: `Bearer ${token}` } : {};
+  const request = { headers, signal: AbortSignal.timeout(CLIENT_OPTIONS.tryMs) };
+  const urlWithoutFinalSlash = url.replace(/\/+$/, '');
+  const response = await fetch(`${urlWithoutFinalSlash}/api/lattice/p2p/identity`, request).catch(() => null);
+
+  // `Object` turns a missing body into an empty object.
+  const json: unknown = await response?.json().catch(() => null);
+  const body = Object(json) as Record<string, string | undefined>;
+  const { peer_id: peerId, incarnation, time, detail = 'No node answers.' } = body;
+  if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
+
+  const dateHeader = response?.headers.get('Date') ?? '';
+  return { peerId, incarnation, clock: parseClock(time, dateHeader) };
+}
+
+/** A node of release 2.0 reports its time only in the header `Date`, which is rounded down to whole seconds. */
+function parseClock(time: unknown, dateHeader: string): ClockRange | null {
+  if (typeof time === 'number') return { earliestMs: time, latestMs: time + 1 };
+
+  const earliestMs = Date.parse(dateHeader);
+  return Number.isNaN(earliestMs) ? null : { earliestMs, latestMs: earliestMs + 1_000 };
+}

@@ -1,0 +1,466 @@
+/**
+ * Implements the HTTP API of the ledger, our sample payment system. ./README.md documents the routes. Errors are
+ * returned as "problem" documents (RFC 9457).
+ *
+ * The ledger has several *sites*. Each site decides its own payments, and records them in a hash chain of entries. The
+ * nodes that vote on those entries are the site's *witnesses*. A *book* is the state that results from a site's chain.
+ * An *order* is a signed command of the operator, for example to open accounts.
+ */
+import { hash, timingSafeEqual } from 'node:crypto';
+import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { Readable } from 'node:stream';
+import express from 'express';
+import type { Express, NextFunction, Request, Response } from 'express';
+import { z } from 'zod';
+import { formatEntryLine } from './archive.ts';
+import { computeAccounts, areBooksConsistent, computeAgeMs } from './core/balances.ts';
+import { parseDecision, type Book } from './core/book.ts';
+import { Draft } from './core/draft.ts';
+import { parseDeadlineMs, parseDecidingSite, isSameTransfer, SignedOrder, Transfer } from './core/schema.ts';
+import { MAX_PENDING_TRANSFERS, type Site } from './core/site.ts';
+import { getQuorumSize } from './core/state.ts';
+import type { ChainHead } from './signer.ts';
+import { createMetricsRenderer } from './metrics.ts';
+import type { Service } from './service.ts';
+
+const HTTP_STATUS_BY_PROBLEM = {
+  'bad-request': 400,
+  unauthorized: 401,
+  'not-found': 404,
+  'id-reused': 409,
+  'order-refused': 409,
+  archived: 410,
+  internal: 500,
+  busy: 503,
+  starting: 503,
+  paused: 503,
+  incomplete: 503,
+  'wrong-clock': 503,
+  'no-key': 503,
+  forked: 503,
+} as const;
+
+/**
+ * How far in the future a transfer's deadline may be. The limit is needed because a site remembers each transfer id
+ * until its deadline. For comparison, Brazil's instant payment system Pix allows 40 s for a payment.
+ */
+const MAX_DEADLINE_AHEAD_MS = 60_000;
+/** Each connection holds at most one waiting request, so this also limits the number of waiting requests. */
+const MAX_CONNECTIONS = 3_072;
+/** Above this number of connections that have not sent the token yet, the oldest such connection is closed. */
+const MAX_UNAUTHENTICATED_CONNECTIONS = 1_024;
+/**
+ * How long an order waits until this process knows the preceding order. Another process of the site may have carried
+ * out that order, and this process normally reads about it within a second.
+ */
+const PRECEDING_ORDER_TIMEOUT_MS = 5_000;
+const MAX_PROBLEM_DETAIL_LENGTH = 1_000;
+
+const TransferBatch = z.array(Transfer).min(1).max(1_000);
+/** `wait_ms` is how long a request waits for its outcome before the response reports `pending`. */
+const WaitQuery = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
+
+type TransferResult = Awaited<ReturnType<typeof submitTransfers>>[number];
+
+/** An error that the API returns to the client as a problem document. */
+class Problem extends Error {
+  readonly title: keyof typeof HTTP_STATUS_BY_PROBLEM;
+
+  constructor(title: Problem['title'], detail: string) {
+    super(detail);
+    this.title = title;
+  }
+}
+
+/**
+ * Creates the HTTP server of one ledger process. The server is not listening yet.
+ *
+ * @param token The bearer token that all routes except `/health` require.
+ * @param onInternalError Called with each unexpected error, for which the client gets status 500.
+ */
+export function createLedgerServer(
+  service: Service,
+  token: string,
+  onInternalError: (error: unknown) => void,
+): Server {
+  const expectedAuthorizationHash = hash('sha256', `Bearer ${token}`, 'buffer');
+  const unauthenticatedSockets = new Set<Socket>();
+  const app = express().disable('x-powered-by').disable('etag');
+
+  app.get('/health', (_request, response) => {
+    const { site, status, archiveAlarm } = service;
+    const alarmField = archiveAlarm === null ? {} : { alarm: archiveAlarm };
+    response
+      .status(status.status === 'serving' ? 200 : 503)
+      .json({ site: site.name, ...status, ...alarmField });
+  });
+
+  app.use((request, response, next) => {
+    // The header is hashed because `timingSafeEqual` needs inputs of equal length.
+    const authorizationHash = hash('sha256', request.headers.authorization ?? '', 'buffer');
+    if (!timingSafeEqual(authorizationHash, expectedAuthorizationHash)) {
+      response.set('WWW-Authenticate', 'Bearer');
+      throw new Problem('unauthorized', 'Send the token of the ledger.');
+    }
+
+    unauthenticatedSockets.delete(request.socket);
+    next();
+  });
+
+  addAuthenticatedRoutes(app, service);
+
+  app.use(() => {
+    throw new Problem('not-found', 'There is no such call. ledger/README.md lists them.');
+  });
+
+  app.use((error: unknown, _request: Request, response: Response, _next: NextFunction) => {
+    const { title, message: detail } = toProblem(error);
+    if (title === 'internal') onInternalError(error);
+
+    const status = HTTP_STATUS_BY_PROBLEM[title];
+    response.status(status).type('application/problem+json');
+    response.json({ type: `urn:aethel:ledger:${title}`, title, status, detail });
+  });
+
+  const server = createServer(app);
+  server.on('connection', (socket) => trackNewConnection(socket, unauthenticatedSockets));
+  server.maxConnections = MAX_CONNECTIONS;
+  return server;
+}
+
+/** Keeps clients without the token from using up all connections. */
+function trackNewConnection(socket: Socket, unauthenticatedSockets: Set<Socket>): void {
+  socket.on('close', () => unauthenticatedSockets.delete(socket));
+  unauthenticatedSockets.add(socket);
+  if (unauthenticatedSockets.size <= MAX_UNAUTHENTICATED_CONNECTIONS) return;
+
+  // A set keeps the order of insertion, so its first element is the oldest connection.
+  const [oldestSocket = socket] = unauthenticatedSockets;
+  oldestSocket.destroy();
+  unauthenticatedSockets.delete(oldestSocket);
+}
+
+function addAuthenticatedRoutes(app: Express, service: Service): void {
+  const { site } = service;
+  const parseJsonBody = express.json({ limit: '512kb' });
+  const renderMetrics = createMetricsRenderer(service);
+
+  app.post('/transfers', parseJsonBody, async (request, response) => {
+    const isBatch = Array.isArray(request.body);
+    const transfers = isBatch ? TransferBatch.parse(request.body) : [Transfer.parse(request.body)];
+    const waitMs = WaitQuery.parse(request.query).wait_ms;
+
+    const results = await submitTransfers(service, transfers, waitMs);
+    const isAnyPending = results.some(({ outcome }) => outcome === 'pending');
+    response.status(isAnyPending ? 202 : 200);
+
+    // A batch reports errors for each transfer in its body. A single transfer reports its error as an HTTP error.
+    const [firstResult] = results;
+    if (!isBatch) throwIfErrorResult(firstResult);
+    response.json(isBatch ? { transfers: results } : firstResult);
+  });
+
+  app.get('/transfers/:id', (request, response) => {
+    const id = Transfer.shape.id.parse(request.params.id);
+    requireIdOfThisSite(service, id);
+
+    const result = createTransferResult(service, requireOwnBook(service), { id });
+    if (result.outcome === 'pending') {
+      throw new Problem('not-found', 'This process knows no outcome of this id. Submit it to get one.');
+    }
+    throwIfErrorResult(result);
+    response.json(result);
+  });
+
+  app.get('/sites', (_request, response) => {
+    response.json(describeSites(service));
+  });
+
+  app.get('/accounts', (_request, response) => {
+    requireOwnBook(service);
+    response.json({ ...describeSites(service), accounts: computeAccounts(listBooks(site)) });
+  });
+
+  app.get('/accounts/:name', (request, response) => {
+    const { name } = request.params;
+    requireOwnBook(service);
+    if (!hasAccount(site, name)) throw new Problem('not-found', 'There is no such account.');
+
+    const books = listBooks(site);
+    const [account] = computeAccounts(books, [name]);
+    response.json({
+      ...account,
+      is_consistent: areBooksConsistent(books),
+      age_ms: computeOtherSitesAgeMs(site),
+    });
+  });
+
+  app.post('/orders', parseJsonBody, async (request, response) => {
+    const signedOrder = SignedOrder.parse(request.body);
+    const waitMs = WaitQuery.parse(request.query).wait_ms;
+
+    const isDone = await executeOrder(service, signedOrder, waitMs);
+    response.status(isDone ? 200 : 202).json({ outcome: isDone ? 'done' : 'pending' });
+  });
+
+  // An export consists of JSON lines. The first line is a signed statement of where the chain ends, and entries follow.
+  app.get('/export', (_request, response) => {
+    const { state, entries } = requireOwnBook(service);
+    const time = requireTime(service, site.getAgreedTime(performance.now()));
+    const head: ChainHead = { site: site.name, ...state.head, time };
+    const signedHead = service.signStatement('head', JSON.stringify(head), state);
+
+    response.type('application/jsonl').write(`${JSON.stringify(signedHead)}\n`);
+    // The list is copied because it may change while the response is being sent.
+    const entryStream = Readable.from([...entries]);
+    entryStream.map(formatEntryLine).pipe(response);
+  });
+
+  app.get('/metrics', async (_request, response) => {
+    response.type('text/plain');
+    response.send(await renderMetrics());
+  });
+}
+
+/** Submits the valid transfers, waits up to `waitMs` for their outcomes, and returns a result for every transfer. */
+async function submitTransfers(service: Service, transfers: readonly Transfer[], waitMs: number) {
+  const { site } = service;
+  const bookBefore = requireOwnBook(service);
+
+  // The result `invalid` promises that nothing has changed, so an id that the site has accepted is not validated again.
+  const isDecided = ({ id }: Transfer): boolean =>
+    parseDecidingSite(id) === site.name && bookBefore.isTransferIdUsed(id);
+  if (transfers.every(isDecided))
+    return transfers.map((transfer) => createTransferResult(service, bookBefore, transfer));
+
+  const time = requireTime(service, site.getEntryTime(performance.now()));
+  const validationErrors = transfers.map((transfer) => {
+    const isAccepted = isDecided(transfer) || site.isTransferPending(transfer.id);
+    return isAccepted ? null : findValidationError(site, transfer, time);
+  });
+  const validTransfers = transfers.filter((_, i) => validationErrors[i] === null);
+  if (site.pendingTransferCount + validTransfers.length > MAX_PENDING_TRANSFERS)
+    throw new Problem('busy', 'Too many transfers are waiting.');
+
+  // This function is called after each new entry. The counter keeps it from checking decided transfers again.
+  let decidedCount = 0;
+  const areAllDecided = (): boolean => {
+    while (decidedCount < validTransfers.length) {
+      const nextId = validTransfers[decidedCount]?.id ?? '';
+      if (!site.book?.isTransferIdUsed(nextId)) return false;
+      decidedCount += 1;
+    }
+    return true;
+  };
+  await service.submit({ type: 'submit', transfers: validTransfers }, waitMs, areAllDecided);
+
+  const bookAfter = requireOwnBook(service);
+  return transfers.map((transfer, i) => {
+    const validationError = validationErrors[i] ?? null;
+    if (validationError === null) return createTransferResult(service, bookAfter, transfer);
+    return { outcome: 'invalid', ...transfer, detail: validationError } as const;
+  });
+}
+
+/** Returns why the site cannot accept this new transfer, or null if the transfer is valid. */
+function findValidationError(site: Site, { id, from, to }: Transfer, nowMs: number): string | null {
+  if (parseDecidingSite(id) !== site.name) return `${id}: ${site.name} decides only ids with its name.`;
+  if (parseDeadlineMs(id) > nowMs + MAX_DEADLINE_AHEAD_MS) {
+    return `${id}: the deadline is more than ${MAX_DEADLINE_AHEAD_MS / 1_000} s ahead.`;
+  }
+
+  const unknownAccount = [from, to].find((account) => !hasAccount(site, account));
+  if (unknownAccount !== undefined) return `${id}: there is no account ${unknownAccount}.`;
+  if (from === to) return `${id}: from and to are the same account.`;
+  return null;
+}
+
+/**
+ * Looks up the outcome of a transfer, and returns it in the format of the API.
+ *
+ * @param requested The transfer that the client has sent, or only the id that the client has queried.
+ */
+function createTransferResult(service: Service, book: Book, requested: Transfer | Pick<Transfer, 'id'>) {
+  const location = book.findDecisionLocation(requested.id);
+  if (location === undefined) {
+    // An id that counts as used but cannot be found is so old that only the archive may have its outcome.
+    const outcome = book.isTransferIdUsed(requested.id) ? 'archived' : 'pending';
+    return { outcome, ...requested } as const;
+  }
+
+  const { type: _type, outcome, ...transfer } = parseDecision(location.entry.sealed, location.index);
+  const isFullTransfer = 'amount' in requested;
+  if (isFullTransfer && !isSameTransfer(requested, transfer))
+    return { outcome: 'id-reused', ...requested } as const;
+
+  const outcomeFields =
+    outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const);
+  const acceptedAt = new Date(location.entry.time).toISOString();
+  return {
+    ...outcomeFields,
+    ...transfer,
+    accepted_at: acceptedAt,
+    // This alias is deprecated, because the entry may have become final much later.
+    final_at: acceptedAt,
+    receipt: service.createReceipt(location, book.state),
+  };
+}
+
+function throwIfErrorResult(result: TransferResult | undefined): void {
+  if (result?.outcome === 'invalid') throw new Problem('bad-request', result.detail);
+  if (result?.outcome === 'id-reused')
+    throw new Problem('id-reused', `${result.id} is the id of another transfer.`);
+  if (result?.outcome === 'archived') {
+    throw new Problem(
+      'archived',
+      `${result.id} cannot settle any more. \`ledger find\` tells whether it has.`,
+    );
+  }
+}
+
+/**
+ * Validates an order of the operator, submits it, and waits for it. The site need not have finished starting, because a
+ * site that has lost its witnesses cannot start until it has carried out the order `recover`.
+ *
+ * @returns True if the order has been carried out, and false if it is still pending after `waitMs`.
+ */
+async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: number): Promise<boolean> {
+  const { site, signer } = service;
+  const { order, signature } = signedOrder;
+  if (!signer.isSignedByOperator(signedOrder))
+    throw new Problem('unauthorized', "The order lacks the operator's signature.");
+
+  // A site carries out its orders in the sequence of their numbers.
+  const getCompletedOrderCount = (): number => site.book?.state.orders ?? 0;
+  const isPrecedingOrderDone = (): boolean => getCompletedOrderCount() >= order.number - 1;
+  const isNumberUsed = (): boolean => getCompletedOrderCount() >= order.number;
+  const isThisOrderDone = (): boolean => site.book?.state.lastOrder === signature;
+
+  await service.waitUntil(isPrecedingOrderDone, Math.min(waitMs, PRECEDING_ORDER_TIMEOUT_MS));
+  if (isThisOrderDone()) return true;
+
+  if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
+
+  if (order.type === 'configure' || order.type === 'recover') {
+    const { witnesses, public_key: newPublicKey } = order;
+    if (!service.hasKey(newPublicKey)) refuseOrder(order, 'this process has no file with the new key');
+
+    const reachableCount = witnesses.length - (await service.countUnreachableWitnesses(witnesses));
+    if (reachableCount < getQuorumSize(witnesses.length)) {
+      refuseOrder(order, 'this process reaches too few of the witnesses; see its --nodes');
+    }
+
+    const currentWitnesses = site.book?.state.witnesses ?? [];
+    const newWitnesses = witnesses.filter((witness) => !currentWitnesses.includes(witness));
+    const unreachableNewCount = await service.countUnreachableWitnesses(newWitnesses);
+    if (unreachableNewCount > 0) refuseOrder(order, 'a new witness answers at none of its --nodes');
+  }
+
+  if (order.type === 'recover') {
+    const recoveryProblem = service.findRecoveryProblem();
+    if (recoveryProblem !== null) refuseOrder(order, recoveryProblem);
+  }
+  if (order.type === 'issue' && !hasAccount(site, order.account)) {
+    refuseOrder(order, `there is no account ${order.account}`);
+  }
+
+  // A trial draft of the next entry shows whether the ledger's rules allow the order. Without a book,
+  // `requireOwnBook` throws a problem that explains why there is none.
+  const book = site.book ?? requireOwnBook(service);
+  const trialDraft = new Draft(book, Date.now());
+  const ruleViolation = trialDraft.add({ type: 'order', ...signedOrder });
+  if (ruleViolation !== null && !isThisOrderDone()) refuseOrder(order, ruleViolation);
+
+  await service.submit({ type: 'order', order: signedOrder }, waitMs, isNumberUsed);
+  if (isThisOrderDone()) return true;
+  if (isNumberUsed()) refuseOrder(order, 'another order has its number, or has followed it');
+  return false;
+}
+
+function refuseOrder(order: SignedOrder['order'], reason: string): never {
+  throw new Problem('order-refused', `Order ${order.number} was not carried out now: ${reason}.`);
+}
+
+/** Returns the body of `GET /sites`. */
+function describeSites({ site, signer, status }: Service) {
+  const sites = Array.from(site.books, ([name, { state }]) => ({
+    name,
+    ...state.head,
+    orders: state.orders,
+    public_key: state.key,
+    witnesses: state.witnesses,
+    frozen: !site.isReachable(name),
+    trouble: site.chainProblems.get(name) ?? null,
+  }));
+  return {
+    ledger: signer.genesisHash,
+    site: site.name,
+    ...status,
+    is_consistent: areBooksConsistent(listBooks(site)),
+    age_ms: computeOtherSitesAgeMs(site),
+    sites,
+  };
+}
+
+/** Returns how outdated this process's view of the other sites may be, or null if that is unknown. */
+function computeOtherSitesAgeMs(site: Site): number | null {
+  const otherBooks = listBooks(site).filter((book) => book !== site.book);
+  const nowMs = site.getAgreedTime(performance.now()) ?? Date.now();
+  return computeAgeMs(otherBooks, Math.round(nowMs));
+}
+
+/**
+ * Returns the book of this process's own site. The book is available even while the site is paused.
+ *
+ * @throws Problem if the book may lack payments from before the process started, if the chain has forked, or if the
+ *   process lacks the key with which to sign receipts.
+ */
+function requireOwnBook(service: Service): Book {
+  const { book, hasStarted } = service.site;
+  const { status } = service;
+  const isBookTrustworthy = book !== undefined && hasStarted && status.status !== 'forked';
+  if (isBookTrustworthy && service.hasKey(book.state.key)) return book;
+
+  if (status.status === 'serving') throw new Error('a serving site has a book');
+  throw new Problem(status.status, status.reason);
+}
+
+/**
+ * Returns the given time, or throws a problem that explains why there is none.
+ *
+ * @param time The site's time, which is null if the clocks of this process and of its witnesses do not agree.
+ */
+function requireTime({ status }: Service, time: number | null): number {
+  if (time !== null) return time;
+  if (status.status !== 'serving') throw new Problem(status.status, status.reason);
+  throw new Problem('wrong-clock', 'The clocks have only just come to agree. Repeat the request.');
+}
+
+/** A transfer's id begins with the name of the only site that may decide the transfer. */
+function requireIdOfThisSite({ site }: Service, id: string): void {
+  if (parseDecidingSite(id) !== site.name)
+    throw new Problem('bad-request', `${id}: ${site.name} decides only ids with its name.`);
+}
+
+/** Lists the books of all sites, as far as this process has read their chains. */
+function listBooks(site: Site): readonly Book[] {
+  return [...site.books.values()];
+}
+
+function hasAccount(site: Site, accountName: string): boolean {
+  return listBooks(site).some((book) => book.shares.has(accountName));
+}
+
+function toProblem(error: unknown): Problem {
+  if (error instanceof Problem) return error;
+  if (error instanceof z.ZodError) {
+    return new Problem('bad-request', z.prettifyError(error).slice(0, MAX_PROBLEM_DETAIL_LENGTH));
+  }
+
+  // Express sets a 4xx `status` on errors that the request has caused, such as malformed JSON.
+  const isClientError = error instanceof Error && 'status' in error && Number(error.status) < 500;
+  if (isClientError) return new Problem('bad-request', error.message);
+
+  return new Problem('internal', 'The outcome is unknown. Repeat the request.');
+}

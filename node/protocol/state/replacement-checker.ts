@@ -1,0 +1,178 @@
+/**
+ * Decides, for the replica (replica.ts) and for the synchronisation with other members, whether there is proof that a
+ * record was replaced. A member's unsigned claim is never a reason to refuse or drop a value (ADR 36). Only two kinds
+ * of signed record count as proof:
+ *
+ * - A live record, which is a record that nothing has replaced yet.
+ * - A collected tombstone, which is the record of a delete that was garbage-collected from the replicated state but is
+ *   still kept (collected-tombstones.ts).
+ *
+ * A record is identified by its dot (its author and sequence number), and its context lists the dots that it claims to
+ * replace. A tombstone *hides* a live value if the key would have that value without the tombstone.
+ */
+import type { RecordId } from '../ids.ts';
+import { MAX_TOMBSTONE_CONTEXT_RANGES } from './options.ts';
+import type { LiveRecords } from './live-records.ts';
+import { hidesValue, isCovered, claimsToReplace } from './merge.ts';
+import type { SignedRecord } from './record.ts';
+import type { VersionVector } from './version-vector.ts';
+
+/** Checks whether records were replaced, and makes collected tombstones live again when a member needs them. */
+export class ReplacementChecker {
+  readonly #live: LiveRecords;
+  readonly #seenDots: Pick<VersionVector, 'add' | 'has'>;
+  readonly #revivedTombstones: SignedRecord[] = [];
+
+  /** @param seenDots The dots of all records that this node has ever merged. */
+  constructor(live: LiveRecords, seenDots: Pick<VersionVector, 'add' | 'has'>) {
+    this.#live = live;
+    this.#seenDots = seenDots;
+  }
+
+  /**
+   * Returns whether a received record, which is not live on this node, was replaced. This method handles the cases that
+   * `mergeKey` cannot detect from the key's live records alone.
+   *
+   * The check can make a collected tombstone live again (see `drainRevived`), in two cases:
+   *
+   * - The tombstone replaces the record, so the record's sender needs the tombstone.
+   * - The record is that very tombstone, and it hides a live value, so it was collected too early.
+   *
+   * @param hasDuplicateDot Whether another live record has the same dot. If so, having seen the dot does not mean that
+   *   this node has seen this record.
+   */
+  checkIfReplaced(record: SignedRecord, hasDuplicateDot: boolean): boolean {
+    const { collectedTombstones, records } = this.#live;
+    const wasSeenBefore = !hasDuplicateDot && this.#seenDots.has(record.dot);
+    if (!wasSeenBefore && collectedTombstones.count === 0) return false;
+
+    // For a record that was seen before, a claim to replace it suffices even without a greater timestamp, because the
+    // record may date from a time when the clocks were wrong.
+    if (wasSeenBefore && isSuperseded(record, records.getLiveRecordsOrStubs(record.key))) return true;
+
+    const tombstone = this.#findCollectedProof(record, wasSeenBefore);
+    if (tombstone === undefined) {
+      // The proof may have existed and been forgotten since.
+      return wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
+    }
+
+    const isTombstoneItself = tombstone.id === record.id;
+    if (isTombstoneItself && !this.#hidesLiveValue(record)) return true;
+
+    this.#restoreTombstone(tombstone);
+    this.#revivedTombstones.push(tombstone);
+    return true;
+  }
+
+  /** Finds a collected tombstone that replaces the record, or that is the record itself. */
+  #findCollectedProof(record: SignedRecord, wasSeenBefore: boolean): SignedRecord | undefined {
+    return this.#live.collectedTombstones.getByKey(record.key).find((tombstone) => {
+      if (tombstone.id === record.id || isCovered(record, tombstone)) return true;
+      return wasSeenBefore && claimsToReplace(tombstone, record);
+    });
+  }
+
+  /** Returns whether this node has forgotten a collected tombstone that is at least as new as the record. */
+  #predatesForgottenTombstone(record: SignedRecord): boolean {
+    const { newestForgottenWallMs } = this.#live.collectedTombstones;
+    return newestForgottenWallMs > 0 && record.stamp.wallMs <= newestForgottenWallMs;
+  }
+
+  /**
+   * Makes the record live again if it is a collected tombstone that no live record replaces.
+   *
+   * @returns Whether the record was made live.
+   */
+  revive({ id, key }: SignedRecord): boolean {
+    const tombstone = this.#live.collectedTombstones.getByKey(key).find((candidate) => candidate.id === id);
+    if (tombstone === undefined || this.#isCoveredByLiveRecord(tombstone)) return false;
+
+    this.#restoreTombstone(tombstone);
+    return true;
+  }
+
+  /**
+   * Handles a received record that does not become live because it was already replaced ("covered"), and returns that
+   * outcome.
+   *
+   * A tombstone that a live record replaces must still delete the values that it names. A malicious member could sign a
+   * record that names the tombstone but not the deleted value. The value would then stay on this node, although the
+   * members that have collected the tombstone refuse it.
+   */
+  handleCoveredRecord(record: SignedRecord): 'covered' {
+    const isTombstone = record.value === null;
+    if (isTombstone && this.#isCoveredByLiveRecord(record)) return this.#live.removeRecordsReplacedBy(record);
+    return 'covered';
+  }
+
+  /** Returns the tombstones that `checkIfReplaced` has made live again since the last call. */
+  drainRevived(): readonly SignedRecord[] {
+    // Returning the empty list itself avoids an allocation in the usual case.
+    if (this.#revivedTombstones.length === 0) return this.#revivedTombstones;
+    return this.#revivedTombstones.splice(0);
+  }
+
+  /**
+   * Handles a member's claim that this live record was replaced.
+   *
+   * A tombstone that hides no value is collected without proof. That is safe, because a collected tombstone is still
+   * kept. Any other record is dropped only if a live record supersedes it.
+   *
+   * @returns Whether the record is no longer live.
+   */
+  handleReplacementClaim(id: RecordId): boolean {
+    const { records } = this.#live;
+    const record = records.findRecord(id);
+    if (record === null) return true;
+
+    const isCollectable = record.value === null && !this.#hidesLiveValue(record);
+    const canDrop = isCollectable || isSuperseded(record, records.getLiveRecordsOrStubs(record.key));
+    // mutation point: drop-replaced
+    if (canDrop) this.#live.pruneReplaced(record);
+    return canDrop;
+  }
+
+  /**
+   * Lists the records that a local write of the key replaces. These are the key's live records, and its collected
+   * tombstones except for those whose context is too long to be copied into the new record.
+   */
+  listRecordsToReplace(key: string, liveRecords: readonly SignedRecord[]): readonly SignedRecord[] {
+    const tombstones = this.#live.collectedTombstones.getByKey(key);
+    if (tombstones.length === 0) return liveRecords;
+
+    const tombstonesToReplace = tombstones.filter(
+      ({ context }) => context.length <= MAX_TOMBSTONE_CONTEXT_RANGES,
+    );
+    return [...liveRecords, ...tombstonesToReplace];
+  }
+
+  #isCoveredByLiveRecord(record: SignedRecord): boolean {
+    const liveRecords = this.#live.records.getLiveRecordsOrStubs(record.key);
+    return liveRecords.some((liveRecord) => isCovered(record, liveRecord));
+  }
+
+  #restoreTombstone(tombstone: SignedRecord): void {
+    this.#live.restoreTombstone(tombstone);
+    // The tombstone's dot may have been forgotten while the tombstone was not live (dead-ranges.ts).
+    this.#seenDots.add(tombstone.dot);
+  }
+
+  #hidesLiveValue(record: SignedRecord): boolean {
+    return record.value === null && hidesValue(record, this.#live.records.getLiveRecordsOrStubs(record.key));
+  }
+}
+
+/**
+ * Returns whether one of the live records replaces this record, even if it lacks a greater timestamp.
+ *
+ * A successor without a greater timestamp must also claim to replace every live record that this record claims to
+ * replace, as an honest author's record always does. Otherwise a malicious member could sign records that exclude each
+ * other in a cycle, and members that hold different ones of these records would never agree.
+ */
+function isSuperseded(record: SignedRecord, liveRecords: readonly SignedRecord[]): boolean {
+  return liveRecords.some((successor) => {
+    if (isCovered(record, successor)) return true;
+    if (!claimsToReplace(successor, record)) return false;
+    return liveRecords.every((other) => !claimsToReplace(record, other) || claimsToReplace(successor, other));
+  });
+}
