@@ -40,9 +40,15 @@ export class ArchiveImporter {
     try {
       const [nextEntry] = readArchivedContinuation(signer, this.#archiveDirectory, getNextPosition(state));
       if (nextEntry === undefined) return null;
-      return `the archive goes on after entry ${state.head.sequence}; wait until GET /sites shows its last entry`;
+      return (
+        `the archive has entries after entry ${state.head.sequence}, which the recovery would discard. ` +
+        'Wait until GET /sites shows the last archived entry, and then retry'
+      );
     } catch (error) {
-      return `the archive may have later entries, but ${String(error)}; restore that file or move it away`;
+      return (
+        `the archive may have later entries, but ${String(error)}. ` +
+        'Restore that file or move it out of the archive, and then retry'
+      );
     }
   }
 

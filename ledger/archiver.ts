@@ -162,5 +162,8 @@ export class Archiver {
 }
 
 function createTimeoutError(): Error {
-  return Object.assign(new Error('A write to the archive timed out. Check the disk that holds the archive.'), { code: 'ETIMEDOUT' });
+  return Object.assign(
+    new Error('A write to the archive timed out. Check the disk that holds the archive.'),
+    { code: 'ETIMEDOUT' },
+  );
 }

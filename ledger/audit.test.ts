@@ -64,7 +64,10 @@ it.each<[string, readonly (readonly Operation[])[]]>([
   ['belongs to another site', [[paid('', 1, 'south.1800000030.1')]]],
   ['was accepted after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
   ['matches no open request for money', [[exchange('credit', 'south', 50)]]],
-  ['differs in account or amount from what the receiving site credited', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
+  [
+    'differs in account or amount from what the receiving site credited',
+    [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]],
+  ],
   ['is not a validly signed entry', [[issue('north')]]],
   ['the next order must have the number 2', [[issue('operator')], [issue('operator')]]],
 ])('says that an entry %s', (violation, entries) => {
@@ -74,7 +77,9 @@ it.each<[string, readonly (readonly Operation[])[]]>([
 });
 
 it('never accepts a credit without its grant, and asks for a newer export if that may have it', () => {
-  expect(audited(NORTH).violations).toEqual(['grant 1 of south to north was credited, but the sending site has no record of sending the money']);
+  expect(audited(NORTH).violations).toEqual([
+    'grant 1 of south to north was credited, but the sending site has no record of sending the money',
+  ]);
   expect(audited(NORTH, { time: TIME })).toMatchObject({ violations: [], outdated: ['south'] });
   expect(audited([...NORTH, ...SOUTH], { time: TIME }).outdated).toEqual([]);
 });

@@ -119,7 +119,10 @@ class GrantMatcher {
 
     this.#unmatched.delete(grantName);
     const isMatch = counterpart.account === exchange.account && counterpart.amount === exchange.amount;
-    if (!isMatch) this.#violations.push(`${grantName} differs in account or amount from what the receiving site credited`);
+    if (!isMatch)
+      this.#violations.push(
+        `${grantName} differs in account or amount from what the receiving site credited`,
+      );
   }
 
   /**
@@ -136,7 +139,10 @@ class GrantMatcher {
       const giverHeads = heads.filter(({ site }) => site === givingSite);
       const mayPredateGrant = (head: ChainHead): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
       if (giverHeads.length > 0 && giverHeads.every(mayPredateGrant)) outdatedSites.add(givingSite);
-      else this.#violations.push(`${grantName} was credited, but the sending site has no record of sending the money`);
+      else
+        this.#violations.push(
+          `${grantName} was credited, but the sending site has no record of sending the money`,
+        );
     }
     return [...outdatedSites];
   }
@@ -157,7 +163,8 @@ function replayChain(
 ): string | null {
   const { site } = book.state;
   const heads = sources.heads.filter((head) => head.site === site);
-  if (heads.length === 0) return 'no export of this site was given, so entries may be missing. Add the output of its GET /export';
+  if (heads.length === 0)
+    return 'no export of this site was given, so entries may be missing. Add the output of its GET /export';
 
   // Both heads and receipts are signed statements that the chain has an entry with a given sequence number and hash.
   const receipts = sources.receipts.filter((receipt) => receipt.site === site);
@@ -170,7 +177,11 @@ function replayChain(
     if (line.trim() === '') continue;
 
     const entry = signer.verifyEntry(tryParseJson(line), site);
-    if (entry === null) return `a line after entry ${expectedSequence - 1} is not a validly signed entry. ` + 'The export or archive is damaged or was modified';
+    if (entry === null)
+      return (
+        `a line after entry ${expectedSequence - 1} is not a validly signed entry. ` +
+        'The export or archive is damaged or was modified'
+      );
     if (branchFilter.isAbandoned(entry)) continue;
 
     const { sequence, hash } = entry;
@@ -192,5 +203,8 @@ function replayChain(
   const lastReplayedSequence = book.state.head.sequence;
   const lastAttestedSequence = Math.max(...attestedEntries.map(({ sequence }) => sequence));
   if (lastReplayedSequence >= lastAttestedSequence) return null;
-  return `the exported data ends at entry ${lastReplayedSequence}, but the site has signed for entry ` + `${lastAttestedSequence}. Repeat the audit with a new export and all archives`;
+  return (
+    `the exported data ends at entry ${lastReplayedSequence}, but the site has signed for entry ` +
+    `${lastAttestedSequence}. Repeat the audit with a new export and all archives`
+  );
 }

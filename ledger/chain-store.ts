@@ -118,7 +118,10 @@ export class ChainStore {
     const isOwnWrite = write !== null && writtenVersion === version;
     if (isOwnWrite && author !== witness) {
       this.#nodes.forgetUrl(witness);
-      throw new LatticeError(`The URL of the witness ${witness} leads to ${author} now.`, 0);
+      throw new LatticeError(
+        `The URL of the witness ${witness} now leads to a different node, ${author}. Check --nodes.`,
+        0,
+      );
     }
 
     // A register counts only if it was written in the witness's current incarnation, that is, since its last data loss.

@@ -34,12 +34,16 @@ export class ConfigDirectory {
     const content = Object(tryParseJson(readFileSync(file, 'utf8'))) as Record<string, unknown>;
     const { signature, ...genesisFields } = content;
     const { data: genesis, error } = Genesis.safeParse(genesisFields);
-    if (error !== undefined) throw new Error(`${file} is no genesis: ${z.prettifyError(error)}`);
+    if (error !== undefined)
+      throw new Error(`${file} is not a valid ledger configuration: ${z.prettifyError(error)}`);
 
     // The signed text is empty, because every signature already covers the hash of the genesis.
     const signer = new LedgerSigner(genesis);
     if (!signer.isSignatureValid('genesis', '', String(signature), genesis.operator_key)) {
-      throw new Error(`${file} has been edited. Put the original back; orders open accounts and add sites.`);
+      throw new Error(
+        `${file} has been edited, so its signature is invalid. Restore the original file. ` +
+          'To change the ledger, use the commands `open-accounts` and `add-site`.',
+      );
     }
     return signer;
   }
@@ -47,7 +51,9 @@ export class ConfigDirectory {
   readToken(): string {
     const token = readFileSync(join(this.path, 'token'), 'utf8').trim();
     if (token.length < MIN_TOKEN_LENGTH)
-      throw new Error(`the token must have at least ${MIN_TOKEN_LENGTH} characters`);
+      throw new Error(
+        `The API token in ${join(this.path, 'token')} must have at least ${MIN_TOKEN_LENGTH} characters.`,
+      );
     return token;
   }
 

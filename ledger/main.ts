@@ -87,8 +87,14 @@ const SitesResponse = z.object({
 const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
 
 // Several commands share these flags. Each constant holds a flag and its help text.
-const TOKEN_FILE_FLAG = ['--lattice-token-file <file>', 'the file that contains the API token for the nodes'] as const;
-const WITNESSES_FLAG = ['--witnesses <nodes...>', 'all nodes that vote on the payments of the site, each as a URL or peer id'] as const;
+const TOKEN_FILE_FLAG = [
+  '--lattice-token-file <file>',
+  'the file that contains the API token for the nodes',
+] as const;
+const WITNESSES_FLAG = [
+  '--witnesses <nodes...>',
+  'all nodes that vote on the payments of the site, each as a URL or peer id',
+] as const;
 const KEY_FLAG = ['--key <public key>', 'the public key that keygen printed'] as const;
 const SOURCES_ARGUMENT = [
   '<sources...>',
@@ -99,7 +105,8 @@ program
   .name('npm run ledger --')
   .addHelpText(
     'afterAll',
-    '\nExit codes:\n  0  success\n  1  the audit found a violation, or a receipt is invalid\n' + '  2  wrong usage, an error, or an audit that needs a newer export',
+    '\nExit codes:\n  0  success\n  1  the audit found a violation, or a receipt is invalid\n' +
+      '  2  wrong usage, an error, or an audit that needs a newer export',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.usage));
 
@@ -108,9 +115,20 @@ addCommand(
   'creates a ledger, with a directory for each site and for the operator; leaves an existing ledger unchanged',
   'the directory in which to create these directories',
 )
-  .requiredOption('--sites <sites...>', 'NAME=NODE,NODE,NODE: a site and its witnesses (the nodes that vote on its payments), each as a URL or peer id')
-  .option('--accounts <accounts...>', 'NAME=CENTAVOS: an account and its opening balance, which is divided equally among the sites', [])
-  .option('--checkpoint-every <operations>', 'the number of operations between checkpoints; each entry counts as 20 additional operations', '20000')
+  .requiredOption(
+    '--sites <sites...>',
+    'NAME=NODE,NODE,NODE: a site and its witnesses (the nodes that vote on its payments), each as a URL or peer id',
+  )
+  .option(
+    '--accounts <accounts...>',
+    'NAME=CENTAVOS: an account and its opening balance, which is divided equally among the sites',
+    [],
+  )
+  .option(
+    '--checkpoint-every <operations>',
+    'the number of operations between checkpoints; each entry counts as 20 additional operations',
+    '20000',
+  )
   .option(...TOKEN_FILE_FLAG)
   .action(createLedger);
 
@@ -123,9 +141,11 @@ addCommand('serve', 'runs one process of a site', "the site's directory")
   .option('--port <port>', 'the port to listen on; 0 picks a free port', '8100')
   .action(serve);
 
-addCommand('keygen', 'creates a private key in --dir, and prints its public key', "the site's directory").action(
-  generateSiteKey,
-);
+addCommand(
+  'keygen',
+  'creates a private key in --dir, and prints its public key',
+  "the site's directory",
+).action(generateSiteKey);
 
 addOrderCommand('open-accounts', 'opens empty accounts')
   .argument('<names...>')
@@ -139,7 +159,10 @@ addOrderCommand('issue', "adds new money to this site's share of an account")
     sendOrder(options, () => ({ type: 'issue', account, amount: Number(amount) })),
   );
 
-addOrderCommand('add-site', 'adds a site without money; --at must be a process of the first site in genesis.json')
+addOrderCommand(
+  'add-site',
+  'adds a site without money; --at must be a process of the first site in genesis.json',
+)
   .argument('<name>')
   .requiredOption(...KEY_FLAG)
   .requiredOption(...WITNESSES_FLAG)
@@ -158,7 +181,10 @@ addOrderCommand('configure', 'replaces the key or the witnesses of the site')
     sendOrder(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
   );
 
-addOrderCommand('recover', 'continues a lost site on new witness nodes; first shut down its old processes permanently')
+addOrderCommand(
+  'recover',
+  'continues a lost site on new witness nodes; first shut down its old processes permanently',
+)
   .requiredOption('--after <hash>', 'the hash of the last entry to keep, as shown by GET /sites')
   .requiredOption(...KEY_FLAG)
   .requiredOption(...WITNESSES_FLAG)
@@ -178,7 +204,8 @@ addCommand('audit', 'replays and verifies the exported entries of all sites, and
 
 addCommand(
   'find',
-  'audits the ledger, and prints the outcomes of transfers as JSON lines; ' + '`none` means that the transfer will never settle, and `unknown` that it may still settle',
+  'audits the ledger, and prints the outcomes of transfers as JSON lines; ' +
+    '`none` means that the transfer will never settle, and `unknown` that it may still settle',
 )
   .argument(...SOURCES_ARGUMENT)
   .option('--ids <ids...>', 'the ids of the transfers to look up (default: all transfers)')
@@ -187,14 +214,21 @@ addCommand(
 await program.parseAsync().catch(exitWithError);
 
 /** Adds a command with the flag `--dir`, which every command needs. */
-function addCommand(name: string, description: string, directoryHelp = 'the directory that contains genesis.json'): Command {
+function addCommand(
+  name: string,
+  description: string,
+  directoryHelp = 'the directory that contains genesis.json',
+): Command {
   return program.command(name).description(description).requiredOption('--dir <directory>', directoryHelp);
 }
 
 function addOrderCommand(name: string, description: string): Command {
   return addCommand(name, `sends an operator's order that ${description}`, "the operator's directory")
     .requiredOption('--at <url>', 'the URL of a process of the site')
-    .option('--number <number>', 'the number of an order to retry because its outcome is unknown (default: the next unused number)');
+    .option(
+      '--number <number>',
+      'the number of an order to retry because its outcome is unknown (default: the next unused number)',
+    );
 }
 
 function exitWithError(error: unknown): never {
@@ -247,7 +281,9 @@ async function prepareSite(argument: string, options: CommonOptions) {
   const name = match?.[1];
   const nodeList = match?.[2] ?? '';
   if (name === undefined || name === OPERATOR_DIRECTORY_NAME)
-    throw new Error(`Invalid --sites value "${argument}". Use NAME=NODE,NODE,NODE, with a NAME other than "operator".`);
+    throw new Error(
+      `Invalid --sites value "${argument}". Use NAME=NODE,NODE,NODE, with a NAME other than "operator".`,
+    );
 
   const privateKey = generatePrivateKey();
   const witnessFields = await identifyWitnesses(nodeList.split(','), options, MAX_NODE_ATTEMPTS);
@@ -258,7 +294,8 @@ async function prepareSite(argument: string, options: CommonOptions) {
 function parseAccount(argument: string, siteCount: number) {
   const match = /^(.*)=(\d+)$/.exec(argument);
   const name = match?.[1];
-  if (name === undefined) throw new Error(`Invalid --accounts value "${argument}". Use NAME=CENTAVOS, such as ana=100000.`);
+  if (name === undefined)
+    throw new Error(`Invalid --accounts value "${argument}". Use NAME=CENTAVOS, such as ana=100000.`);
 
   const balance = Number(match?.[2]);
   const baseShare = Math.floor(balance / siteCount);
@@ -314,13 +351,18 @@ async function sendOrder(
   const directory = new ConfigDirectory(options.dir);
   const signer = directory.loadSigner();
   const operatorKey = directory.findPrivateKey(signer.genesis.operator_key);
-  if (operatorKey === undefined) throw new Error(`${options.dir} does not contain the operator's private key. ` + 'Set --dir to the directory "operator" that `init` created.');
+  if (operatorKey === undefined)
+    throw new Error(
+      `${options.dir} does not contain the operator's private key. ` +
+        'Set --dir to the directory "operator" that `init` created.',
+    );
   const token = directory.readToken();
 
   const sitesBody = await sendRequest(options.at, token, '/sites');
   const sitesResponse = SitesResponse.safeParse(sitesBody).data;
   const site = sitesResponse?.sites.find(({ name }) => name === sitesResponse.site);
-  if (site === undefined) throw new Error(`No ledger site responds at ${options.at}. Check --at, and that the process is running.`);
+  if (site === undefined)
+    throw new Error(`No ledger site responds at ${options.at}. Check --at, and that the process is running.`);
 
   const maxAttempts = 1;
   const witnessFields = options.witnesses
@@ -332,7 +374,10 @@ async function sendOrder(
 
   const { outcome } = await sendRequest(options.at, token, '/orders?wait_ms=30000', signedOrder);
   if (outcome !== 'done')
-    throw new Error(`The site did not confirm the order, but may still carry it out. ` + `Repeat the command with --number ${orderNumber}, which cannot apply the order twice.`);
+    throw new Error(
+      `The site did not confirm the order, but may still carry it out. ` +
+        `Repeat the command with --number ${orderNumber}, which cannot apply the order twice.`,
+    );
   console.log(`${site.name} has carried out order ${orderNumber}`);
 }
 
@@ -364,7 +409,9 @@ function printReceipts(file: string, { dir }: CommonOptions): void {
     console.log(`valid: ${id} ${result}`);
     console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
   }
-  console.log(`ledger ${signer.genesisHash}; compare this hash with the hash that the operator has published`);
+  console.log(
+    `ledger ${signer.genesisHash}; compare this hash with the hash that the operator has published`,
+  );
 }
 
 function printAudit(sources: readonly string[], options: CommonOptions & { receipts: string[] }): void {
@@ -377,7 +424,10 @@ function printAudit(sources: readonly string[], options: CommonOptions & { recei
     for (const { name, balance } of result.accounts) console.log(`${name} ${balance}`);
   }
   for (const site of result.outdated)
-    console.log(`${site}'s export may be too old: it lacks money that another site has received from ${site}. ` + 'Export the site again (GET /export), and repeat the audit.');
+    console.log(
+      `${site}'s export may be too old: it lacks money that another site has received from ${site}. ` +
+        'Export the site again (GET /export), and repeat the audit.',
+    );
   if (result.abandoned > 0) {
     console.log(`a recovery has abandoned ${result.abandoned} archived entries; their payments do not count`);
   }
@@ -476,7 +526,10 @@ function readExport(file: string, signer: LedgerSigner) {
   const [firstLine = '', ...entryLines] = readFileOrStdin(file).split('\n');
   const head = signer.verifyHead(tryParseJson(firstLine));
   if (head === null)
-    throw new Error(`${file} is not an export of this ledger: its first line has no valid signature. ` + 'Pass the unmodified output of GET /export, and check that --dir belongs to the same ledger.');
+    throw new Error(
+      `${file} is not an export of this ledger: its first line has no valid signature. ` +
+        'Pass the unmodified output of GET /export, and check that --dir belongs to the same ledger.',
+    );
 
   return { head, entryLines };
 }
@@ -498,7 +551,8 @@ function readReceiptsOrExit(file: string, signer: LedgerSigner): readonly Proven
   if (validReceipts.length > 0 && validReceipts.length === results.length) return validReceipts;
 
   console.log(
-    `invalid: ${file} has a receipt that is missing, is not signed by the transfer's site, or contradicts ` + `the fields next to it. Do not accept the file as proof of payment in ledger ${signer.genesisHash}.`,
+    `invalid: ${file} has a receipt that is missing, is not signed by the transfer's site, or contradicts ` +
+      `the fields next to it. Do not accept the file as proof of payment in ledger ${signer.genesisHash}.`,
   );
   process.exit(EXIT_CODES.violation);
 }

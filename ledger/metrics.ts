@@ -20,23 +20,39 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
   });
 
   const transferCounter = new Counter(
-    about('transfers_total', 'Transfers in the entries that this process has applied, by outcome.', 'outcome'),
+    about(
+      'transfers_total',
+      'Transfers in the entries that this process has applied, by outcome.',
+      'outcome',
+    ),
   );
   const repairCounter = new Counter(
     about('repairs_total', 'Missing or overwritten values that this process has written to the nodes again.'),
   );
   const ballotCounter = new Counter(about('ballots_total', 'Paxos ballots that this process has started.'));
-  const servingGauge = new Gauge(about('serving', '1 while the status of this process is serving, otherwise 0.'));
+  const servingGauge = new Gauge(
+    about('serving', '1 while the status of this process is serving, otherwise 0.'),
+  );
   const reachableWitnessesGauge = new Gauge(
     about('witnesses_reachable', 'Witness nodes that responded to the last request from this process.'),
   );
   const lostRegistersGauge = new Gauge(
-    about('registers_lost', 'Witness nodes that have lost data, and cannot vote until their votes are restored.'),
+    about(
+      'registers_lost',
+      'Witness nodes that have lost data, and cannot vote until their votes are restored.',
+    ),
   );
-  const waitingTransfersGauge = new Gauge(about('transfers_waiting', 'Submitted transfers that have no outcome yet.'));
-  const sequenceGauge = new Gauge(about('sequence', 'Sequence number of the last entry that this process has of each site.', 'site'));
+  const waitingTransfersGauge = new Gauge(
+    about('transfers_waiting', 'Submitted transfers that have no outcome yet.'),
+  );
+  const sequenceGauge = new Gauge(
+    about('sequence', 'Sequence number of the last entry that this process has of each site.', 'site'),
+  );
   const archiveFailingGauge = new Gauge(
-    about('archive_failing', '1 from a failed write to the archive until the archive has caught up, otherwise 0.'),
+    about(
+      'archive_failing',
+      '1 from a failed write to the archive until the archive has caught up, otherwise 0.',
+    ),
   );
 
   events.on('repaired', () => repairCounter.inc());

@@ -101,7 +101,8 @@ export class NodeClients {
       return client;
     });
     const client = await Promise.any(lookups).catch(() => null);
-    if (client === null) throw new LatticeError(`The witness ${peerId} answers at none of the URLs.`, 0);
+    if (client === null)
+      throw new LatticeError(`The witness ${peerId} does not respond at any URL in --nodes.`, 0);
 
     this.#clientsByPeerId.set(peerId, client);
     return client;
@@ -115,7 +116,8 @@ export class NodeClients {
 
     const isOtherNode = responderId !== peerId;
     if (isOtherNode) this.forgetUrl(peerId);
-    if (isOtherNode || clock === null) throw new LatticeError(`The witness ${peerId} reports no time.`, 0);
+    if (isOtherNode || clock === null)
+      throw new LatticeError(`The witness ${peerId} did not report its time.`, 0);
 
     return { ...clock, requestedAt };
   }
@@ -232,7 +234,12 @@ export async function fetchIdentity(
   // `Object` turns a missing body into an empty object.
   const json: unknown = await response?.json().catch(() => null);
   const body = Object(json) as Record<string, string | undefined>;
-  const { peer_id: peerId, incarnation, time, detail = 'No node answers.' } = body;
+  const {
+    peer_id: peerId,
+    incarnation,
+    time,
+    detail = 'No node responds. Check the URL, and that the node is running.',
+  } = body;
   if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
 
   const dateHeader = response?.headers.get('Date') ?? '';

@@ -101,7 +101,11 @@ export function createLedgerServer(
     const authorizationHash = hash('sha256', request.headers.authorization ?? '', 'buffer');
     if (!timingSafeEqual(authorizationHash, expectedAuthorizationHash)) {
       response.set('WWW-Authenticate', 'Bearer');
-      throw new Problem('unauthorized', 'Send the token of the ledger.');
+      throw new Problem(
+        'unauthorized',
+        'The API token is missing or wrong. Send the header "Authorization: Bearer TOKEN", ' +
+          'where TOKEN is the content of the file "token" in the directory of the site.',
+      );
     }
 
     unauthenticatedSockets.delete(request.socket);
@@ -111,7 +115,10 @@ export function createLedgerServer(
   addAuthenticatedRoutes(app, service);
 
   app.use(() => {
-    throw new Problem('not-found', 'There is no such call. ledger/README.md lists them.');
+    throw new Problem(
+      'not-found',
+      'This endpoint does not exist. See ledger/README.md for the list of endpoints.',
+    );
   });
 
   app.use((error: unknown, _request: Request, response: Response, _next: NextFunction) => {
@@ -167,7 +174,11 @@ function addAuthenticatedRoutes(app: Express, service: Service): void {
 
     const result = createTransferResult(service, requireOwnBook(service), { id });
     if (result.outcome === 'pending') {
-      throw new Problem('not-found', 'This process knows no outcome of this id. Submit it to get one.');
+      throw new Problem(
+        'not-found',
+        'This process knows no outcome for this transfer id yet, but the transfer may still settle. ' +
+          'Send the transfer to POST /transfers with the same id to get its outcome.',
+      );
     }
     throwIfErrorResult(result);
     response.json(result);
@@ -185,7 +196,8 @@ function addAuthenticatedRoutes(app: Express, service: Service): void {
   app.get('/accounts/:name', (request, response) => {
     const { name } = request.params;
     requireOwnBook(service);
-    if (!hasAccount(site, name)) throw new Problem('not-found', 'There is no such account.');
+    if (!hasAccount(site, name))
+      throw new Problem('not-found', 'The account does not exist. GET /accounts lists all accounts.');
 
     const books = listBooks(site);
     const [account] = computeAccounts(books, [name]);
@@ -241,7 +253,10 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
   });
   const validTransfers = transfers.filter((_, i) => validationErrors[i] === null);
   if (site.pendingTransferCount + validTransfers.length > MAX_PENDING_TRANSFERS)
-    throw new Problem('busy', 'Too many transfers are waiting.');
+    throw new Problem(
+      'busy',
+      'Too many transfers are waiting for an outcome. Retry later with the same ids.',
+    );
 
   // This function is called after each new entry. The counter keeps it from checking decided transfers again.
   let decidedCount = 0;
@@ -265,14 +280,22 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
 
 /** Returns why the site cannot accept this new transfer, or null if the transfer is valid. */
 function findValidationError(site: Site, { id, from, to }: Transfer, nowMs: number): string | null {
-  if (parseDecidingSite(id) !== site.name) return `${id}: ${site.name} decides only ids with its name.`;
+  if (parseDecidingSite(id) !== site.name)
+    return (
+      `${id}: ${site.name} handles only transfer ids that begin with its own name. ` +
+      'Send the request to the site that the id names.'
+    );
   if (parseDeadlineMs(id) > nowMs + MAX_DEADLINE_AHEAD_MS) {
-    return `${id}: the deadline is more than ${MAX_DEADLINE_AHEAD_MS / 1_000} s ahead.`;
+    return (
+      `${id}: the deadline is more than ${MAX_DEADLINE_AHEAD_MS / 1_000} s in the future. ` +
+      'Use an id with an earlier deadline, in Unix seconds.'
+    );
   }
 
   const unknownAccount = [from, to].find((account) => !hasAccount(site, account));
-  if (unknownAccount !== undefined) return `${id}: there is no account ${unknownAccount}.`;
-  if (from === to) return `${id}: from and to are the same account.`;
+  if (unknownAccount !== undefined)
+    return `${id}: the account ${unknownAccount} does not exist. GET /accounts lists all accounts.`;
+  if (from === to) return `${id}: "from" and "to" are the same account. Name two different accounts.`;
   return null;
 }
 
@@ -310,11 +333,16 @@ function createTransferResult(service: Service, book: Book, requested: Transfer 
 function throwIfErrorResult(result: TransferResult | undefined): void {
   if (result?.outcome === 'invalid') throw new Problem('bad-request', result.detail);
   if (result?.outcome === 'id-reused')
-    throw new Problem('id-reused', `${result.id} is the id of another transfer.`);
+    throw new Problem(
+      'id-reused',
+      `${result.id} is already the id of a transfer with other accounts or another amount. ` +
+        'Use a new id for a new transfer.',
+    );
   if (result?.outcome === 'archived') {
     throw new Problem(
       'archived',
-      `${result.id} cannot settle any more. \`ledger find\` tells whether it has.`,
+      `${result.id} is too old for the site to remember, and can no longer settle. To see whether the ` +
+        'transfer settled earlier, run `npm run ledger -- find` on the exports and archives.',
     );
   }
 }
@@ -329,7 +357,11 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
   const { site, signer } = service;
   const { order, signature } = signedOrder;
   if (!signer.isSignedByOperator(signedOrder))
-    throw new Problem('unauthorized', "The order lacks the operator's signature.");
+    throw new Problem(
+      'unauthorized',
+      "The order is not signed with the key of this ledger's operator. " +
+        "Send the order with `npm run ledger`, and set --dir to the operator's directory.",
+    );
 
   // A site carries out its orders in the sequence of their numbers.
   const getCompletedOrderCount = (): number => site.book?.state.orders ?? 0;
@@ -344,17 +376,30 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
 
   if (order.type === 'configure' || order.type === 'recover') {
     const { witnesses, public_key: newPublicKey } = order;
-    if (!service.hasKey(newPublicKey)) refuseOrder(order, 'this process has no file with the new key');
+    if (!service.hasKey(newPublicKey))
+      refuseOrder(
+        order,
+        'this process has no key file for the new key. Copy the file that `keygen` created into its --dir',
+      );
 
     const reachableCount = witnesses.length - (await service.countUnreachableWitnesses(witnesses));
     if (reachableCount < getQuorumSize(witnesses.length)) {
-      refuseOrder(order, 'this process reaches too few of the witnesses; see its --nodes');
+      refuseOrder(
+        order,
+        'this process cannot reach a majority of the witness nodes. ' +
+          'Check that they are running, and that `serve --nodes` lists their URLs',
+      );
     }
 
     const currentWitnesses = site.book?.state.witnesses ?? [];
     const newWitnesses = witnesses.filter((witness) => !currentWitnesses.includes(witness));
     const unreachableNewCount = await service.countUnreachableWitnesses(newWitnesses);
-    if (unreachableNewCount > 0) refuseOrder(order, 'a new witness answers at none of its --nodes');
+    if (unreachableNewCount > 0)
+      refuseOrder(
+        order,
+        'a new witness node does not respond at any URL that this process knows. ' +
+          'Check --witnesses, and that the node is running and listed in `serve --nodes`',
+      );
   }
 
   if (order.type === 'recover') {
@@ -362,7 +407,7 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
     if (recoveryProblem !== null) refuseOrder(order, recoveryProblem);
   }
   if (order.type === 'issue' && !hasAccount(site, order.account)) {
-    refuseOrder(order, `there is no account ${order.account}`);
+    refuseOrder(order, `the account ${order.account} does not exist. Create it with \`open-accounts\``);
   }
 
   // A trial draft of the next entry shows whether the ledger's rules allow the order. Without a book,
@@ -374,12 +419,17 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
 
   await service.submit({ type: 'order', order: signedOrder }, waitMs, isNumberUsed);
   if (isThisOrderDone()) return true;
-  if (isNumberUsed()) refuseOrder(order, 'another order has its number, or has followed it');
+  if (isNumberUsed())
+    refuseOrder(
+      order,
+      'its number is already used, either by another order or by this order before a later one. ' +
+        'Check GET /sites and GET /accounts before you send the order with a new number',
+    );
   return false;
 }
 
 function refuseOrder(order: SignedOrder['order'], reason: string): never {
-  throw new Problem('order-refused', `Order ${order.number} was not carried out now: ${reason}.`);
+  throw new Problem('order-refused', `Order ${order.number} was refused: ${reason}.`);
 }
 
 /** Returns the body of `GET /sites`. */
@@ -434,13 +484,20 @@ function requireOwnBook(service: Service): Book {
 function requireTime({ status }: Service, time: number | null): number {
   if (time !== null) return time;
   if (status.status !== 'serving') throw new Problem(status.status, status.reason);
-  throw new Problem('wrong-clock', 'The clocks have only just come to agree. Repeat the request.');
+  throw new Problem(
+    'wrong-clock',
+    'The clocks of this process and its witness nodes disagreed until a moment ago. Retry the request.',
+  );
 }
 
 /** A transfer's id begins with the name of the only site that may decide the transfer. */
 function requireIdOfThisSite({ site }: Service, id: string): void {
   if (parseDecidingSite(id) !== site.name)
-    throw new Problem('bad-request', `${id}: ${site.name} decides only ids with its name.`);
+    throw new Problem(
+      'bad-request',
+      `${id}: ${site.name} handles only transfer ids that begin with its own name. ` +
+        'Send the request to the site that the id names.',
+    );
 }
 
 /** Lists the books of all sites, as far as this process has read their chains. */
@@ -462,5 +519,9 @@ function toProblem(error: unknown): Problem {
   const isClientError = error instanceof Error && 'status' in error && Number(error.status) < 500;
   if (isClientError) return new Problem('bad-request', error.message);
 
-  return new Problem('internal', 'The outcome is unknown. Repeat the request.');
+  return new Problem(
+    'internal',
+    'An internal error occurred, so the outcome is unknown. Retry the same request. ' +
+      'The log of the ledger process has the details.',
+  );
 }

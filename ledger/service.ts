@@ -140,7 +140,10 @@ export class Service {
     const status = this.site.getStatus(now);
     if (status.status === 'serving' || !this.#wasNodeRecentlyFull(now)) return status;
 
-    return { ...status, reason: `${status.reason} A node has run out of space: ${this.#fullNodeRefusal.message}` };
+    return {
+      ...status,
+      reason: `${status.reason} A node has run out of space: ${this.#fullNodeRefusal.message}`,
+    };
   }
 
   /** Describes what is wrong with the archive, or is null if the archive works. Payments continue in both cases. */
@@ -433,7 +436,8 @@ export class Service {
 
   #requirePrivateKey(publicKey: string) {
     const privateKey = this.#dependencies.directory.findPrivateKey(publicKey);
-    if (privateKey === undefined) throw new Error(`No key file in --dir has the private key for the public key ${publicKey}.`);
+    if (privateKey === undefined)
+      throw new Error(`No key file in --dir has the private key for the public key ${publicKey}.`);
     return privateKey;
   }
 

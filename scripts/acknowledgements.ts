@@ -36,17 +36,27 @@ export function verifyAcknowledgements(
   requiredSigner: NodeId | null,
 ): AcknowledgementsVerdict {
   const parsed = SignedWriteResponse.safeParse(json);
-  if (!parsed.success) return { ok: false, reason: 'The input has no signed acknowledgements. Pass the full response to a write with signatures=1.' };
+  if (!parsed.success)
+    return {
+      ok: false,
+      reason:
+        'The input has no signed acknowledgements. Pass the full response to a write with signatures=1.',
+    };
   const response = parsed.data;
 
   const versionsBySigner = new Map<NodeId, Set<string>>();
   for (const { versions, signatures } of response.acknowledgements) {
     const records = versions.map((id) => ({ id: id as RecordId }));
     for (const { peer_id: signer, signature } of signatures) {
-      if (!isNodeId(signer)) return { ok: false, reason: 'The peer_id of a signature is not a valid Ed25519 peer id.' };
+      if (!isNodeId(signer))
+        return { ok: false, reason: 'The peer_id of a signature is not a valid Ed25519 peer id.' };
 
       const isSignatureValid = isValidAcknowledgement(Buffer.from(signature, 'base64'), signer, records);
-      if (!isSignatureValid) return { ok: false, reason: `A signature of node ${signer} is invalid. The response is damaged or forged.` };
+      if (!isSignatureValid)
+        return {
+          ok: false,
+          reason: `A signature of node ${signer} is invalid. The response is damaged or forged.`,
+        };
 
       const signedVersions = versionsBySigner.get(signer) ?? new Set();
       for (const version of versions) signedVersions.add(version);

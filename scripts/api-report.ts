@@ -130,7 +130,11 @@ function findAmbiguousNames(): readonly string[] {
   );
   // A relative import in a report would hide a declaration from the checks below.
   for (const report of reports)
-    assert.doesNotMatch(report, /from '\./, 'An API report imports a declaration by a relative path instead of showing it.');
+    assert.doesNotMatch(
+      report,
+      /from '\./,
+      'An API report imports a declaration by a relative path instead of showing it.',
+    );
 
   const exportedNames = reports.flatMap(listExportedNames);
   console.log(`aethel-chaos exports ${exportedNames.length} names.`);

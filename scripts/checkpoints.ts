@@ -42,7 +42,8 @@ export function verifyCheckpoints(
     const checkpoints = responses.map((response) => parseLogResponse(response, requiredSigner));
     // The origin is the text that identifies the log to which a checkpoint belongs.
     const origins = new Set(checkpoints.map(({ peerId, name }) => formatCheckpointOrigin(peerId, name)));
-    if (origins.size > 1) throw new CodecError(`the files belong to different logs: ${[...origins].join(', ')}`);
+    if (origins.size > 1)
+      throw new CodecError(`the files belong to different logs: ${[...origins].join(', ')}`);
 
     const lines = checkpoints.map(
       ({ peerId, size, root }) => `checkpoint of ${peerId}: ${size} commits, root ${toBase64(root)}`,
@@ -50,7 +51,9 @@ export function verifyCheckpoints(
 
     const fork = findForkedCheckpoint(checkpoints);
     if (fork !== undefined) {
-      lines.push(`contradiction: ${fork.peerId} signed two different root hashes for its first ${fork.size} commits`);
+      lines.push(
+        `contradiction: ${fork.peerId} signed two different root hashes for its first ${fork.size} commits`,
+      );
       return { ok: true, lines, hasContradiction: true };
     }
 
@@ -89,7 +92,8 @@ function parseLogResponse(json: unknown, requiredSigner: NodeId | null): Checkpo
     response.peer_id === checkpoint.peerId &&
     response.verifier_key === expectedKey &&
     response.size === checkpoint.size;
-  if (!matchesCheckpoint) throw new CodecError('the unsigned fields of a response differ from its checkpoint');
+  if (!matchesCheckpoint)
+    throw new CodecError('the unsigned fields of a response differ from its checkpoint');
 
   return { ...response, ...checkpoint };
 }
@@ -115,7 +119,10 @@ function verifyConsistency(checkpoints: readonly CheckpointWithProofs[]): readon
   for (const [index, older] of checkpoints.entries()) {
     const nextSize = checkpoints[index + 1]?.size;
     if (nextSize === undefined || nextSize === older.size) continue;
-    if (nextSize < older.size) throw new CodecError(`the log shrank from ${older.size} to ${nextSize} commits. Check that the oldest file is listed first`);
+    if (nextSize < older.size)
+      throw new CodecError(
+        `the log shrank from ${older.size} to ${nextSize} commits. Check that the oldest file is listed first`,
+      );
 
     // Several responses may have the next size, and any of them may contain the proof.
     const candidates = checkpoints.filter(({ size }) => size === nextSize);
@@ -123,7 +130,11 @@ function verifyConsistency(checkpoints: readonly CheckpointWithProofs[]): readon
       const proofHashes = decodeHashes(newer.consistency?.proof ?? []);
       return isValidConsistencyProof(older, newer, proofHashes);
     });
-    if (!isProven) throw new CodecError(`no valid proof shows that the log of ${nextSize} commits extends the log of ${older.size} commits. ` + `Unless the newer file was requested without ?from=${older.size}, the log may have been rewritten`);
+    if (!isProven)
+      throw new CodecError(
+        `no valid proof shows that the log of ${nextSize} commits extends the log of ${older.size} commits. ` +
+          `Unless the newer file was requested without ?from=${older.size}, the log may have been rewritten`,
+      );
 
     lines.push(`consistent: the ${nextSize} commits begin with the ${older.size} from before`);
   }
@@ -157,7 +168,10 @@ function verifyInclusion(
     if (isValidInclusionProof(commitHash, index, decodeHashes(proof), checkpoint))
       return `included: the commit at index ${index} has the version ${record.id}`;
   }
-  throw new CodecError(`no valid proof shows that the log contains record ${sequence} of ${author}. ` + `Add that node's response to GET /api/lattice/log?sequence=${sequence}`);
+  throw new CodecError(
+    `no valid proof shows that the log contains record ${sequence} of ${author}. ` +
+      `Add that node's response to GET /api/lattice/log?sequence=${sequence}`,
+  );
 }
 
 function decodeHashes(base64Hashes: readonly string[]): readonly Uint8Array[] {

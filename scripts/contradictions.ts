@@ -52,7 +52,7 @@ export function checkForContradictions(
       evidence.push(verifyEvidence(text));
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      return { ok: false, reason: `File ${index + 1} is not genuine: ${error.reason}.` };
+      return { ok: false, reason: `File ${index + 1} failed verification: ${error.reason}.` };
     }
   }
 
@@ -60,7 +60,7 @@ export function checkForContradictions(
     const signers = evidence.map(({ signer }) => signer);
     const wrongSigner = signers.find((signer) => signer !== requiredSigner);
     if (wrongSigner !== undefined)
-      return { ok: false, reason: `Signed by ${wrongSigner}, not by ${requiredSigner}.` };
+      return { ok: false, reason: `A file is signed by ${wrongSigner}, not by ${requiredSigner}.` };
   }
 
   const lines = evidence.map(({ description }) => description);
@@ -83,7 +83,7 @@ function findReusedSequence(claims: readonly CommitClaim[]): string | null {
     if (conflictingClaim === undefined) continue;
 
     const sharedSequence = Math.max(claim.firstSequence, conflictingClaim.firstSequence);
-    return `contradiction: ${claim.author} signed two commits with the sequence ${sharedSequence}`;
+    return `contradiction: ${claim.author} signed two commits with the sequence number ${sharedSequence}`;
   }
   return null;
 }
@@ -97,7 +97,10 @@ function findMisorderedCommits(claims: readonly CommitClaim[]): string | null {
     const next = claims.find((other) => isOutOfOrder(previous, other));
     if (next === undefined) continue;
 
-    return `contradiction: ${next.author} chained the sequence ${next.firstSequence} after the sequence ${previous.lastSequence}`;
+    return (
+      `contradiction: ${next.author} signed a commit that starts at sequence number ${next.firstSequence}, ` +
+      `although the preceding commit ends at ${previous.lastSequence}`
+    );
   }
   return null;
 }
@@ -120,7 +123,7 @@ function verifyCommitOrRecord(bytes: Uint8Array): VerifiedEvidence {
   }
 
   const record = verifyRecord(decodeRecord(bytes));
-  if (record === null) throw new CodecError('record that its author did not sign');
+  if (record === null) throw new CodecError('the record has no valid signature of its author');
 
   const { author, sequence } = record.dot;
   return {

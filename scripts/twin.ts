@@ -78,7 +78,10 @@ async function runTwin(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number
       console.log(`The check failed: ${result.reason}. See the logs of the nodes.`);
       return EXIT_FAILED;
     }
-    console.log(`The check passed: both nodes use P2P, and have equal roots after a write (${result.root.slice(0, SHORT_ROOT_LENGTH)})`);
+    console.log(
+      'The check passed: both nodes use P2P, and have equal roots after a write ' +
+        `(${result.root.slice(0, SHORT_ROOT_LENGTH)})`,
+    );
     return 0;
   } catch (error) {
     if (interrupt.signal.aborted) return interrupt.getExitCode();
@@ -95,7 +98,10 @@ function readEnvFile(name: string): { readonly file: string; readonly text: stri
   try {
     return { file, text: readFileSync(file, 'utf8') };
   } catch (error) {
-    throw new SettingsError(`${file} cannot be read. Create it, or name another file with --env-a or --env-b.`, { cause: error });
+    throw new SettingsError(
+      `${file} cannot be read. Create it, or name another file with --env-a or --env-b.`,
+      { cause: error },
+    );
   }
 }
 
@@ -229,7 +235,9 @@ async function startNode(
     throw new NodeEndedError(`${node.name} exited with ${exitDescription}:\n${recentLogLines.join('\n')}`);
   }
   if (pollResult === null)
-    throw new NodeEndedError(`${node.name} did not respond within ${START_TIMEOUT_MS} ms; see ${node.logFile ?? 'its log'}`);
+    throw new NodeEndedError(
+      `${node.name} did not respond within ${START_TIMEOUT_MS} ms; see ${node.logFile ?? 'its log'}`,
+    );
 }
 
 /** Prints a status line at regular intervals. Throws when the signal is aborted, or when a node exits. */

@@ -119,7 +119,10 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
   // Only one kind of data is checked in each file. With two kinds, a valid part would hide a forged part.
   const hasMixedFile = inputs.some(({ kinds }) => kinds.length > 1);
   if (hasMixedFile)
-    return reportInvalid('A file mixes several kinds of signed data. ' + 'Put each proof, note, checkpoint or write response in a file of its own.');
+    return reportInvalid(
+      'A file mixes several kinds of signed data. ' +
+        'Put each proof, note, checkpoint or write response in a file of its own.',
+    );
 
   if (inputs.some(hasCheckpoint)) {
     if (expected.author !== null) throw new UsageError('--author cannot be used with checkpoints');
@@ -140,7 +143,9 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
 
   if (hasEvidence || inputs.length > 1) {
     if (evidenceTexts.length < inputs.length)
-      throw new UsageError('proofs and write responses must be verified one at a time; only notes and records can be compared');
+      throw new UsageError(
+        'proofs and write responses must be verified one at a time; only notes and records can be compared',
+      );
     return reportContradictionVerdict(checkForContradictions(evidenceTexts, expected.signer));
   }
 
@@ -271,7 +276,8 @@ async function readInput(file: string): Promise<string> {
     const stream: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file);
     for await (const chunk of stream) {
       totalBytes += chunk.length;
-      if (totalBytes > MAX_INPUT_BYTES) throw new UsageError(`${file} is larger than the limit of ${MAX_INPUT_BYTES} bytes`);
+      if (totalBytes > MAX_INPUT_BYTES)
+        throw new UsageError(`${file} is larger than the limit of ${MAX_INPUT_BYTES} bytes`);
       chunks.push(chunk);
     }
   } catch (error) {
@@ -283,7 +289,11 @@ async function readInput(file: string): Promise<string> {
 
 /** Verifies a proof document, and checks that its signer and its winning record's author are the expected nodes. */
 function verifyProof(json: unknown, expected: ExpectedNodes): DocumentVerificationResult {
-  if (json === undefined) return { ok: false, reason: 'The input is not JSON. Pass a proof document, or the response to a read with proof=1.' };
+  if (json === undefined)
+    return {
+      ok: false,
+      reason: 'The input is not JSON. Pass a proof document, or the response to a read with proof=1.',
+    };
 
   const verdict = verifyProofDocument(extractProofDocument(json), expected.signer);
   if (!verdict.ok || expected.author === null) return verdict;

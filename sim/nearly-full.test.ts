@@ -29,7 +29,7 @@ it('members keep missing a refused value if their comparisons are cut short', ()
   // The passes of the delta and one step of a descent, but no transfer.
   const limit = import.meta.jest.replaceProperty(
     SESSION_DEFAULTS,
-    'roundTripsMax',
+    'maxRoundTrips',
     SESSION_DEFAULTS.maxPasses + 1,
   );
   const isAnyContent = (): boolean => hosts.some(({ core }) => !core.getSpaceUsage().lacksSpace);

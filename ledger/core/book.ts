@@ -121,7 +121,8 @@ export class Book implements DraftBase {
     const { sequence, previous: previousHash, hash, time, key, operations } = entry;
     const { head, tail: openSegment } = this.state;
     const isNextEntry = sequence === head.sequence + 1 && previousHash === head.hash;
-    if (!isNextEntry) return `its sequence number or previous hash does not continue from entry ${head.sequence}`;
+    if (!isNextEntry)
+      return `its sequence number or previous hash does not continue from entry ${head.sequence}`;
 
     // The operations are checked in a draft, which does not change the book.
     const draft = new Draft(this, time);

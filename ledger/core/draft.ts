@@ -80,11 +80,12 @@ export class Draft {
 
   #applyDecision({ id, from, to, amount, outcome }: Decision): string | null {
     if (parseDecidingSite(id) !== this.state.site) return `${id} belongs to another site`;
-    if (this.#decidedIds.has(id) || this.#base.isTransferIdUsed(id)) return `${id} was decided before`;
+    if (this.#decidedIds.has(id) || this.#base.isTransferIdUsed(id)) return `${id} already has an outcome`;
 
     if (outcome === 'settled') {
-      if (this.isPastDeadline(id)) return `${id} is accepted after its deadline`;
-      if (!this.canPay(from, amount)) return `${id} overdraws ${from}, whose share is ${this.getShare(from)}`;
+      if (this.isPastDeadline(id)) return `${id} was accepted after its deadline`;
+      if (!this.canPay(from, amount))
+        return `${id} overdraws ${from}, whose balance at this site is ${this.getShare(from)}`;
       this.#addToShare(from, -amount);
       this.#addToShare(to, amount);
     }
@@ -117,8 +118,10 @@ export class Draft {
 
     const isNextInSequence = number === getLastExchangeNumber(channel, type) + 1;
     if (peer === this.state.site || !isNextInSequence) return `${label} is repeated or out of order`;
-    if (type === 'request' && openRequests.length >= MAX_OPEN_REQUESTS) return `${label} is one too many`;
-    if (type === 'credit' && openRequests[0]?.account !== account) return `${label} answers no request`;
+    if (type === 'request' && openRequests.length >= MAX_OPEN_REQUESTS)
+      return `${label} exceeds the limit on open requests`;
+    if (type === 'credit' && openRequests[0]?.account !== account)
+      return `${label} matches no open request for money`;
     if (type === 'grant' && !this.canPay(account, amount)) return `${label} overdraws ${account}`;
     return null;
   }
@@ -127,21 +130,22 @@ export class Draft {
   #applyOrder({ order, signature }: SignedOrder): string | null {
     const { state } = this;
     const nextOrderNumber = state.orders + 1;
-    if (order.site !== state.site) return `the order is for ${order.site}`;
-    if (order.number !== nextOrderNumber) return `the next order has the number ${nextOrderNumber}`;
+    if (order.site !== state.site) return `the order is addressed to another site, ${order.site}`;
+    if (order.number !== nextOrderNumber) return `the next order must have the number ${nextOrderNumber}`;
 
     let stateChanges: Partial<SiteState> = {};
     switch (order.type) {
       case 'open-accounts': {
         const accountCount = this.#base.shares.size + order.names.length;
-        if (accountCount > MAX_ACCOUNTS) return `a site has at most ${MAX_ACCOUNTS} accounts`;
+        if (accountCount > MAX_ACCOUNTS) return `a site can have at most ${MAX_ACCOUNTS} accounts`;
         // Adding 0 creates the share of a new account, and leaves the share of an existing account unchanged.
         for (const name of order.names) this.#addToShare(name, 0);
         break;
       }
       case 'issue': {
         const totalIssued = state.issued + order.amount;
-        if (totalIssued > MAX_ISSUED_CENTAVOS) return `a site issues at most ${MAX_ISSUED_CENTAVOS} centavos`;
+        if (totalIssued > MAX_ISSUED_CENTAVOS)
+          return `a site can issue at most ${MAX_ISSUED_CENTAVOS} centavos in total`;
         this.#addToShare(order.account, order.amount);
         stateChanges = { issued: totalIssued };
         break;
@@ -153,8 +157,10 @@ export class Draft {
         break;
       }
       case 'recover':
-        if (order.after !== state.head.hash) return `the chain has gone on to entry ${state.head.sequence}`;
-        if (order.public_key === state.key) return 'a recovery needs a new key';
+        if (order.after !== state.head.hash)
+          return `--after must be the last entry's hash in GET /sites, which is now entry ${state.head.sequence}`;
+        if (order.public_key === state.key)
+          return 'a recovery needs a new key. Create one with `keygen`, and pass it as --key';
         stateChanges = { ...toSiteConfig({ order, signature }), epoch: order.number };
         break;
       case 'configure':
@@ -172,9 +178,11 @@ export class Draft {
     const allSites = [...originalSites, ...addedSites];
     const firstSiteName = originalSites[0]?.name;
 
-    if (this.state.site !== firstSiteName) return `only ${firstSiteName} adds sites`;
-    if (allSites.some(({ name }) => name === newSiteName)) return `there is a site ${newSiteName} already`;
-    if (allSites.length >= MAX_SITES) return `a ledger has at most ${MAX_SITES} sites`;
+    if (this.state.site !== firstSiteName)
+      return `only ${firstSiteName} can add sites. Set --at to a process of that site`;
+    if (allSites.some(({ name }) => name === newSiteName))
+      return `a site named ${newSiteName} already exists`;
+    if (allSites.length >= MAX_SITES) return `a ledger can have at most ${MAX_SITES} sites`;
     return null;
   }
 

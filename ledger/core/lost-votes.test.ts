@@ -26,7 +26,9 @@ it.each(['an old copy', 'nothing'])(
     expect(world.pay(NORTH, 100)).toBeUndefined();
     expect(world.process(NORTH).getStatus(world.now)).toEqual({
       status: 'paused',
-      reason: expect.stringContaining('1 of 3 witnesses have lost their votes because their nodes lost data. Start the other'),
+      reason: expect.stringContaining(
+        '1 of 3 witnesses have lost their votes because their nodes lost data. Start the other',
+      ),
     });
 
     // The world keeps the first payment's entry, so it notices if any other entry takes its place.

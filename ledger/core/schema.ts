@@ -14,8 +14,15 @@ export const MAX_SITES = 16;
  */
 export const MAX_ISSUED_CENTAVOS = Math.floor(Number.MAX_SAFE_INTEGER / (MAX_SITES + 1));
 
-const SiteName = z.string().regex(/^[a-z][a-z0-9]{0,19}$/, 'must be 1–20 lower-case letters and digits, starting with a letter');
-const AccountName = z.string().regex(/^[A-Za-z0-9][\w-]{0,31}$/, 'must be 1–32 letters, digits, _ and -, starting with a letter or digit');
+const SiteName = z
+  .string()
+  .regex(/^[a-z][a-z0-9]{0,19}$/, 'must be 1–20 lower-case letters and digits, starting with a letter');
+const AccountName = z
+  .string()
+  .regex(
+    /^[A-Za-z0-9][\w-]{0,31}$/,
+    'must be 1–32 letters, digits, _ and -, starting with a letter or digit',
+  );
 const Centavos = z.int().min(0);
 const Hash = z.string().regex(/^[0-9a-f]{64}$/);
 const PositiveInteger = z.int().min(1);

@@ -233,34 +233,56 @@ export class Site {
 
   getStatus(now: number): SiteStatus {
     const state = this.book?.state;
-    if (state === undefined) return { status: 'starting', reason: `This process knows no site named ${this.name}. Check --site, or add the site with \`add-site\`.` };
+    if (state === undefined)
+      return {
+        status: 'starting',
+        reason: `This process knows no site named ${this.name}. Check --site, or add the site with \`add-site\`.`,
+      };
 
     if (this.#forkSequence !== null) {
-      const reason = `The nodes store a different version of entry ${this.#forkSequence} than this process has, ` + "so the site's history has forked. Stop this process.";
+      const reason =
+        `The nodes store a different version of entry ${this.#forkSequence} than this process has, ` +
+        "so the site's history has forked. Stop this process.";
       return { status: 'forked', reason };
     }
 
     const isStuck = now - this.#workPendingSince > STUCK_TIMEOUT_MS;
     if (isStuck && this.#isBehind(state)) {
       const sequence = Math.max(this.#missingSequence, state.head.sequence + 1);
-      const defaultReason = `Entry ${sequence} of ${this.name} is missing or damaged on the nodes. ` + 'Restore the entry from an export or archive, as ledger/README.md describes.';
+      const defaultReason =
+        `Entry ${sequence} of ${this.name} is missing or damaged on the nodes. ` +
+        'Restore the entry from an export or archive, as ledger/README.md describes.';
       return { status: 'incomplete', reason: this.chainProblems.get(this.name) ?? defaultReason };
     }
 
     const quorumSize = getQuorumSize(state.witnesses.length);
     if (this.proposer.reachableWitnessCount < quorumSize) {
-      const reason = `Only ${this.proposer.reachableWitnessCount} of ${state.witnesses.length} witnesses (the nodes that vote ` + 'on payments) respond, and a majority is needed. Check those nodes, the network and --nodes.';
+      const reason =
+        `Only ${this.proposer.reachableWitnessCount} of ${state.witnesses.length} witnesses (the nodes that vote ` +
+        'on payments) respond, and a majority is needed. Check those nodes, the network and --nodes.';
       return { status: 'paused', reason };
     }
     if (this.proposer.voterCount < quorumSize)
       return { status: 'paused', reason: this.#describeLostVotes(state) };
 
-    if (!this.hasStarted) return { status: 'starting', reason: 'The process is still loading the entries of its site.' };
+    if (!this.hasStarted)
+      return { status: 'starting', reason: 'The process is still loading the entries of its site.' };
     if (!this.#dependencies.hasKey(state.key)) {
-      return { status: 'no-key', reason: `This process lacks the private key for the site's public key ${state.key}. ` + 'Copy the key file into the directory given as --dir.' };
+      return {
+        status: 'no-key',
+        reason:
+          `This process lacks the private key for the site's public key ${state.key}. ` +
+          'Copy the key file into the directory given as --dir.',
+      };
     }
     if (this.getEntryTime(now) === null) return this.#describeClockProblem(now);
-    if (isStuck) return { status: 'paused', reason: 'The witness nodes have not confirmed the next ledger entry in time. ' + 'Check their health and the network, and retry with the same transfer ids.' };
+    if (isStuck)
+      return {
+        status: 'paused',
+        reason:
+          'The witness nodes have not confirmed the next ledger entry in time. ' +
+          'Check their health and the network, and retry with the same transfer ids.',
+      };
     return { status: 'serving' };
   }
 
@@ -306,18 +328,25 @@ export class Site {
   #describeClockProblem(now: number): SiteStatus {
     const verdict = this.#evaluateClocks(now);
     if (verdict.type === 'unknown') {
-      return { status: 'starting', reason: 'Too few witness nodes have reported their time yet. If this lasts, check that they are reachable.' };
+      return {
+        status: 'starting',
+        reason:
+          'Too few witness nodes have reported their time yet. If this lasts, check that they are reachable.',
+      };
     }
 
     if (verdict.type === 'disputed') {
       const direction = verdict.aheadMs > 0 ? 'ahead of' : 'behind';
       const seconds = Math.round(Math.abs(verdict.aheadMs) / 1_000);
-      const reason = `This process's clock is about ${seconds} s ${direction} the clocks of its witness nodes. ` + 'Correct the clock that is wrong.';
+      const reason =
+        `This process's clock is about ${seconds} s ${direction} the clocks of its witness nodes. ` +
+        'Correct the clock that is wrong.';
       return { status: 'wrong-clock', reason };
     }
 
     const seconds = Math.round((this.#getLastEntryTime() - verdict.timeMs) / 1_000);
-    const remedy = 'Check the clocks. If they are right, wait that long or send the order `recover` (see ledger/README.md).';
+    const remedy =
+      'Check the clocks. If they are right, wait that long or send the order `recover` (see ledger/README.md).';
     return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
@@ -326,8 +355,12 @@ export class Site {
     const canRestore = witnesses.length - lostCount >= getQuorumSize(witnesses.length);
     const remedy = canRestore
       ? 'Start the other witness nodes, from which the votes are restored automatically.'
-      : 'Too few intact witnesses are left to restore the votes. ' + 'The operator must give the order `recover` (see ledger/README.md).';
-    return `${lostCount} of ${witnesses.length} witnesses have lost their votes because their nodes lost data. ` + `${remedy}`;
+      : 'Too few intact witnesses are left to restore the votes. ' +
+        'The operator must give the order `recover` (see ledger/README.md).';
+    return (
+      `${lostCount} of ${witnesses.length} witnesses have lost their votes because their nodes lost data. ` +
+      `${remedy}`
+    );
   }
 
   #handleInput(input: SiteInput, now: number): void {

@@ -132,7 +132,9 @@ it(
     await fillNodes();
     await until(async () => {
       await north.pay([createTransfer(north)], 500);
-      return /"paused".*A node is full.*AETHEL_STATE_BYTES_MAX/.test(await north.sendRequest('/health'));
+      return /"paused".*A node has run out of space.*AETHEL_STATE_BYTES_MAX/.test(
+        await north.sendRequest('/health'),
+      );
     });
   },
   TEST_MS,

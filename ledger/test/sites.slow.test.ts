@@ -343,7 +343,9 @@ it(
     await cluster.nodes[3]?.start();
     await south.waitUntilServing();
     const mistyped = ['configure', '--at', south.url, '--witnesses', urlOf(3), urlOf(4), 'typo'];
-    expect((await ledger.runCommand(mistyped)).output).toContain('a new witness node does not respond at any URL');
+    expect((await ledger.runCommand(mistyped)).output).toContain(
+      'a new witness node does not respond at any URL',
+    );
     await order(south, 'configure', '--key', await keygen('south'), '--witnesses', ...[2, 3, 4].map(urlOf));
     await cluster.nodes[3]?.kill();
     const paid = await pay(south2, transferAt(south2, 1));

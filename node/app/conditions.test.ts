@@ -31,10 +31,10 @@ const refused = (what: 'peer' | 'record' | 'message', peer: NodeId | null) => (p
 
 /** What brings each condition about. The test repeats it every 5 s. */
 const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
-  stopping: ({ driver }) => set(driver, { acceptsWrites: false }),
+  stopping: ({ driver }) => set(driver, { isAcceptingWrites: false }),
   healing: ({ core }) => set(core, { isHealing: true }),
   store: ({ driver }) => set(driver, { failure: new Error('EIO') }),
-  identity: ({ core }) => set(core, { retirement: 'a copy runs' }),
+  identity: ({ core }) => set(core, { writeStopReason: 'a copy runs' }),
   members: members({ isMember: false }),
   clock: ({ core }) => set(core.getClockReport(), { isSane: false }),
   lungs: ({ core }) => set(core.getModeReport(), { mode: 'NONE' }),
@@ -48,9 +48,9 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   memory_quota: ({ core }) => set(core.getSpaceUsage().memory, { bytes: 99 }),
   store_quota: ({ core }) => set(core.getSpaceUsage().store, { bytes: 99 }),
   disk: ({ diskReserve }) => set(diskReserve, { isNearlyFull: true }),
-  missing_records: ({ core }) => set(core.getSpaceUsage(), { isShort: true }),
+  missing_records: ({ core }) => set(core.getSpaceUsage(), { lacksSpace: true }),
   damaged_values: ({ core }) => set(core.damagedValues, { unreachable: 1 }),
-  store_set_aside: (parts) => set(parts, { setAside: ['.'] }),
+  store_set_aside: (parts) => set(parts, { damagedStoreFiles: ['.'] }),
   member_healing: ({ core }) => set(core.getPeerReports()[0], { isHealing: true }),
   threads: failing('verifier'),
   certificate_expiring: certificate(1.5 * DAY_MS),
@@ -58,19 +58,19 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   lost_protection: ({ listLostProtections }) => set(listLostProtections(), ['TLS']),
   test_settings: ({ config }) => set(config.test, { limitsSeed: 0 }),
   reload: failing('settings'),
-  second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
+  second_lung: ({ lungs: { http } }) => set(http, { respondingPeers: [] }),
   discovery: failing('discovery'),
   invented_members: members({ suspects: [{ id: PEER, members: 9 }] }),
   log: failing('logger'),
   audit_log: failing('audit'),
   traces: failing('traces'),
   absent_members: members({ reachable: 1 }),
-  expiry: ({ core }) => set(core, { expirySuspension: 'no clock' }),
-  tombstones: ({ core }) => set(core, { awaitedByTombstones: () => [PEER] }),
+  expiry: ({ core }) => set(core, { expirySuspensionReason: 'no clock' }),
+  tombstones: ({ core }) => set(core, { listMembersDelayingCollection: () => [PEER] }),
   sync: ({ core }) => set(core.getPeerReports()[0], { root: 'other' }),
   slow_disk: ({ incidents }) => incidents.observeFlush(3),
   addresses: failing('addresses'),
-  restart_needed: ({ settings }) => set(settings, { unapplied: ['AETHEL_ZONE'] }),
+  restart_needed: ({ settings }) => set(settings, { namesNeedingRestart: ['AETHEL_ZONE'] }),
   refused_members: refused('peer', PEER),
   refused_strangers: refused('peer', null),
   refused_records: refused('record', PEER),
@@ -133,7 +133,7 @@ it('a refusal is a warning only if it repeats, and ends by itself', () => {
 it('a refused node is no warning once it is a member', () => {
   const { parts, watch } = wholeTable();
   refused('peer', PEER)(parts);
-  set(parts.core, { counting: () => [PEER] });
+  set(parts.core, { listCountedMembers: () => [PEER] });
   expect(watch.evaluate()).toEqual([]);
 });
 
@@ -198,12 +198,12 @@ describe('a second lung', () => {
 });
 
 function lungs(reached: { readonly p2p: boolean | null; readonly http: boolean }) {
-  const core = { members: () => ({}), peers: () => [{ p2p: { state: reached.p2p ? 'alive' : 'dead' } }] };
+  const core = { getMembersReport: () => ({}), getPeerReports: () => [{ p2p: { state: reached.p2p ? 'alive' : 'dead' } }] };
   const http = {
-    get answering() {
+    get respondingPeers() {
       return reached.http ? ['a'] : [];
     },
-    proxiesInUse: () => ['http://proxy.test:3128'],
+    listProxiesInUse: () => ['http://proxy.test:3128'],
   };
   return watching('second_lung', { core, lungs: { http, p2p: reached.p2p } });
 }

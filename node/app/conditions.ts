@@ -197,7 +197,9 @@ function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependenc
   const describeRemedy = (): string => {
     const awaitedIds = core.getRecoveryReport()?.awaited.slice(0, MAX_LISTED_MEMBERS) ?? [];
     const members = awaitedIds.length > 0 ? `these members: ${awaitedIds.join(' ')}` : 'the other members';
-    const remedy = `Start or reconnect ${members}. If a member is permanently gone, remove it with \`aethel member forget ID\`.`;
+    const remedy =
+      `Start or reconnect ${members}. ` +
+      'If a member is permanently gone, remove it with `aethel member forget ID`.';
 
     // A node that waits although it counts for quorums is new, and has lost nothing.
     if (core.countsForQuorum) {
@@ -688,7 +690,10 @@ function describeFailedLung(core: ReadView, { http, p2p }: Lungs): string | null
  */
 function formatProxyHint(proxies: readonly string[]): string {
   if (proxies.length === 0) return '';
-  return `. HTTP requests go through the proxy ${proxies.join(', ')}; add members on this node's own network to NO_PROXY`;
+  return (
+    `. HTTP requests go through the proxy ${proxies.join(', ')}; ` +
+    "add members on this node's own network to NO_PROXY"
+  );
 }
 
 /** Lists the peers that at least one lung currently reaches. */

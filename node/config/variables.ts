@@ -172,14 +172,14 @@ export const VariablesSchema = z.object({
     ),
   /** The maximum is 4,096, because each stream is an open request, and a node accepts at most that many. */
   AETHEL_WATCHERS_MAX: createIntegerSchema(1, 4_096)
-    .default(STREAM_DEFAULTS.watchersMax)
+    .default(STREAM_DEFAULTS.maxWatchers)
     .describe(
       'The maximum number of clients of `/api/lattice/watch`. One address may use half of this limit, and an ' +
         'eighth is reserved for operators. Each client may take 80 KiB of memory. See [Limits on ' +
         'clients](client-limits.md).',
     ),
   AETHEL_EVENT_STREAMS_MAX: createIntegerSchema(1, 1_024)
-    .default(STREAM_DEFAULTS.eventStreamsMax)
+    .default(STREAM_DEFAULTS.maxEventStreams)
     .describe(
       'The maximum number of clients of `/api/lattice/events`, divided in the same way as ' +
         '`AETHEL_WATCHERS_MAX`. Each client may take 1 MiB of memory.',

@@ -20,7 +20,7 @@ it('a configured address is reported dead once, after 15 s of failures, and aliv
   dead.recordSuccess('a');
   dead.recordSuccess('a');
   expect(told).toEqual([
-    '15000 no answer from a configured address',
-    '60000 a configured address answers again',
+    '15000 no response from a configured peer address; check the address, the firewall, and that the peer is running',
+    '60000 a configured peer address responds again',
   ]);
 });

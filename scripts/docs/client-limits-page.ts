@@ -57,12 +57,13 @@ export function formatClientLimitsPage(): string {
   });
 
   return formatPage('Limits on clients', [
-    'These limits apply to each node, and keep its memory bounded. Only limits that name a [setting](settings.md) can ' +
+    'These limits apply to each node, and bound its memory. Only limits that name a [setting](settings.md) can ' +
       'be changed. For more capacity, add nodes. The [HTTP reference](http.md) has the limits of single requests.',
     formatTable(['what', 'in total', 'for one client', 'at the limit'], rows),
     'A client is an IPv4 address or an IPv6 /64 network; for pipelining, it is a connection. **All clients behind ' +
       'one proxy count as one.** For streams, only the total limit applies to a client with operator rights.',
-    `A node keeps ${maxConnections} connections. Beyond that, each new connection closes an old connection, ` + `starting with idle connections. ` +
+    `A node keeps ${maxConnections} connections. Beyond that, each new connection closes an old connection, ` +
+      `starting with idle connections. ` +
       'With a low limit on open files (`ulimit -n`), it keeps about half of that limit, and accepts fewer requests.',
     'A node sends one backup at a time. It disconnects a stream whose client reads nothing for a minute, or an event ' +
       'stream that is 1 MiB behind. A request may have 100 headers, and must arrive within 30 s.',

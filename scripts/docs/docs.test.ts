@@ -21,7 +21,9 @@ describe('the checks of the documents', () => {
       'docs/A.md': '`node/main.ts`, `main.ts`, `x.test.ts`, `old/main.ts`',
       'node/main.ts': '',
     };
-    expect(listStaleMentions(Object.keys(files), reader(files))).toEqual(['docs/A.md: mentions old/main.ts, which does not exist']);
+    expect(listStaleMentions(Object.keys(files), reader(files))).toEqual([
+      'docs/A.md: mentions old/main.ts, which does not exist',
+    ]);
   });
 
   it('find mentions of pages and ADRs that do not exist, in any text file', () => {

@@ -23,7 +23,7 @@ const REQUIRED_DEPTH = 2;
  */
 export function listMapProblems(page: string, files: readonly string[]): readonly string[] {
   const map = MAP_PATTERN.exec(page)?.[1];
-  if (map === undefined) return ['there is no map'];
+  if (map === undefined) return ['the page has no map of the folders'];
 
   const mappedFolders = new Set(parseFolders(map));
   const existingFolders = new Set(files.flatMap(listParentFolders));
@@ -32,8 +32,8 @@ export function listMapProblems(page: string, files: readonly string[]): readonl
   const missingFolders = requiredFolders.filter((folder) => !mappedFolders.has(folder));
   const obsoleteFolders = [...mappedFolders].filter((folder) => !existingFolders.has(folder));
   return [
-    ...missingFolders.map((folder) => `the map lacks ${folder}/`),
-    ...obsoleteFolders.map((folder) => `the map names ${folder}/, which is gone`),
+    ...missingFolders.map((folder) => `the folder map does not list ${folder}/`),
+    ...obsoleteFolders.map((folder) => `the folder map lists ${folder}/, which does not exist`),
   ];
 }
 

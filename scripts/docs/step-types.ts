@@ -14,7 +14,9 @@ import { collectVerbs } from '../../chaos/core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
 
-const HEADER = '// This file is generated from the schemas of the faults. Do not edit it by hand.\n' + '// To change it, edit a schema and run `npm run docs`.';
+const HEADER =
+  '// This file is generated from the schemas of the faults. Do not edit it by hand.\n' +
+  '// To change it, edit a schema and run `npm run docs`.';
 const BUILT_IN_VERBS = collectVerbs({ faults: BUILT_IN_FAULTS, workloads: [] });
 
 /** Returns the source code of chaos/api/built-in-steps.ts, which declares the steps that every system supports. */

@@ -95,7 +95,7 @@ export class NodeProcess {
 
     const [code] = (await once(child, 'close')) as [number | null];
     if (code !== 0)
-      throw new Error(`node/main.ts ${args.join(' ')} ended with ${code}: ${errorOutput.trim()}`);
+      throw new Error(`node/main.ts ${args.join(' ')} exited with ${code}: ${errorOutput.trim()}`);
   }
 }
 

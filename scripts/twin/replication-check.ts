@@ -14,7 +14,10 @@ export type ReplicationCheckResult =
   | { readonly ok: true; readonly root: string }
   | {
       readonly ok: false;
-      readonly reason: 'no P2P on both sides' | 'the write was refused' | 'no equal root with the write';
+      readonly reason:
+        | 'the nodes did not connect over P2P in time'
+        | 'node A refused the test write'
+        | 'the nodes did not reach the same state after the test write';
     };
 
 /** The time limit for each of the two waits: for the connection, and for the replication of the write. */
@@ -42,7 +45,9 @@ export async function checkReplication(
   // The next two functions are for `poll`, which retries for as long as a function returns null.
   const checkConnection = async (): Promise<true | null> => {
     if (children.some((child) => child.hasExited))
-      throw new NodeEndedError('a node ended before the twin met');
+      throw new NodeEndedError(
+        'A node exited before the two nodes were connected. See the logs of the nodes.',
+      );
 
     const statuses = await Promise.all([clientA.fetchStatus(), clientB.fetchStatus()]);
     const areConnected = statuses.every((status) => status.sync_mode === 'P2P' && status.peer_count === 1);
@@ -61,13 +66,14 @@ export async function checkReplication(
 
   try {
     const connectionResult = await poll(ignoreUnreachableNodes(checkConnection), pollOptions);
-    if (connectionResult === null) return { ok: false, reason: 'no P2P on both sides' };
+    if (connectionResult === null) return { ok: false, reason: 'the nodes did not connect over P2P in time' };
 
     const writeResult = await clientA.put(TEST_KEY, testValue);
-    if (writeResult.outcome !== 'ok') return { ok: false, reason: 'the write was refused' };
+    if (writeResult.outcome !== 'ok') return { ok: false, reason: 'node A refused the test write' };
 
     const root = await poll(ignoreUnreachableNodes(fetchCommonRoot), pollOptions);
-    if (root === null) return { ok: false, reason: 'no equal root with the write' };
+    if (root === null)
+      return { ok: false, reason: 'the nodes did not reach the same state after the test write' };
     return { ok: true, root };
   } finally {
     clientA.close();

@@ -140,7 +140,8 @@ function parseNodeSettings(file: string, defaultName: string, env: NodeJS.Dict<s
 function parsePort(file: string, variable: string, text: string): number {
   const port = Number(text);
   const isValid = /^[0-9]{1,5}$/.test(text) && port >= 1 && port <= 65_535;
-  if (!isValid) throw new SettingsError(`${file}: ${variable} must name a port from 1 to 65535, but has "${text}"`);
+  if (!isValid)
+    throw new SettingsError(`${file}: ${variable} must name a port from 1 to 65535, but has "${text}"`);
   return port;
 }
 

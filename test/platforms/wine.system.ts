@@ -25,7 +25,10 @@ needs(LINUX, X64, ROOT_USER, checkProgram('debootstrap')).describe('on Windows',
 
   it('the launcher starts two nodes that meet', async () => {
     const result = await windows.run('launch_lattice_v2.bat --once');
-    expect(result).toEqual({ exitCode: 0, output: expect.stringContaining('The check passed: both nodes use P2P, and have equal roots') });
+    expect(result).toEqual({
+      exitCode: 0,
+      output: expect.stringContaining('The check passed: both nodes use P2P, and have equal roots'),
+    });
   });
 
   it('jest finds the same tests as on Linux', async () => {

@@ -23,7 +23,7 @@ afterEach(async () => {
 
 describe('connections beyond the limit', () => {
   it('replace the connections that were idle longest', async () => {
-    const { open, get } = await start({ connectionsMax: 4 });
+    const { open, get } = await start({ maxConnections: 4 });
     const idle = [await open(), await open(), await open(), await open()];
     expect(await get(idle[0], HEALTH)).toBe('200');
     const late = await open();
@@ -36,7 +36,7 @@ describe('connections beyond the limit', () => {
   needs(LOOPBACK_RANGE).it(
     'replace only connections of their own address when that one has the most',
     async () => {
-      const { open, get } = await start({ connectionsMax: 5 });
+      const { open, get } = await start({ maxConnections: 5 });
       const other = await open('127.0.0.2');
       const crowd: Client[] = [];
       for (let i = 0; i < 20; i += 1) crowd.push(await open('127.0.0.1'));
@@ -47,7 +47,7 @@ describe('connections beyond the limit', () => {
   );
 
   needs(LOOPBACK_RANGE).it('replace connections of the address that has the most', async () => {
-    const { open, get } = await start({ connectionsMax: 5 });
+    const { open, get } = await start({ maxConnections: 5 });
     const few = [await open('127.0.0.2')];
     for (let i = 0; i < 4; i += 1) await open('127.0.0.1');
     for (let i = 0; i < 2; i += 1) few.push(await open('127.0.0.2'));
@@ -55,7 +55,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('are served only health, readiness, status and member calls while all others are busy', async () => {
-    const { open, get, busy } = await start({ connectionsMax: 5, requests: 3 });
+    const { open, get, busy } = await start({ maxConnections: 5, requests: 3 });
     for (let i = 0; i < 3; i += 1) await busy();
     for (const path of [HEALTH, STATUS, '/ready']) expect(await get(await open(), path)).toBe('200');
     expect(await get(await open(), '/api/lattice/state', MEMBER)).toBe('200');
@@ -67,7 +67,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('get a place on the same connection once there is room', async () => {
-    const { open, get, busy } = await start({ connectionsMax: 3 });
+    const { open, get, busy } = await start({ maxConnections: 3 });
     const first = await busy();
     const late = await open();
     expect(await get(late, HEALTH)).toBe('200');
@@ -77,7 +77,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('do not close the idle connection of a member that was answered', async () => {
-    const { open, get } = await start({ connectionsMax: 2 });
+    const { open, get } = await start({ maxConnections: 2 });
     const member = await open();
     expect(await get(member, '/api/lattice/state', MEMBER)).toBe('200');
     for (let i = 0; i < 5; i += 1) await open();
@@ -85,7 +85,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('close the idle connection of a client that only claims to be a member', async () => {
-    const { open, get } = await start({ connectionsMax: 2 });
+    const { open, get } = await start({ maxConnections: 2 });
     const liar = await open();
     expect(await get(liar, `${KEY}/none`, MEMBER)).toBe('404');
     for (let i = 0; i < 2; i += 1) await open();
@@ -93,7 +93,7 @@ describe('connections beyond the limit', () => {
   });
 
   it('close no busy connection while one is idle, however many come', async () => {
-    const { open, get, busy } = await start({ connectionsMax: 4 });
+    const { open, get, busy } = await start({ maxConnections: 4 });
     const writer = await busy();
     for (let i = 0; i < 30; i += 1) await open();
     expect(await get(await open(), HEALTH)).toBe('200');
@@ -145,7 +145,7 @@ interface Client {
   isClosed: boolean;
 }
 
-async function start({ connectionsMax: maxConnections = Infinity, requests = 0 }) {
+async function start({ maxConnections = Infinity, requests = 0 }) {
   const ignore = (): void => undefined;
   const pools = requests === 0 ? {} : { requests: { capacity: requests } };
   const server = apiServer(

@@ -100,8 +100,8 @@ export interface LimitOverrides {
 
 /** The defaults of the settings `AETHEL_WATCHERS_MAX` and `AETHEL_EVENT_STREAMS_MAX`. */
 export const STREAM_DEFAULTS = {
-  watchersMax: POOLS.watchers.capacity,
-  eventStreamsMax: POOLS.eventStreams.capacity,
+  maxWatchers: POOLS.watchers.capacity,
+  maxEventStreams: POOLS.eventStreams.capacity,
 };
 
 /** The shares of a pool as absolute amounts, in the pool's unit. */

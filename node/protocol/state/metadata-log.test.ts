@@ -94,7 +94,7 @@ describe('the pieces of the metadata', () => {
 /** Every member has written once. Then each commit brings one record. */
 function lattice(count: number) {
   const ids = Array.from({ length: count }, (_, i) => nameOf(i));
-  const members = ids.map((id) => ({ id, silentMs: 0, heardAtMs: 0 }));
+  const members = ids.map((id) => ({ id, silentMs: 0, lastSeenAtMs: 0 }));
   const seen = new VersionVector();
   for (const author of ids) seen.add({ author, sequence: 1 });
   const log = new MetadataLog();

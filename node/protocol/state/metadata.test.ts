@@ -8,7 +8,7 @@ const ben = testIdentity(2).id;
 const lastCommitHash = new Uint8Array(32).fill(5);
 const members = [
   { id: ben, silentMs: 604_800_000, lastSeenAtMs: 1_767_225_600_000 },
-  { id: ada, silentMs: 0, heardAtMs: 0 },
+  { id: ada, silentMs: 0, lastSeenAtMs: 0 },
 ];
 
 describe('metadata', () => {

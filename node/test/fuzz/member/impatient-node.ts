@@ -28,7 +28,7 @@ Object.assign(MEMBER_LOOKUP_DEFAULTS, {
 } satisfies Partial<typeof MEMBER_LOOKUP_DEFAULTS>);
 
 // A node requests a member's addresses once for each new link. The lookup sends nothing if it has a working address.
-const lookUp = Reflect.get(AddressLookup.prototype, 'met');
+const lookUp = Reflect.get(AddressLookup.prototype, 'startLookup');
 AddressLookup.prototype.startLookup = function (this: AddressLookup, peer) {
   lookUp.call(this, peer);
   setInterval(() => lookUp.call(this, peer), LOOKUP_EVERY_MS).unref();
