@@ -81,6 +81,7 @@ function createFullProject() {
     ...sharedConfig,
     displayName: 'full',
     testMatch: ['**/*.slow.test.ts', ...adjustableTestPatterns],
+    // volume.ts reads this flag, and selects the larger amount of work.
     globals: { isFullVolume: true },
   };
 }

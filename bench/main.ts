@@ -43,6 +43,7 @@ interface CommonOptions {
 program
   .name('npm run bench --')
   .addHelpText('afterAll', EXIT_CODE_HELP)
+  // commander itself exits after `--help` or a usage error. Its code for an error is 1, which has another meaning here.
   .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? EXIT_OK : EXIT_NOT_MEASURED));
 
 registerSuite(failoverSuite);

@@ -97,7 +97,7 @@ export async function startNodes(
     const status = await client.fetchStatus().catch(() => null);
     if (status === null) return false;
 
-    // A single node has no peers, so it never uses a lung.
+    // `sync_mode` names the lung that carries the node's data. A single node has no peers, so it never uses a lung.
     if (nodeCount > 1 && status.sync_mode !== lung) return false;
     if (lung === 'P2P') return status.started && hasAllP2pLinks(status, nodeCount);
 
@@ -128,6 +128,7 @@ export async function startNodes(
 /** Finds a free HTTP port and a free P2P port for each node. */
 export async function reservePorts(nodeCount: number): Promise<readonly NodePorts[]> {
   const ports = await reserveFreePorts(2 * nodeCount);
+  // The fallback 0 only satisfies the type checker.
   return Array.from({ length: nodeCount }, (_, i) => ({
     http: ports[2 * i] ?? 0,
     p2p: ports[2 * i + 1] ?? 0,
@@ -151,12 +152,14 @@ export function spawnNode(build: NodeBuild, options: NodeOptions, sandbox: Sandb
       AETHEL_HTTP_PORT: String(ports.http),
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${ports.p2p}`,
       AETHEL_STATE_DIR: join(directory, 'state'),
+      // The next two settings list the seeds, first for HTTP and then for P2P.
       AETHEL_LATTICE_NODES: seeds.map(getNodeUrl).join(','),
       AETHEL_P2P_BOOTSTRAP: seeds.map(({ p2p }) => `/ip4/127.0.0.1/tcp/${p2p}`).join(','),
       ...env,
     },
     stdio: ['ignore', logDescriptor, logDescriptor],
   });
+  // The child has its own copy of the descriptor.
   closeSync(logDescriptor);
 
   return sandbox.registerProcess(child);

@@ -16,7 +16,10 @@ export interface EndpointRequest {
   /** The path of the URL, including its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The JSON body of a write. Every write is a POST, because proxies may repeat a PUT or a DELETE at another node. */
+  /**
+   * The JSON body of a write. Every write is a POST, because a proxy may repeat a PUT or a DELETE at another node,
+   * which would apply the write twice.
+   */
   readonly body?: string;
   /** Whether the response is a stream of events, which the caller reads itself. */
   readonly isStream?: boolean;
@@ -101,6 +104,7 @@ export class Endpoint {
   async probe(timeoutMs: number, signal?: AbortSignal): Promise<FailedAttempt | null> {
     const result = await this.send({ path: '/health', signal }, timeoutMs, timeoutMs);
     const hasTimedOut = 'failure' in result && result.hasTimedOut === true;
+    // `not done` means that the caller's request has had no effect, so it can safely go to another endpoint.
     return hasTimedOut ? { ...result, failure: 'not done' } : null;
   }
 
@@ -112,6 +116,7 @@ export class Endpoint {
     const { token, fetch = globalThis.fetch } = this.#options;
 
     const bearerToken = typeof token === 'function' ? await waitUnlessAborted(token(), signal) : token;
+    // The error's status 0 means that there was no HTTP response.
     if (signal.aborted)
       return {
         failure: 'not done',
@@ -174,7 +179,8 @@ function createHeaders(
   }
   if (bearerToken !== undefined) headers['Authorization'] = `Bearer ${bearerToken.trim()}`;
 
-  // `fetch` would refuse such a header too, but its error would look like a lost connection, and reveal the token.
+  // `fetch` would refuse an invalid header too. But its error would look like a lost connection, and would reveal the
+  // token.
   for (const [name, value] of Object.entries(headers)) {
     if (INVALID_HEADER_CHARACTER.test(value))
       throw new TypeError(

@@ -24,7 +24,10 @@ export interface FailedAttempt {
 
 /** The field `type` of every error response from a node begins with this prefix. */
 export const PROBLEM_TYPE_PREFIX = 'urn:aethel:problem:';
-/** The problem types which mean that the node did nothing, although their responses lack `"accepted": false`. */
+/**
+ * These types of error response mean that the node did nothing. Other responses express that with the field
+ * `"accepted": false`, but these lack the field.
+ */
 const NOT_DONE_PROBLEM_TYPES: ReadonlySet<string> = new Set(
   ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host', 'request-timeout'].map(
     (name) => PROBLEM_TYPE_PREFIX + name,
@@ -39,7 +42,10 @@ const TLS_CERTIFICATE_ERROR_CODES =
 const TLS_PROTOCOL_ERROR_CODES =
   /^ERR_SSL_.*(HANDSHAKE|PROTOCOL|WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
 
-/** An error message quotes a proxy's response. It examines the start of the body, and shows a shorter excerpt. */
+/**
+ * An error message quotes the body of a proxy's response. Only this many characters of the body are stripped of HTML,
+ * and the result is then cut to `MAX_EXCERPT_LENGTH`.
+ */
 const MAX_EXAMINED_BODY_LENGTH = 1000;
 const MAX_EXCERPT_LENGTH = 100;
 const HTML_TAGS_AND_SPACES = /(<[^<>]*>|\s)+/g;
@@ -87,6 +93,7 @@ export function classifyFetchError(endpointUrl: string, fetchError: unknown): Fa
   const syscall = getStringProperty(cause, 'syscall');
 
   const reason = message.includes(code) ? message : `${message} (${code})`;
+  // The status is 0 and the body is empty, because there was no response.
   const error = new LatticeError(
     `No response from ${endpointUrl}: ${reason.trim()}. Check that the node is running and reachable`,
     0,
@@ -143,7 +150,10 @@ function getStringProperty(error: unknown, name: string): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** This avoids `instanceof Error`, which fails if `fetch` belongs to another JavaScript realm, such as a VM context. */
+/**
+ * Reads a property of a thrown value. It does not test `instanceof Error`, because that test fails if `fetch` belongs
+ * to another JavaScript realm, such as a VM context.
+ */
 function getProperty(error: unknown, name: string): unknown {
   return typeof error === 'object' && error !== null ? Reflect.get(error, name) : undefined;
 }

@@ -88,6 +88,7 @@ export function parseResponse(text: string): unknown {
   try {
     return parse(text);
   } catch (cause) {
+    // The arguments after the message are the HTTP status and the response's problem details, of which there are none.
     throw new LatticeError(`The node's response cannot be read. ${String(cause)}`, 200, {}, { cause });
   }
 }
@@ -101,6 +102,8 @@ export function parseResponse(text: string): unknown {
 export function parse(text: string): unknown {
   const value: unknown = JSON.parse(text);
 
+  // This scan looks for numbers that were rounded, and for property names with escape sequences, which V8 may have
+  // misread (see `parseWithEscapedNames`).
   let hasEscapedName = false;
   for (const [token, quotedString, colon] of text.matchAll(STRING_OR_NUMBER)) {
     const isPropertyName = colon !== undefined;
@@ -119,8 +122,8 @@ export function parse(text: string): unknown {
 }
 
 /**
- * A number with up to 15 digits is always exact. A longer number is exact if it is written as JavaScript would write
- * it, which is how nodes write numbers.
+ * Returns whether parsing may change a number. A number with up to 15 digits is always exact. A longer number is exact
+ * if it is written as JavaScript would write it, which is how nodes write numbers.
  */
 function mayBeRounded(numberText: string): boolean {
   return LONG_NUMBER.test(numberText) && String(Number(numberText)) !== numberText;

@@ -13,13 +13,13 @@ export interface ClientOptions {
   /** The timeout of a whole call, including all of its retries, in ms. The default is 30,000. */
   readonly callMs?: number;
   /**
-   * A watch reconnects if it receives nothing for this long, in ms. The default is 45,000, which is three times the
-   * interval of a node's heartbeats.
+   * A watch (a stream of changes) reconnects if it receives nothing for this long, in ms. The default is 45,000, which
+   * is three times the interval of a node's heartbeats.
    */
   readonly silenceMs?: number;
   /**
-   * For this long after the client has written a key, in ms, its calls for that key wait for a node that has the write.
-   * The default is 600,000, and 0 turns this guarantee off.
+   * How long the client is guaranteed to read its own writes, in ms. For this long after a write, every call for that
+   * key waits for a node that has the write. The default is 600,000, and 0 turns this guarantee off.
    */
   readonly sessionMs?: number;
   /**
@@ -42,8 +42,8 @@ export interface WriteOptions {
   /** Whether the result includes the members' signed acknowledgements. The default is false. */
   readonly signatures?: boolean;
   /**
-   * Writes only if the key has this version. `*` means that the key must have any value. Only the node that receives
-   * the write checks the condition, so it cannot serve as a lock across the cluster.
+   * Writes only if the key has this version. `*` accepts every version, but the key must exist. Only the node that
+   * receives the write checks the condition, so the condition cannot serve as a lock across the cluster.
    */
   readonly ifMatch?: string;
   /** Writes only if the key does not have this version. `*` means that the key must have no value. */

@@ -56,6 +56,7 @@ export class Session {
   getTokenForKeys(keys: readonly string[]): string {
     this.#evictOldWrites();
 
+    // A key without a recent write yields the empty list, which `flatMap` drops.
     const tokens = keys.flatMap((key) => this.#writesByKey.get(key)?.token ?? []);
     const mergedToken = mergeTokens(tokens);
     return mergedToken === '' ? 'new' : mergedToken;
@@ -93,6 +94,7 @@ function mergeTokens(tokens: readonly string[]): string {
   for (const span of spans) {
     const [author, run, from, to] = span.split('.');
     const authorAndRun = `${author}.${run}`;
+    // The default is an empty range, which the first span replaces.
     const range = rangesByAuthorAndRun.get(authorAndRun) ?? { from: Infinity, to: 0 };
     rangesByAuthorAndRun.set(authorAndRun, {
       from: Math.min(range.from, Number(from)),
@@ -104,6 +106,7 @@ function mergeTokens(tokens: readonly string[]): string {
     rangesByAuthorAndRun,
     ([authorAndRun, { from, to }]) => `${authorAndRun}.${from}.${to}`,
   );
+  // A node would reject a longer token, so the first spans are dropped, and their writes are no longer required.
   return mergedSpans.slice(-MAX_SPANS).join();
 }
 

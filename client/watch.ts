@@ -13,13 +13,15 @@ import { readServerSentEvents, type ServerSentEvent } from './server-sent-events
 import type { Change, Json } from './types.ts';
 
 export interface WatchOptions {
+  /** Only keys that begin with this text are watched. */
   readonly prefix?: string;
+  /** The cursor of an earlier event, after which the watch resumes. Without it, the watch begins with a snapshot. */
   readonly from?: string;
   readonly signal?: AbortSignal;
 }
 
 const CUT_OFF_PROBLEM_TYPE = `${PROBLEM_TYPE_PREFIX}cut-off`;
-/** Three times the interval of a node's heartbeats. */
+/** The watch reconnects if it receives nothing for this long. A node sends a heartbeat every 15 s. */
 const DEFAULT_IDLE_TIMEOUT_MS = 45_000;
 
 /** Reports whether a connection currently delivers all changes. */
@@ -47,7 +49,7 @@ export async function* watchChanges<T = Json>(
   } = clientOptions;
   const isAborted = (): boolean => signal?.aborted === true;
 
-  // An empty cursor means that the watch begins with a snapshot.
+  // The cursor is the position of the last event. Without one, the watch begins with a snapshot of all keys.
   let cursor = from ?? '';
   let isStale = false;
   let giveUpAt = performance.now() + callTimeoutMs;
@@ -112,6 +114,7 @@ async function* readConnection(
   try {
     const { stream, isCutOff } = await endpointPool.call({
       kind: 'watch',
+      // `new` means that the node need not have any earlier writes of this client.
       session: 'new',
       path,
       isStream: true,
@@ -125,7 +128,8 @@ async function* readConnection(
       if (event.event === 'contact') {
         yield new ConnectionStatus(null);
       } else if (event.event === 'cut-off') {
-        // Reconnecting searches for a connected node, which is pointless if a recent search has found none.
+        // Returning makes the watch reconnect, and so search for a node that is not cut off. If a recent search has
+        // found none, the pool accepts cut-off nodes, and the watch stays with this one.
         if (!endpointPool.acceptsCutOffNodes) return;
         yield new ConnectionStatus(createCutOffError());
       } else {
@@ -150,6 +154,7 @@ async function* readConnection(
     if (hasConnected) return;
 
     if (!(error instanceof LatticeError)) throw error;
+    // An error has a type only if it comes from a node. A status below 500 means that a retry will not help.
     const isRefusedByNode = error.type !== '' && error.status < 500;
     if (isRefusedByNode) throw error;
     yield new ConnectionStatus(error);

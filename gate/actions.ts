@@ -73,7 +73,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
     },
   },
 
-  /** Keeps the faults that enclose this step active for `unstarvedMs`, not counting time lost to CPU starvation. */
+  /** Lasts for at least `unstarvedMs`. A scenario nests this step in a fault, to keep that fault active for so long. */
   wait: {
     fields: { unstarvedMs: UnstarvedMs },
     perform: async (context, _member, fields, hold) => {
@@ -109,7 +109,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
       const reason = explainUnmanagedCluster({ kind: 'revoke-token' }, cluster);
       if (reason !== null) return reason;
 
-      // Only the hardened set-up (./cluster/bank.ts) has tokens that can be revoked.
+      // Only the hardened set-up, which is called `bank` (./cluster/bank.ts), has tokens that can be revoked.
       return cluster.bank
         ? null
         : "revoking a token requires nodes that use API tokens; add `setup: bank` to the scenario's settings";
@@ -122,6 +122,7 @@ export const actionsWorkload: TargetWorkload = {
   name: 'actions',
   actions: ACTIONS,
   createCheckers: () => [],
+  // `open` is called for each run. `lab` is the context of that run, with its cluster and its history.
   open: (lab, schedule) => ({
     findAction({ action, nodes, fields }) {
       const definition = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
@@ -186,6 +187,7 @@ function isForceStep(step: ScheduledStep): step is ScheduledAction {
 function canInterrupt(step: ScheduledStep, forceStep: ScheduledAction): boolean {
   if (step === forceStep) return false;
 
+  // A step starts at the time `at`, and lasts for `holdMs`.
   const overlaps = step.at <= forceStep.at + forceStep.holdMs && forceStep.at <= step.at + step.holdMs;
   return overlaps && listDisturbedNodes(step).some((node) => forceStep.nodes.includes(node));
 }
@@ -193,5 +195,6 @@ function canInterrupt(step: ScheduledStep, forceStep: ScheduledAction): boolean 
 /** Lists the nodes on which this step may reset a forced lung. */
 function listDisturbedNodes(step: ScheduledStep): readonly string[] {
   if (step.do === 'action') return isForceStep(step) ? step.nodes : [];
+  // Every fault other than a partition is assumed to restart its nodes.
   return step.spec.kind === 'partition' ? [] : getNamedNodes(step.spec);
 }

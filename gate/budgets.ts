@@ -24,7 +24,10 @@ export const BUDGETS_MS = {
   response: 2_000,
 } as const;
 
-/** Real nodes may take this multiple of a budget, not counting CPU starvation (see ./unstarved-clock.ts). */
+/**
+ * Real nodes may take this multiple of a budget. The time in which an overloaded machine gave them no CPU does not
+ * count (see ./unstarved-clock.ts).
+ */
 const TOLERANCE_FACTOR = 3;
 
 /** The budgets assume this many nodes. More nodes on one machine get proportionally more time. */
@@ -41,7 +44,10 @@ export function computeBudgetLimitMs(budgetMs: number, backend: string, nodeCoun
 /** The name under which reports show the measured recovery time. */
 export const RECOVERY_MEASUREMENT = 'healed → all on P2P, new writes everywhere';
 
-/** Returns the name under which reports show the time from a cut until the node reported this mode. */
+/**
+ * Returns the name under which reports show the time from a cut until the node reported this mode. The mode names the
+ * lung that carries the node's data.
+ */
 export function formatFailoverMeasurementName(node: string, mode: string): string {
   return `${node} cut off → sync_mode ${mode}`;
 }

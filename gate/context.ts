@@ -1,6 +1,7 @@
 /**
- * Creates the state that all workloads of the gate share during one chaos run: a client for every node, and the objects
- * that track the nodes' status, the active faults and the load on the machine.
+ * The gate is the set of chaos scenarios that our key-value node must pass. This file creates the state that all its
+ * workloads share during one run: a client for every node, and the objects that track the nodes' status, the active
+ * faults and the load on the machine.
  */
 import PQueue from 'p-queue';
 import type { RunContext, Schedule } from 'aethel-chaos/plugin';
@@ -19,7 +20,7 @@ import { ScenarioSettings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { CallRecorder } from './store/recorder.ts';
 
-/** The lab's own context of a run, extended by everything that is specific to our key-value nodes. */
+/** The context that the chaos lab provides for every run, extended by what is specific to our key-value nodes. */
 export interface GateContext extends RunContext {
   readonly cluster: OpenedCluster;
   /** Each node, with a client that has full rights. */
@@ -41,11 +42,15 @@ export interface GateContext extends RunContext {
   readonly stopCpuSampling: () => Promise<void>;
   /** Runs one traffic capture at a time. Nodes relay each other's writes, so two captures would disturb each other. */
   readonly captureQueue: PQueue;
-  /** Writes keys that are never overwritten. Every run does so, because they show when the cluster has recovered. */
+  /**
+   * Writes "facts", which are keys that are never overwritten. Their replication shows when the cluster has recovered.
+   */
   readonly facts: UniqueFacts;
 }
 
-/** This is longer than the time limit for a response, so that a slow node is not mistaken for an unresponsive one. */
+/**
+ * This is longer than the checkers allow for a response, so that they can tell a slow node from an unresponsive one.
+ */
 const REQUEST_TIMEOUT_MS = 10_000;
 
 const contextsByRun = new WeakMap<RunContext, GateContext>();
@@ -54,9 +59,9 @@ const contextsByRun = new WeakMap<RunContext, GateContext>();
  * Returns the shared context of this run. The first call creates the context and starts polling the nodes' status. The
  * polling continues until `closeContext` is called.
  */
-export function getOrCreateContext(lab: RunContext, schedule: Schedule): GateContext {
-  const context = contextsByRun.get(lab) ?? createContext(lab, schedule);
-  contextsByRun.set(lab, context);
+export function getOrCreateContext(runContext: RunContext, schedule: Schedule): GateContext {
+  const context = contextsByRun.get(runContext) ?? createContext(runContext, schedule);
+  contextsByRun.set(runContext, context);
   return context;
 }
 
@@ -69,17 +74,18 @@ export async function closeContext(context: GateContext): Promise<void> {
   for (const { client } of [...members, ...otherCallers]) client.close();
 }
 
-function createContext(lab: RunContext, schedule: Schedule): GateContext {
-  const { history, time } = lab;
+function createContext(runContext: RunContext, schedule: Schedule): GateContext {
+  const { history, time } = runContext;
   const settings = ScenarioSettings.parse(schedule.settings);
 
-  // Checkers see only the history, so the settings that affect them are recorded there.
+  // Checkers see only the history, so the settings that affect them are recorded there. `stoppedMs` and `absenceMs` are
+  // the times for which a stopped or a silent member still counts towards quorums.
   const { stoppedMs, absenceMs } = generateSmallLimits(schedule.seed);
   if (settings.limits === 'small') history.add(LATTICE_EVENTS.limits.createOp({ stoppedMs, absenceMs }));
   const timeLimitFactor = settings['time-limit-factor'];
   if (timeLimitFactor !== 1) history.add(LATTICE_EVENTS.timeLimitFactor.createOp(timeLimitFactor));
 
-  const cluster = lab.cluster as OpenedCluster;
+  const cluster = runContext.cluster as OpenedCluster;
   const members = cluster.nodes.map((node) => ({
     node,
     client: createNodeClient(cluster, node, cluster.apiToken),
@@ -91,6 +97,7 @@ function createContext(lab: RunContext, schedule: Schedule): GateContext {
 
   const nodeNames = cluster.nodes.map(({ name }) => name);
   const reachability = new Reachability(nodeNames, cluster.backend);
+  // This object and the next two follow the run by receiving each new entry (`op`) of the history.
   history.addListener((op) => reachability.add(op));
 
   const clock = new UnstarvedClock();
@@ -101,13 +108,13 @@ function createContext(lab: RunContext, schedule: Schedule): GateContext {
 
   const sampledProcesses = new Set<LocalProcess>();
   const recorder = new CallRecorder(history);
-  const clientDependencies = { ...lab, cluster, members, otherCallers, pacer, recorder };
+  const clientDependencies = { ...runContext, cluster, members, otherCallers, pacer, recorder };
   return {
     ...clientDependencies,
     reachability,
     clock,
     sampledProcesses,
-    stopCpuSampling: startCpuSampling(lab, cluster, () => sampledProcesses),
+    stopCpuSampling: startCpuSampling(runContext, cluster, () => sampledProcesses),
     observer,
     captureQueue: new PQueue({ concurrency: 1 }),
     facts: new UniqueFacts(clientDependencies),

@@ -1,13 +1,18 @@
 /**
  * Turns the fault events of a run's history into time windows, and defines which misbehaviour of a node each kind of
- * fault excuses. All of the gate's checkers use these same rules.
+ * fault excuses. All checkers of the gate (the scenarios that every change must pass) use these same rules.
  *
  * A lung is one of a node's two transports, P2P (libp2p) or HTTP. All times are milliseconds on the history's clock.
  */
 import { coversPort, FaultEffect, FAULT_EVENT, isCut, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { FaultFacts, Op, InferOp } from 'aethel-chaos/plugin';
 
-/** One fault, with the times of its phases. The time of a phase that has not been reached is Infinity. */
+/**
+ * One fault, with the times of its phases. The time of a phase that has not been reached is Infinity.
+ *
+ * The inherited fields describe the fault: `spec` has its kind and parameters, `nodes` lists the affected nodes,
+ * `effect` is what it does to them, and `destroysState` is true if they lose their stored data.
+ */
 export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly id: number;
   /** The time at which the injection began. */
@@ -81,8 +86,8 @@ export function hasUnprovenFault(windows: readonly FaultWindow[], time: number):
 }
 
 /**
- * Returns whether any node may have restarted in the interval. A partition is incomplete after a restart, until the
- * firewall rules have been installed in the node's new network namespace.
+ * Returns whether any node may have restarted in the interval. This matters because a partition leaks after a restart,
+ * until the firewall rules have been installed in the node's new network namespace.
  */
 export function mayAnyNodeHaveRestarted(windows: readonly FaultWindow[], from: number, to: number): boolean {
   return windows.some(
@@ -121,6 +126,7 @@ export function findRefillDelays(
 ): readonly Pick<FaultWindow, 'begunAt' | 'goneAt'>[] {
   const storeLosses = windows.filter(({ destroysState, nodes }) => destroysState && nodes.includes(node));
   const separatingFaults = windows.filter(({ spec, effect, nodes }) => {
+    // `spec.isolated` lists the nodes that a partition cuts off from all others.
     const isolatesNode = spec.isolated?.includes(node) === true;
     const stopsSeveralNodes = effect === 'stopped' && nodes.length > 1;
     return isolatesNode || stopsSeveralNodes;
@@ -183,7 +189,7 @@ export function isReachable(
   const cuts = activeWindows.filter(
     (window) => cutsLink(window, fromNode, toNode, lung) && window.liftedAt > time,
   );
-  // A stopped or frozen node is certainly silent. A restarting node may respond at any time, so it is not listed here.
+  // A stopped or frozen node is certainly silent. A restarting node may respond at any time, so it is no outage here.
   const outages = activeWindows.filter(
     ({ effect, nodes }) => ['stopped', 'frozen'].includes(effect) && nodes.includes(toNode),
   );
@@ -236,6 +242,7 @@ function applyPhase(window: FaultWindow, phase: FaultEvent['value']['phase'], ti
     case 'unproven':
       return { ...window, isProven: false };
     case 'lifted':
+      // A fault may skip the phase `lifting`. `liftingAt` is then still Infinity, and gets this time too.
       return { ...window, liftingAt: Math.min(window.liftingAt, time), liftedAt: time };
     case 'gone':
       return { ...window, goneAt: time };

@@ -51,7 +51,7 @@ interface NewKeyStep {
 interface LiarStep {
   readonly liar: 'all';
   /**
-   * told in this order, in a loop
+   * the kinds of forged messages, which are sent in this order, in a loop
    *
    * @minItems 1
    */
@@ -74,7 +74,7 @@ interface LiarStep {
     | 'anything'
   )[];
   /**
-   * how long each lie is told
+   * how long each kind of forged message is sent
    */
   readonly eachMs: number;
 }

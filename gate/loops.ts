@@ -6,10 +6,14 @@ import type { CallRecorder } from './store/recorder.ts';
 
 /** The parts of a run's context (./context.ts) that the test clients use. */
 export interface ClientDependencies {
+  /** Each node of the cluster, with a client that has full rights. */
   readonly members: readonly Member[];
+  /** Clients with other credentials, one for each combination of node and token. */
   readonly otherCallers: readonly OtherCaller[];
   readonly history: History;
+  /** Performs reads and writes, and records them in the history. */
   readonly recorder: CallRecorder;
+  /** Slows the clients down while the nodes are overloaded. */
   readonly pacer: Pacer;
   readonly time: Time;
   /** Returns a number from 0 (inclusive) to 1 (exclusive). The run's seed determines the sequence. */
@@ -36,7 +40,8 @@ export class LoopGroup {
    * @param initialDelayMs The delay before the first iteration, with which callers stagger similar loops.
    */
   startLoop(intervalMs: number | (() => number), initialDelayMs: number, action: () => Promise<void>): void {
-    // The error is not lost. A failed iteration stays in `#runningIterations`, so `stop` rejects with its error.
+    // Ignoring the loop's error here does not lose it. The failed iteration stays in `#runningIterations`, so `stop`
+    // rejects with the same error.
     this.#runLoop(this.#generation, intervalMs, initialDelayMs, action).catch(() => undefined);
   }
 

@@ -44,7 +44,10 @@ const Probe = z.strictObject({
   wanted: z.array(StoreKey).max(10).readonly(),
   /** The actual result, or null if the node did not respond. */
   found: LongText.nullable(),
-  /** Whether this is a control probe, which only shows that the checker's other probes were able to work. */
+  /**
+   * Whether this is a control probe, as in a controlled experiment. It does not test the checker's claim, and only
+   * shows that the checker's other probes were able to work.
+   */
   isControl: z.boolean().optional(),
 });
 export type Probe = z.infer<typeof Probe>;
@@ -85,11 +88,14 @@ const CpuSample = z.strictObject({
 });
 export type CpuSample = z.infer<typeof CpuSample>;
 
-/** All event types. Each has `op`, which creates an entry for the history, and `is`, which recognises such an entry. */
+/**
+ * All event types. Each has `createOp`, which creates an entry for the history, and `is`, which recognises such an
+ * entry. "Lattice" is the name for the cluster of our key-value nodes.
+ */
 export const LATTICE_EVENTS = {
   /**
-   * The nodes run with small internal limits. They stop counting a cleanly stopped peer as a member after `stoppedMs`,
-   * and an unresponsive peer after `absenceMs`.
+   * The nodes run with reduced limits. They stop counting a cleanly stopped peer as a member after `stoppedMs`, and
+   * an unresponsive peer after `absenceMs`.
    */
   limits: defineEvent(
     'lattice',
@@ -170,7 +176,10 @@ export const LATTICE_EVENTS = {
   /** One page of the node's final state. The event `final` follows the last page. */
   entries: definePerNodeEvent('entries', createListSchema(FinalEntry)),
 
-  /** The summary of the node's final state. */
+  /**
+   * The summary of the node's final state. The state is read in several ways, such as a backup and listings, so that a
+   * checker can compare the results.
+   */
   final: definePerNodeEvent(
     'final',
     z.strictObject({

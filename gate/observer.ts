@@ -69,6 +69,7 @@ export class StatusObserver {
     let recordedFingerprint = '';
 
     while (this.#isRunning) {
+      // The interval starts before the request, so that a slow response does not lengthen it.
       const intervalElapsed = this.#options.time.wait(this.pollIntervalMs);
 
       const result = node.state === 'stopped' ? 'it is stopped' : await this.#fetchStatus(node.name, client);
@@ -114,6 +115,7 @@ export class StatusObserver {
     }
 
     const { status, p2pUp, httpUp } = result;
+    // `forced` is the mode that an operator has forced on the node, if any.
     const change = { mode: status.sync_mode, forced: status.forced_mode, p2pUp, httpUp };
     this.#history.add(LATTICE_EVENTS.status.createOp(change, nodeName), result.observedAt);
   }

@@ -9,7 +9,7 @@ import type { Op } from 'aethel-chaos/plugin';
 import { LATTICE_EVENTS } from './observations.ts';
 import type { ClientPace } from './settings.ts';
 
-/** A node is saturated if it runs or waits for a CPU during at least this share of a sample. */
+/** A CPU sample covers a period. A node is saturated if it runs or waits for a CPU for this share of that period. */
 const SATURATED_SHARE = 0.9;
 
 /**

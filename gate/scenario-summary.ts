@@ -32,8 +32,10 @@ interface ExpectedFlip {
 /** Shorter times are shown in milliseconds, and longer times in seconds. */
 const SECONDS_THRESHOLD_MS = 100;
 
+/** Builds the summary for a cluster of our key-value nodes, which the code calls the lattice. */
 export class LatticeSummarizer implements ScenarioSummarizer {
   readonly #nodes: readonly string[];
+  /** Derives from the history which mode each node should have at each time, and which mode it reported. */
   readonly #reachability: Reachability;
   readonly #healTimes: number[] = [];
   readonly #equalRootsTimes: number[] = [];
@@ -49,6 +51,8 @@ export class LatticeSummarizer implements ScenarioSummarizer {
     this.#reachability.add(op);
     this.#lastOperationAt = Math.max(this.#lastOperationAt, op.time);
 
+    // The lab marks when all faults are healed, and when the clients have stopped and all nodes have the same state.
+    // `rootsMet` is the gate's own observation of equal roots.
     const mark = LAB_EVENTS.mark.is(op) ? op.value : null;
     if (mark === 'healed') this.#healTimes.push(op.time);
     if (mark === 'converged' || LATTICE_EVENTS.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
@@ -118,6 +122,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
    * roots only after its other checks of the recovery.
    */
   #summarizeRoots(from: number): ScenarioSummary {
+    // If nothing was healed, no time comes after Infinity, so the roots count as not seen equal.
     const healedAt = this.#healTimes.findLast((time) => time >= from) ?? Infinity;
     const equalAt = this.#equalRootsTimes.find((time) => time >= healedAt);
     if (equalAt === undefined) return { text: 'equal Merkle roots not seen', isAsExpected: false };
@@ -144,6 +149,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
    */
   #includesRestart(flip: ExpectedFlip): boolean {
     const restarts = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
+    // A restart makes the node's reachability uncertain, so this tests whether one of them overlaps the flip.
     return isReachabilityUncertain(restarts, flip.node, flip.causedAt, this.#getReportedAt(flip));
   }
 
@@ -159,7 +165,8 @@ export class LatticeSummarizer implements ScenarioSummarizer {
  */
 function findExpectedFlips(node: string, periods: readonly ConnectivityPeriod[]): readonly ExpectedFlip[] {
   const flips: ExpectedFlip[] = [];
-  // This is null from a flip until P2P is expected again.
+  // The end of the latest period in which P2P was expected. It is null from a flip until P2P is expected again, so that
+  // only the first period after P2P starts a flip.
   let p2pExpectedUntil: number | null = periods[0]?.from ?? null;
 
   for (const period of periods) {

@@ -28,12 +28,14 @@ const MONITORING_EVENTS = [
 export const LATTICE_SCHEMA: TargetSchema = {
   createLayout: (nodeCount) => {
     const nodes = Array.from({ length: nodeCount ?? DEFAULT_NODE_COUNT }, (_, i) => `node${i + 1}`);
+    // `servers` are the nodes that clients connect to. `services` is empty, because the nodes form no named groups.
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },
   faults: LATTICE_FAULTS,
   workloads: createLatticeWorkloads(),
   settings: ScenarioSettings.shape,
   isMonitoring: (op) => MONITORING_EVENTS.some((event) => event.is(op)),
+  // A `force` step pins a node to one transport. This check refuses a schedule that would end such a step early.
   findProblem: findForceOverlapProblem,
 };
 

@@ -10,13 +10,13 @@ const IntervalMs = z.number().min(10).max(ONE_DAY_MS);
 const ReadWriteIntervals = z.strictObject({ writeEveryMs: IntervalMs, readEveryMs: IntervalMs }).readonly();
 
 /**
- * How often the test clients send requests. With the defaults, five nodes get about 20 writes a second in total, which
- * is a third of what two slow cores can handle.
+ * How often the test clients send requests. With the defaults, a cluster of five nodes gets about 20 writes a second.
+ * That is a third of what a machine with two slow processor cores can handle.
  */
 const ClientPace = z.strictObject({
   /**
    * How often each node gets a write of a new key (a "fact"), and how often the other nodes are polled for that key.
-   * The read interval is therefore the measurement error of short replication times.
+   * The polls measure how long replication takes, so the read interval limits the precision of that measurement.
    */
   facts: ReadWriteIntervals.default({ writeEveryMs: 600, readEveryMs: 40 }),
   /** The time between the starts of two scripted request sequences (./store/scripts.ts), in the whole cluster. */
@@ -42,8 +42,9 @@ export const ScenarioSettings = z.strictObject({
   /** `prefault` parses its default like any input, so that the defaults of the inner fields apply. */
   clients: ClientPace.prefault({}),
   /**
-   * The interval at which each node's status is polled. With five nodes, an interval of 40 ms cost 0.7 of a slow core.
-   * A longer interval only makes the measured times longer.
+   * The interval at which each node's status is polled. Short intervals are expensive: polling five nodes every 40 ms
+   * used 70 % of a slow processor core. With a longer interval, changes are noticed later, so the measured times can
+   * only be too long, and never too short.
    */
   'status-every': durationSchema.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
   /** With `small`, the nodes derive small page sizes, queue lengths and timer durations from the run's seed. */
@@ -56,8 +57,8 @@ export const ScenarioSettings = z.strictObject({
 });
 
 /**
- * The schema of a scenario's claim that turns on an optional checker. A checker is optional if it needs something that
- * only some scenarios do.
+ * The schema of an entry under `claims` in a scenario file that turns on an optional checker. A checker is optional if
+ * it makes sense only in some scenarios.
  */
 export const OptInClaim = z
   .literal(true, 'must be true. To turn a checker off, list it under `except`')

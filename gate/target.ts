@@ -36,11 +36,13 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
     ...LATTICE_SCHEMA,
     workloads: createLatticeWorkloads(ledgerProgram),
     name: 'aethel-lattice',
+    // Whoever verifies the results of a gate can then demand that all of its scenarios have run.
     hasFixedGate: true,
     // The lab need not search the logs for a cause, because the gate's own checkers and timelines explain a failure.
     omitsDiagnosis: true,
     describeEnvironment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),
     title: 'Aethel Lattice',
+    // The "promises" are the store's documented guarantees. Their ids, such as `P1`, are the target's properties.
     properties: Object.keys(PROMISES),
     promises: PROMISES,
     budgetsDescription:
@@ -64,8 +66,9 @@ export function createLatticeTarget(options: LatticeTargetOptions = {}): Target 
 export const LATTICE = createLatticeTarget();
 
 /**
- * Returns how often a scenario must be repeated to get enough time measurements for `--strict-timing`. Each round gives
- * at least one sample of each time. Simulated time is exact, so one round is enough in the simulator.
+ * Returns how many rounds a scenario needs with `--strict-timing`. That option compares measured times with their
+ * limits (budgets), and needs several samples of each time. Each round gives at least one sample. Simulated time is
+ * exact, so one round is enough in the simulator.
  */
 function countStrictRounds(scenario: Scenario, backend: LabBackend): number {
   if (backend === 'simulated') return 1;
@@ -89,6 +92,7 @@ async function openTarget(
   clusterOptions: Partial<OpenOptions>,
 ): ReturnType<Target['open']> {
   const { backend, nodes: requestedNodeCount, schedule, preparation, ...otherRunOptions } = runOptions;
+  // The preparation lists what the cluster needs from its start so that the planned faults can be injected.
   const latticePreparation = computeLatticePreparation(preparation.faults);
   const nodeCount = LATTICE_SCHEMA.createLayout(requestedNodeCount).nodes.length;
   const { seed } = schedule;
@@ -96,6 +100,7 @@ async function openTarget(
 
   const cluster = await openCluster(backend, {
     setup,
+    // With a seed, the nodes replace their page sizes, queue lengths and timer durations with small random values.
     limitsSeed: limits === 'small' ? seed : undefined,
     ...clusterOptions,
     ...otherRunOptions,
@@ -104,6 +109,7 @@ async function openTarget(
     preparation: latticePreparation,
   });
 
+  // A scenario that upgrades the nodes may start them from an older image, which is `firstImage`.
   const images = [getNodeImageName(clusterOptions.checkout), latticePreparation.firstImage];
   return { cluster, images: images.filter((image) => image !== undefined) };
 }

@@ -2,7 +2,7 @@
  * Reads and writes the ledger's archive files. Each site of the ledger records its payments in a hash chain of entries.
  * Old entries are removed from the key-value nodes, and remain only in these files.
  *
- * A file holds one *segment* of a chain, which consists of the entries between two checkpoints. Its name is
+ * Checkpoints divide a chain into *segments*, and a file holds the entries of one segment. The file's name is
  * `<site>-<first sequence number>-<hash of its last entry>.jsonl.gz`. Release 2.0 wrote names without the hash.
  *
  * After a lost site has been recovered, its chain may have an abandoned branch. The hash in the name keeps the files of
@@ -92,11 +92,12 @@ export async function writeArchiveFile(directory: string, file: ArchiveFile): Pr
     }
   }
 
-  // This is needed for an existing file too. Another process may have created it without flushing the directory yet.
+  // The directory is flushed even if the file existed. Another process may have created the file, and may not have
+  // flushed the directory yet.
   await flushDirectory(directory);
 }
 
-/** Returns an entry in its signed form as one line of JSON, which is the format of archives and exports. */
+/** Returns an entry in its signed form (`sealed`) as one line of JSON, which is the format of archives and exports. */
 export function formatEntryLine(entry: RetainedEntry): string {
   return `${JSON.stringify(entry.sealed)}\n`;
 }
@@ -124,6 +125,7 @@ export function* readArchivedLines(
     return names.map((name) => ({ name, path: join(directory, name) }));
   });
 
+  // The sequence numbers in the names are padded with zeros, so the order of the names is the order of age.
   const oldestFirst = files.toSorted((a, b) => a.name.localeCompare(b.name));
   for (const { path } of oldestFirst) {
     try {

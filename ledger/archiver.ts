@@ -1,6 +1,7 @@
 /**
- * Archives the old entries of a ledger site before they are removed from the key-value nodes. The entries are archived
- * in *segments*, each of which ends with a checkpoint.
+ * Archives the old entries of a ledger site before they are removed from the key-value nodes. A site is one location of
+ * the ledger, and records its payments in a chain of entries. The entries are archived in *segments*, each of which
+ * ends with a checkpoint.
  *
  * A segment is normally written to a file in the archive directory. While that fails, the archiver raises an alarm and
  * stores the file on the nodes instead, in the *backlog* (./backlog.ts).
@@ -75,6 +76,7 @@ export class Archiver {
       if (currentSegments.has(fileName)) continue;
 
       // The entries are about to be removed from the nodes, and their file may have been damaged since it was written.
+      // Storing the segment again verifies the file, and replaces it if it is damaged.
       if (location === 'disk') await this.#storeSegment(entries, minCopies);
       this.#segmentsByFileName.delete(fileName);
     }
@@ -107,6 +109,7 @@ export class Archiver {
       await backlog.remove(file);
     }
 
+    // The alarm ends only if there was one, and if no concurrent call of `store` has failed to write since.
     const hasFailedMeanwhile = this.#lastFailure !== failureAtStart;
     if (failureAtStart === null || hasFailedMeanwhile) return;
 

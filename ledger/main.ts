@@ -28,9 +28,9 @@ import { tryParseJson, LedgerSigner, derivePublicKey, type ProvenDecision } from
 import { fetchIdentity, NodeClients, type NodeIdentity } from './node-clients.ts';
 import { Service } from './service.ts';
 
-/** `usage` also stands for other errors, and for an audit that cannot reach a verdict. */
+/** The code `usage` covers wrong usage, all other errors, and an audit that cannot reach a verdict. */
 const EXIT_CODES = { violation: 1, usage: 2 } as const;
-/** Docker Compose starts the nodes together with the command `init`, so that command waits for them. */
+/** How often `init` tries to reach a node. Docker Compose starts `init` and the nodes together, so `init` must wait. */
 const MAX_NODE_ATTEMPTS = 60;
 const NODE_RETRY_DELAY_MS = 1_000;
 const ORDER_REQUEST_TIMEOUT_MS = 40_000;
@@ -76,6 +76,7 @@ const SitesResponse = z.object({
       name: z.string(),
       sequence: z.int(),
       hash: z.string(),
+      // The number of orders that the site has carried out.
       orders: z.int(),
       public_key: z.string(),
     }),
@@ -171,8 +172,9 @@ addOrderCommand(
     sendOrder(options, (siteConfig) => ({ type: 'add-site', name, ...siteConfig })),
   );
 
-// This order leaves out the witnesses' incarnations. The site continues to use the votes that its witnesses have
-// stored, so the order must not declare a witness that has lost its votes to be a new witness.
+// A node's *incarnation* is an id that changes whenever the node loses data. An order that names the incarnation
+// declares the node a new witness, which has no earlier votes. After `configure`, the site still relies on the earlier
+// votes, and must notice if a witness has lost them. This order therefore leaves out the incarnations.
 addOrderCommand('configure', 'replaces the key or the witnesses of the site')
   .option(...KEY_FLAG)
   .option(...WITNESSES_FLAG)
@@ -300,14 +302,15 @@ function parseAccount(argument: string, siteCount: number) {
   const balance = Number(match?.[2]);
   const baseShare = Math.floor(balance / siteCount);
   const remainder = balance % siteCount;
+  // The first sites get one centavo more, until the remainder is used up.
   const shares = Array.from({ length: siteCount }, (_, i) => (i < remainder ? baseShare + 1 : baseShare));
   return { name, shares };
 }
 
 async function serve(options: ServeOptions): Promise<void> {
-  // If the parent process has an IPC channel to this process, as the chaos lab does, this process ends when the parent
-  // dies. The parent may already have died before the listeners were added.
+  // If the parent process has an IPC channel to this process, `disconnect` reports that the parent has died.
   for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(0));
+  // The parent may have died before the listener was added. `process.send` exists only if there was an IPC channel.
   const hasParentDied = process.send !== undefined && !process.connected;
   if (hasParentDied) return;
 
@@ -360,6 +363,7 @@ async function sendOrder(
 
   const sitesBody = await sendRequest(options.at, token, '/sites');
   const sitesResponse = SitesResponse.safeParse(sitesBody).data;
+  // The response lists all sites, and its field `site` names the site of the process that has responded.
   const site = sitesResponse?.sites.find(({ name }) => name === sitesResponse.site);
   if (site === undefined)
     throw new Error(`No ledger site responds at ${options.at}. Check --at, and that the process is running.`);
@@ -464,12 +468,14 @@ function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions &
 
       unresolvedIds.delete(operation.id);
       const { type: _type, ...transfer } = operation;
+      // An entry has only one time, so that time fills both fields.
       console.log(JSON.stringify({ ...transfer, sequence, accepted_at: acceptedAt, final_at: acceptedAt }));
     }
   };
 
   const signer = new ConfigDirectory(dir).loadSigner();
   const { result } = runAudit(signer, sources, [], printTransfers);
+  // `runAudit` has already printed any violations.
   if (result.violations.length > 0) return;
 
   // A transfer's id names its site and its deadline. Once that site's chain has passed the deadline, the transfer can
@@ -482,7 +488,8 @@ function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions &
 }
 
 /**
- * Audits the ledger. If there are violations, this function prints them and sets the exit code.
+ * Audits the ledger. If there are violations, this function prints them and sets the exit code. Returns the audit's
+ * result, and the head of each export, which states where the site's chain ends.
  *
  * @param sources The paths of export files and of archive directories.
  * @param onEntry Called with each valid entry.
@@ -578,8 +585,8 @@ function verifyTransferResult(result: JsonObject, signer: LedgerSigner): ProvenD
 }
 
 /**
- * Returns the fields that name these witnesses in the genesis or in an order. The fields are the witnesses' peer ids
- * and, for each node that has ever lost data, its *incarnation*, an id that changes with every such loss.
+ * Returns the fields that name these witnesses in the genesis or in an order. `witnesses` lists their peer ids.
+ * `incarnations` has the incarnation of each node that has ever lost data.
  *
  * @param nodes A URL or a peer id for each node. The incarnation can be found only for a node that is given by its URL.
  */

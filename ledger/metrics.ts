@@ -1,6 +1,9 @@
 /**
- * Defines the Prometheus metrics of one ledger process, which `GET /metrics` returns. The process votes on new entries
- * with Paxos. The voting nodes are called witnesses, and each keeps its votes in a key that is called its register.
+ * Defines the Prometheus metrics of one ledger process, which `GET /metrics` returns.
+ *
+ * The ledger runs at several sites, and each site has its own sequence of entries. A process proposes new entries with
+ * Paxos. The nodes that vote on them are called witnesses. Each witness keeps its votes in a key that is called its
+ * register.
  */
 import { Counter, Gauge, Registry } from 'prom-client';
 import type { Service } from './service.ts';
@@ -57,7 +60,7 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
 
   events.on('repaired', () => repairCounter.inc());
   events.on('advanced', (entry) => {
-    // There is no entry if the process has jumped ahead to a checkpoint.
+    // The entry is null if the process has skipped entries by loading a checkpoint (a snapshot of the state).
     if (entry === null) return;
 
     const transfers = entry.operations.filter((operation) => operation.type === 'transfer');
@@ -75,6 +78,7 @@ export function createMetricsRenderer(service: Service): () => Promise<string> {
     lostRegistersGauge.set(site.proposer.lostRegisterNames.length);
     archiveFailingGauge.set(service.archiveAlarm === null ? 0 : 1);
     waitingTransfersGauge.set(site.pendingTransferCount);
+    // A book is this process's copy of one site's ledger. Its head is the last entry.
     for (const [siteName, { state }] of site.books)
       sequenceGauge.set({ site: siteName }, state.head.sequence);
 

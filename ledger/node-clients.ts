@@ -43,8 +43,9 @@ interface NodeResponse<T> {
 }
 
 /**
- * Each client talks to exactly one node, and must see exactly what that node has. The client library's sessions, which
- * keep reads consistent across nodes, are therefore switched off.
+ * Each client talks to exactly one node, and must see exactly what that node has. `sessionMs: 0` therefore switches off
+ * the client library's sessions, which keep reads consistent across nodes. `tryMs` limits one attempt, and `callMs` a
+ * whole call.
  */
 const CLIENT_OPTIONS = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
 
@@ -57,10 +58,15 @@ const HEDGE_DELAY_FACTOR = 3;
 /** The weight of the latest response time in the moving average. */
 const SMOOTHING_WEIGHT = 0.25;
 
-/** Every vote looks for each witness. Caching keeps a missing witness from causing a request to every URL each time. */
+/**
+ * How long the identity behind a URL is cached. Every vote looks up the URL of each witness. Without the cache, a
+ * missing witness would cause a request to every URL in every vote.
+ */
 const IDENTITY_CACHE_MS = 1_000;
 
 const HTTP_INSUFFICIENT_STORAGE = 507;
+/** The status of a `LatticeError` for which there is no HTTP response. */
+const NO_HTTP_STATUS = 0;
 
 export class NodeClients {
   /** One client for each URL, in the same order as the URLs. */
@@ -102,7 +108,7 @@ export class NodeClients {
     });
     const client = await Promise.any(lookups).catch(() => null);
     if (client === null)
-      throw new LatticeError(`The witness ${peerId} does not respond at any URL in --nodes.`, 0);
+      throw new LatticeError(`The witness ${peerId} does not respond at any URL in --nodes.`, NO_HTTP_STATUS);
 
     this.#clientsByPeerId.set(peerId, client);
     return client;
@@ -117,7 +123,7 @@ export class NodeClients {
     const isOtherNode = responderId !== peerId;
     if (isOtherNode) this.forgetUrl(peerId);
     if (isOtherNode || clock === null)
-      throw new LatticeError(`The witness ${peerId} did not report its time.`, 0);
+      throw new LatticeError(`The witness ${peerId} did not report its time.`, NO_HTTP_STATUS);
 
     return { ...clock, requestedAt };
   }
@@ -149,6 +155,7 @@ export class NodeClients {
       if (earlyResponse !== null) break;
     }
 
+    // If an attempt has already succeeded, this resolves at once. Otherwise it waits for the remaining attempts.
     const response = await Promise.any(attempts).catch(({ errors }: AggregateError) =>
       Promise.reject(errors.find(isNodeFull) ?? errors[0]),
     );
@@ -240,13 +247,16 @@ export async function fetchIdentity(
     time,
     detail = 'No node responds. Check the URL, and that the node is running.',
   } = body;
-  if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
+  if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, NO_HTTP_STATUS);
 
   const dateHeader = response?.headers.get('Date') ?? '';
   return { peerId, incarnation, clock: parseClock(time, dateHeader) };
 }
 
-/** A node of release 2.0 reports its time only in the header `Date`, which is rounded down to whole seconds. */
+/**
+ * Returns the range of a node's clock from the field `time` of its response, which is in whole milliseconds. A node of
+ * release 2.0 lacks that field, and reports its time only in the header `Date`, which is rounded down to whole seconds.
+ */
 function parseClock(time: unknown, dateHeader: string): ClockRange | null {
   if (typeof time === 'number') return { earliestMs: time, latestMs: time + 1 };
 

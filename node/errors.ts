@@ -210,7 +210,10 @@ export class NodeStoppingError extends Error {
   }
 }
 
-/** The store has lost records or a value, and no other member of the cluster has sent them back yet. */
+/**
+ * The store has lost records or a value, and no other member of the cluster has sent them back yet. The node is said to
+ * be "healing" until then.
+ */
 export class NodeHealingError extends Error {
   override readonly name = 'NodeHealingError';
   readonly code = 'healing';
@@ -258,8 +261,8 @@ export class FrameError extends Error {
 // ---- HTTP ----------------------------------------------------------------------------------------------------------
 
 /**
- * The HTTP status and the title of each problem type, keyed by the type's slug. The API reports errors as "problem
- * details" (RFC 9457), in which the field `type` has the form `urn:aethel:problem:<slug>`.
+ * The HTTP status and the title of each problem type. The API reports errors as "problem details" (RFC 9457), in which
+ * the field `type` has the form `urn:aethel:problem:<slug>`. The table's keys are these slugs.
  */
 const PROBLEM_TYPES = {
   'bad-request': [400, 'Bad request'],

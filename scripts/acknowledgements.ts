@@ -9,7 +9,8 @@ import { isValidAcknowledgement } from '../node/protocol/state/acknowledgement.t
 
 /** One written record. Its version is the record's id. */
 const WrittenEntry = z.object({ version: z.string() });
-// A response has either `entries` or `version`. If it could have both, one of the two would go unchecked.
+// The response to a batch has `entries`, and the response to a single write has `version`. A response with both fields
+// is refused, because one of the two would go unchecked.
 const BatchWriteFields = z.object({ entries: z.array(WrittenEntry).min(1), version: z.never().optional() });
 const SingleWriteFields = WrittenEntry.extend({ entries: z.never().optional() });
 
@@ -68,6 +69,7 @@ export function verifyAcknowledgements(
     response.entries === undefined ? [response.version] : response.entries.map(({ version }) => version);
   const holders = listSignersOfAllVersions(versionsBySigner, writtenVersions);
 
+  // At least one signer is required, so that a response with `acks: 0` cannot pass without any signature.
   const requiredCount = Math.max(response.acks, 1);
   if (holders.length < requiredCount)
     return {

@@ -20,8 +20,11 @@ const ENTRY_POINTS = {
 const PACKAGE_DIRECTORY = path.join(ROOT, 'chaos');
 const REPORTS_DIRECTORY = path.join(PACKAGE_DIRECTORY, 'api-reports');
 /**
- * Matches one declaration in a report, and captures the keyword `export` (if present), the kind and the name. API
- * Extractor appends a suffix such as `_2` to a name that it has seen before. The captured name excludes that suffix.
+ * Matches one declaration in a report, and captures the keyword `export` (if present), the kind and the name. The match
+ * ends before the next blank line or `export {` statement.
+ *
+ * API Extractor appends a suffix such as `_2` to a name that it has seen before. The captured name excludes that
+ * suffix.
  */
 const DECLARATION_PATTERN =
   /^(export )?(?:abstract )?(class|const|function|interface|type) (\w+?)(?:_\d+)?\b[^]*?(?=\n\n|\nexport \{)/gm;

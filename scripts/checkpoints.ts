@@ -54,6 +54,7 @@ export function verifyCheckpoints(
       lines.push(
         `contradiction: ${fork.peerId} signed two different root hashes for its first ${fork.size} commits`,
       );
+      // `ok` only states that the signatures are valid. Here they prove that the node has signed two different logs.
       return { ok: true, lines, hasContradiction: true };
     }
 
@@ -177,6 +178,7 @@ function verifyInclusion(
 function decodeHashes(base64Hashes: readonly string[]): readonly Uint8Array[] {
   return base64Hashes.map((base64Hash) => {
     const hash = parseCanonicalBase64(base64Hash, 'a hash', HASH_BYTES);
+    // `parseCanonicalBase64` enforces only the maximum length.
     if (hash.length < HASH_BYTES) throw new CodecError('a hash is too short');
     return hash;
   });

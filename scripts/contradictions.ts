@@ -112,6 +112,7 @@ function verifyEvidence(text: string): VerifiedEvidence {
 }
 
 function verifyCommitOrRecord(bytes: Uint8Array): VerifiedEvidence {
+  // A commit is given as its signed statement. If the bytes are no valid statement, they are read as a record.
   const commitClaim = extractClaimFromStatement(bytes);
   if (commitClaim !== null) {
     const { author, firstSequence, lastSequence } = commitClaim;

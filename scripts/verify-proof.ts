@@ -59,8 +59,8 @@ const EXIT_INVALID = 1;
 const EXIT_USAGE = 2;
 const EXIT_CONTRADICTION = 3;
 /**
- * The size limit for one input file, 128 MiB. This is more than the largest proof document needs, which has 1024
- * records of 77 kB each in base64. Raising the limit costs memory.
+ * The size limit for one input file, 128 MiB. The largest proof document fits: it has 1024 records, each of which takes
+ * 77 kB in base64.
  */
 const MAX_INPUT_BYTES = 134_217_728;
 
@@ -116,7 +116,7 @@ async function main(args: readonly string[]): Promise<number> {
 
 /** Chooses the check that fits the kind of input, prints the result, and returns the exit code. */
 function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): number {
-  // Only one kind of data is checked in each file. With two kinds, a valid part would hide a forged part.
+  // Only one kind of data is checked in each file. If a file had two kinds, a valid part could hide a forged part.
   const hasMixedFile = inputs.some(({ kinds }) => kinds.length > 1);
   if (hasMixedFile)
     return reportInvalid(
@@ -134,6 +134,7 @@ function verifyInputs(inputs: readonly InputFile[], expected: ExpectedNodes): nu
     return reportContradictionVerdict(verifyCheckpoints(logResponses, documents, expected.signer));
   }
 
+  // Notes and records in hex are evidence that can be compared across files. Any other input must be a single file.
   const [firstInput] = inputs;
   const evidenceTexts = inputs.map(findNoteOrHexEvidence).filter((text) => text !== null);
   const hasEvidence = evidenceTexts.length > 0;
@@ -300,6 +301,7 @@ function verifyProof(json: unknown, expected: ExpectedNodes): DocumentVerificati
   if (verdict.winner === null)
     return { ok: false, reason: `The key has no record, so it was not written by ${expected.author}.` };
 
+  // A record's `dot` holds its author and the author's sequence number.
   const actualAuthor = verdict.winner.dot.author;
   if (actualAuthor === expected.author) return verdict;
   return { ok: false, reason: `The record was written by ${actualAuthor}, not by ${expected.author}.` };
@@ -359,8 +361,8 @@ function describeSibling(sibling: ValidDocumentVerdict['siblings'][number]): str
 
 /**
  * Puts JSON text on one line, and escapes the invisible characters that could disguise it in a terminal: control
- * characters, and characters that change the direction of text. These occur only inside JSON strings, where an escape
- * sequence means the same.
+ * characters, and characters that change the direction of text. In JSON, such characters occur only inside strings, so
+ * escaping them does not change the meaning.
  */
 function toPrintableText(json: string): string {
   const singleLine = json.replace(/[\t\n\r]+/g, ' ');

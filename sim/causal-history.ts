@@ -14,7 +14,7 @@ import type { SignedRecord } from '../node/protocol/state/record.ts';
 export class CausalHistory {
   /** For each record, the records of the same key that its author knew when it wrote the record. */
   readonly #predecessorsByRecord = new Map<RecordId, ReadonlySet<RecordId>>();
-  /** For each host and key, the records that the host has ever stored, together with their predecessors. */
+  /** For each host (simulated node) and key, the records that the host has ever stored, and their predecessors. */
   readonly #knownRecordsByHost = new Map<NodeId, Map<string, Set<RecordId>>>();
 
   /**

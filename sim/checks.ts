@@ -9,6 +9,9 @@
  * - A dot is a record's author and sequence number. An honest author never uses a dot twice.
  * - A record is live until another record of the same key replaces ("covers") it.
  * - The root is the Merkle root of a host's live records, and the core is the protocol's state machine.
+ * - A record's context lists the earlier records that it is meant to replace. A tombstone has the value null.
+ * - The true time is `EPOCH_MS + world.now`, which is the wall clock time at the start plus the virtual time since
+ *   then.
  * - A fact is a key that a simulated client writes only once, so its expected value is always known.
  */
 import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
@@ -189,8 +192,11 @@ export class SimulationChecks implements HostObserver {
     this.#checkClockAllowsWrites(host);
 
     // If a disk has been restored in the meantime, a copy may have disappeared after it was acknowledged.
-    const shouldCountCopies = outcome.acks >= 2 && restoreCountAtStart === this.#restoreCount;
+    const wasAnyDiskRestored = restoreCountAtStart !== this.#restoreCount;
+    const claimsCopiesOnOtherHosts = outcome.acks >= 2;
+    const shouldCountCopies = claimsCopiesOnOtherHosts && !wasAnyDiskRestored;
     for (const { key, version } of outcome.written) {
+      // The version that a write returns is the id of its new record.
       const id = version as RecordId;
       if (!this.#isStoredOrReplaced(host, id)) {
         this.fail('safety', 'P1', `${key} was acknowledged and is not on the disk of host ${host.number}`);
@@ -273,7 +279,7 @@ export class SimulationChecks implements HostObserver {
   /** Checks P6: the host must have rejected the forged record for this key. */
   checkForgeryRejected(host: Host, key: string, hasPassedVerification: boolean): void {
     if (hasPassedVerification || host.core.state.get(key) !== null)
-      this.fail('safety', 'P6', `host ${host.number} took ${key}, which its author never signed`);
+      this.fail('safety', 'P6', `host ${host.number} accepted ${key}, which its author never signed`);
   }
 
   // ── Checks after the cluster has settled ─────────────────────────────────────────────────────────────────────────
@@ -304,6 +310,7 @@ export class SimulationChecks implements HostObserver {
       const lackingHost = hosts.find((host) => host.core.state.findRecord(id) === null);
       if (lackingHost === undefined) continue;
 
+      // In this message, "core" means the group of hosts, and not the state machine.
       this.fail(
         'safety',
         'P1',
@@ -396,6 +403,7 @@ export class SimulationChecks implements HostObserver {
       return;
     }
 
+    // The arguments are swapped so that the winner comes first.
     const expectedOrder = liveRecords.toSorted((a, b) => compareConflictingRecords(b, a));
     const isInExpectedOrder = expectedOrder.every((record, index) => liveRecords[index]?.id === record.id);
     if (!isInExpectedOrder) this.fail('safety', 'P5', `host ${host.number} shows the wrong winner of ${key}`);
@@ -439,8 +447,8 @@ export class SimulationChecks implements HostObserver {
   }
 
   /**
-   * Marks all members of a host as saved if the host has no pending writes. This does not apply to a killed host, whose
-   * pending writes were lost and not saved.
+   * Marks all members of a host as saved if the host has no pending writes. A killed host has no pending writes either,
+   * but it is skipped, because its writes were lost and not saved.
    */
   #markMembersSaved(host: Host): void {
     if (!host.isUp || !host.disk.isIdle) return;
@@ -520,9 +528,12 @@ export class SimulationChecks implements HostObserver {
     const isTombstone = record.value === null;
     if (!isTombstone) return;
 
-    // The rule holds only if every host knows all others, and never stops waiting for a silent member.
+    // The rule holds only if every host knows all others, and never stops waiting for a silent member. `graceMs` is how
+    // long a host waits for such a member.
     const { isFullMesh, core } = this.#options;
     if (!isFullMesh || core.policy.graceMs < LONGER_THAN_ANY_RUN_MS) return;
+
+    // A tombstone that has been replaced, or that may be lost, can leave the disk without having been collected.
     if (this.#findUnreplacedRecord(record.id) === null) return;
 
     const lackingHost = this.#getHosts().find((member) => {
@@ -554,7 +565,8 @@ export class SimulationChecks implements HostObserver {
       this.fail(
         'safety',
         'P5',
-        `host ${host.number} took ${describeRecord(record)}, ${Math.round(excessMs)} ms too far ahead`,
+        `host ${host.number} accepted ${describeRecord(record)}, whose timestamp is ` +
+          `${Math.round(excessMs)} ms too far ahead`,
       );
     }
   }
@@ -562,6 +574,7 @@ export class SimulationChecks implements HostObserver {
   /** Checks P5: a host must refuse writes once it could have noticed that its clock disagrees with all other clocks. */
   #checkClockAllowsWrites(host: Host): void {
     const { offsetMs } = this.#observeClock(host);
+    // Two correct clocks may be off in opposite directions, hence the margin of twice the skew.
     const isClockFarOff = Math.abs(offsetMs) > this.#options.core.maxTimestampLeadMs + 2 * MAX_CLOCK_SKEW_MS;
     const otherHosts = this.#getHosts().filter((other) => other !== host);
     const areOtherClocksCorrect = otherHosts.every(
@@ -574,7 +587,7 @@ export class SimulationChecks implements HostObserver {
       this.fail(
         'safety',
         'P5',
-        `host ${host.number} took a write with its clock ${Math.round(offsetMs)} ms off`,
+        `host ${host.number} accepted a write although its clock was off by ${Math.round(offsetMs)} ms`,
       );
   }
 
@@ -586,7 +599,11 @@ export class SimulationChecks implements HostObserver {
     const hasSameCount = disk.size === host.core.state.countRecords();
     const hasDuplicates = disk.size !== disk.idCount;
     if (!hasSameCount || hasDuplicates)
-      this.fail('safety', 'P8', `host ${host.number} has ${disk.size} records on disk and others in memory`);
+      this.fail(
+        'safety',
+        'P8',
+        `the ${disk.size} records on the disk of host ${host.number} differ from those in its memory`,
+      );
   }
 
   // ── Helpers ──────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -9,10 +9,11 @@ import { SCALE_BENCHMARK_NAMES } from './scale.ts';
 import { createWholeNumberOption, createWholeNumberParser } from '../chaos/core/util/whole-number.ts';
 
 const DESCRIPTION =
-  'Runs real protocol cores in virtual time, and checks the promises P1 to P6 and P8. The seed draws the cluster, ' +
+  'Runs real protocol cores in virtual time, and checks the guarantees P1 to P6 and P8. The seed ' +
+  'determines the cluster, ' +
   'its links, disks and clocks, and a schedule of writes and faults. It gives the same trace on every machine.';
 const EXIT_CODES_HELP = `
-Exit: 0 pass, 1 not converged in time, 2 a promise is broken, 3 bad arguments,
+Exit: 0 pass, 1 not converged in time, 2 a guarantee is violated, 3 bad arguments,
 4 the core or the simulator failed. Of several seeds, the highest code counts.`;
 const MAX_SEED = 2 ** 46;
 
@@ -41,6 +42,7 @@ export type SimulatorCommand = Readonly<
 
 /** Returns the parsed command, or a one-line error message if the arguments are invalid. Prints nothing. */
 export function parseCommand(args: readonly string[]): SimulatorCommand | string {
+  // While `program.parse` runs, the two callbacks below fill in these variables.
   let helpText = '';
   let result: SimulatorCommand | string = 'no command was given';
 
@@ -64,6 +66,8 @@ export function parseCommand(args: readonly string[]): SimulatorCommand | string
     return result;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
+    // Commander exits with 0 after `--help`. It uses the code `commander.help` if it shows the help because of a
+    // mistake.
     if (error.exitCode === 0) return { do: 'help', text: helpText };
     if (error.code === 'commander.help') return 'unknown command, see --help';
     return error.message.replace(/^error: /, '').replaceAll('\n', ' ');
@@ -81,6 +85,7 @@ export function toGeneratorOptions({
 }: ScheduleFlags): GeneratorOptions {
   return {
     nodes: nodes ?? null,
+    // `--seconds` is the duration of the phase with faults.
     faultsMs: seconds === undefined ? null : seconds * 1_000,
     writesPerSecond: writes ?? null,
     beatMs: beat ?? null,
@@ -118,25 +123,27 @@ function addCommands(program: Program, onParsed: (command: SimulatorCommand) => 
     return command.action(() => onParsed(command.opts<SimulatorCommand>()));
   };
 
-  addCommand('run', 'play one seed and print a report (default command)', [
-    createWholeNumberOption('--seed <n>', 'draws the schedule', 0, MAX_SEED).default(1).conflicts('schedule'),
+  addCommand('run', 'run one seed and print a report (default command)', [
+    createWholeNumberOption('--seed <n>', 'the seed from which the schedule is generated', 0, MAX_SEED)
+      .default(1)
+      .conflicts('schedule'),
     ...createScheduleOptions(),
-    new Option('--schedule <file>', 'play this schedule instead of drawing one'),
+    new Option('--schedule <file>', 'run this schedule instead of generating one'),
     new Option('--save <file>', 'write the schedule as JSON'),
     new Option('--print', 'print the schedule'),
     new Option('--json', 'print the report as JSON'),
   ]);
 
-  addCommand('swarm', 'play many seeds, on all cores', [
+  addCommand('swarm', 'run many seeds, on all cores', [
     ...createSeedRangeOptions(1_000),
     ...createScheduleOptions(),
     createWholeNumberOption('--jobs <n>', 'threads', 1, 64).default(availableParallelism()),
-    createWholeNumberOption('--failures <n>', 'stop after so many failed seeds', 1, 1_000_000).default(10),
+    createWholeNumberOption('--failures <n>', 'stop after this many failed seeds', 1, 1_000_000).default(10),
   ]);
 
   const shrinkCommand = addCommand('shrink', 'find the smallest schedule that still fails like this seed', [
     ...createScheduleOptions(),
-    new Option('--schedule <file>', 'shrink this schedule instead of drawing one'),
+    new Option('--schedule <file>', 'shrink this schedule instead of generating one'),
     new Option('--save <file>', 'where to write the result; default: in the temporary directory'),
     createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 1_000_000).default(2_000),
   ]);
@@ -144,7 +151,7 @@ function addCommands(program: Program, onParsed: (command: SimulatorCommand) => 
 
   addCommand(
     'liars',
-    'let some members lie; the others must lose nothing, and converge',
+    'make some members malicious; the others must lose nothing, and converge',
     createSeedRangeOptions(200),
   );
 
@@ -176,7 +183,7 @@ function createScheduleOptions(): readonly Option[] {
   const options = [
     createWholeNumberOption(
       '--nodes <n>',
-      'default 5 to 9, by seed; above 32, gossip is a partial mesh',
+      'number of nodes; default 5 to 9, by seed; above 32, gossip is a partial mesh',
       2,
       10_000,
     ),
@@ -184,17 +191,17 @@ function createScheduleOptions(): readonly Option[] {
     createWholeNumberOption('--writes <n>', 'writes per virtual second; default by seed', 1, 1_000),
     createWholeNumberOption(
       '--beat <ms>',
-      'heartbeat of every link; default 250, above 500 nodes 1000',
+      'heartbeat interval of every link; default 250, or 1000 above 500 nodes',
       50,
       10_000,
     ),
     createWholeNumberOption(
       '--full-mesh-max <n>',
-      'a larger cluster keeps bounded views; default never',
+      'in a larger cluster, nodes link only with their neighbours; default: no limit',
       9,
       31,
     ),
-    new Option('--wire', 'encode, decode and verify every message; by default, one small run in five does'),
+    new Option('--wire', 'encode, decode and verify every message; by default, 15% of small runs do so'),
   ];
   return options.map((option) => option.conflicts('schedule'));
 }

@@ -5,7 +5,7 @@
  * form the next group. A crash loses that next group. The group that is being flushed may or may not survive.
  *
  * Each record is stored under a serial number, which the protocol core assigns. A tombstone (the record of a delete)
- * that has been garbage-collected stays on the disk in a special form, but no longer counts as a live record.
+ * that has been garbage-collected stays on the disk in a special form. All other stored records are called live.
  */
 import type { Effect } from '../node/protocol/inputs-effects.ts';
 import type { SavedCoreState } from '../node/protocol/defaults.ts';
@@ -14,6 +14,7 @@ import { decodeMetadata, encodeMetadata, type ReplicaMetadata } from '../node/pr
 import { isCollectedTombstone } from '../node/protocol/state/stored-form.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 
+/** An effect is an action that the core requests. This kind of effect requests a write to the disk. */
 type PersistEffect = Effect & { readonly type: 'persist' };
 
 /** A snapshot of the durable contents of a disk. It also serves as a backup. */
@@ -214,6 +215,7 @@ export class Disk {
         if (removedRecord !== null) removed.push(removedRecord);
       }
 
+      // Each write also saves the node's last sequence number, and its latest timestamp (`wallMs` and `counter`).
       const { sequence, wallMs, counter } = write;
       this.#coreState = { sequence, wallMs, counter, metadata: group.metadata };
     }

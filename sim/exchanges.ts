@@ -92,6 +92,7 @@ export class Exchanges {
     const { world, wire } = this.#dependencies;
     const requester = this.#machine;
     const packet = wire.packRequest(request);
+    // The traffic statistics call a request 'ask', and a response 'answer'.
     world.traffic.recordMessage('ask', packet.sizeBytes, requester.number, peer.number, lung);
 
     const timeout = requester.scheduleAfter(this.#options.timeoutMs, () =>
@@ -118,6 +119,7 @@ export class Exchanges {
 
   /** Sends the core's response to a peer's request. */
   sendResponse(exchange: number, response: SyncResponse): void {
+    // A response of the type `transferred` follows a transfer of records, and may acknowledge them.
     if (response.type === 'transferred' && response.acknowledgement.length > 0)
       this.lastAcknowledgement = response.acknowledgement;
 
@@ -151,6 +153,7 @@ export class Exchanges {
       return;
     }
 
+    // The incarnation number changes when the machine is killed or restarted. The refusal is then dropped.
     const incarnationAtStart = requester.incarnation;
     world.sendRequest(requester.number, peer.number, 'http', () => {
       if (peer.isUp) {
@@ -200,6 +203,7 @@ export class Exchanges {
     respond: Respond,
   ): void {
     if (request === null) return;
+    // This input lets the core know of the request at once, while any records in it are still being verified.
     if (!isPush(request)) this.#machine.step({ type: 'request-arriving', peer, lung });
 
     const passToCore = (): void => {

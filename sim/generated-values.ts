@@ -20,6 +20,7 @@ const SPECIAL_CHARACTER = fc.constantFrom(
   '\u{10ffff}',
 );
 
+/** Text from any characters, from special characters only, or from a mixture. `CODE_POINT` is any Unicode character. */
 const TEXT = fc.oneof(
   fc.string({ unit: CODE_POINT }),
   fc.string({ unit: SPECIAL_CHARACTER }),
@@ -64,6 +65,6 @@ export function generateTtlMs(rng: Rng, range: { readonly min: number; readonly 
 function sampleValue<T>(rng: Rng, arbitrary: fc.Arbitrary<T>): T {
   const seed = pickIntegerBelow(rng, 2 ** 31);
   const [value] = fc.sample(arbitrary, { seed, numRuns: 1 });
-  if (value === undefined) throw new Error('fast-check drew no value');
+  if (value === undefined) throw new Error('fast-check generated no value');
   return value;
 }

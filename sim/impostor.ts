@@ -25,6 +25,8 @@ export function createImpostor(
   const forgeAcknowledgement = createAcknowledgementSigner(victim.id, (bytes) => attacker.sign(bytes));
   const refusedCount = 0;
 
+  // The response reports that all pushed records were stored: none was refused, and none had already been replaced
+  // (`covered`). A push requests no records, so `answered` and `records` are empty too.
   return (pushedRecords) => ({
     type: 'transferred',
     root: victim.core.state.getRoot(),

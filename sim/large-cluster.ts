@@ -1,8 +1,9 @@
 /**
- * Starts and drives large simulated clusters, for tests and for the measurements in scale-views.ts.
+ * Starts and drives large simulated clusters, for tests and for the measurements in scale-views.ts. A host is one
+ * simulated node.
  *
  * In a cluster of more than 16 members, each node keeps links to only a few neighbours, which are called its active
- * view (ADR 67). Every simulated host knows all members and their URLs, and selects its own links as a real node does.
+ * view (ADR 67). Every host knows all members and their URLs, and selects its own links as a real node does.
  */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS, type Policy } from '../node/protocol/defaults.ts';
@@ -24,7 +25,7 @@ const MAX_FULL_MESH_NODES = 16;
 
 /**
  * The time after which a new cluster has settled. A node closes its surplus links after 5 s, and slows down its
- * heartbeats 5 s after the last change.
+ * heartbeats 5 s after the last change. The rest is a margin.
  */
 export const CLUSTER_SETTLE_MS = 13_000;
 
@@ -45,13 +46,16 @@ export function startLargeCluster(
 ): LargeCluster {
   const world = new World({ ...WORLD_DEFAULTS, seed });
   const totalCount = nodeCount + spareCount;
-  // The spare hosts get their entries in this list when they join.
+  // With null as the number of links, every host knows every other host. A spare host gets its HTTP peers only when it
+  // joins.
   const httpPeersByHost = [...createTopology(seed, nodeCount, null).http];
   const p2pPeersByHost = createTopology(seed, totalCount, null).p2p;
   const allHosts = createHosts(world, {
     seed,
+    // All hosts have fast disks and exact clocks.
     hosts: Array.from({ length: totalCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
     topology: { p2p: p2pPeersByHost, http: httpPeersByHost },
+    // Messages are passed as objects and are not encoded, for speed.
     wire: false,
     core: {
       ...CORE_DEFAULTS,
@@ -74,6 +78,7 @@ export function startLargeCluster(
     startedHosts.push(newHost);
     newHost.start();
 
+    // Notify each running host that it can reach the new host over HTTP. A lung is one of a node's two transports.
     for (const host of runningHosts) {
       host.step({ type: 'link', peer: newHost.id, lung: 'http', state: 'up', reason: 'simulated' });
     }

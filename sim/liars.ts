@@ -65,7 +65,8 @@ function selectLie(seed: number): LieName {
 function printFailure(trial: MaliciousMemberTrial, violations: readonly string[]): void {
   const summary = violations.slice(0, MAX_PRINTED_VIOLATIONS_PER_SEED).join('; ');
   console.log(
-    `seed ${trial.seed}: FAIL, ${trial.maliciousCount} of ${trial.nodeCount} lie (${trial.lie}): ${summary}`,
+    `seed ${trial.seed}: FAIL, ${trial.maliciousCount} of ${trial.nodeCount} members are malicious ` +
+      `(${trial.lie}): ${summary}`,
   );
   console.log(`  replay: npm run sim -- liars --seeds 1 --from ${trial.seed}`);
 }

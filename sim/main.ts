@@ -21,10 +21,15 @@ import { runScaleCommand } from './scale.ts';
 import { shrinkSchedule } from './shrinker.ts';
 import { runSwarm, type SeedResult, type SwarmReport } from './swarm.ts';
 
+// The field `do` of a parsed command is the command's name.
 type RunCommand = SimulatorCommand & { readonly do: 'run' };
 type ShrinkCommand = SimulatorCommand & { readonly do: 'shrink' };
 type SwarmCommand = SimulatorCommand & { readonly do: 'swarm' };
 
+/**
+ * The verdict `safety` means that something forbidden happened, and `liveness` that something required did not happen
+ * in time. `broken` means that the code threw an error.
+ */
 const EXIT_CODE_BY_VERDICT: Readonly<Record<SimVerdict, number>> = {
   pass: 0,
   liveness: 1,
@@ -54,6 +59,7 @@ async function main(): Promise<number> {
       return handleShrinkCommand(command);
     case 'swarm':
       return handleSwarmCommand(command);
+    // This command simulates clusters with malicious members.
     case 'liars':
       return EXIT_CODE_BY_VERDICT[runLiarsCommand(command)];
     case 'scale':
@@ -66,12 +72,14 @@ function handleRunCommand(command: RunCommand): number {
   const schedule = loadOrGenerateSchedule(command);
   if (typeof schedule === 'string') return reportUsageError(schedule);
 
+  // `save` is the file to write the schedule to.
   if (command.save !== undefined) {
     const isSaved = trySaveSchedule(command.save, schedule);
     if (!isSaved) return USAGE_EXIT_CODE;
   }
   if (command.print) printSchedule(schedule);
 
+  // `faultsMs` is the virtual duration of the phase in which faults are injected.
   const { nodes: nodeCount, faultsMs } = schedule.options;
   const printProgress = (elapsedMs: number): void => {
     console.error(`… ${toWholeSeconds(elapsedMs)} of ${toWholeSeconds(faultsMs)} virtual seconds`);
@@ -119,7 +127,10 @@ function handleShrinkCommand(command: ShrinkCommand): number {
   return EXIT_CODE_BY_VERDICT[result.report.verdict];
 }
 
-/** Runs many seeds in worker threads, prints the failures, and returns the highest exit code of all seeds. */
+/**
+ * Runs a swarm, which is many seeds in worker threads. Prints the failures, and returns the highest exit code of all
+ * seeds.
+ */
 async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
   const startedAt = performance.now();
   let lastProgressAt = startedAt;
@@ -159,7 +170,7 @@ async function handleSwarmCommand(command: SwarmCommand): Promise<number> {
 }
 
 /**
- * Reads the schedule from the file that the command names, or generates it from the seed if there is no such file.
+ * Reads the schedule from the file that the command names, or generates it from the seed if the command names no file.
  *
  * @returns The schedule, or an error message.
  */
@@ -190,6 +201,9 @@ function trySaveSchedule(file: string, schedule: Schedule): boolean {
 }
 
 function printSchedule({ seed, options, steps }: Schedule): void {
+  // `core` lists the hosts that are healed first, and `others` says whether the rest are cut off or dead meanwhile.
+  // `quality` describes the links, `degree` is their number per host, and `wire` is whether messages are really
+  // encoded.
   const { nodes, faultsMs, core, others, quality, degree, wire, overrides } = options;
   console.log(`schedule of seed ${seed}: ${nodes} nodes, ${faultsMs / 1_000} s, ${steps.length} steps`);
   console.log(`  core ${core.join(' ')}, others ${others}, wire ${wire}, degree ${JSON.stringify(degree)}`);
@@ -204,6 +218,7 @@ function printReport(report: RunReport, { options, steps }: Schedule): void {
     console.log(`  ${promise ?? 'broken'} at ${Math.round(at)} ms: ${text}`);
   }
 
+  // The "facts" in this message are keys that a simulated client writes only once.
   const { stats } = report;
   console.log(
     `  ${options.nodes} nodes, ${toWholeSeconds(report.tookMs)} virtual s, ${steps.length} steps, ` +
@@ -265,7 +280,8 @@ function printSwarmSummary(
   const thousandsOfEvents = Math.round(eventCount / 1_000);
 
   console.log(
-    `${passedCount} passed, ${failedResults.length} failed; ${elapsedSeconds.toFixed(1)} s, ${seedsPerMinute} seeds/min, ` +
+    `${passedCount} passed, ${failedResults.length} failed; ${elapsedSeconds.toFixed(1)} s, ` +
+      `${seedsPerMinute} seeds/min, ` +
       `${cpuSeconds.toFixed(1)} s of CPU, ${thousandsOfEvents} thousand events, ${threadCount} threads`,
   );
 }

@@ -79,10 +79,10 @@ export function runMaliciousMemberTrial(trial: MaliciousMemberTrial): readonly s
   world.pollUntil(isConverged, world.now + CONVERGENCE_TIMEOUT_MS, CONVERGENCE_CHECK_INTERVAL_MS);
 
   const violations = [...clients.listWrongValues(), ...ackChecker.violations];
-  if (!haveEqualRoots(honestHosts)) violations.push('honest members have unlike roots');
+  if (!haveEqualRoots(honestHosts)) violations.push('honest members have different roots');
   for (const host of honestHosts) {
     const isWriteAccepted = tryFinalWrite(world, host, honestHosts.length);
-    if (!isWriteAccepted) violations.push(`host ${host.number} takes no writes`);
+    if (!isWriteAccepted) violations.push(`host ${host.number} accepts no writes`);
   }
   return violations;
 }

@@ -13,7 +13,7 @@ import type { SyncResponse, SyncRequest } from '../node/protocol/sync/messages.t
 import type { Rng } from './rng.ts';
 
 /** What a malicious member knows about a member of the cluster. */
-export interface KnownMemberState {
+interface KnownMemberState {
   readonly id: NodeId;
   /** The Merkle root of that member's records. */
   readonly root: Digest;
@@ -99,6 +99,7 @@ export class MessageFalsifier {
 
   /** Takes an effect (an action that the protocol core has requested), and returns the effect to perform instead. */
   falsifyEffect(effect: Effect): Effect {
+    // The effect 'beat' sends a heartbeat, and 'publish' sends records by gossip.
     if (effect.type === 'beat') return { ...effect, beacon: this.falsifyBeacon(effect.beacon, effect.peer) };
     if (effect.type === 'publish') return this.#removeHiddenRecords(effect);
     if (effect.type === 'send-request') return { ...effect, message: this.#falsifyRequest(effect.message) };

@@ -1,7 +1,8 @@
 /**
- * Checks that each simulated host reports the right mode (promise P3 in docs/DESIGN.md). The mode names the lung that
- * carries data now, and a lung is one of the node's two transports, P2P or HTTP. The checker records when each host has
- * received messages over each lung, and compares those times with the mode. checks.ts calls it for every input.
+ * Checks that each host (a simulated node) reports the right mode (promise P3 in docs/DESIGN.md). The mode names the
+ * lung that carries data now, and a lung is one of the node's two transports, P2P or HTTP. The checker records when
+ * each host has received messages over each lung, and compares those times with the mode. checks.ts calls it for every
+ * input.
  *
  * The checker measures time in three ways:
  * - Virtual time is the time of the simulation.
@@ -9,10 +10,11 @@
  * - Scaled time is running time divided by the host's health multiplier. That multiplier is the factor by which an
  *   overloaded or recently stalled node lengthens its timeouts.
  *
- * The latest time by which a host must notice a failure is measured in scaled time, and the earliest time at which it
- * may declare a peer dead is measured in running time. So the multiplier may delay a decision, but never advance it.
+ * The deadline for noticing a failure is measured in scaled time. The minimum wait before declaring a peer dead is
+ * measured in running time. So the multiplier may delay a decision, but never advance it.
  *
- * The checker also records the clock readings that each host receives, which checks.ts needs for its check of clocks.
+ * The checker also records clock readings, which are the wall-clock times that peers send with their heartbeats. A host
+ * uses them to notice that its own clock is wrong, and checks.ts verifies that it does.
  */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -23,7 +25,7 @@ import type { Host } from './host.ts';
 
 /** What one host has received since its last start. */
 interface HostObservations {
-  /** Identifies the start of the host to which these observations belong. */
+  /** Changes whenever the host restarts. The observations belong to one incarnation. */
   incarnation: number;
   /** The virtual time at which the host processed its last input. */
   lastStepAt: number;
@@ -46,7 +48,7 @@ interface HostObservations {
   trustClockReadingsFrom: number | null;
   /**
    * The scaled time since which P2P has been steady. Steady means that no connection has opened or closed, and that no
-   * gap between messages was longer than the failure detector's `suspectMs`.
+   * gap between messages was long enough to make a peer suspect.
    */
   p2pSteadySinceScaledMs: number;
   /** The scaled time since which the mode has been HTTP, or null in any other mode. */
@@ -59,14 +61,16 @@ const FIRST_POLL_GRACE_MS = 1_500;
 const MAX_CLOCK_READING_AGE_MS = 35_000;
 /** A host can be certain that its own clock is wrong only if it has readings from this many peers. */
 const MIN_CLOCK_READINGS = 3;
-/** The time that a host needs to check its clock, which it does at the next tick after the readings have arrived. */
+/**
+ * A host checks its clock at its next tick (its periodic timer) after the readings have arrived. This allows for it.
+ */
 const CLOCK_CHECK_DELAY_MS = 1_000;
-/** A gap between two inputs is a stall if it is longer than both of the following limits. */
+/** A gap between two inputs is a stall if it is longer than both this many heartbeat intervals and this many ticks. */
 const STALL_THRESHOLD_HEARTBEATS = 1.6;
 const STALL_THRESHOLD_TICKS = 4;
 /** The mode may lag behind by this many ticks, in addition to the failure detector's own timeouts. */
 const TOLERANCE_TICKS = 2;
-/** The mode must be P2P once P2P has been steady for the longest failback delay plus this margin. */
+/** A host returns from HTTP to P2P (a failback) once P2P has been steady for a while. It may take this much longer. */
 const FAILBACK_MARGIN_MS = 1_000;
 /** A host's timeouts may expire up to 2 % early, because its clock drifts. */
 const CLOCK_DRIFT_FACTOR = 0.98;
@@ -121,15 +125,16 @@ export class ModeChecker {
     const silenceMs = currentRunningMs - lastMessageRunningMs;
 
     const { detector, policy } = this.#options;
+    // `suspicionMs` is the silence after which a P2P link counts as dead.
     const minSilenceMs = CLOCK_DRIFT_FACTOR * detector.suspicionMs - policy.tickMs;
     if (silenceMs >= minSilenceMs) return null;
-    return `host ${host.number} calls a peer dead after ${Math.round(silenceMs)} ms of listening`;
+    return `host ${host.number} marked a peer as dead after waiting only ${Math.round(silenceMs)} ms for a message`;
   }
 
   /**
    * Returns whether the host has had the chance to notice that its clock is wrong. For that, it needs valid clock
-   * readings from enough peers. Each of those peers must also have sent a reading after the last change of the host's
-   * clock, and long enough ago for the host to have evaluated it.
+   * readings from enough peers. Each of those peers must have sent a reading after the last change of the host's clock.
+   * The host must also have had time to evaluate that reading.
    */
   hasHadTimeToCheckClock(host: Host, now: number): boolean {
     const { lastClockReadingAt, firstClockReadingAt } = this.#getObservations(host, now);
@@ -190,6 +195,7 @@ export class ModeChecker {
         return forcedMode === null ? this.#checkFailbackIsNotOverdue(host, observations) : null;
       }
       case 'NONE':
+        // A host that is forced to use HTTP reports NONE when HTTP fails, even if P2P works.
         return forcedMode === 'HTTP' ? null : this.#checkP2pIsDown(host, observations);
     }
   }
@@ -198,9 +204,10 @@ export class ModeChecker {
   #checkP2pIsAlive(host: Host, observations: HostObservations): string | null {
     const { detector, policy } = this.#options;
     const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
+    // `suspicionMs` is the silence after which a P2P link counts as dead.
     if (p2pSilenceMs <= detector.suspicionMs + TOLERANCE_TICKS * policy.tickMs) return null;
 
-    return `host ${host.number} says P2P after ${Math.round(p2pSilenceMs)} ms without a word over it`;
+    return `host ${host.number} reports P2P after ${Math.round(p2pSilenceMs)} ms without a P2P message`;
   }
 
   /** In the mode HTTP, a message must have arrived over HTTP recently. */
@@ -208,7 +215,8 @@ export class ModeChecker {
     const { detector, policy } = this.#options;
     const timeInModeMs = observations.scaledMs - (observations.httpModeSinceScaledMs ?? 0);
 
-    // Until the switch, the host sent only infrequent keep-alive polls. After the switch, it polls continuously.
+    // Before it switches to HTTP, a host polls only rarely, to keep the links alive. After the switch, it polls
+    // continuously. The stricter limit applies once the first of those polls has had time to return.
     const keepAliveLimitMs = detector.httpDeadMs;
     const continuousLimitMs = detector.httpSuspectMs + policy.longPollWaitMs;
     const maxSilenceMs = timeInModeMs <= FIRST_POLL_GRACE_MS ? keepAliveLimitMs : continuousLimitMs;
@@ -218,8 +226,8 @@ export class ModeChecker {
 
     const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
     return (
-      `host ${host.number} says HTTP after ${Math.round(httpSilenceMs)} ms without a word over it, ` +
-      `${Math.round(p2pSilenceMs)} ms after one over P2P`
+      `host ${host.number} reports HTTP after ${Math.round(httpSilenceMs)} ms without an HTTP message, ` +
+      `${Math.round(p2pSilenceMs)} ms after the last P2P message`
     );
   }
 
@@ -230,7 +238,7 @@ export class ModeChecker {
     const maxFailbackDelayMs = this.#options.mode.maxFailbackDelayMs + FAILBACK_MARGIN_MS;
     if (!hasRecentP2pMessage || p2pSteadyMs <= maxFailbackDelayMs) return null;
 
-    return `host ${host.number} says HTTP although it has heard P2P for ${Math.round(p2pSteadyMs)} ms`;
+    return `host ${host.number} reports HTTP although it has received P2P messages for ${Math.round(p2pSteadyMs)} ms`;
   }
 
   /** The mode NONE means that neither lung works, so it is wrong while messages arrive steadily over P2P. */
@@ -238,10 +246,11 @@ export class ModeChecker {
     const p2pSilenceMs = computeSilenceMs(observations, 'p2p');
     const hasRecentP2pMessage = p2pSilenceMs <= this.#options.policy.tickMs;
     const lastP2pMessageScaledMs = observations.scaledMs - p2pSilenceMs;
+    // The message that ends a silence or follows a link change is not enough. A later message must have arrived too.
     const wasP2pAlreadySteady = lastP2pMessageScaledMs > observations.p2pSteadySinceScaledMs;
     if (!hasRecentP2pMessage || !wasP2pAlreadySteady) return null;
 
-    return `host ${host.number} says NONE ${Math.round(p2pSilenceMs)} ms after a word over P2P`;
+    return `host ${host.number} reports NONE only ${Math.round(p2pSilenceMs)} ms after a P2P message`;
   }
 
   /** Returns the observations of the host. They start afresh whenever the host has restarted. */

@@ -4,7 +4,8 @@
  * (promises P1 and P5 in docs/DESIGN.md). The log is deliberately simple, and shares no code with the node's merging.
  *
  * A record is a signed write of one key. Its dot is its author and sequence number, and its context lists the dots of
- * the records that it replaces. A tombstone is the record of a delete or an expiry.
+ * the records that it replaces. Its timestamp is the field `stamp`. A tombstone is the record of a delete or an expiry.
+ * A host is a simulated machine that runs one node.
  *
  * A record must survive until it is covered, which means that another record has its dot in the context and has a
  * greater timestamp. Three kinds of record are allowed to disappear earlier:
@@ -156,6 +157,7 @@ export function hasInContext(successor: SignedRecord, record: SignedRecord): boo
     // The wildcard author matches the records of all authors up to a time, which is stored in the field `sequence`.
     if (range.author === ALL_AUTHORS) return range.sequence >= record.stamp.wallMs;
 
+    // Any other range holds one author's sequence numbers, from just above `after` up to and including `sequence`.
     const { author, sequence } = record.dot;
     const exclusiveStart = range.after ?? 0;
     return range.author === author && exclusiveStart < sequence && sequence <= range.sequence;

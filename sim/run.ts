@@ -9,6 +9,9 @@
  * Throughout the run, checks.ts checks the system's promises, which docs/DESIGN.md numbers P1, P2 and so on. The first
  * violation halts the simulated world. A host's root is the Merkle root of its records, so hosts with equal roots have
  * the same records. All times in this file are virtual.
+ *
+ * The word "core" has two meanings. `host.core` and `CoreOptions` refer to a host's protocol core. In the schedule, the
+ * report and the messages, the core is the first group of hosts.
  */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { SimulationChecks, type Violation } from './checks.ts';
@@ -101,6 +104,7 @@ class Simulation {
     this.#world = new World({ seed, quality: options.quality });
     this.#checks = new SimulationChecks(this.#world, () => this.#hosts, {
       core: coreOptions,
+      // `degree` is the mean number of links per host, or null if every host is linked with every other host.
       isFullMesh: options.degree === null,
     });
     this.#hosts = createHosts(this.#world, {
@@ -190,7 +194,7 @@ class Simulation {
     world.runTo(endAt);
   }
 
-  /** Lets the first group converge without the other hosts. The schedule and the messages call that group the core. */
+  /** Lets the first group converge without the other hosts. */
   #convergeFirstGroup(): void {
     const firstGroupNumbers = this.#schedule.options.core;
     const firstGroup = this.#hosts.filter((host) => firstGroupNumbers.includes(host.number));
@@ -261,6 +265,7 @@ class Simulation {
 
     const getTestKey = (writer: Host): string => `revoked/${revokedHost.number}/${writer.number}`;
     for (const writer of [firstMember, revokedHost]) {
+      // The last two arguments are the value, and null for a write that waits for no other host.
       this.#runner.write(writer, [getTestKey(writer)], '1', null);
     }
     world.runTo(world.now + REVOCATION_WAIT_MS);
@@ -276,6 +281,7 @@ class Simulation {
   #revokeOnAllMembers(members: readonly Host[], revokedHost: Host): boolean {
     this.#checks.registerRevocation(revokedHost);
 
+    // `members` includes every host except the revoked ones, so a higher count must include the revoked host.
     const isCountingRevokedHost = (member: Host): boolean =>
       member.core.getMembersReport().counted > members.length;
     const tryRevocation = (): boolean => {
@@ -295,6 +301,7 @@ class Simulation {
    * @returns A function that reconnects the hosts.
    */
   #isolateHosts(hosts: readonly Host[]): () => void {
+    // The given hosts are those outside the first group. If there are none, this phase already heals all hosts.
     this.#world.addToTrace(`healing ${hosts.length === 0 ? 'all' : 'a core'}`);
 
     const { options } = this.#schedule;
@@ -362,6 +369,7 @@ class Simulation {
 
     const attemptWrite = (): void => {
       if (hasKey(writer, key)) return;
+      // The last two arguments are the value as JSON, and null for a write that waits for no other host.
       this.#runner.write(writer, [key], '"fresh"', null);
       this.#world.scheduleAfter(RETRY_INTERVAL_MS, attemptWrite);
     };
@@ -397,6 +405,7 @@ function createCoreOptions(overrides: ProtocolOverrides): CoreOptions {
     policy: { ...policy, idleHeartbeatMs: policy.idleHeartbeatMs * scaleFactor, ...overrides },
     detector: {
       ...detector,
+      // A silent link becomes suspect after `suspectMs`, and is declared dead after `suspicionMs`.
       suspicionMs: detector.suspicionMs * scaleFactor,
       suspectMs: detector.suspectMs * scaleFactor,
       idleSuspectMs: detector.idleSuspectMs * scaleFactor,

@@ -94,6 +94,7 @@ export function computeVectorBytes(memberCount: number): number {
 export function computeMetadataBytes(memberCount: number): number {
   const vector = createSampleVector(memberCount);
   const memberIds = vector.listAuthors();
+  // The times, hashes and revisions below are placeholders, because only the encoded size matters.
   const members = memberIds.map((id) => ({ id, silentMs: 0, lastSeenAtMs: 0 }));
   const log = new MetadataLog();
   const simulateFlush = (): MetadataUpdate => {
@@ -108,7 +109,8 @@ export function computeMetadataBytes(memberCount: number): number {
     });
   };
 
-  // The average covers one full copy, and the addenda up to the next full copy. Each member writes at most twice.
+  // The average covers one full copy, and the addenda up to the next full copy. Each addendum records one more write.
+  // The members write in turn, and the loop gives up after two rounds if no full copy has come by then.
   const fullCopy = simulateFlush();
   const flushSizes = [fullCopy.metadata.length];
   for (const author of [...memberIds, ...memberIds]) {

@@ -49,7 +49,10 @@ export interface ClusterMeasurement {
   readonly meanHttpOnlyPeerCount: number;
   /** The traffic of one node in one second of the idle phase. */
   readonly idle: { readonly heartbeats: number; readonly polls: number; readonly bytes: number };
-  /** The traffic of the whole cluster for one write. An exchange is a request with its response. */
+  /**
+   * The traffic of the whole cluster for one write. A batch is a gossip message with new records, and an exchange is a
+   * request with its response.
+   */
   readonly perWrite: { readonly batches: number; readonly bytes: number; readonly exchanges: number };
   /** The number of acknowledgements reported for one write that waited for a majority, or 0 if that write failed. */
   readonly majorityAcks: number;
@@ -135,6 +138,7 @@ function runWritePhase(
   };
 
   for (let writeIndex = 0; writeIndex < writeCount; writeIndex += 1) {
+    // The `+ 1` leaves extra time after the last write, in which that write can spread.
     const delayMs = (writeIndex * busyMs) / (writeCount + 1);
     world.scheduleAfter(delayMs, () => {
       const host = hosts[pickIntegerBelow(world.rng, nodeCount)];
@@ -175,19 +179,23 @@ function createMeasuredTopology({
 }: ClusterMeasurementOptions): Topology {
   switch (topologyKind) {
     case 'all':
+      // Without a degree, the topology is a full mesh.
       return createTopology(seed, nodeCount, null);
     case 'mesh':
       return createTopology(seed, nodeCount, degree);
     case 'strangers':
+      // The P2P links and the HTTP links are chosen independently, each with this degree.
       return createPartialMesh(nodeCount, degree, degree, createSeededRng(seed));
   }
 }
 
+/** Starts one host (a simulated machine with a node) for each position in the topology. All clocks are exact. */
 function startCluster(world: World, topology: Topology, seed: number): readonly Host[] {
   const hosts = createHosts(world, {
     seed,
     hosts: topology.p2p.map(() => ({ flushMs: DISK_FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
     topology,
+    // Messages are passed as objects instead of being encoded and decoded, which is faster.
     wire: false,
     core: CORE_DEFAULTS,
     plantedBugs: {},

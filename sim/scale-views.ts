@@ -5,7 +5,8 @@
  * - `churn` measures writes while members keep leaving and joining.
  * - `partition` measures a network partition and the recovery from it.
  *
- * All times are virtual. The traffic counters call a heartbeat `beat`, and a request `ask`.
+ * A `World` is one simulation, and a `Host` is a simulated machine that runs one node. All times are virtual. The
+ * traffic counters call a heartbeat `beat`, a request `ask`, and a gossip message `batch`.
  */
 import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
@@ -201,10 +202,12 @@ export function runChurnBenchmark(
   durationMinutes = 60,
 ): ScaleBenchmarkResult {
   const nodeCount = Math.min(maxNodes, MAX_CHURN_NODES);
+  // Each minute needs one spare host as the new member.
   const spareHostCount = durationMinutes;
   const { world, hosts, startSpareHost } = startLargeCluster(
     SEED,
     nodeCount,
+    // As with real nodes, a new node must be admitted by a member. Simulations skip that by default.
     { admission: 'key' },
     spareHostCount,
   );

@@ -1,7 +1,7 @@
 /**
  * Converts a simulation schedule to and from the JSON files of the options `--save` and `--schedule`. A file is
  * validated as strictly as any other external input. The schemas mirror the types in schedule.ts, which document each
- * field.
+ * field. A host is the simulated machine of one node, and is identified by its number, starting at 0.
  */
 import { z } from 'zod';
 import { MAX_TTL_MS } from './generated-values.ts';
@@ -223,6 +223,7 @@ export function parseScheduleFile(text: string): Schedule | string {
   const { options, steps } = schedule;
   if (options.hosts.length !== options.nodes) return 'options.hosts: not one for each node';
 
+  // `core` lists the hosts that are healed first after the faults.
   const hostNumbers = [...options.core, ...steps.flatMap(listHostNumbers)];
   if (hostNumbers.some((hostNumber) => hostNumber >= options.nodes)) return 'a step names an unknown host';
   return schedule;
@@ -234,6 +235,7 @@ function listHostNumbers(step: Step): readonly number[] {
   if ('host' in step) hostNumbers.push(step.host);
   if ('hosts' in step) hostNumbers.push(...step.hosts);
   if ('to' in step) hostNumbers.push(step.to);
+  // `deaf` is a host that cannot receive HTTP requests.
   if ('deaf' in step && step.deaf !== null) hostNumbers.push(step.deaf);
   if ('paths' in step) hostNumbers.push(...step.paths.from, ...step.paths.to);
   return hostNumbers;

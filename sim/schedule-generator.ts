@@ -10,6 +10,7 @@
  * - A host is a simulated node. Hosts are identified by their numbers, starting at 0.
  * - A lung is one of a node's two transports, P2P (libp2p) or HTTP.
  * - A fact is a write to a unique key. A shared key is written by several hosts, which causes conflicts.
+ * - A roll is a random number between 0 and 1 that selects one of several kinds.
  * - The field `do` of a step is its kind, `at` is its time in virtual ms, and `forMs` is its duration.
  */
 import type { LungName } from '../node/protocol/events.ts';
@@ -193,7 +194,8 @@ function generateScheduleOptions(
   const degree = isFullMesh ? null : PARTIAL_MESH_DEGREE;
   const hosts = generateHostProperties(rng, hostCount);
 
-  // After the faults, one group of hosts is healed first, and must converge without the other hosts.
+  // After the faults, one group of hosts is healed first, and must converge without the other hosts. The group is
+  // either the smallest majority, or has a random size from 2 to all hosts but one.
   const isGroupSmallestMajority = flipCoin(rng, 0.5);
   const groupSize = isGroupSmallestMajority
     ? Math.floor(hostCount / 2) + 1
@@ -249,15 +251,18 @@ function generateCoreOverrides(
   // This random number is not used. Without the call, the seeds that tests refer to would give other schedules.
   if (isFullMesh) rng();
 
-  // Hosts admit each other with certificates, like real nodes. In a large cluster, that would dominate the run time.
+  // With `key`, hosts admit each other with certificates, like real nodes. A large cluster does without that, because
+  // it would dominate the run time.
   if (isFullMesh) overrides.admission = 'key';
 
   const beatMs = fixedOptions.beatMs ?? (needsSlowPace ? SLOW_HEARTBEAT_INTERVAL_MS : null);
   if (beatMs !== null) overrides.beatMs = beatMs;
   if (needsSlowPace) overrides.tickMs = SLOW_TICK_INTERVAL_MS;
 
-  // Some runs shorten the time until a silent peer is forgotten, the time for which a silent member delays the garbage
-  // collection of deletes, or the age at which a delete is collected. These things then happen during the run.
+  // Some runs shorten these times, so that they can elapse during the run:
+  // - `forgetMs` is the time until a silent peer is forgotten.
+  // - `graceMs` is the time for which a silent member delays the garbage collection of deletes.
+  // - `collectAfterMs` is the age at which a delete is collected.
   if (flipCoin(rng, 0.2)) overrides.forgetMs = 5_000 + pickIntegerBelow(rng, 10_000);
   if (flipCoin(rng, 0.1)) overrides.graceMs = 20_000 + pickIntegerBelow(rng, 20_000);
   if (flipCoin(rng, 0.3)) overrides.collectAfterMs = 1_000 + pickIntegerBelow(rng, 5_000);
@@ -371,7 +376,7 @@ function generateWrites(rng: Rng, options: ScheduleOptions, writesPerSecond: num
       const count = 5 + pickIntegerBelow(rng, 20);
       const gapMs = roundToThousandths(5 * rng());
       steps.push({ do: 'facts', at, host, count, gapMs, bytes, wait: null });
-      // An extra pause after the burst keeps the average rate close to the target.
+      // An extra pause after the burst, of half the usual pause for each fact, keeps the rate close to the target.
       at += (500 * count) / writesPerSecond;
     } else if (roll < WRITE_THRESHOLDS.sharedKey) {
       steps.push({ do: 'share', at, hosts: [host], key: pickIntegerBelow(rng, SHARED_KEY_COUNT) });
@@ -422,8 +427,8 @@ function generateWaitForAcks(rng: Rng): AcknowledgementWait | null {
 // ── Faults ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A period whose only fault is that one lung is cut between all hosts. It tests the promise that the other lung alone
- * is enough to replicate a write (P4 in docs/DESIGN.md).
+ * A period without ordinary faults. It begins with some time for the links to recover. Then `oneLungStep` cuts one lung
+ * between all hosts, to test the promise that the other lung alone can replicate a write (P4 in docs/DESIGN.md).
  */
 interface QuietPeriod {
   readonly startsAt: number;
@@ -687,7 +692,7 @@ function addTargetedFaults(steps: readonly Step[], rng: Rng, options: ScheduleOp
   for (const targetedFault of TARGETED_FAULTS) {
     if (!isFullMesh || !flipCoin(rng, 0.3)) continue;
 
-    // In a very short run, the chosen time may fall into the warm-up.
+    // In a very short run, the chosen time may fall into the warm-up. The fault is then left out.
     const at = roundToThousandths(pickBetween(rng, WARM_UP_MS, options.faultsMs - TARGETED_FAULT_MS));
     if (at < WARM_UP_MS || wouldDisturbQuietPeriod(at, steps)) continue;
 
@@ -741,6 +746,7 @@ function pickBetween(rng: Rng, min: number, max: number): number {
   return min + (max - min) * rng();
 }
 
+/** Picks any host but the excluded one, by moving 1 to `hostCount - 1` places onwards from it, and wrapping around. */
 function pickOtherHost(rng: Rng, excludedHost: number, hostCount: number): number {
   return (excludedHost + 1 + pickIntegerBelow(rng, hostCount - 1)) % hostCount;
 }

@@ -40,8 +40,9 @@ interface WriteContent {
 }
 
 /**
- * The delay between cutting a lung and the first test write. It allows for the switch to the other lung, which may take
- * 1.5 s, and for polls that have backed off.
+ * The step `one-lung` cuts one lung, and then makes test writes to check the other lung. This is the delay before the
+ * first test write. It allows for the switch of the lung, which may take 1.5 s, and for HTTP polls that have slowed
+ * down.
  */
 const TEST_WRITE_DELAY_MS = 3_500;
 /** A test write must reach every host within this time, plus an allowance for bad links. */
@@ -168,6 +169,7 @@ export class ScheduleRunner {
     const keys = Array.from({ length: step.count }, (_, index) => formatFactKey(step, index));
     const writeBatch = (batchKeys: readonly string[]): void => {
       const padding = 'x'.repeat(step.bytes);
+      // The first key makes the value unique.
       const content = createContent(`${batchKeys[0]} ${padding}`, step);
       if (host.isUp) this.#writeFacts(host, batchKeys, content, step.wait);
     };
@@ -191,7 +193,8 @@ export class ScheduleRunner {
     onAcknowledged?: () => void,
   ): void {
     const { checks } = this.#dependencies;
-    // The checks need to know whether any disk is restored from a backup while the write is in progress.
+    // A restore from a backup may destroy copies of the write. The checks compare this count to notice a restore while
+    // the write is in progress.
     const restoreCountAtStart = checks.restoreCount;
     const checkExpiryTimes = checks.prepareLifetimeCheck(host, content.ttlMs);
     this.#attemptedWriteCount += keys.length;
@@ -255,7 +258,9 @@ export class ScheduleRunner {
   #killHost(step: StepOfKind<'kill'>): void {
     const host = this.#getHost(step.host);
     if (!host.isUp) return;
-    host.kill(step.keepsSyncing);
+
+    const doesFlushComplete = step.keepsSyncing;
+    host.kill(doesFlushComplete);
 
     const backup = step.backup === null ? undefined : this.#backupsByStepId.get(step.backup);
     if (backup !== undefined) {
@@ -263,6 +268,7 @@ export class ScheduleRunner {
       host.restore(backup);
     }
 
+    // The host's incarnation changes when the host is restarted.
     const incarnationAfterKill = host.incarnation;
     this.#scheduleHeal(step.forMs, () => {
       const isStillDownFromThisKill = !host.isUp && host.incarnation === incarnationAfterKill;
@@ -312,6 +318,7 @@ export class ScheduleRunner {
   /** Sends the host a forged record through the real decoder and verification, and checks that it is rejected. */
   #deliverForgedRecord(host: Host, forgeryKind: ForgeryKind, key: string): void {
     const { checks, hosts } = this.#dependencies;
+    // The record appears to arrive from the host's first peer.
     const [sender] = host.core.getPeerReports();
     if (!host.isUp || sender === undefined) return;
 
@@ -327,6 +334,7 @@ export class ScheduleRunner {
 
     const records = this.#decodeAndVerify(batchBytes);
     const hasPassedVerification = records !== null;
+    // `receive` runs a task on the host, and `step` passes an input to the host's protocol core.
     if (hasPassedVerification) host.receive(() => host.step({ type: 'gossip', peer: sender.id, records }));
     checks.checkForgeryRejected(host, key, hasPassedVerification);
   }
@@ -369,7 +377,8 @@ export class ScheduleRunner {
       this.#scheduleHeal(durationMs, removeFirewall);
     }
 
-    // The time limit applies only if all hosts are linked directly, and if the fault outlasts a test write.
+    // The time limit applies only if all hosts are linked directly, and if the fault outlasts a test write. `degree` is
+    // the mean number of links per host, or null if the links are not limited.
     const { quality, degree } = this.#schedule.options;
     const deliveryLimitMs = DELIVERY_LIMIT_MS_BY_LUNG[workingLung] + computeAllowanceMs(quality[workingLung]);
     const isFullMesh = degree === null;
@@ -401,7 +410,10 @@ export class ScheduleRunner {
     }
   }
 
-  /** Writes the key, and later checks that all hosts have it. It does nothing while another fault affects a host. */
+  /**
+   * Writes the key, and later checks that all hosts have it. It does nothing while another fault affects a host, or
+   * while the writer refuses writes because its clock appears to be wrong.
+   */
   #performTestWrite(step: StepOfKind<'one-lung'>, writer: Host, key: string, deliveryLimitMs: number): void {
     const { world, hosts, checks } = this.#dependencies;
     const areHostsUndisturbed = hosts.every(
@@ -464,7 +476,10 @@ function formatFactKey(step: StepOfKind<'facts'>, index: number): string {
   return `${step.keyText ?? ''}fact/${step.id}/${index}`;
 }
 
-/** Creates a write's content. The value is the label as a JSON string, or a JSON array of the label and the number. */
+/**
+ * Creates a write's content. The value is the label as a JSON string. If the step has a `numberText`, the value is a
+ * JSON array of the label and that number.
+ */
 function createContent(uniqueLabel: string, { numberText, ttlMs }: WriteContentOptions): WriteContent {
   const labelJson = JSON.stringify(uniqueLabel);
   const value = numberText === undefined ? labelJson : `[${labelJson},${numberText}]`;

@@ -16,6 +16,7 @@ function runSeedRange(range: SeedRange): void {
     const result: SeedResult = {
       seed,
       verdict: report.verdict,
+      // A promise is one of the store's guarantees in docs/DESIGN.md, and `text` describes how it was violated.
       promise: firstViolation?.promise ?? null,
       text: firstViolation?.text ?? null,
       traceHash: report.traceHash,

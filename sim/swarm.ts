@@ -29,10 +29,14 @@ export interface SwarmOptions {
 export interface SeedResult {
   readonly seed: number;
   readonly verdict: SimVerdict;
-  /** The promise of docs/DESIGN.md that was violated. It is null if the seed has passed, crashed or hung. */
+  /**
+   * The guarantee that was violated. docs/DESIGN.md calls guarantees "promises". Null if the seed has passed, crashed
+   * or hung.
+   */
   readonly promise: PromiseId | null;
   /** The description of the failure, or null if the seed has passed. */
   readonly text: string | null;
+  /** A hash of the simulation's events. The same seed must always give the same hash. */
   readonly traceHash: string;
   /** The number of simulated events. */
   readonly events: number;
@@ -66,7 +70,10 @@ interface WorkQueue {
 }
 
 const SEEDS_PER_RANGE = 5;
-/** A small simulation takes 50 ms, or up to a second on a busy machine. */
+/**
+ * A worker that reports no result for this long counts as hung. The limit is generous, because a small simulation takes
+ * 50 ms, or up to a second on a busy machine.
+ */
 const WORKER_TIMEOUT_MS = 60_000;
 
 /**
@@ -121,6 +128,7 @@ async function superviseWorker(queue: WorkQueue): Promise<void> {
 function runWorker(firstRange: SeedRange, queue: WorkQueue): Promise<SeedRange | null> {
   return new Promise((resolve) => {
     const worker = new Worker(new URL('./swarm-worker.ts', import.meta.url));
+    // The worker runs the seeds of a range in order, so these two variables identify the seed that it is running.
     let currentRange = firstRange;
     let finishedInRange = 0;
 
@@ -167,7 +175,7 @@ function runWorker(firstRange: SeedRange, queue: WorkQueue): Promise<SeedRange |
   });
 }
 
-/** Creates the result for a seed whose worker has hung or crashed. */
+/** Creates the result for a seed whose worker has hung or crashed. The verdict `broken` stands for such an error. */
 function createWorkerFailureResult(seed: number, reason: string): SeedResult {
   return {
     seed,

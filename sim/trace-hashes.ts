@@ -56,7 +56,8 @@ function saveTraces(traces: readonly TraceEntry[]): number {
   writeFileSync(HASHES_FILE, `${JSON.stringify(traces, null, 2)}\n`);
 
   const failedTraces = traces.filter(({ verdict }) => verdict !== 'pass');
-  for (const { seed, verdict } of failedTraces) console.error(`seed ${seed} breaks a promise: ${verdict}`);
+  for (const { seed, verdict } of failedTraces)
+    console.error(`seed ${seed} violates a guarantee: ${verdict}`);
   console.log(`${traces.length} traces written`);
   return failedTraces.length === 0 ? 0 : 1;
 }

@@ -40,6 +40,7 @@ export class Wire {
     this.#usesRealCodecs = usesRealCodecs;
   }
 
+  /** Packs a request of anti-entropy ("sync"), in which two hosts compare their states and repair the difference. */
   packRequest(message: SyncRequest): Packet<SyncRequest<VerifiedRecord>> {
     if (!this.#usesRealCodecs) {
       return {

@@ -39,6 +39,7 @@ const BUSY_PHASE_MS = 10_000;
 const BUSY_LOOP_COUNT = 6;
 /** A busy loop exits by itself after this time. The benchmark normally kills it much earlier. */
 const MAX_BUSY_LOOP_MS = 120_000;
+/** Starts a process in a Unix session of its own. */
 const SEPARATE_SESSION_OPTIONS = { detached: true };
 
 interface LightLoadCost {
@@ -46,7 +47,7 @@ interface LightLoadCost {
   readonly cores: number;
   /** The median time from sending a write until it is readable on all servers. */
   readonly readableMs: number;
-  /** The same time as `measureReplicationMs`, while the busy loops compete for the CPUs. */
+  /** The same time as `readableMs`, while the busy loops compete for the CPUs. */
   readonly busyReadableMs: number;
 }
 
@@ -113,6 +114,7 @@ async function measureCost(cluster: ClusterUnderTest, sandbox: Sandbox): Promise
   const writeNewKey = (writeIndex: number): Promise<void> =>
     cluster.put(chooseServer(writeIndex), createUniqueKey());
   const writeAndConverge = async (intervalMs: number, durationMs: number): Promise<void> => {
+    // An open loop sends its writes at a fixed rate, without waiting for responses.
     await runOpenLoop(writeNewKey, intervalMs, durationMs);
     await waitForConvergence(cluster);
   };

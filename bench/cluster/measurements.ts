@@ -2,6 +2,8 @@
  * Contains the measurements that the cluster benchmark takes of our nodes and of etcd. Each exported function
  * implements one value of the option `--only`. It returns a sample, which is an object with some of the metrics that
  * metrics.ts describes.
+ *
+ * An etcd cluster has a leader, but our cluster has none. For our cluster, `findLeader` returns an ordinary server.
  */
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -25,7 +27,10 @@ const SINGLE_CLIENT_LOAD_MS = 1_000;
 const SPREAD_SERVER_INDEXES = Array.from({ length: CLIENT_COUNT }, (_, i) => i % SERVER_COUNT);
 
 const IDLE_KEY_COUNT = 1_000;
-/** In the first half of this time, our nodes slow down their heartbeats and V8 shrinks their heaps. */
+/**
+ * How long the clusters stay idle. The first half is not measured, because our nodes use it to slow down their
+ * heartbeats, and V8 uses it to shrink their heaps.
+ */
 const IDLE_MS = 20_000;
 
 const OVERWRITTEN_KEY_COUNT = 5_000;
@@ -34,7 +39,10 @@ const OVERWRITE_WARM_UP_MS = 8_000;
 /** This interval gives 100 writes per second. */
 const REPLICATION_WRITE_INTERVAL_MS = 10;
 
-/** Each of the four healthy servers receives a write at this interval, which gives 200 writes per second in total. */
+/**
+ * During a fault, one of the five servers is down. Each of the other four receives a write at this interval, which
+ * gives 200 writes per second in total.
+ */
 const OUTAGE_WRITE_INTERVAL_MS = 20;
 const LOAD_BEFORE_FAULT_MS = 1_000;
 /** A fault lasts long enough for etcd to elect a new leader, which etcd does after 1 to 2 s without a leader. */
@@ -77,6 +85,8 @@ export async function measureOneNodeWrites(
   const leaderIndex = await cluster.findLeader();
   const serverIndexByClient = Array.from({ length: CLIENT_COUNT }, () => leaderIndex);
 
+  // In a closed loop, each client sends its next write as soon as it has a response. `writingSeconds` ends at the last
+  // response, and `convergedSeconds` ends when all servers hold the same data.
   const { writeCount, writingSeconds, convergedSeconds, cpuMs } = await runClosedLoop(
     cluster,
     serverIndexByClient,
@@ -200,6 +210,7 @@ async function measureLongestGapMs(
   const leaderIndex = await cluster.findLeader();
   const otherIndexes = [...cluster.servers.keys()].filter((serverIndex) => serverIndex !== leaderIndex);
 
+  // A gap is the time between two acknowledgements from the same server. Each acknowledgement ends a gap.
   const lastAckTimeByServer = new Map(otherIndexes.map((serverIndex) => [serverIndex, performance.now()]));
   let hasFaultBegun = false;
   let longestGapMs = 0;

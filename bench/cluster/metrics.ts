@@ -7,7 +7,8 @@ import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 /**
  * The name and the unit of each metric's row, in the order of the table. A name that starts with "…" continues the row
- * above it. "Cold" metrics are measured before the cluster has warmed up.
+ * above it. "Cold" metrics are measured before the cluster has warmed up. "All five" are the five nodes of the cluster.
+ * A "gap" is a period in which no write was acknowledged.
  */
 export const METRICS = {
   idlePercent: { name: 'processor time of an idle node', unit: '% of a core' },

@@ -14,6 +14,7 @@ import type { LatticeTargetOptions } from '../../gate/target.ts';
 import type { SuiteContext } from '../suite.ts';
 
 export interface LabRunOptions extends Pick<RunOptions, 'backend' | 'onOperation' | 'runCustomSteps'> {
+  /** Selects the build of the node that is measured. */
   readonly build: LatticeTargetOptions;
   /** The faults to inject, in the format of the steps in a scenario file. */
   readonly steps: readonly object[];
@@ -36,9 +37,11 @@ export const P2P_BLACK_HOLE_STEP = { isolate: 'one', ports: ['p2p'], after: '1s'
 const MAX_PRINTED_REASONS = 3;
 
 /**
- * The intervals of the lab's requests to the nodes. A measured time can be too long by one polling interval, so the
- * nodes' status and the newly written keys (`facts`) are polled more often than with the gate's defaults. The clients'
- * scripts and generated operations run less often.
+ * The intervals of the lab's requests to the nodes.
+ *
+ * The lab measures times by polling the nodes' status, and by reading newly written keys (`facts`). A measured time can
+ * be too long by one polling interval, so these two intervals are shorter than the gate's defaults. The other clients,
+ * which run scripts and random operations, have longer intervals than by default.
  */
 const REQUEST_INTERVALS = {
   'status-every': '50ms',
@@ -56,6 +59,7 @@ export async function runSteps(
   { sandbox, signal }: Pick<SuiteContext, 'sandbox' | 'signal'>,
 ): Promise<RunResults> {
   const target = createLatticeTarget(build);
+  // The claim demands that each recovery stays within the design's standard time limit.
   const scenarioFields = { name: 'bench', steps, claims: { recovery: 'budget' }, ...REQUEST_INTERVALS };
 
   const { results } = await run({

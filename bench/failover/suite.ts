@@ -34,7 +34,10 @@ interface Options {
 /** Where the nodes run, and which build they run. */
 type ClusterSetup = Pick<LabRunOptions, 'backend' | 'build'>;
 
-/** The scenario step of each measured fault, by the fault's name in the result table. */
+/**
+ * The scenario step of each measured fault, by the fault's name in the result table. A black hole silently drops the
+ * packets of the P2P transport, and `both-cut` drops those of both transports. `'one'` selects one random node.
+ */
 const FAULT_STEPS = {
   'black-hole': P2P_BLACK_HOLE_STEP,
   'one-way': { ...P2P_BLACK_HOLE_STEP, direction: 'in' },
@@ -105,13 +108,16 @@ async function measureFaults(
 /** Measures the time from the acknowledgement of a write until it is readable on all nodes, without any fault. */
 async function measureGossip(setup: ClusterSetup, context: SuiteContext): Promise<readonly ResultRow[]> {
   context.reportProgress('writes without a fault');
+  // LATTICE describes the system under test, our key-value cluster, to the chaos lab.
   // The timeline receives every operation of the run, and computes when each write became readable.
   const timeline = new TimelineBuilder(LATTICE.createLayout(NODE_COUNT).nodes, LATTICE.workloads);
   const addToTimeline = (operation: Op): void => timeline.add(operation);
 
-  // The lab calls this function instead of injecting faults, and its clients keep writing in the meantime.
+  // The lab calls `waitForWrites` instead of injecting faults, and the lab's clients keep writing in the meantime. The
+  // function also sets `measurementStart`, which is read after the run.
   let measurementStart = Infinity;
   const waitForWrites: LabRunOptions['runCustomSteps'] = async (nemesis) => {
+    // The nemesis is the part of the lab that runs steps. Its field `lab` is the context of the current run.
     const { history, time, signal } = nemesis.lab;
     measurementStart = history.now() + WARM_UP_MS;
     await time.wait(WARM_UP_MS + GOSSIP_MEASUREMENT_MS, signal);
@@ -158,12 +164,14 @@ async function countFalseSwitches(
     lastModeByNode.set(operation.node, mode);
   };
 
+  // A CPU hog is a process that runs a busy loop. This step starts one next to each node.
   const steps = [{ 'cpu-hog': 'all', hogs: 1, after: WARM_UP_MS, for: `${seconds}s` }];
   const results = await runSteps({ ...setup, steps, rounds: 1, onOperation: handleOperation }, context);
   // This call only prints a note if the run has not passed.
   checkRunPassed('cores saturated', results);
 
-  // The count is meaningful only if the lab has verified that the fault took effect.
+  // The count is meaningful only if the lab has verified that the fault took effect. Otherwise `unproven` holds the
+  // reason why it could not.
   const isFaultVerified = hasSaturationBegun && results.unproven === null;
   const value = isFaultVerified ? switchCount : NaN;
   return { name: 'false switches, cores saturated', unit: 'switches', value, threshold: { atMost: 0 } };

@@ -12,6 +12,7 @@ import { getServerSide } from './bank.ts';
 
 /** Matches the header that contains the sender's advertised URL, and captures the port. */
 const SENDER_HEADER = /\r\nx-peerurls: http:\/\/127\.0\.0\.1:(\d+)/i;
+/** This equals the result of `indexOf` for a missing element, which `#identifySender` relies on. */
 const UNKNOWN_SENDER = -1;
 
 export class EtcdProxies {
@@ -53,6 +54,7 @@ export class EtcdProxies {
   #forwardConnection(senderSocket: net.Socket, receiverIndex: number, peerPort: number): void {
     const receiverSocket = net.connect({ port: peerPort, host: '127.0.0.1', noDelay: true });
 
+    // The sender stays unknown until its header has arrived. Until then, no data is dropped.
     let senderIndex = UNKNOWN_SENDER;
     senderSocket.on('data', (bytes: Buffer) => {
       if (senderIndex === UNKNOWN_SENDER) senderIndex = this.#identifySender(bytes);

@@ -4,6 +4,9 @@
  * sides, north and south. It also measures the restart of a ledger process. Each measurement starts new servers, and
  * ../README.md describes the method.
  *
+ * A `Bank` is either of the two systems. Our ledger runs on key-value nodes, and has one site on each side, so the
+ * variable `sites` stands for our bank.
+ *
  * In this folder, bank.ts contains the clients, sites.ts starts our ledger at its two sites, and etcd-bank.ts
  * implements the transfers on etcd.
  */
@@ -148,6 +151,7 @@ async function measureConnected(
   const etcdBank = await openEtcdBank(etcd, sandbox.signal);
 
   const label = batchSize === 1 ? 'connected' : `batches of ${batchSize}`;
+  // The network is intact, so both sides form one group.
   const groups = { [label]: SIDES };
   const transferRows = await compareBanks(
     sites,
@@ -201,6 +205,7 @@ async function measurePartition(
     etcdProxies.startPartition();
     await waitForEtcdPartition();
 
+    // The north has two of the five servers, and the south has three.
     const groups = { 'cut, side of two': ['north'], 'cut, side of three': ['south'] } as const;
     const transferRows = await compareBanks(sites, etcdBank, groups, { ...options, batch: 1 }, signal);
     const nodePids = cluster.nodes.flatMap(({ pid }) => pid ?? []);
@@ -221,6 +226,7 @@ function partitionNodes(cluster: ProcessCluster): void {
   const sideByNodeName = new Map(
     cluster.nodes.map(({ name }, nodeIndex) => [name, getServerSide(nodeIndex)]),
   );
+  // The callback returns the condition of the link between two nodes, or null to leave the link intact.
   cluster.links.impose(({ from, to }) => {
     const isWithinOneSide = sideByNodeName.get(from) === sideByNodeName.get(to);
     return isWithinOneSide ? null : { silence: 'both' };
@@ -237,6 +243,7 @@ async function measureRestart(
   const clients = new PaymentClients(sites, batchSize);
 
   let remainingTransferCount = transferCount;
+  // The clients call this before each request, and stop when it returns false.
   const tryReserveBatch = (): boolean => {
     remainingTransferCount -= batchSize;
     return remainingTransferCount >= 0;
@@ -251,6 +258,7 @@ async function measureRestart(
     { name: '… at its peak', unit: 'MB', value: readPeakResidentMemoryBytes(pid) / BYTES_PER_MB },
   ];
 
+  // The restarted north site must reflect the transfers of both sides.
   const areBalancesCorrect = await clients.hasExpectedBalances('north', SIDES);
   if (!areBalancesCorrect)
     throw new Error(
@@ -260,7 +268,10 @@ async function measureRestart(
   return rows;
 }
 
-/** Starts our ledger, and takes the measurement that shares.ts describes. */
+/**
+ * Starts our ledger, and compares the payments that a site can cover from its own share of an account with the payments
+ * for which it needs money from the other site (shares.ts).
+ */
 async function measureSharePayments(
   build: NodeBuild,
   sandbox: Sandbox,

@@ -47,6 +47,7 @@ export const proxySuite: Suite<object> = {
 };
 
 async function run(_options: object, context: SuiteContext): Promise<readonly ResultRow[]> {
+  // The defaults of 0 in this function only satisfy the type checker.
   const [echoPort = 0, labProxyPort = 0, haproxyPort = 0] = await reserveFreePorts(3);
   const haproxyConfig = `listen echo\n bind 127.0.0.1:${haproxyPort}\n server echo 127.0.0.1:${echoPort}\n`;
   const haproxyConfigFile = path.join(context.sandbox.createDirectory('haproxy'), 'haproxy.cfg');
@@ -60,10 +61,12 @@ async function run(_options: object, context: SuiteContext): Promise<readonly Re
   for (const child of children) child.on('error', () => undefined);
 
   try {
-    // The lab's proxy is configured through its standard input. This route forwards all data without any fault.
+    // The lab's proxy is configured through its standard input. It listens on `listen`, and forwards to `port`. The
+    // route names no clients (`sources`) and no fault (`condition`), so all data passes unchanged. The ids may be
+    // empty, because there is only one route.
     const route = { id: '', port: echoPort, listen: labProxyPort, sources: [], condition: {} };
-    const routeOwner = '';
-    await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(routeOwner, [route]);
+    const faultId = '';
+    await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(faultId, [route]);
 
     const ports = [echoPort, labProxyPort, haproxyPort];
     const [directMs = 0, labProxyMs = 0, haproxyMs = 0] = await measureConnections(ports, context);

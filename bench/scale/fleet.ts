@@ -22,7 +22,10 @@ export interface FleetNode {
 export type PartitionHealer = () => Promise<number>;
 
 export interface Fleet {
-  /** All nodes, including those that have not been started yet. The nodes of the minority come first. */
+  /**
+   * All nodes, including those that have not been started yet. The first `minoritySize` of them (see `FleetOptions`)
+   * are the minority, which a partition separates from the others.
+   */
   readonly nodes: readonly FleetNode[];
   /** Starts to drop all packets between the minority and the other nodes. The returned function ends the partition. */
   startPartition(): Promise<PartitionHealer>;
@@ -40,5 +43,8 @@ export interface FleetOptions {
   readonly sandbox: Sandbox;
 }
 
-/** The timeout is long, because nodes respond slowly while fifty of them are starting on two cores. */
+/**
+ * The options for each node's HTTP client. The timeout is long, because nodes respond slowly while many of them start
+ * at once.
+ */
 export const CLIENT_OPTIONS = { timeoutMs: 15_000 };

@@ -231,6 +231,8 @@ async function auditCluster({
   const lostKeys = [...writer.acknowledgedKeys].filter((key) => storedEntries.get(key) !== key);
   for (const reason of new Set(writer.failureReasons)) reportProgress(`a write failed: ${reason}`);
 
+  // In /proc/PID/status, `VmHWM` is the peak of the resident memory. `RssAnon` is the current resident memory without
+  // mapped files.
   const statusTexts = await Promise.all(fleet.nodes.map((node) => node.readProcStatus()));
   const computeMaxMb = (field: 'RssAnon' | 'VmHWM'): number => {
     const bytesByNode = statusTexts.map((statusText) => parseMemoryBytes(statusText, field));

@@ -168,7 +168,8 @@ async function measureScenario(
       signal,
     );
 
-    // The connections of both lungs are reset, but only the fault for the restored lungs is removed later.
+    // Two rules together cut both lungs. A rule returns `{ reset: true }` for the links whose connections it breaks,
+    // and null for the others. Only the temporary rule is removed later, which restores `restoredLungs`.
     const permanentFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? null : { reset: true });
     const temporaryFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? { reset: true } : null);
     cluster.links.impose(permanentFault);
@@ -246,8 +247,9 @@ async function startMeasurement({ nodes, links }: ProcessCluster): Promise<() =>
   };
 
   const cpuMsBefore = await readTotalCpuMs();
-  // `startRecording` records the traffic in one direction. It returns a function that stops and returns the recorded
-  // bytes.
+  // Each link has a proxy, which records the two directions separately: towards the node that has accepted the
+  // connection, and towards the node that has dialled. `startRecording` returns a function that stops the recording and
+  // returns its bytes.
   const stopFunctions = links.all.flatMap(({ proxy }) => [
     proxy.startRecording('toTarget'),
     proxy.startRecording('toDialler'),

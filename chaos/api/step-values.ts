@@ -1,6 +1,7 @@
 /**
- * Defines the value types that many steps use. A step is an object with which a test describes a fault, such as `{
- * isolate: 'leader', for: '5s' }`.
+ * Defines the value types that many steps use. A step is an object with which a test describes a fault, for example:
+ *
+ *   { isolate: 'leader', for: '5s' }
  */
 
 /** A number of milliseconds, or a string with a unit, such as `250ms`, `1.5s` or `2m`. */

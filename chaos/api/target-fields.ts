@@ -5,7 +5,10 @@ type Services = Readonly<Record<string, Service>>;
 
 /** The fields whose entries are merged by name. Any other field is replaced as a whole. */
 const FIELDS_MERGED_BY_NAME = ['services', 'clients', 'env', 'variables', 'claims'] as const;
-/** These fields are alternative definitions of what the lab's clients do, so setting one of them clears the other. */
+/**
+ * These fields are alternative definitions of what the lab's clients do. They either repeat one request (`steady`), or
+ * read and write keys (`adapter`). Setting one field therefore clears the other.
+ */
 const ALTERNATIVE_CLIENT_FIELDS = ['steady', 'adapter'] as const;
 
 /** Returns the fields of the earlier calls of `use`, updated with the fields of the latest call. */
@@ -26,7 +29,7 @@ export function mergeTargetFields(earlier: TargetFields, added: TargetFields): T
   return { ...mergedFields, services: keepEarlierSettings(mergedFields.services, earlier.services) };
 }
 
-/** Completes each service with the settings that the earlier calls gave it and that it does not override. */
+/** Fills in the settings that a service leaves out from the earlier service of the same name. */
 function keepEarlierSettings(services: Services, earlierServices: Services | undefined): Services {
   const entries = Object.entries(services).map(([name, service]) => {
     const earlierService = earlierServices?.[name];

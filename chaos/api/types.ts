@@ -21,7 +21,10 @@ export type StatusFields = Readonly<Record<string, string | number | boolean | n
 type DataClaim = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
 /** The claims about transfers between accounts. */
 type BankClaim = 'conservation' | 'linearizable-bank';
-/** The claims about the items that a workload submits and about the calls that clients make. */
+/**
+ * The claims about the items that a workload submits and about the calls that clients make. `needed` states that each
+ * fault affects a service on which those calls depend.
+ */
 type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
 /** The claims that take a time limit. */
 type TimeClaim = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
@@ -100,7 +103,7 @@ export interface TargetFields {
   readonly services?: Readonly<Record<string, Service>>;
   /** The role of the port that the lab's clients use, the pause between their requests, and the request timeout. */
   readonly clients?: { readonly port: string; readonly every?: Duration; readonly timeout?: Duration };
-  /** A probe that the lab's clients repeat throughout the run. Set either `steady` or `adapter`. */
+  /** A probe that the lab's clients repeat throughout the run as their workload. Set either `steady` or `adapter`. */
   readonly steady?: Probe;
   /** The probes with which the lab's clients read and write keys. */
   readonly adapter?: {

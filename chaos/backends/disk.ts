@@ -62,7 +62,8 @@ ${PRINT_FREE_BYTES_SCRIPT}`;
  *    linux/fs/ext4/ext4.h).
  * 3. Unmount the disk, and wait until the device can be opened with O_EXCL, which shows that no other mount is left.
  *    Only then does a new mount replay the journal.
- * 4. Mount the disk again, and print whether the content of the unflushed file lab-canary was kept or lost.
+ * 4. Mount the disk again, and print whether the content of lab-canary was kept or lost. That is the marker file which
+ *    `Disk.writeUnflushed` has written.
  */
 const LOSE_POWER_SCRIPT = `device=$(findmnt --noheadings --output SOURCE --mountpoint "$1")
 exec 9<"$device"
@@ -119,8 +120,8 @@ export class Disk implements NodeDisk {
   }
 
   /**
-   * Writes a marker file without flushing it. Call this method before the nodes are killed: if anything flushes the
-   * disk after that, the marker survives the power loss, and `losePower` reports this.
+   * Writes a marker file without flushing it. Call this method before the nodes are killed. If anything flushes the
+   * disk afterwards, the marker survives the power loss, and `losePower` returns false.
    */
   async writeUnflushed(): Promise<void> {
     await this.#runScript(`${DEFINE_CREATE_FUNCTION}; create lab-canary echo written, not flushed`);

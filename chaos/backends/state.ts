@@ -14,6 +14,10 @@ const DEFINE_SHELL_FUNCTIONS = `set -o pipefail
 files() { find . -mindepth 1 ! -name '.lab-*' "$@"; }
 sum() { sums=$(files -type f -exec cksum {} + | sort); [ -z "$sums" ] || echo "$sums" | cksum | cut -d ' ' -f 1; }`;
 
+/**
+ * The script for each change. A backup is the archive `.lab-backup`, and `.lab-sum` holds the checksum of the files at
+ * the time of the backup. Without a backup, a restore changes nothing.
+ */
 const SCRIPT_BY_CHANGE: Readonly<Record<StateChange, string>> = {
   wipe: 'files -delete',
   backup: `tar -cf - --numeric-owner --exclude '.lab-*' . >.lab-backup; sum >.lab-sum`,
@@ -23,6 +27,7 @@ const SCRIPT_BY_CHANGE: Readonly<Record<StateChange, string>> = {
 /** Flushes all files and directories, so that a simulated power loss later in the run does not undo the change. */
 const FLUSH_SCRIPT = 'find . \\( -type f -o -type d \\) -exec sync {} +';
 
+/** Prints three checksums: the one from before the change, the current one, and that of the backup. */
 const PRINT_CHECKSUMS_SCRIPT = 'echo "$before,$(sum),$(cat .lab-sum 2>/dev/null)"';
 
 /**

@@ -50,6 +50,7 @@ export async function cleanEngine(
   print: (line: string) => void,
 ): Promise<CleanUpCounts> {
   const shouldRemove = (resource: RunOwner): boolean => force || findReasonToKeep(resource) === null;
+  // Null in place of a run's id lists the resources of all runs.
   const resources = await listRunResources(engine, null);
 
   // A run has many resources, but its message is printed only once.
@@ -137,6 +138,7 @@ function findReasonToKeep(owner: RunOwner): string | null {
 }
 
 function isProcessAlive(pid: number): boolean {
+  // A resource without a process id has 0 here. `process.kill` would take 0 or less to mean a group of processes.
   if (pid <= 0) return false;
 
   try {

@@ -158,6 +158,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
   const failedSimulation = await runGateInSimulatorFirst(options);
   const { results, directory } = failedSimulation ?? (await runGateAndReport(options));
 
+  // This adds fields to the document that the option --json prints.
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
@@ -222,7 +223,8 @@ async function performRun(command: RunCommand, target: Target, signal: AbortSign
 }
 
 function toGateOptions(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
-  // A scenario runs for one round, unless --strict-timing needs more rounds to measure the target's time budgets.
+  // A scenario runs for one round (one pass through its faults), unless --strict-timing needs more rounds to measure
+  // the target's time budgets.
   const chooseRoundCount: GateOptions['getRoundCount'] = (scenario) => {
     if (!command.strictTiming) return 1;
     const strictRoundCount = target.countStrictRounds?.(scenario, command.backend) ?? 0;
@@ -295,6 +297,7 @@ async function performExplore(command: ExploreCommand, signal: AbortSignal): Pro
   return outcome.exitCode;
 }
 
+/** A sweep records a fault-free run, and then injects a fault at each of its messages, flushes and services. */
 async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...createRuntimeOptions(command.results, signal) };
   const targetFile = command.target ?? (await generateTargetFile(options));
@@ -399,6 +402,7 @@ function formatScenarioList(target: Target): string {
   const lines = listScenarioEntries(target).map((entry) => {
     const nameColumn = entry.scenario.name.padEnd(NAME_COLUMN_WIDTH);
     const gateColumn = getGateLabel(entry, target).padEnd(GATE_COLUMN_WIDTH);
+    // `says` is the scenario's description. `toSafeLine` makes untrusted text safe to print in a terminal.
     const description = toSafeLine(entry.scenario.says);
     return `${nameColumn} ${gateColumn} ${description}`;
   });

@@ -25,7 +25,8 @@ export async function readCheckedTarget(file: string): Promise<Target> {
 }
 
 /**
- * Reads a target file, and adds its compose project and the capabilities that each of its services lacks.
+ * Reads a target file, and adds its compose project and the capabilities that each of its services lacks. A capability
+ * is something that a fault requires of a node.
  *
  * @throws BadFileError if the target is invalid, or if the lab cannot start a copy of the project.
  */
@@ -34,7 +35,9 @@ export async function readCheckedDescription(file: string): Promise<TargetDescri
 
   // A real run generates the variable `secret`. Any value will do for reading the compose files.
   const env = createComposeEnvironment(description, { ...description.variables, secret: 'secret' });
-  const project = await readProject(description, 'check', { env });
+  // The project is never started, so any name will do for it too.
+  const projectName = 'check';
+  const project = await readProject(description, projectName, { env });
   await requireIsolatableProject(project, description);
 
   // Without a container engine, the images are not examined.

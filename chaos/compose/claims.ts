@@ -18,7 +18,7 @@ import { ADAPTER_LANES, DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { createWorkloadsForClaims } from '../workloads/custom/index.ts';
 import { createAvailabilityChecker, createRecoveryChecker } from './timing-checkers.ts';
 
-/** The claims and checkers about the length of outages and recoveries. */
+/** The claims and checkers about the length of outages and recoveries. A `Budget` is a time limit. */
 export const RECOVERY_CHECKS: TargetWorkload = {
   name: 'recovery',
   claims: {
@@ -41,7 +41,10 @@ export const RECOVERY_CHECKS: TargetWorkload = {
   open: () => null,
 };
 
-/** The history event that lists the nodes of those faults which affected only nodes that no client call needed. */
+/**
+ * The history event that lists nodes which had a fault although no client call needed them. A fault counts here only if
+ * none of its nodes was needed.
+ */
 export const UNNEEDED_NODES_EVENT = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
 
 /** Makes a run inconclusive if a fault affected only nodes that no client call needed. */
@@ -112,7 +115,8 @@ const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, createAdapterChecks()];
 
 /**
  * The workloads that every target file has, without their clients. These are the three workloads above, and the
- * workloads with the general claims about a user's calls. The user's own checks are not included.
+ * workloads with the general claims about a user's calls. The empty object means that there are no further claims, so
+ * the user's own checks are not included.
  */
 export const COMMON_WORKLOADS = createWorkloadsForClaims({ workloads: BUILT_IN_CHECKS }, {}).workloads;
 

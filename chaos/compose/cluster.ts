@@ -114,7 +114,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     this.#options = options;
   }
 
-  /** The names that the target file gives to the services' ports, such as `http`. */
+  /** The names that the target file gives to the services' ports, such as `http`. Such a name is called a role. */
   get portRoles(): readonly string[] {
     const roles = Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports));
     return [...new Set(roles)];
@@ -141,6 +141,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     nodeNames: readonly string[] = [],
   ): string | null {
     const project = this.#composeProject;
+    // A node has no entry in `#missingImageCapabilities` if it was not prepared for clock faults.
     const missingIfUnprepared: MissingCapabilities = {
       clock:
         'the container was started without an adjustable clock. In a test, ' +
@@ -319,7 +320,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /**
    * Flushes the files that the project wrote during its set-up. They then survive a simulated power loss, as they would
-   * on a system that has been in service for a day.
+   * on a system that has been running for a long time.
    *
    * @throws FaultError if a node wrote nothing to its disk. Its data is then elsewhere, so a fault of this disk would
    *   prove nothing.
@@ -392,8 +393,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   /**
-   * A target's `command`, such as `npm test`, expects the ports that the compose file publishes. For such a target, the
-   * proxies of each service's first node listen on these ports. Any free port will do for all other proxies.
+   * Returns the port on which a node's proxy listens.
+   *
+   * A target may have a `command`, such as `npm test`, which connects to the ports that the compose file publishes. The
+   * proxies of each service's first node then listen on those ports. Any free port will do for all other proxies.
    */
   #chooseProxyPort(node: TargetNode, role: string): number {
     const firstNodeOfService = this.nodes.find(({ serviceName }) => serviceName === node.serviceName);
@@ -411,6 +414,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const needsDisks = findFaultsNeeding('disk', BUILT_IN_FAULTS, preparation.faults).length > 0;
 
     const env = await this.#createEnvironment();
+    // `this.project` is only the name of the lab's copy, whereas `project` holds the settings from the compose files.
     const project = await readProject(this.target, this.project, { env, signal });
     this.#options.onProject?.(project);
     this.#composeProject = project;
@@ -420,6 +424,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
     const proxiedServices = this.#listProxiedServices();
     if (proxiedServices.length > 0) {
+      // These firewall rules route connections through a proxy, which only forwards them until a fault begins.
       const proxyRules = createIdleProxyRequirement(({ serviceName }) =>
         proxiedServices.includes(serviceName),
       );
@@ -428,7 +433,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       await this.rules.enforce(proxyRules, mayAffectNoNode);
     }
 
-    // A proxy must be in place before the first connection, so proxied services without dependencies start first.
+    // A proxy must be in place before another service connects through it, so the proxied services start first. A
+    // service that depends on other services cannot go first.
     const hasNoDependencies = (name: string): boolean => project.services[name]?.depends_on === undefined;
     const firstServices =
       proxiedServices.length === 0 ? undefined : proxiedServices.filter(hasNoDependencies);
@@ -464,8 +470,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   /**
-   * Lists the services whose nodes the planned faults of this kind name. The result names whole services, because a
-   * fault that is aimed at the leader may hit any replica.
+   * Lists the services in which a planned fault of this kind affects at least one node. The result names whole
+   * services, because a fault that is aimed at the leader may hit any replica.
    */
   #listServicesWithFault(kind: string): readonly string[] {
     const faultsOfKind = this.#options.preparation.faults.filter((spec) => spec.kind === kind);
@@ -530,7 +536,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     try {
       const { volume, mountPath: mountPoint } = await node.findStateVolume();
       const needsNewDisk = this.disks.findByVolume(volume) === null;
-      // Replacing a volume replaces the container, and the new container cannot keep its place in a shared network.
+      // Replacing a volume means replacing the container. Other containers may run in this container's network
+      // namespace, and the new container could not keep sharing it with them.
       if (needsNewDisk && node.networkOwner.namespaceSharers.length > 0) {
         throw new FaultError(
           `${node.name} shares a network with another container, so the lab cannot recreate it with a ` +
@@ -549,6 +556,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** Returns the environment variables that the compose files may refer to. */
   async #createEnvironment(): Promise<Readonly<Record<string, string>>> {
+    // On a machine that cannot reach a registry, the compose files can build on this local image.
     const baseImage = await findLocalBaseImage(this.engine);
     const targetEnvironment = createComposeEnvironment(this.target, this.variables);
     if (baseImage === null) return targetEnvironment;

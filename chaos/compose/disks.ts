@@ -27,8 +27,8 @@ export function addDataVolumes(project: Project, target: TargetServices): Projec
 
 /**
  * Creates a virtual disk for each named volume that holds a data directory, and returns the project with these volumes
- * on their disks. Compose cannot do the same for a replica's anonymous volume, so ./cluster.ts replaces anonymous
- * volumes after the containers have been created.
+ * on their disks. Anonymous volumes cannot be redirected in the compose project, so ./cluster.ts replaces them after
+ * the containers have been created.
  */
 export async function moveVolumesToDisks(
   project: Project,
@@ -43,13 +43,14 @@ export async function moveVolumesToDisks(
     const volumeKey = findCoveringMount(project.services[serviceName], service.disk)?.source;
     if (volumeKey === undefined) continue;
 
-    // Several services may share a volume, which needs only one disk.
+    // Several services may share a volume, which needs only one disk. A volume's entry differs from the original if an
+    // earlier iteration has moved the volume.
     const volume = volumes[volumeKey];
     const isAlreadyOnDisk = volume !== project.volumes[volumeKey];
     if (volume === undefined || isAlreadyOnDisk) continue;
 
-    // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Recording this
-    // reason makes disk faults unsupported in the run.
+    // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Setting
+    // `unavailableReason` makes disk faults unsupported in the run.
     if (volume.driver_opts !== undefined)
       disks.unavailableReason =
         `the volume ${volumeKey} has \`driver_opts\`, so the lab cannot replace it with a disk for ` +

@@ -20,7 +20,11 @@ const RECENT_GLIBC_FILES = ['x86_64', 'aarch64'].map(
   (architecture) => `/usr/lib/${architecture}-linux-gnu/libc_malloc_debug.so.0`,
 );
 
-/** Returns the capabilities that the service's network settings in the compose files rule out. */
+/**
+ * Returns the capabilities that the service's network settings in the compose files rule out. `startElsewhere` is the
+ * capability to restart a node at another address. `clock` is the capability to shift its clock, for which the lab must
+ * recreate the container.
+ */
 export function findMissingCapabilitiesInProject(
   serviceName: string,
   { services }: Project,
@@ -37,6 +41,7 @@ export function findMissingCapabilitiesInProject(
     };
   }
 
+  // Searching the JSON text finds the key in any of the service's networks.
   const networkSettings = JSON.stringify(services[serviceName]?.['networks'] ?? {});
   const hasFixedAddress = networkSettings.includes('"ipv4_address"');
   return hasFixedAddress ? { startElsewhere: 'the service has a fixed IP address (`ipv4_address`)' } : {};
@@ -74,6 +79,7 @@ export async function findMissingCapabilitiesInImage(
   const container = await engine.container.dockerode
     .createContainer({
       Image: image,
+      // The engine requires a command, but this placeholder is never run.
       Cmd: ['none'],
       Labels: getRunLabels(runId),
       HostConfig: { NetworkMode: 'none' },

@@ -15,7 +15,7 @@ import type { TargetDescription } from './target.ts';
 
 /**
  * Maps each node without a network of its own to the owner of the network that it uses. The owner is null if the node
- * has no network at all.
+ * has no network at all. Nodes that own their network are not in the map.
  */
 type NetworkOwners = ReadonlyMap<string, string | null>;
 
@@ -123,9 +123,13 @@ function findUdpPortProblem(spec: FaultSpec, { udpRoles }: NetworkLayout): strin
 /**
  * Checks whether the fault would need the node to have a network of its own. A network fault affects all containers
  * that share a network, so everything that the fault does to this node must also apply to the network's owner.
+ *
+ * @param node A node that is in `owners`, and therefore has no network of its own.
  */
 function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): boolean {
+  // A node that owns its network, or that has no network at all, stands for itself.
   const getOwner = (name: string): string => owners.get(name) ?? name;
+  // A partition lists the nodes that it cuts off from all others in `isolated`. Other faults list theirs in `nodes`.
   const targetedNodes = spec.isolated ?? spec.nodes ?? [];
 
   if (targetedNodes.includes(node)) {
@@ -148,7 +152,8 @@ function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): 
   // A partition that only separates nodes within one network, and isolates no node, would have no effect.
   if (cutsBetweenNetworks.length === 0) return targetedNodes.length === 0;
 
-  // An isolated node is also cut off from an owner that the target file does not list, which has no drop rules.
+  // The drop rules name only nodes that the target file lists, but an owner may be unlisted. An isolated node is cut
+  // off from such an owner too, so every link of an isolated node counts as cut.
   const isCut = (receiver: string, sender: string): boolean =>
     dropsPacketsFrom(dropRules, receiver, sender) ||
     targetedNodes.includes(receiver) ||
@@ -157,5 +162,6 @@ function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): 
   const cutsOfNode = cutsBetweenNetworks.filter(
     ({ receiver, sender }) => receiver === node || sender === node,
   );
+  // Each of the node's cuts must also exist between the owners of the two networks.
   return cutsOfNode.some(({ receiver, sender }) => !isCut(getOwner(receiver), getOwner(sender)));
 }

@@ -36,8 +36,12 @@ const NANOSECONDS_PER_MS = 1e6;
 /**
  * The shell script that prints the container's time in milliseconds since the epoch. The lab shifts that time with
  * libfaketime. The output of `date` is only meaningful if the node's programs see the same time, so the script first
- * fails if any process has not loaded the library. It skips init processes, and processes that have ended or whose
- * memory map it cannot read.
+ * fails unless each process meets one of these conditions, in the order of the script:
+ *
+ * - It is an init process.
+ * - Its memory map is empty or cannot be read.
+ * - It has loaded libfaketime.
+ * - It has ended in the meantime.
  */
 const READ_TIME_SCRIPT = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|podman-init\\|tini\\|dumb-init' $p/comm ||
   ! grep -qs . $p/maps || grep -qs faketime $p/maps || ! [ -e $p/maps ] || exit 1; done; date +%s%3N`;
@@ -50,8 +54,8 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   readonly clock: NodeClock = {
     ...createFakedClock(this, () => this.#readTimeMs()),
     uncertaintyMs: TIME_UNCERTAINTY_MS,
-    // Drift accumulates separately in each process. A newly started `date` would not show the drift of the node's
-    // programs, so the lab could not verify it.
+    // The clock cannot be made to run fast or slow, because the lab could not verify that. Such drift accumulates
+    // separately in each process, so a newly started `date` would not show the drift of the node's programs.
     canDrift: false,
   };
   readonly #cluster: TargetNodeDependencies;
@@ -107,8 +111,10 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   }
 
   /**
-   * Sends the readiness probe to a frozen node, to verify that the freeze works. Returns null in every other state,
-   * because whether a node gets ready after a fault is a test result, and not evidence that the fault was healed.
+   * Sends the readiness probe to a frozen node, so that the lab can verify that the node is silent.
+   *
+   * In every other state, the method returns null, which means that it offers no evidence. A node that does not get
+   * ready after a fault is a result of the test, and must not look like a fault that the lab has failed to heal.
    */
   override async probe(limitMs: number): Promise<PortReaction | null> {
     const readinessProbe = this.service.ready;
@@ -145,6 +151,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   async listens(role = this.clientRole, signal?: AbortSignal): Promise<boolean> {
     // The kernel still accepts connections for a frozen node, so its port would appear to be open.
     if (this.state === 'frozen') return false;
+    // An unknown role gets port 0, on which nothing can listen.
     return this.#isAnyPortOpen([this.ports[role] ?? 0], signal);
   }
 
@@ -154,6 +161,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
 
   /** Returns the time that the node's programs see, or null if the script prints no time. */
   async #readTimeMs(): Promise<number | null> {
+    // An empty output is converted to 0.
     const timeMs = Number(await this.runInside(READ_TIME_SCRIPT));
     return Number.isNaN(timeMs) || timeMs === 0 ? null : timeMs;
   }
@@ -180,6 +188,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     const [nodeStatus, ownerStatus] = await Promise.all([this.readStatus(), this.networkOwner.readStatus()]);
     // The incarnation of a container is its start time, or null if it does not run.
     if (ownerStatus.incarnation === null) return true;
+    // The network is also lost if its owner has restarted since this node started.
     return Date.parse(ownerStatus.incarnation) > Date.parse(nodeStatus.incarnation ?? '');
   }
 

@@ -5,8 +5,9 @@
  * - which ports are open, and which protocol each port uses;
  * - which services connect to which other services.
  *
- * The command `new` (./scaffold.ts) drafts a target file from the result. Only the first replica of each service is
- * examined. Commands run in a node's sidecar, which is a helper container that shares the node's network.
+ * The command `new` (./scaffold.ts) uses the result to draft a target file, which describes the project to the lab. A
+ * node is one container of a service, and only the first node of each service is examined. Commands run in a node's
+ * sidecar, which is a helper container that shares the node's network. A probe is a test request to a port.
  */
 import { once } from 'node:events';
 import { createServer, isIPv6 } from 'node:net';
@@ -92,8 +93,8 @@ interface SocketInfo {
 type ProbeSender = (probe: ProbeDraft) => Promise<string>;
 
 /**
- * How long the lab waits for something that may never happen, such as a service without ports opening a port or turning
- * out to be a job. The value is an estimate.
+ * How long the lab waits for something that may never happen. For example, a service without ports may still open a
+ * port, or exit as a job. The value is an estimate.
  */
 const GRACE_PERIOD_MS = 20_000;
 /** A service may open its ports one after the other, so the start is only over when nothing changes for this long. */
@@ -101,7 +102,10 @@ const QUIET_PERIOD_MS = 1_500;
 /** A generous estimate, because a slow page must not be mistaken for an unknown protocol. */
 const RESPONSE_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 500;
-/** How long packets are counted at a time. This is less than half as long as the drafted scenario's partition. */
+/**
+ * How long packets are counted at a time. A service that sends in every such window also sends during the partition
+ * that `new` drafts, because that partition lasts more than two windows.
+ */
 const TRAFFIC_WINDOW_MS = 2_000;
 /** A service must send packets in this many windows in a row, which rules out leftover traffic from its start. */
 const TRAFFIC_WINDOW_COUNT = 2;
@@ -186,6 +190,7 @@ async function waitForStartup(
 
   const waitStartedAt = Date.now();
   const startLimitMs = await cluster.readStartLimitMs();
+  // `fatal` never stops waiting, so such a condition is still pending when `checkStartup` enforces the start limit.
   const maxWaitMsByPolicy = { fatal: Infinity, limit: startLimitMs, patience: GRACE_PERIOD_MS };
   const state: StartupState = { jobs: new Set(), healthyServices: new Set(), firstStartedAt: waitStartedAt };
 
@@ -331,6 +336,7 @@ function findPendingCondition(guess: SurveyedService, observed: SurveyedService)
     return { waitPolicy: 'limit', description: 'it may be a one-off job that has not finished yet' };
   if (observed.settings.network_mode !== undefined) return null;
 
+  // A port's source is `published` or `exposed` if the compose file lists it, and `found` otherwise.
   const isDeclaredInCompose = (port: SurveyedPort): boolean => port.source !== 'found';
   const isOpen = (port: SurveyedPort): boolean =>
     observed.ports.some((openPort) => isSamePort(openPort, port));
@@ -340,6 +346,7 @@ function findPendingCondition(guess: SurveyedService, observed: SurveyedService)
     const portList = closedPorts.map(({ number }) => number).join(', ');
     const description = `nothing is listening on port ${portList}, or the service listens on localhost only`;
 
+    // The less evidence there is that the service already works, the longer the lab waits for the closed ports.
     const hasOpenDeclaredPort = observed.ports.some(isDeclaredInCompose);
     if (hasOpenDeclaredPort) return { waitPolicy: 'patience', description };
 
@@ -425,6 +432,7 @@ async function findWorkingProbe(
   const httpResponse = await sendToPort({ http: 'GET /' });
   if (httpResponse !== '' && !httpResponse.startsWith('400')) return findPage({});
 
+  // `insecure` means TLS without verifying the server's certificate.
   const tls = 'insecure';
   const redisOverTlsProbe: ProbeDraft = { ...REDIS_PROBE, tls };
   const handshakeProbe: ProbeDraft = { connect: true, tls };
@@ -521,8 +529,8 @@ async function sendThroughSidecar(
 }
 
 /**
- * Returns the service with the services to which it has connections added to those that it calls. The socket table also
- * shows connections that were closed recently.
+ * Returns a copy of the service whose `calledServices` also lists the services to which it has opened connections.
+ * Recently closed connections count too, because the socket table still shows them.
  */
 async function detectConnections(cluster: TargetCluster, service: SurveyedService): Promise<SurveyedService> {
   const sockets = await listSockets(findNode(cluster, service));
@@ -547,6 +555,7 @@ async function findBusyServices(
   services: readonly SurveyedService[],
   { signal, reportProgress }: ObservationOptions,
 ): Promise<readonly string[]> {
+  // The entry point is the port to which users most likely send their requests.
   const entryPoint = findEntryPoint(services);
   const runningNodes = cluster.nodes.filter(({ state }) => state === 'running');
   if (entryPoint === null || runningNodes.length < 2) return [];
@@ -567,6 +576,7 @@ async function findBusyServices(
     await sendThroughSidecar(entryNode, entryPort, entryPort.probe, signal);
   };
 
+  // Every node starts as a candidate, and drops out in the first window in which it sends nothing.
   for (let windowIndex = 0; windowIndex < TRAFFIC_WINDOW_COUNT; windowIndex += 1) {
     await Promise.all([sendClientRequest(), delay(TRAFFIC_WINDOW_MS, null, { signal })]);
     const hasSentPackets = await Promise.all(busyNodes.map((node) => readAndResetPacketCounter(node)));

@@ -35,7 +35,7 @@ export const Pattern = Text.transform((source, context) => {
   }
 });
 
-/** The fields of a probe. A port's role is the name that the target file gives to that port. */
+/** The schemas of a probe's fields. */
 export const PROBE_FIELDS = {
   port: Name.optional().describe(
     "the name of the port to use, from the service's `ports`; default: the port that clients use",
@@ -100,6 +100,7 @@ export async function sendProbe(
   variables: Variables,
   signal: AbortSignal,
 ): Promise<string> {
+  // The body is filled in first, because the probe's other texts may include it as `{{body}}`.
   const body = fillTemplate(probe.body ?? '', { ...variables, node: node.name });
   const fillPlaceholders = (text: string): string =>
     fillTemplate(text, { ...variables, node: node.name, body });
@@ -125,6 +126,7 @@ export async function sendProbe(
   ]);
   const openSocket = (): Socket => {
     const socket = connect({ ...endpoint, signal, noDelay: true });
+    // `probe.tls` may also be `insecure`, which uses TLS but accepts any certificate.
     if (!probe.tls) return socket;
     return startTls(socket, headers, { verifiesCertificate: probe.tls === true });
   };
@@ -192,7 +194,7 @@ async function sendHttpRequest(options: http.RequestOptions, body: string): Prom
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     const request = http.request(options, resolve).on('error', reject);
 
-    // Node does not add a Content-Length header for the body of a GET or a DELETE.
+    // Node.js does not add a Content-Length header for the body of a GET or a DELETE.
     const needsContentLength = body !== '' && !request.headersSent && !request.hasHeader('transfer-encoding');
     if (needsContentLength) request.setHeader('content-length', Buffer.byteLength(body));
     request.end(body);

@@ -102,7 +102,7 @@ export interface ComposeSources {
   readonly 'env-files'?: readonly string[];
 }
 
-/** The parts of a target file that determine the copy of its project. */
+/** The parts of a target file, which describes the system under test, that determine the copy of its project. */
 interface CopySettings {
   readonly name: string;
   readonly services: Readonly<
@@ -185,6 +185,7 @@ export function createProjectCopy(
       serviceCopy.build = buildSettings;
     }
 
+    // If the project builds the service's image, the copy uses its own build of that image.
     const builderName = build === undefined ? findImageBuilder(service.image, project) : serviceName;
     if (builderName !== undefined) serviceCopy.image = getBuiltImageName(target, builderName);
 
@@ -193,6 +194,7 @@ export function createProjectCopy(
       serviceCopy['networks'] = addNetworkAlias(service['networks'], containerName);
     }
 
+    // `hasOwn` keeps a service with a name such as `constructor` from matching an inherited property.
     const isListedInTarget = Object.hasOwn(target.services, serviceName);
     const targetReplicas = isListedInTarget ? target.services[serviceName]?.replicas : undefined;
     return {
@@ -290,6 +292,7 @@ function createPortMappings(serviceName: string, project: Project, target: CopyS
 
   return Array.from(ports, (port) => {
     const protocolSetting = isTcp(port) ? {} : { protocol: 'udp' };
+    // In a port mapping, compose calls the container's port `target`. Without `published`, it picks a free host port.
     return { target: getPortNumber(port), ...protocolSetting, host_ip: '127.0.0.1' };
   });
 }

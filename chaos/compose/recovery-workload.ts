@@ -34,10 +34,10 @@ const DEFAULT_STABLE_MS = 5_000;
 /** How long the clients continue after the last recovery, as a fraction of the stable time. */
 const COOL_DOWN_FRACTION = 0.4;
 /**
- * If the stable time is shorter than this, the lab skips the health checks after a fault of the kind `link`, because
- * they take half a second.
+ * The readiness checks take half a second. If the stable time is shorter than this limit, the lab skips them where it
+ * safely can: after a fault of the kind `link`, which only disturbs the traffic between nodes.
  */
-const MIN_STABLE_MS_FOR_HEALTH_CHECKS = 1_000;
+const MIN_STABLE_MS_FOR_READINESS_CHECKS = 1_000;
 const MAX_POLL_INTERVAL_MS = 200;
 const MIN_POLLS_PER_STABLE_TIME = 4;
 const MAX_PROBLEM_CHARS = 500;
@@ -76,6 +76,7 @@ class RecoveryMonitor implements WorkloadClients {
   readonly #servingTracker = new ServingTracker();
   /** Null until the project has reached its steady state. */
   #outage: OutageState | null = null;
+  /** The fault that was healed last. The initial values stand for "no fault yet". */
   #lastFault = { id: 0, healedAt: -Infinity };
   /** When the project last recovered, or null before the first recovery. */
   #recoveredAt: number | null = null;
@@ -94,6 +95,7 @@ class RecoveryMonitor implements WorkloadClients {
       const completedCall = callTracker.add(op);
       this.#recordCall(completedCall);
 
+      // The lab records the mark `steady` when all workloads have started, before the first fault.
       if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
         this.#outage = { lastSuccessAt: op.time, longestStartedAt: op.time, longestMs: 0 };
       }
@@ -116,8 +118,10 @@ class RecoveryMonitor implements WorkloadClients {
 
   /** Makes sure that the project is healthy before a round, which is a group of faults followed by a recovery. */
   async prepareRound(): Promise<void> {
+    // Until `hasFaults` is set, a node that exits with code 0 counts as a finished job and not as a crash.
     if (!this.#cluster.hasFaults) await this.#cluster.requireNodesRunning();
     this.#cluster.hasFaults = true;
+    // Only the first call records the baseline, which is how the nodes served before any fault.
     this.#servingTracker.recordBaseline();
 
     // A project that has recovered may break again without a new fault.
@@ -125,6 +129,7 @@ class RecoveryMonitor implements WorkloadClients {
   }
 
   watch({ id, spec }: Injection): FaultWatch {
+    // A `link` fault only disturbs the traffic between nodes, so the nodes are assumed to stay ready.
     if (spec.kind !== 'link') this.#needsReadinessCheck = true;
     return {
       onHealed: (healedAt) => {
@@ -143,6 +148,7 @@ class RecoveryMonitor implements WorkloadClients {
   /** Lets the clients run a little longer, and then checks once more that the project is still healthy. */
   async coolDown(): Promise<void> {
     await this.#context.time.wait(COOL_DOWN_FRACTION * this.#stableMs, this.#context.signal);
+    // No round follows. `prepareRound` is called only for its check of the project's health.
     this.#needsReadinessCheck = true;
     await this.prepareRound();
   }
@@ -231,6 +237,7 @@ class RecoveryMonitor implements WorkloadClients {
   }
 
   async #readRecoveryLimitMs(): Promise<number> {
+    // A node's health check may declare a start period, which is the time that the node needs to get ready.
     const defaultLimitMs = DEFAULT_RECOVERY_LIMIT_MS + (await this.#cluster.readStartPeriodMs());
     const startLimitMs = this.#cluster.target['start-limit'] ?? 0;
 
@@ -241,7 +248,7 @@ class RecoveryMonitor implements WorkloadClients {
   #canSkipReadinessCheck(): boolean {
     return (
       !this.#needsReadinessCheck &&
-      this.#stableMs < MIN_STABLE_MS_FOR_HEALTH_CHECKS &&
+      this.#stableMs < MIN_STABLE_MS_FOR_READINESS_CHECKS &&
       this.#cluster.nodes.every(({ isUp }) => isUp)
     );
   }
@@ -281,7 +288,8 @@ class RecoveryMonitor implements WorkloadClients {
       this.#servingTracker.add(operation);
     }
 
-    // A healthy system may also refuse a user-defined call, such as an order for a product that is sold out.
+    // A healthy system may also refuse a user-defined call, such as an order for a product that is sold out. Refused
+    // calls have the outcome `fail`, and are ignored too.
     if (isCustomCall(call) && call.outcome !== 'fail')
       this.#servingTracker.add({ ...call, reason: call.error });
 

@@ -1,7 +1,7 @@
 /**
  * Checks whether the lab may start a copy of a user's compose project. The lab refuses a project whose copy would share
- * something with the host, and a project that does not match its target file (the file that describes the project to
- * the lab). Each refusal names the line that causes it, and a remedy.
+ * something with the host. It also refuses a project that does not match its target file, which is the file that
+ * describes the project to the lab. Each refusal names the line that causes it, and a remedy.
  *
  * These checks guard against accidents. They are not a sandbox.
  */
@@ -34,6 +34,7 @@ interface EngineNetwork {
     | undefined;
 }
 
+/** Part of most remedies. A second compose file overrides settings, so the user's own file can stay unchanged. */
 const IN_SECOND_FILE = 'in a second compose file';
 const VOLUME_REMEDY = `Mount a plain volume or a directory instead, ${IN_SECOND_FILE}`;
 const SUBNET_REMEDY =
@@ -118,7 +119,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
         `\`${setting}: !reset null\` or \`!override\`, or move ${name} to a profile that is not enabled`,
     });
 
-    // An unset `network_mode` is as harmless as `none`.
+    // An unset `network_mode` is as harmless as `none`. The mode `service:<name>` stays within the project.
     const networkMode = service.network_mode ?? 'none';
     if (networkMode !== 'none' && !networkMode.startsWith('service:')) {
       yield createRefusal(`uses a network outside the project: ${networkMode}`, 'network_mode');
@@ -146,6 +147,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
     }
 
     for (const { type, source = '', target = '' } of service.volumes ?? []) {
+      // An `npipe` mount is a named pipe of a Windows host.
       const givesHostAccess = type === 'npipe' || (type === 'bind' && isSensitiveHostPath(source));
       if (givesHostAccess) yield createRefusal(describeHostAccess(source), 'volumes', target);
     }
@@ -214,6 +216,7 @@ function* checkVolumes({ volumes }: Project): Generator<Refusal> {
       yield createRefusal('is external, so faults could damage data outside the project');
     } else if (typeof device === 'string' && isSensitiveHostPath(device)) {
       yield createRefusal(describeHostAccess(device));
+      // A volume that binds a host directory is accepted, because the lab can copy that directory.
     } else if (hasExternalStorage && findBoundHostPath(volume) === null) {
       yield createRefusal('stores its data outside the project, where the lab cannot copy it');
     }
@@ -264,6 +267,7 @@ async function listEngineNetworks(): Promise<readonly EngineNetwork[]> {
   return engine === null ? [] : engine.container.dockerode.listNetworks();
 }
 
+/** Two CIDR ranges overlap exactly if one of them contains the base address of the other. */
 function hasOverlappingSubnet(network: EngineNetwork, subnet: string): boolean {
   const configs = network.IPAM?.Config ?? [];
   return configs.some(
@@ -288,6 +292,7 @@ function containsBaseAddress(outerSubnet: string, innerSubnet: string): boolean 
   }
 }
 
+/** Searches the settings as JSON text, which finds a fixed address in any of the service's networks. */
 function hasFixedAddress(service: ComposeService | undefined): boolean {
   const networkSettings = JSON.stringify(service?.['networks'] ?? {});
   return /"ipv[46]_address"/.test(networkSettings);

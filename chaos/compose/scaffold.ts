@@ -33,8 +33,8 @@ export interface ScaffoldChoices {
   /** How long the services may take to get ready. */
   readonly startLimitMs?: number | undefined;
   /**
-   * The user's own workload, which the command `sweep` passes. The target then has no `steady` probe (the request that
-   * the lab's own clients would repeat), and allows no service to restart.
+   * The user's own workload, which the command `sweep` passes. Normally the lab's clients repeat one request, the
+   * `steady` probe. With a workload, the target has no such probe, and allows no service to restart.
    */
   readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
 }
@@ -126,6 +126,7 @@ export async function scaffold(
     ...draftedFields,
     ...workloadFields,
     ...startLimitField,
+    // The gate is the list of scenarios that the target must pass.
     gate: [{ scenario: 'first.yml' }],
   };
 
@@ -169,6 +170,7 @@ export function draftTargetAndScenario(
   knowledge: ProjectKnowledge,
   reportProgress = (_line: string): void => {},
 ) {
+  // The entry point is the service and the port to which users most likely send their requests.
   const entryPoint = findEntryPoint(knowledge.services);
   if (entryPoint === null) {
     throw new BadFileError(
@@ -255,17 +257,20 @@ async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
     'new',
     JSON.stringify({ ...placeholderFields, ...startFields }),
   );
+  // The placeholder service is removed again.
   const target = { ...description, services: {} };
 
   // A real run generates the variable `secret`. Any value will do for reading the compose files.
   const env = createComposeEnvironment(target, { ...target.variables, secret: 'secret' });
   const project = await readProject(target, null, { env, signal: options.signal });
-  // The check uses another project name. Otherwise it would mistake the user's running project for the lab's copy.
+  // This check refuses a project of which the lab cannot run an isolated copy. It gets a placeholder name, because it
+  // would otherwise mistake the user's running project for the lab's copy.
   await requireIsolatableProject({ ...project, name: 'new' }, target);
 
   const guesses = await surveyServices(project);
   if (options.start === false) {
     return draftTargetAndScenario(project, {
+      // A one-off job, such as a migration, exits by itself and gets no faults.
       services: guesses.filter((service) => !isProbablyJob(service)),
     });
   }
@@ -337,7 +342,7 @@ function draftServiceFields(
 
 /** Checks whether this is the entry point's port, or the same port on a replica of the entry point's service. */
 function isClientPort(service: SurveyedService, port: SurveyedPort, entryPoint: EntryPoint): boolean {
-  // The comparison ignores where the two ports were declared.
+  // `source` tells where a port was declared. Copying it makes the comparison ignore that field.
   const isEqualPort = isDeepStrictEqual(port, { ...entryPoint.port, source: port.source });
   return areReplicas(service, entryPoint.service) && isEqualPort;
 }
@@ -350,7 +355,7 @@ function choosePortRole({ number, isUdp, probe }: SurveyedPort): string {
   return ROLE_BY_PORT[number] ?? `${prefix}-${number}`;
 }
 
-/** Lists the other services in the target file to which this service can open TCP connections and which it calls. */
+/** Lists the other services in the target file that this service calls, provided that they have a TCP port. */
 function listDependencyNames(
   service: SurveyedService,
   listedServices: readonly SurveyedService[],
@@ -383,7 +388,8 @@ function draftClientFields({ service, port }: EntryPoint, project: Project) {
 
 /** Drafts the claim `recovery`, and also a `start-limit` if the project started too slowly for the default limit. */
 function draftTimeLimitFields(knowledge: ProjectKnowledge) {
-  // Without a measurement, the longest start period of a health check is taken to include the safety factor.
+  // If the project was not started, the longest `start_period` of a health check serves as the estimate. That period is
+  // already an upper limit, so it gets no safety factor.
   const allowedStartupMs =
     knowledge.startupMs === undefined
       ? getLongestStartPeriodMs(knowledge.services)
@@ -443,7 +449,10 @@ function draftScenario(
   };
 }
 
-/** Drafts a network fault for each service that another service depends on, except for the services of the clients. */
+/**
+ * Drafts a network fault for each service that another service depends on. The service that clients use is left out,
+ * and so are its replicas.
+ */
 function draftDependencyCuts(
   project: Project,
   entryPoint: EntryPoint,
@@ -514,7 +523,7 @@ function areReplicas(first: SurveyedService, second: SurveyedService): boolean {
   return getBaseName(first) === getBaseName(second);
 }
 
-/** Only a started project has a list of busy services. */
+/** `busyServices` lists the services that were seen sending packets, so only a started project has this field. */
 function wasProjectStarted(knowledge: ProjectKnowledge): boolean {
   return knowledge.busyServices !== undefined;
 }

@@ -21,7 +21,8 @@ import type { TargetDescription, GateEntryFields } from './target.ts';
 /**
  * Reads a scenario for a target.
  *
- * @param overrides The fields of the scenario's entry in the target's `gate`, which override those of the scenario.
+ * @param overrides Fields that override those of the scenario. They come from the scenario's entry in the target file's
+ *   list `gate`, which names the scenarios that the target must pass.
  * @param source The content of the scenario. By default, it is read from the file.
  * @throws BadFileError if the scenario is invalid or does not fit the target.
  */
@@ -34,7 +35,7 @@ export function readScenario(
   const schema = createComposeTargetSchema(description);
   const scenarioFile = readScenarioFile(file, schema, overrides.nodes ?? null, source);
 
-  // This merges the claims and their exceptions. Later elements override earlier elements.
+  // Each of these four sources can state claims and exceptions. Later sources override earlier ones.
   const properties = mergeStatedClaims([collectDefaultClaims(schema), description, scenarioFile, overrides]);
   for (const claim of Object.keys(properties.claims)) {
     const unsupportedReason = findUnsupportedClaimReason(claim, description);

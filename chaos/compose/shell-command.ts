@@ -47,7 +47,8 @@ export async function runShellCommand(
   };
   for (const stream of [shell.stdout, shell.stderr]) stream.on('data', appendOutput);
 
-  // Processes that outlive the shell would keep its output open, so that the event `close` would never come.
+  // Processes that outlive the shell would keep its output open, so that the event `close` would never come. They are
+  // therefore killed, or on Windows the output is closed.
   shell.on('exit', () => {
     if (IS_WINDOWS) closeOutputSoon(shell);
     else killProcessGroup(shell);

@@ -1,7 +1,7 @@
 /**
  * Finds the compose files, profiles and env files that `docker compose` would use in a directory. Compose has no
- * command that prints them. A target file must name them explicitly, so that a run from another directory or shell
- * starts the same project.
+ * command that prints them. A target file, which describes the system under test, must name them explicitly, so that a
+ * run from another directory or shell starts the same project.
  *
  * @see compose-go, cli/options.go
  */
@@ -14,7 +14,7 @@ import type { ComposeSources } from './project.ts';
 /** The default names of a compose file, in compose's order of preference. */
 const DEFAULT_FILE_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 
-/** The names of the override file that compose adds to a default file, in the same kind of order. */
+/** The names of the override file that compose adds to a default file, also in compose's order of preference. */
 const OVERRIDE_FILE_NAMES = ['compose', 'docker-compose'].flatMap((baseName) =>
   ['yml', 'yaml'].map((extension) => `${baseName}.override.${extension}`),
 );
@@ -38,7 +38,9 @@ export function findComposeSources(args: ComposeSources, shellEnv = process.env)
   );
   const hasExplicitEnvFiles = explicitEnvFiles.length > 0;
   const workingDotEnv = path.join(workingDirectory, '.env');
-  const envFiles = hasExplicitEnvFiles ? explicitEnvFiles : filterExisting([workingDotEnv]);
+  const usesWorkingDotEnv = !hasExplicitEnvFiles && existsSync(workingDotEnv);
+  const defaultEnvFiles = usesWorkingDotEnv ? [workingDotEnv] : [];
+  const envFiles = hasExplicitEnvFiles ? explicitEnvFiles : defaultEnvFiles;
   const envFileVariables = parseEnv(envFiles.map(readText).join('\n'));
   const env = { ...envFileVariables, ...shellEnv };
 
@@ -49,7 +51,7 @@ export function findComposeSources(args: ComposeSources, shellEnv = process.env)
   // Unless env files are named, compose reads the .env file next to the first compose file by itself. If the working
   // directory has a different .env file, the result must name both.
   const projectDotEnv = path.join(path.dirname(composeFiles[0] ?? ''), '.env');
-  const hasSeparateDotEnv = projectDotEnv !== workingDotEnv && envFiles.length > 0;
+  const hasSeparateDotEnv = usesWorkingDotEnv && projectDotEnv !== workingDotEnv;
   const implicitEnvFiles = hasSeparateDotEnv ? filterExisting([projectDotEnv, workingDotEnv]) : [];
 
   return {

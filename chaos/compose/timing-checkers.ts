@@ -14,8 +14,12 @@ import { createSuccessAfterFaultConditions } from '../workloads/adapter/coverage
 import { deferCheck } from '../workloads/adapter/observations.ts';
 import type { Observations } from '../workloads/adapter/observations.ts';
 
-/** Creates the checker that fails if the longest time without a successful write or probe exceeds the budget. */
+/**
+ * Creates the checker that fails if the longest time without a successful write or probe exceeds the budget. A probe is
+ * a request that the lab's clients keep repeating. The target file defines it under the key `steady`.
+ */
 export function createAvailabilityChecker(budgetMs: number): Checker {
+  // `deferCheck` runs the check once, at the end of the run, with everything that was observed.
   const begin = deferCheck((observed) => checkBudget(observed, LONGEST_GAP_MEASUREMENT, budgetMs));
   return { name: 'availability', category: 'timing', claim: 'no outage is longer than its budget', begin };
 }
@@ -27,10 +31,12 @@ export function createAvailabilityChecker(budgetMs: number): Checker {
  */
 export function createRecoveryChecker(budgetMs: number | null): Checker {
   const begin = deferCheck((observed) => {
-    // The recoveries from all faults form one series, so any fault id selects them all.
+    // `checkBudget` ignores the fault id in the name, and checks the recoveries from all faults. The 0 is a
+    // placeholder.
     const finding = checkBudget(observed, formatRecoveryMeasurementName(0), budgetMs ?? Infinity);
 
-    // The steady probe is the request that the lab's clients repeat. A page that responds with 4xx tests little.
+    // `f` is the kind of an operation. A probe that normally gets a 4xx response shows little about a recovery, so it
+    // causes a warning.
     const has4xxProbe = observed.operations.some(
       (operation) => operation.f === 'probe' && operation.value === '4xx',
     );
@@ -39,7 +45,8 @@ export function createRecoveryChecker(budgetMs: number | null): Checker {
         'faults. Set `steady` in the target file to a request that succeeds'
       : finding.detail;
 
-    // A pass counts only if each kind of operation has succeeded after the last fault.
+    // `requireCoverage` changes a pass to `unknown` unless its conditions are met. Here, each kind of operation must
+    // have succeeded after the last fault.
     return requireCoverage({ ...finding, detail }, ...createSuccessAfterFaultConditions(observed));
   });
 
@@ -51,7 +58,10 @@ export function createRecoveryChecker(budgetMs: number | null): Checker {
   };
 }
 
-/** Compares the budget with all measurements that belong to the same series as the named measurement. */
+/**
+ * Compares the budget with a series of measurements. The series consists of the named measurement, and of those whose
+ * names differ from it only in the node or the fault id.
+ */
 function checkBudget(observed: Observations, measurementName: string, budgetMs: number): Finding {
   const seriesName = getSeriesName(measurementName);
   const measurements = observed.measurements.filter(({ what }) => getSeriesName(what) === seriesName);

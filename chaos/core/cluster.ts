@@ -135,7 +135,9 @@ export interface ClusterNode {
    * the node in its current state.
    */
   probe?(limitMs: number): Promise<PortReaction | null>;
-  /** Waits for as long as a restart policy is restarting the node. */
+  /**
+   * If the node's restart policy (such as Docker's `restart: always`) is restarting the node, waits until that is done.
+   */
   waitForRestart?(): Promise<void>;
 
   /** Runs a command in the node's environment, as the node's user. `output` contains both stdout and stderr. */
@@ -305,8 +307,8 @@ export interface NodeDisk {
   /** Undoes `fill`, and returns the number of free bytes. */
   empty?(): Promise<number>;
   /**
-   * Writes a file without flushing it, which a power loss must then destroy. Call this before the nodes are killed, so
-   * that the file's survival reveals any later flush.
+   * Writes a marker file without flushing it. A power loss must destroy that file, so its survival shows that something
+   * flushed the disk. Call this before the nodes are killed.
    */
   writeUnflushed?(): Promise<void>;
   /**

@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { Name } from './util/files.ts';
 
-/** The maximum number of nodes that a fault can name, which is also the maximum size of a target. */
+/** The maximum number of nodes in a target (the system under test), and so also in a fault. */
 export const MAX_NODES = 20;
 
 const nodeNameSchema = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,69}$/, 'is not a valid node name');
@@ -60,7 +60,7 @@ export const FaultSpec = z
   .readonly();
 export type FaultSpec = z.infer<typeof FaultSpec>;
 
-/** The type of the specs of a kind that has the given fields. */
+/** The type of a spec for one kind of fault. `Fields` holds the schemas of that kind's own fields. */
 export type InferSpec<Fields extends z.ZodRawShape> = FaultSpec & Readonly<z.output<z.ZodObject<Fields>>>;
 
 /** A spec in which the field `nodes` is required. */
@@ -73,8 +73,8 @@ export type NodesSpec = FaultSpec & { readonly nodes: readonly string[] };
  * - `links`: the fault cuts the links that the spec's drop rules name.
  * - `blurred`: the nodes respond, but it is unknown how quickly, or on which ports.
  * - `no-writes`: the nodes respond, but may refuse writes.
- * - `stopped`: the nodes are down until the fault is lifted, and are then started again.
- * - `frozen`: the nodes are suspended until the fault is lifted, and then resume.
+ * - `stopped`: the nodes are down until the fault is healed, and are then started again.
+ * - `frozen`: the nodes are suspended until the fault is healed, and then resume.
  * - `restarted`: the nodes are down for a while, and start again by themselves.
  */
 export const FaultEffect = z.enum([

@@ -24,7 +24,7 @@ export interface Fault {
   /** Collects evidence that the fault is in effect now. This method may be called several times. */
   collectEvidence(options?: EvidenceOptions): Promise<Evidence>;
   /**
-   * Removes the fault without checking that it is gone. This method is idempotent.
+   * Removes the fault. Unlike `heal`, it does not check that the fault is gone. This method is idempotent.
    *
    * @returns The time at which the fault ended or the node ran again, in milliseconds since the epoch.
    * @throws FaultError if the fault cannot be removed.

@@ -51,7 +51,9 @@ export interface WriteVisibilityChart {
  */
 export function createOutcomeLane(callName: string): TimelineLane {
   return {
+    // If the name has no dot, `indexOf` returns -1, and the whole name is used.
     name: callName.slice(callName.indexOf('.') + 1),
+    // The keys are the possible outcomes of a call in the history.
     legend: {
       ok: { colour: 'green', meaning: 'succeeded' },
       info: { colour: 'red', meaning: 'outcome unknown' },

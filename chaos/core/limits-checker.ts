@@ -38,6 +38,7 @@ class LimitsCheckerState implements CheckerState {
         ? 'every step finished in time'
         : 'the scenario was stopped at the step that timed out';
 
+    // If this condition is false, `requireCoverage` turns a pass into `unknown`, with this message.
     const steadyStateCondition: CoverageCondition = [
       this.#hasReachedSteadyState,
       'the system was never ready to serve requests, so no fault was injected',

@@ -42,7 +42,10 @@ export interface Toxic {
   readonly reset?: boolean | undefined;
   /** If true, the connections that are open when the fault begins are closed, so that their handshakes are repeated. */
   readonly fresh?: boolean | undefined;
-  /** Imitates a firewall that drops the packets to this side. See ../backends/proxy/proxy.ts for the details. */
+  /**
+   * The side that receives no data, as if a firewall dropped the packets to it. See ../backends/proxy/proxy.ts for the
+   * details.
+   */
   readonly silence?: SilencedSide;
 }
 

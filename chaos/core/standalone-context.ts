@@ -11,8 +11,9 @@ import { MACHINE_TIME } from './util/time.ts';
 /**
  * Creates the context for a cluster.
  *
- * @param cluster A cluster of real nodes, which can also create its own faults.
- * @param history Records what happens. By default, nothing is stored.
+ * @param cluster A cluster of real nodes. It must also be an `Injector`, the object that creates the faults for a
+ *   cluster.
+ * @param history Records what happens. The default history has no file (null), so nothing is stored.
  */
 export function createStandaloneContext(
   cluster: RunContext['cluster'] & Injector,
@@ -24,6 +25,7 @@ export function createStandaloneContext(
     history,
     time: MACHINE_TIME,
     random: Math.random,
+    // Nothing ever aborts this signal.
     signal: new AbortController().signal,
     secrets: new Secrets(),
     reportProgress: () => undefined,

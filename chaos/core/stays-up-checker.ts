@@ -24,7 +24,8 @@ class StaysUpCheckerState implements CheckerState {
     if (!LAB_EVENTS.died.is(op)) return;
 
     const { node } = op;
-    if (op.value.isExcused) {
+    const isExitAllowed = op.value.isExcused;
+    if (isExitAllowed) {
       this.#nodesOfAllowedExits.push(node);
       return;
     }

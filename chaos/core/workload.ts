@@ -22,8 +22,8 @@ import type { Op } from './history/op.ts';
 export interface TargetWorkload {
   readonly name: string;
   /**
-   * The schemas of the claims (required properties) that a scenario may list under `claims`, by name. The value `true`
-   * or a number such as a time limit makes a claim, and `false` withdraws it.
+   * The schemas of the claims (required properties) that a scenario may list under `claims`, by name. A scenario makes
+   * a claim by giving it the value `true`, or a number such as a time limit. The value `false` withdraws the claim.
    */
   readonly claims?: Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
   /** The claims that apply unless a scenario withdraws them. */
@@ -34,7 +34,7 @@ export interface TargetWorkload {
   readonly lanes?: readonly TimelineLane[];
   /** Defines the report's chart of how long writes take to become readable on all nodes. */
   readonly visibility?: WriteVisibilityChart;
-  /** Returns a label if the report's timeline should mark the moment of this operation, and null otherwise. */
+  /** Returns a label if the report's timeline should mark the moment of this history entry, and null otherwise. */
   findMark?(op: Op): string | null;
   /**
    * Creates the checkers for a run with these claims. This method needs no cluster, so that a stored history can be
@@ -71,8 +71,8 @@ export interface WorkloadClients {
    */
   recover?(healedAt: number): Promise<void>;
   /**
-   * If true, the lab waits for the recovery before it verifies that the last fault of a round is gone. That
-   * verification then includes probes of the network.
+   * If true, the lab waits for the recovery before it verifies that the last fault of a round is gone. Because the
+   * nodes are up again by then, that verification includes connection attempts between them.
    */
   readonly verifiesHealAfterRecovery?: boolean;
   /**
@@ -104,7 +104,7 @@ export interface WorkloadClients {
 export interface WorkloadAction {
   /** Why this cluster cannot perform the action, or null if it can. */
   readonly unsupportedReason: string | null;
-  /** Performs the action, and resolves when it is over. */
+  /** Performs the action, and resolves when it is over. The function `hold` waits for the step's planned duration. */
   perform(hold: FaultHold): Promise<void>;
 }
 
@@ -135,11 +135,13 @@ interface ActiveFaultTiming {
   readonly begunAt: number;
   /** When the fault was in effect on all affected nodes. */
   readonly completeAt: number;
+  /** Waits for the fault's planned duration. */
   readonly hold: FaultHold;
 }
 
 /**
- * Waits until a part of a step's planned duration has passed, and the steps that are nested in that time have ended.
+ * Waits until a part of a step's planned duration has passed. If other steps are planned to run within that time, it
+ * also waits until they have ended.
  *
  * @param fraction The part of the duration to wait for. Default: 1, which is the whole duration.
  */
@@ -165,6 +167,7 @@ export async function runClients(
 
   try {
     for (const clients of workloads) await clients.start?.();
+    // This mark tells the checkers that the system has served its clients before the first fault.
     context.history.add(LAB_EVENTS.mark.createOp('steady'));
 
     await injectFaults();

@@ -15,9 +15,13 @@ interface FailurePolicy {
 const MOST_SERIOUS_RANK = 0;
 
 const POLICIES_BY_CATEGORY: Readonly<Record<CheckerCategory, FailurePolicy>> = {
+  // The system has lost data or given a wrong response.
   safety: { rank: MOST_SERIOUS_RANK, mayBeNoise: false },
+  // Calls of clients hung or failed.
   calls: { rank: MOST_SERIOUS_RANK, mayBeNoise: true },
+  // A process has ended.
   crash: { rank: 1, mayBeNoise: false },
+  // Something took too long.
   timing: { rank: 2, mayBeNoise: true },
 };
 
@@ -35,6 +39,7 @@ export class CheckerCategories {
    * before the loss of data becomes visible.
    */
   mayHideMoreSeriousFailure(checkerName: string): boolean {
+    // Nothing can be hidden unless one of the run's checkers is able to report a most serious failure.
     const hasMostSeriousChecker = [...this.#policiesByChecker.values()].some(
       ({ rank }) => rank === MOST_SERIOUS_RANK,
     );

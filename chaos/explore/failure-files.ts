@@ -1,6 +1,7 @@
 /**
- * Writes a failure that `explore` or `sweep` has found as two files that the user can commit: a scenario file, and a
- * jest test that runs the same steps. The searches also use this file to build the scenarios that they run.
+ * Writes a failure as two files that the user can commit: a scenario file, and a jest test that runs the same steps.
+ * The failures come from the lab's two searches for bugs, the commands `explore` and `sweep`. The searches also use
+ * this file to build the scenarios that they run.
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -41,16 +42,19 @@ export interface TestTargetInfo {
    * The code that selects the target, such as `Lab.target('target.yml')`, or null if a test cannot start the target.
    */
   readonly builderCode: string | null;
-  /** Whether the target runs a command of the user's as a workload. Such a command may run the generated test too. */
+  /**
+   * Whether the target runs a user's command as its workload. That command may be jest, and so run the generated test.
+   */
   readonly hasCommand?: boolean | undefined;
-  /** The names other than `Lab` that the code uses to select the target, each with the package that exports it. */
+  /** The names that `builderCode` needs besides `Lab`, each with the package that exports it. */
   readonly builderImports?: Target['builderImports'] | undefined;
 }
 
 /** The `hypothesis` of a scenario has at most 1,000 characters, so the description within it is cut to this length. */
 const MAX_DESCRIPTION_CHARS = 900;
 /**
- * A scenario's name has at most 40 characters. It consists of these two parts, two hyphens and 8 digits of the seed.
+ * A scenario's name has at most 40 characters. It has the form `<target>-<checker>-<seed>`, with up to 8 digits for the
+ * seed.
  */
 const MAX_TARGET_NAME_CHARS = 12;
 const MAX_CHECKER_NAME_CHARS = 18;
@@ -110,7 +114,8 @@ export function writeFailure(
   // value from the target.
   const secrets = new Secrets();
   secrets.registerFromSettings(commonFields);
-  const redactedFields = secrets.redactJson(commonFields, true);
+  const replacesWholeStrings = true;
+  const redactedFields = secrets.redactJson(commonFields, replacesWholeStrings);
 
   const shortTargetName = target.name.slice(0, MAX_TARGET_NAME_CHARS);
   const shortCheckerName = failure.checker.slice(0, MAX_CHECKER_NAME_CHARS);

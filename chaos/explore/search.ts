@@ -1,7 +1,8 @@
 /**
  * The search loop of the `explore` command. The search runs randomly generated faults until a run violates a claim
- * about data, or until the time is up. It then removes as many faults from the failed run as it can, and counts how
- * often the remaining faults cause the failure again. If they rarely do, it keeps looking for a more reliable failure.
+ * about data, or until the time is up. It then shrinks the failure, which means that it removes as many faults from the
+ * failed run as it can. Next, it counts how often the remaining faults cause the failure again. If they rarely do, it
+ * keeps looking for a more reliable failure.
  *
  * Less serious failures, such as a crash or a slow recovery, are set aside and examined only at the end. Stopping at
  * one of them would hide the more serious failures.
@@ -36,7 +37,9 @@ export interface Attempt extends AttemptOutcome {
 }
 
 export interface SearchOptions {
-  /** The combinations of a fault and its victims that the search may try. */
+  /**
+   * The combinations that the search may try. Each has a variant of a fault (`kind`) and the affected nodes (`who`).
+   */
   readonly choices: readonly FaultChoice[];
   readonly generator: FaultGenerator;
   readonly seed: number;
@@ -44,6 +47,7 @@ export interface SearchOptions {
   readonly budgetMs: number;
   /** How often a failure is run again to measure how reliably it repeats. */
   readonly repeats: number;
+  /** Rates each checker: how serious its failure is, and whether a busy machine can cause that failure ("noise"). */
   readonly categories: CheckerCategories;
   /** Returns the time in ms since the search began. */
   readonly getElapsedMs: () => number;
@@ -112,6 +116,7 @@ export class FailureSearch {
       const faults = generator.generateRounds(choices, triedFaults, random);
       const seed = Math.floor(random() * 2 ** 32);
       const attempt = await this.#runNewFaults(faults, seed);
+      // A choice is not tried again if the cluster cannot inject its fault.
       choices = choices.filter(
         (choice) => !attempt.unsupportedFaults.some((fault) => mayComeFromChoice(fault, choice)),
       );
@@ -130,6 +135,7 @@ export class FailureSearch {
         seed,
         attempt,
         foundAtMs: getElapsedMs(),
+        // `failed` out of `of` repetitions have failed. There has been no repetition yet.
         repeated: { failed: 0, of: 0 },
       };
       if (categories.mayHideMoreSeriousFailure(checker)) {
@@ -200,8 +206,8 @@ export class FailureSearch {
       if (secondFailedAttempt === null) return { ...failure, repeated: { failed: 0, of: 1 } };
     }
 
-    // Most failures need only one fault, and such runs are the shortest. So the first fault of each round, which begins
-    // while the system is calm, is tried alone.
+    // Most failures need only one fault, and such runs are the shortest. The first fault of each round is therefore
+    // tried alone. Its `moment` is `calm`, because no other fault is active when it begins.
     const firstFaults = failure.steps.filter(({ moment }) => moment === 'calm');
     const smallestFailure = await this.#reproducer.shrink(failure, { stepsToTryAlone: firstFaults });
     return await this.#reproducer.repeat(smallestFailure);
@@ -209,8 +215,8 @@ export class FailureSearch {
 }
 
 /**
- * Returns whether the generator may have created the fault from this choice. For the second fault of a round, only the
- * variant is compared, because the generator may replace a victim such as `leader` with a position such as `first`.
+ * Returns whether the generator may have created the fault from this choice. For the second fault of a round, `who` is
+ * not compared. The generator may have replaced a role such as `leader` with a position such as `first` there.
  */
 function mayComeFromChoice(fault: GeneratedFault, choice: FaultChoice): boolean {
   const isSecondFault = fault.moment !== 'calm';

@@ -40,11 +40,13 @@ export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
 };
 
 function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
+  // This is null until `inject` has started the hogs. The other steps then use it.
   let hogs: CpuHogs | null = null;
   return new StepFault({
     name: 'cpu-hog',
     means: `${hogCount} busy processes run next to ${node.name} for at most ${MAX_HOG_SECONDS} s`,
     inject: async () => {
+      // `startCpuHogs` is an optional method of a node, but `needs` above guarantees that this node has it.
       hogs = await requireCapability(node.startCpuHogs?.(hogCount));
     },
     checkActive: async () => {

@@ -33,9 +33,11 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
   label: 'frozen',
   fields,
   effect: 'frozen',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // These variants are tried when the lab generates random faults to search for bugs. Variants with a lower `rank` are
+  // tried first, and `victims` lists the roles of the nodes to freeze.
   exploreVariants: { freeze: { rank: 7, victims: ['leader', 'majority', 'follower'] } },
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
+  // These variants are tried by a sweep, which repeats a recorded run with one fault at a time. The point `service`
+  // means one attempt for each service, and `holdMs` is the duration of the fault.
   sweepVariants: {
     freeze: { rank: 10, point: 'service', description: 'the service is frozen for 2 s', holdMs: 2_000 },
   },

@@ -36,6 +36,7 @@ const DelayDuration = Duration.refine(
 export const latency: FaultKind<InferSpec<typeof fields>> = {
   name: 'latency',
   fields,
+  // The cluster must have the capability to delay traffic.
   needs: 'delay',
   verbs: {
     // In a scenario file, the delay and the jitter are durations named `by` and `jitter`, such as `by: 200ms`. This
@@ -55,7 +56,8 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
       }),
     ),
   },
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // When the lab generates random faults to search for bugs, it uses this variant, which delays the leader's traffic.
+  // Variants are tried in the order of their `rank`, and 14 is the last of the built-in ranks.
   exploreVariants: { latency: { rank: 14, fields: { by: '200ms' }, victims: ['leader'] } },
   docs: {
     does: 'Delays what the nodes send and receive.',

@@ -142,7 +142,13 @@ export type PredicateEvaluator = (predicateId: number, requestText: string) => P
 /** The option `from` in a scenario file, which is either one name or a list of names. */
 const SourceNames = z.union([z.string(), z.array(z.string()).min(1)]).optional();
 
-/** The variants of this fault that a sweep tries on each message that it has recorded in a fault-free run. */
+/**
+ * The variants of this fault that a sweep tries on each message that it has recorded in a fault-free run.
+ *
+ * - `rank`: Variants with a lower rank are tried first. The ranks are shared with the variants of other faults.
+ * - `contrast`: The most similar variant. If the system passes with that one, their difference explains a failure.
+ * - `outlastsCalls`: The fault lasts at least as long as a call may take, which reveals a missing timeout.
+ */
 const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   'lose-answer': {
     rank: 1,
@@ -192,6 +198,7 @@ const LINK_VERB: Verb = {
       ),
       ...OPTIONS,
     },
+    // Converts a step of a scenario file to the fault's options, in which `from` lists only nodes and the test process.
     (nodeNames, { from, ...options }, { layout }) => {
       const destination = { kind: 'link', nodes: nodeNames };
       if (from === undefined) return { ...destination, ...options };
@@ -222,7 +229,8 @@ export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): Fau
     fields,
     needs: 'link',
     verbs: { link: LINK_VERB },
-    // These variants are tried when the lab generates random faults to search for bugs.
+    // The command `explore` tries these variants when it generates random faults to search for bugs. Their victims are
+    // the nodes that other nodes connect to, such as a database.
     exploreVariants: {
       'lost-response': {
         rank: 1,
@@ -285,6 +293,7 @@ function createLinkFault(
             `requests began with ${[...sampledWords].join(', ')}`;
       return addEvidenceChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
     },
+    // `lift` only removes the fault. `heal` also collects evidence that the fault is gone.
     lift: () => fault.lift(),
     heal: (options) => fault.heal(options),
   };
@@ -370,6 +379,7 @@ function createRequestDecider(
   let shouldLoseReconnection = options.reconnection === true;
 
   return async ({ text, bytes, index }) => {
+    // After the last hit, only the option `reconnection` can still affect a request.
     if (remainingHits === 0) {
       const isFirstOnConnection = index === 0;
       if (!isFirstOnConnection || !shouldLoseReconnection) return null;
@@ -416,7 +426,10 @@ function toRequestLinePattern(httpFilter: string): string {
   return `^${methodAndPath}(\\?\\S*)? HTTP/1\\.[01]\\r\\n`;
 }
 
-/** Returns the direction in which a message travels: a request to the server, and anything else back to the client. */
+/**
+ * Returns the direction in which a message travels. A request goes to the server (`toTarget`), and anything else goes
+ * back to the client, which has dialled the connection (`toDialler`).
+ */
 function toDirection(messageType: string): ProxyAction['at'] {
   return messageType === 'request' ? 'toTarget' : 'toDialler';
 }

@@ -14,11 +14,13 @@ import { createFaultPerNode } from './parts/composite-fault.ts';
 export const restartElsewhere: FaultKind<NodesSpec> = {
   name: 'restart-elsewhere',
   label: 'restart at another address',
+  // The nodes of the cluster must have this optional method.
   needs: 'startElsewhere',
   effect: 'restarted',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // The commands `random` and `explore` generate faults to search for bugs. Only `random` uses this fault, on one node.
   exploreVariants: { 'restart-elsewhere': { victims: ['one'], only: 'random' } },
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
+  // A sweep injects one fault at a time at each point of a recorded run. It tries this fault once for each service, in
+  // the order of `rank`. If the system fails, the sweep compares the result with that of a plain `kill`.
   sweepVariants: {
     move: {
       rank: 4,
@@ -52,6 +54,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
 
   return new StepFault({
     name: 'restart-elsewhere',
+    // Describes for the report how the fault is produced.
     means: `SIGKILL to ${node.name}, and a restart at another address`,
     inject: async () => {
       addresses = await requireCapability(node.startElsewhere?.());
@@ -63,7 +66,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
       };
       return [addressCheck, await checkRunsAtNewAddress()];
     },
-    // The node keeps its new address, so there is nothing to undo.
+    // `lift` ends a fault. The node keeps its new address, so there is nothing to undo.
     lift: async () => undefined,
     checkHealed: async () => [await checkRunsAtNewAddress()],
   });

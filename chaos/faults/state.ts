@@ -60,6 +60,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
     const afterText = formatChecksum(checksums.after);
     const backupText = formatChecksum(checksums.backup);
     return {
+      // The lab shows `claim` in its report, and `holds` states whether the claim is true.
       claim: `${node.name}: checksum of its state ${beforeText} → ${afterText}; checksum of its backup ${backupText}`,
       holds: isProven(checksums),
     };
@@ -68,8 +69,10 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
   return {
     name,
     label,
+    // The capability that the nodes must have for this fault.
     needs: 'changeState',
     effect: baseKind === kill ? 'stopped' : 'frozen',
+    // `wipe` and `restore` build on `kill` and discard the node's current state, whereas `backup` only reads it.
     destroysState: baseKind === kill,
     docs: { does: `Works like \`${baseKind.name}\`, and in addition ${description}.`, proof },
     createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
@@ -82,6 +85,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
       const affectedNodes = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
       return extendFault(baseKind.create(spec, cluster), {
         name,
+        // Reports show this text to explain how the fault is produced.
         means: description,
         applyChange: () => waitForAll(affectedNodes.map(changeStateAndCheck)),
       });

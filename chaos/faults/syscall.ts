@@ -35,7 +35,8 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   fields,
   needs: 'syscalls',
   effect: 'stopped',
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run. Variants
+  // with a lower `rank` are tried first, and the ranks are shared with the other kinds of fault.
   sweepVariants: {
     'kill-in': { rank: 7, point: 'syscall', description: 'the service is killed during the system call' },
     EIO: {
@@ -61,6 +62,7 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
     flush: { nodes: [layout.nodes[0]], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
   }),
   create: (spec, cluster) => {
+    // `inject` adds the nodes whose call strace has intercepted, and `checkStatus` reports that as the evidence.
     const interceptedNodes = new Set<string>();
     return createProcessFault(spec.nodes, cluster, {
       kind: 'syscall',

@@ -1,6 +1,7 @@
 /**
- * Unpacks an evidence pack (a signed archive of test results) from an untrusted source. Nothing is written to disk
- * until the signer, the signature of the manifest and the hash of every file have been checked.
+ * Unpacks an evidence pack (a signed archive of test results) from an untrusted source. The pack's manifest lists each
+ * file with its hash. Nothing is written to disk until the signer, the signature of the manifest and the hash of every
+ * file have been checked.
  *
  * Tar programs differ in how they treat unknown entry types, extended headers and data after the end of an archive. The
  * archive must therefore be byte for byte what the command `pack` would write for the same files. This guarantees that
@@ -18,7 +19,7 @@ import { MAX_PACKED_FILES, Manifest, MANIFEST_FILES, MAX_PACK_BYTES } from './ma
 import { TAR_BLOCK_BYTES, createPackTarball } from './pack-writer.ts';
 import type { TarEntry } from './pack-writer.ts';
 
-/** Ends the refusal of an archive that is not the one that its author has signed. */
+/** The last sentence of the error messages for an archive that differs from what its author has signed. */
 const ALTERED_PACK_ADVICE = 'The pack may be damaged or altered; request a new copy from its author';
 
 /** Thrown if a pack fails verification. The message gives the reason in a single line. */
@@ -139,6 +140,7 @@ function readTarEntries(archive: Buffer): ReadonlyMap<string, Buffer> {
     if (!hasRoomForHeader) break;
 
     const { path: name = '', size = 0, cksumValid: isChecksumValid } = new Header(archive, offset);
+    // A tar archive ends with blocks of zeros, which have no valid checksum.
     if (!isChecksumValid) break;
 
     // The header fills one block. The content follows it, and is padded to a whole number of blocks.

@@ -66,8 +66,10 @@ export async function reevaluateRun(
   verifierTarget: Target | null,
 ): Promise<RunReevaluation> {
   const results = readResults(directory);
+  // `proofs` holds the evidence that each fault took effect.
   const { proofs } = readEvidence(directory);
   const target = verifierTarget?.name === results.target ? verifierTarget : null;
+  // A shipped scenario is the verifier's own definition of the scenario that the run claims to have executed.
   const shippedScenario = findShippedScenario(results, target);
 
   const historyFile = path.join(directory, RUN_FILES.history);
@@ -97,7 +99,8 @@ export async function reevaluateRun(
   }
   differences.push(...compareProperties(getProperties(history.runHeaders[0]), results, shippedScenario));
 
-  // An unsupported scenario is aborted before its first step, so it can have neither activity nor injected faults.
+  // A scenario is unsupported if the cluster cannot run it. It is aborted before its first step, so it can have neither
+  // activity nor injected faults.
   const isRecordedAsUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
   if (isRecordedAsUnsupported) {
     if (!history.hasNoScenarioActivity)
@@ -133,8 +136,8 @@ export function listUnevaluatedScenarios(results: RunResults): readonly string[]
 }
 
 /**
- * Returns whether the run was interrupted or aborted. Such a run cannot be verified, because only the author of the
- * pack knows why the run ended and whether its history is complete.
+ * Returns whether the run was interrupted or aborted. Such a run cannot be verified, because only the person who ran it
+ * knows why it ended and whether its history is complete.
  */
 function hasEndedEarly({ interrupted, aborts }: RunResults): boolean {
   return interrupted || aborts.length > 0;
@@ -196,9 +199,11 @@ function getProperties(header: RunHeader | undefined): RunProperties {
 // Each of the following functions returns one message for each problem that it finds.
 
 /**
- * Compares the claims and exceptions in the history with those in the results. A run is evaluated against the claims
- * in its own history. If the run has the name of a scenario that ships with the verifier's target, those claims must
- * therefore also equal the claims of the shipped scenario.
+ * Compares the exceptions in the history with those in the results.
+ *
+ * A run is evaluated against the claims in its own history, so a forger could simply remove a claim there. If the
+ * verifier's target has a scenario of the same name, the history must therefore have the claims and exceptions of that
+ * scenario too.
  */
 function compareProperties(
   historyProperties: RunProperties,
@@ -212,6 +217,7 @@ function compareProperties(
   if (!isEqualAsJson(exceptionsInResults, exceptionsInHistory))
     differences.push('the recorded exceptions (disabled checks) differ from the history');
 
+  // Without a shipped scenario, the history is compared with itself, which always passes.
   const { claims, exceptions } = shippedProperties ?? historyProperties;
   if (!isEqualAsJson({ claims, exceptions }, historyProperties))
     differences.push(`the run has different checks than the built-in scenario ${results.scenario}`);

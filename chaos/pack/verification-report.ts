@@ -1,9 +1,10 @@
 /**
  * Formats the report that the command `verify` prints for an evidence pack (a signed archive of test results) that has
- * passed verification.
+ * passed verification. A pack contains a single run, or the runs of a gate. A gate is the set of scenarios that every
+ * change to a system must pass.
  *
- * The pack's author, called the packer, is not trusted. No line may begin with free text from the pack, because that
- * text could imitate a line of the report.
+ * The verifier is the user of the command, and does not trust the pack's author. No line may therefore begin with free
+ * text from the pack, because that text could imitate a line of the report.
  */
 import type { RunResults } from '../core/run/results.ts';
 import { toSafeLine, renderTextTable } from '../report/text.ts';
@@ -20,7 +21,8 @@ const NOT_COMPARED_WARNING =
  * Returns the report: a description of the pack, a table of its runs, any warnings, and the verdict.
  *
  * @param isSignerTrusted Whether the user has named the signer's fingerprint with `--trust`.
- * @param target The verifier's own definition of the system under test, or null if the verifier has none.
+ * @param target The verifier's own definition of the system under test, or null if the verifier has none. A target may
+ *   have a "fixed gate", a built-in list of required scenarios with which the pack is compared.
  */
 export function renderVerificationReport(
   pack: VerifiedPack,
@@ -46,11 +48,12 @@ function describePack(pack: VerifiedPack, isSignerTrusted: boolean): readonly st
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
     `signed by ${pack.signer}${isSignerTrusted ? ', the trusted key' : ''}`,
   ];
+  // The scope is null if the pack contains a single run.
   if (pack.scope !== null) lines.push(`gate: ${describeScope(pack.scope, pack.missing)}`);
   return lines.map(toSafeLine);
 }
 
-/** Describes how much of the gate (the set of scenarios that every change must pass) the pack covers. */
+/** Describes how much of the gate the pack covers. */
 function describeScope(
   scope: NonNullable<VerifiedPack['scope']>,
   missingScenarios: readonly string[],
@@ -66,6 +69,7 @@ function renderRunTable(runs: VerifiedPack['runs'], target: Target | null): read
     const { results, checks } = run;
     const scenarioName = formatScenarioName(results.scenario, results, target);
     const passedChecks = checks.filter((check) => check.verdict === 'pass');
+    // The pack's author can declare that certain checkers are expected to fail in a run.
     const checkersKnownToFail = run.known?.breaks ?? [];
     return [
       `${scenarioName} on ${results.nodes.length} ${results.backend}`,
@@ -138,7 +142,10 @@ function formatScenarioName(name: string, results: RunResults, target: Target | 
   return belongsToFixedGate(results, target) ? name : `${results.target}/${name}`;
 }
 
-/** Returns a remark if the packer has defined the scenario or its claims. A shipped scenario gets an empty string. */
+/**
+ * Returns a remark if the pack's author has defined the scenario or its claims. Returns an empty string for a "shipped"
+ * scenario, which is one that the verifier's target defines itself.
+ */
 function describeScenarioOrigin(
   results: RunResults,
   checkersKnownToFail: readonly string[],

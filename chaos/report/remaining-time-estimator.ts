@@ -13,13 +13,17 @@ import { createRunSchedule } from '../core/run/run.ts';
 import type { GateEntry } from '../core/target.ts';
 
 /**
- * A part of a run: the start of its cluster, one of its scenarios, or the end with the final reads and the clean-up.
+ * A part of a run: the start of its cluster, one of its scenarios (a `GateEntry`), or the end with the final reads and
+ * the clean-up. A gate consists of several runs, each with a cluster of its own.
  */
 type Phase = 'start' | GateEntry | 'end';
 
 /**
- * The typical durations of a run's start, of its end, and of the overhead in each round of a scenario, which consists
- * of proving the faults and waiting for the recovery. They were measured with five containers on two cores.
+ * The typical durations of a run's start, of its end, and of the overhead of one round. They were measured with five
+ * containers on two cores.
+ *
+ * A round is a group of a scenario's steps, followed by a recovery. Its overhead consists of verifying the faults and
+ * waiting for that recovery.
  */
 const TYPICAL_DURATIONS_MS = { start: 12_000, end: 10_000, round: 4_000 };
 
@@ -57,6 +61,7 @@ export class RemainingTimeEstimator {
   startRun(remainingRuns: readonly PlannedRun[]): void {
     this.#remainingPhases = remainingRuns.flatMap((run): readonly Phase[] => ['start', ...run.parts, 'end']);
     this.#phaseStartedAt = this.#getTimeMs();
+    // The first run sees all phases, so its sum is the total. The smaller sums of later runs must not replace it.
     this.#totalGuessMs = Math.max(this.#totalGuessMs, this.#sumRemainingGuessesMs());
   }
 

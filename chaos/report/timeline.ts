@@ -47,7 +47,7 @@ interface StateChange {
 export interface FaultBand {
   /** The time at which the fault began. */
   readonly from: number;
-  /** The time at which the fault was lifted, or null if it was never lifted. */
+  /** The time at which the fault was lifted (removed by the lab), or null if it was never lifted. */
   readonly to: number | null;
   readonly label: string;
   /** The affected nodes. An empty list stands for all nodes. */
@@ -93,7 +93,7 @@ const MAX_CHANGES_PER_STRIP = 20_000;
 /** Later writes are ignored. The limit is enough for 20 writes a second over almost three hours. */
 const MAX_WRITES = 200_000;
 
-/** The members with which a workload (the clients of a run) contributes to the timeline. */
+/** The properties with which a workload (the clients of a run) contributes to the timeline. */
 type TimelineWorkload = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'>;
 
 export class TimelineBuilder {
@@ -127,6 +127,7 @@ export class TimelineBuilder {
   /** Adds the next operation of the history. */
   add(op: Op): void {
     const { time, node = '' } = op;
+    // If the operation completes a client's call, the tracker returns that whole call, and otherwise null.
     const completedCall = this.#callTracker.add(op);
     this.#endTime = Math.max(this.#endTime, time);
 

@@ -58,11 +58,14 @@ type ScheduleSettings = Pick<RunOptions, 'target' | 'nodes' | 'seed' | 'rounds' 
 const MAX_SEED = 0xffff_ffff;
 const STATUS_POLL_INTERVAL_MS = 50;
 /**
- * How long the clients work before a fault if several tests share one compose project. The delay can be short, because
- * the later tests would reveal a system that fails again after its recovery.
+ * How long the clients work undisturbed before a fault if several tests share one running Docker Compose project. This
+ * delay is shorter than the usual delay, which saves time in each test.
  */
 const SHARED_PROJECT_FAULT_DELAY_MS = 1_000;
-/** The timing of a fault that a test gives in the format of schedule.json, which has no timing fields. */
+/**
+ * A test may give a fault as a bare spec, in the format of a run's schedule.json. A spec has no timing fields, so such
+ * a fault gets this delay and this duration.
+ */
 const FAULT_SPEC_DELAY_MS = 2_000;
 const FAULT_SPEC_DURATION_MS = 5_000;
 
@@ -138,11 +141,13 @@ export class Session implements Commands {
     const { id, spec } = fault.step;
     this.#faultsById.set(id, fault);
 
-    // Healing a fault whose injection has failed throws the reason for that failure.
+    // A fault without a start time could not be injected. `heal` is called only because it throws the reason.
     const hasInjectionFailed = fault.begunAt === null;
     if (hasInjectionFailed) await this.heal(id);
 
-    return { id, nodes: spec.isolated ?? getNamedNodes(spec) };
+    // A partition may list the nodes that it cuts off from all others. Only those nodes then count as affected.
+    const isolatedNodes = spec.isolated;
+    return { id, nodes: isolatedNodes ?? getNamedNodes(spec) };
   }
 
   /** Heals a fault and waits for the recovery. Ends the run and throws if the fault's effect could not be verified. */
@@ -235,7 +240,8 @@ export class Session implements Commands {
 
   /** Ends the run, and removes the shared compose project if there is one. */
   async close(): Promise<void> {
-    // The project must be removed even if `end` fails, so its error is thrown only by the last statement.
+    // The project must be removed even if `end` fails. An error of `end` is therefore ignored here, and reaches the
+    // caller when `endPromise` is returned below.
     const endPromise = this.end();
     await endPromise.catch(() => undefined);
 
@@ -268,6 +274,7 @@ export class Session implements Commands {
     await this.#sweepResult?.catch(() => null);
 
     const result = await this.#runResult?.catch(() => null);
+    // Even an interrupted run may have found problems, which the test must not miss.
     if (result?.verdict === 'interrupted' && result.reasons.length > 0)
       throw new Error(formatFailureMessage(result.reasons, result));
   }
@@ -279,6 +286,7 @@ export class Session implements Commands {
   async #executeSweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     const { resultsIn = 'chaos-results' } = request;
 
+    // A sweep starts its own clusters, so a project that earlier tests have left running is removed first.
     await this.#sharedCluster.close();
     const { target, nodes } = await this.#createSubject(request, SWEEP_STABLE_MS);
 
@@ -323,7 +331,8 @@ export class Session implements Commands {
       signal: this.#abortController.signal,
       reportProgress: this.#reportProgress,
       runCustomSteps: (nemesis, clients) => {
-        onStarted({ context: nemesis.lab, clients, nemesis, scheduleSteps });
+        const { lab: context } = nemesis;
+        onStarted({ context, clients, nemesis, scheduleSteps });
         return this.#waitForFinishOrAbort(nemesis.signal);
       },
     };
@@ -348,8 +357,14 @@ export class Session implements Commands {
     return Promise.race([this.#finishRequested.promise, aborted]).then(() => undefined);
   }
 
-  /** Builds the system under test, extended with the workloads, checks and faults that the test has defined. */
+  /**
+   * Builds the subject, which is the system under test together with the workloads, checks and faults that the test has
+   * defined.
+   *
+   * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+   */
   #createSubject(request: LabRequest, stableMs?: number): ReturnType<typeof createSubject> {
+    // The outline describes the test's definitions. Their functions stay in the test's process, and are invoked there.
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
     const createInvoker = (cluster: Cluster): FunctionInvoker => {
       this.#cluster = cluster;
@@ -430,6 +445,7 @@ function toScheduledSteps(
   }
 
   const timedSteps = steps.map((step) => {
+    // A step with a fixed start time (`at`) gets no delay, and a step's own `after` overrides the delay.
     const usesSharedDelay = request.isShared === true && !('at' in step);
     return usesSharedDelay ? { after: SHARED_PROJECT_FAULT_DELAY_MS, ...step } : step;
   });
@@ -489,6 +505,7 @@ function toLabResult(run: Run): LabResult {
 
 /** Lists the reasons why the run's passed checks prove nothing, such as a fault whose effect was not verified. */
 function listReasonsToDistrustChecks({ results, proofs }: Run): readonly string[] {
+  // `aborts` are the reasons why the run ended early, and `proofs` has the evidence of each injected fault.
   const reasons = [...results.aborts];
 
   if (proofs.length === 0 && results.aborts.length === 0)
@@ -497,6 +514,7 @@ function listReasonsToDistrustChecks({ results, proofs }: Run): readonly string[
     reasons.push(
       'the lab was closed before its verdict; check whether the test timed out or is missing an await',
     );
+  // `unproven` is the reason why the effect of a fault could not be verified.
   if (results.unproven !== null) reasons.push(results.unproven);
 
   const limitChecks = results.checks.filter((check) => check.checker === 'limits');

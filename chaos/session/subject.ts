@@ -27,18 +27,22 @@ import { readTargetDescription } from '../compose/target.ts';
 import type { TargetDescription } from '../compose/target.ts';
 import { MAX_NODES } from '../core/fault-spec.ts';
 
-/** How long a shared project must keep serving after a fault to count as recovered. See `LabBuilder.shared`. */
+/**
+ * How long the nodes must keep serving after a fault to count as recovered, if the compose project is shared. A shared
+ * project keeps running from one test to the next (see `LabBuilder.shared`).
+ */
 const SHARED_PROJECT_STABLE_MS = 1_500;
 const MAX_TARGET_NAME_LENGTH = 40;
 
 /**
  * The target fields that the lab has inferred from compose projects, keyed by the JSON of each project's options.
- * Inferring the fields starts the project, so the labs of a shared project do it only once.
+ * Inferring the fields starts the project, so tests that use the same project do it only once.
  */
 const inferredFieldsCache = new Map<string, object>();
 
 type StartOptions = Pick<RunOptions, 'signal' | 'reportProgress'>;
 
+/** `nodes` is the number of nodes, or null for the target's default. */
 type Subject = Pick<RunOptions, 'target' | 'nodes'>;
 
 /** The exports that the module of a plug-in must have, so that a test can pass the plug-in to `use`. */
@@ -68,6 +72,7 @@ export async function createSubject(
   options: StartOptions,
   stableMs?: number,
 ): Promise<Subject> {
+  // The request's `subject` is the source of the target. `use` holds either a plug-in or fields of a target file.
   const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
 
   // A test selects a plug-in either with `use`, or by giving `Lab.target` a module instead of a YAML file.
@@ -94,6 +99,7 @@ export async function createSubject(
   if (hasTargetModule) {
     const target = await importTarget(subject.target);
     requireBackend(target, backend);
+    // Such a target has only one kind of node, so the name of the scaled service does not matter.
     const nodeCount = Object.values(scale)[0] ?? null;
     return addTestFunctions({ target, nodes: nodeCount }, testFunctions);
   }
@@ -107,7 +113,7 @@ export async function createSubject(
 
   const description =
     'target' in subject
-      ? await readTargetDescription(subject.target, undefined, [testFunctions])
+      ? await readTargetDescription(subject.target, /* source: read the file */ undefined, [testFunctions])
       : await createDescription(subject, use ?? {}, testFunctions, options);
   if (isShared && description.adapter !== null)
     throw new TypeError(
@@ -188,7 +194,8 @@ async function createDescription(
   const hasTestWorkloads = Object.keys(testFunctions.outline.workloads).length > 0;
   const hasClients = hasAdapter || hasModuleOrCommand || hasTestWorkloads;
 
-  // The field `steady` defines a probe that shows whether the target works. A target with clients needs no such probe.
+  // The field `steady` defines a probe that shows whether the target works. Clients show that too, so a target with
+  // clients switches the probe off with `steady: undefined`.
   const adapterDefaults = { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } };
   const explicitFields = hasAdapter ? { ...adapterDefaults, ...testFields } : testFields;
 
@@ -256,6 +263,7 @@ function parseDescription(
 ): Promise<TargetDescription> {
   const words = projectName.toLowerCase().match(/[a-z0-9]+/g);
   const name = words === null ? 'project' : words.join('-').slice(0, MAX_TARGET_NAME_LENGTH);
+  // Error messages show `use()` in place of a file name.
   return readTargetDescription('use()', JSON.stringify({ name, ...fields }), [testFunctions]);
 }
 

@@ -42,8 +42,8 @@ export interface SweepCommandOptions extends TrialRunnerOptions, SweepOptions {
 }
 
 /**
- * How long the nodes must keep serving after a trial to count as recovered. The time can be short, because the next
- * trial would reveal a system that fails again.
+ * How long the nodes must keep serving after a trial to count as recovered. A short time is enough: the next trial runs
+ * on the same nodes, so it would still notice if they stopped serving later.
  */
 export const SWEEP_STABLE_MS = 200;
 
@@ -58,11 +58,15 @@ const DEFAULT_CALL_LIMIT_MS = 10_000;
 const SLOWEST_CALL_FACTOR = 3;
 const MAX_TIME_LIMIT_MS = 600_000;
 /**
- * A fault on a message must last until the project sends that message again. The lab always waits longer than this
- * to verify a fault, so a fault needs extra time only if the project has slower calls.
+ * A fault on a message has an effect only when the project next sends that message, which may take as long as its
+ * slowest call. The lab waits a few seconds for the effect anyway. If the slowest call exceeds this threshold, the
+ * faults get extra time.
  */
 const SLOW_CALL_THRESHOLD_MS = 2_000;
-/** The claims that a sweep does not check, each with the reason. */
+/**
+ * The claims that a sweep does not check, each with the reason. `needed` is the claim that each fault hits a node that
+ * the clients' calls depend on.
+ */
 const EXCLUDED_CLAIMS = {
   availability: 'a sweep also kills services that have no replica',
   needed: 'a sweep injects faults only into traffic that it has recorded',
@@ -79,11 +83,13 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
   const { nodes, signal, resume: resumeDirectory, reportProgress } = options;
 
   const savedState = resumeDirectory === undefined ? null : readState(resumeDirectory, target.name);
+  // A variant is one way to inject a fault, such as a kill or a freeze. A trial combines a variant with a fault point.
   const variants = new SweepVariants(target.faults);
   if (savedState !== null) requireKnownVariants(savedState, variants);
   const budgetMs = parseBudgetMs(options.duration);
 
-  // A scenario without steps shows which claims and checkers the runs will have. No call has been timed yet.
+  // This scenario is never run. It only shows which claims and checkers the runs will have. No call has been timed yet,
+  // so 0 stands in for the duration of the slowest call.
   const emptyScenario = createEmptyScenario(target, createCommonScenarioFields(target, options, 0), {
     file: 'sweep',
     nodes,
@@ -100,13 +106,16 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
   const resumedOutcomeCount = Object.keys(state.outcomes).length;
   const latencyLimitMs = findBudgetMs(emptyScenario.claims, 'latency') ?? 0;
   const toSteps = (trials: readonly Trial[]): readonly StepFields[] => {
+    // `slowestMs` is the duration of the slowest call in the fault-free run.
     const extraWaitMs = state.slowestMs > SLOW_CALL_THRESHOLD_MS ? state.slowestMs : 0;
     return trials.map((trial) => variants.toStep(trial, extraWaitMs, latencyLimitMs));
   };
 
-  // The search stays null if the recording fails or is interrupted.
+  // The search stays null if the fault-free run fails or is interrupted.
   let search: Sweep | null = null;
+  // The resources, such as containers, that the clean-up could not remove.
   let leftovers: readonly string[];
+  // The error message if the project is "not steady", which means that it does not work even without faults.
   let notSteadyMessage: string | null = null;
   try {
     if (savedState === null) {
@@ -127,8 +136,8 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
       budgetMs,
       getElapsedMs,
       runTrials: (trials, seed) => {
-        // A run stops between two trials when the time is up. Runs that reproduce a failure must complete, however.
-        // They are recognised by starting after the time is up, or by repeating a single trial.
+        // When the time is up, a run of several trials stops before its next trial. A run that reproduces a failure
+        // must complete, however. Such a run either starts after the time is up, or repeats a single trial.
         const mayStopEarly = hasTimeLeft() && new Set(trials).size > 1;
         const shouldContinue = (): boolean => !mayStopEarly || hasTimeLeft();
         return runner.runTrials(toSteps(trials), commonFields, seed, shouldContinue);
@@ -148,7 +157,7 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
     );
     await search.run();
   } catch (error) {
-    // A project that does not work without faults, and an interruption, both still lead to a report.
+    // A report is still written if the project is not steady, or if the sweep was interrupted.
     if (error instanceof NotSteadyError) notSteadyMessage = error.message;
     else if (!signal.aborted) throw error;
   } finally {
@@ -219,7 +228,8 @@ export function createCommonScenarioFields(
   const except = Object.fromEntries(applicableExclusions);
   if (slowestCallMs === null) return { ...userFields, except };
 
-  // A limit that the user has stated replaces the sweep's default. The default of a workload does not.
+  // A limit that the user has stated replaces the sweep's default. `claims` also contains the default limits of the
+  // workloads, and those are ignored.
   const explicitClaims = [...(target.explicitClaims ?? []), ...Object.keys(userFields.claims ?? {})];
   const formatTimeLimit = (claim: string, defaultLimitMs: number): string => {
     const explicitLimitMs = explicitClaims.includes(claim) ? findBudgetMs(claims, claim) : null;

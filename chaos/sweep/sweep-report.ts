@@ -1,7 +1,9 @@
 /**
- * Formats the result of a sweep (see ./command.ts) as lines of text and as an HTML page. Both formats show the findings
- * and tables of the trials' outcomes. A table has a row for each fault point (a place where faults were injected), and
- * a column for each fault variant.
+ * Formats the result of a sweep as lines of text and as an HTML page. A sweep (see ./command.ts) injects faults at many
+ * places of a recorded run, which are called fault points. A trial tries one variant of a fault at one point.
+ *
+ * Both formats show the findings, and tables of the trials' outcomes. A table has a row for each fault point, and a
+ * column for each variant.
  */
 import path from 'node:path';
 import type { Verdict } from '../core/verdict.ts';
@@ -203,7 +205,10 @@ function formatHeadline({ checker, steps }: SweepFinding, variants: SweepVariant
   return `The claim ${checker} is violated when ${variants.describeTrials(steps)}.`;
 }
 
-/** Formats how often a finding reproduces, and how often the most similar fault fails in comparison. */
+/**
+ * Formats how often a finding reproduces (`repeated`), and how often the most similar fault fails (`contrast`). In
+ * both, `of` is the number of runs. `says` describes the similar fault.
+ */
 function formatReproductionRate({ repeated, contrast }: SweepFinding): string {
   const rate = `Reproduced in ${repeated.failed} of ${repeated.of} runs.`;
   if (contrast === null) return rate;

@@ -1,7 +1,7 @@
 /**
- * The search loop of a sweep (see ./command.ts). A trial injects one fault at one fault point, such as one type of
- * message. The loop runs each trial once, in batches that share one run of the lab, so the final checks of a run count
- * for all of its trials.
+ * The search loop of a sweep (see ./command.ts), which looks for bugs in a project (the system under test). A trial
+ * injects one fault at one fault point, such as one type of message. The loop runs each trial once. To save time, a
+ * batch of trials shares one run of the lab, and the final checks of that run count for all of its trials.
  *
  * If a checker fails, the trial during which the first violation happened is the suspect. The loop tries to reproduce
  * the failure on a freshly started project, records a finding, and runs the trials after the suspect again.
@@ -57,8 +57,8 @@ const SweepFinding = z.strictObject({
   /** How often the failure occurred again when the steps were repeated. */
   repeated: FailureCount,
   /**
-   * The result of the control runs, which use the most similar fault. Its description is in `says`. The field is null
-   * unless there is such a fault and it always passed.
+   * The result of the control runs, which repeat the steps with the most similar other fault. `says` describes that
+   * fault. The field is null if there is no such fault, or if a control run did not pass.
    */
   contrast: FailureCount.extend({ says: z.string() }).nullable(),
   /** The affected service and the symptom. Findings with the same cause are merged. */
@@ -94,7 +94,9 @@ export type SweepState = z.infer<typeof SweepState>;
 export interface SweepLoopOptions {
   /** Returns whether this sweep should run the trial. A sweep may be limited to one shard of all trials. */
   readonly isSelected: (trial: Trial) => boolean;
+  /** The faults that can be tried at each type of fault point. */
   readonly variants: SweepVariants;
+  /** Classifies the checkers, for example by whether a busy machine alone can make them fail. */
   readonly categories: CheckerCategories;
   /** How often a failure is run again to measure how reliably it reproduces. */
   readonly repeats: number;
@@ -118,11 +120,11 @@ const MIN_BATCH_SIZE = 4;
 const MAX_BATCH_SIZE = 32;
 const INITIAL_BATCH_SIZE = MAX_BATCH_SIZE / 2;
 /**
- * How often a trial is repeated within one run to reveal damage that accumulates, such as leaked connections. Most
- * connection pools have ten connections.
+ * How often a trial is repeated within one run to reveal damage that accumulates, such as leaked connections. Twelve
+ * leaks exhaust a typical pool of ten connections.
  */
 const MAX_REPETITIONS = 12;
-/** A repeated trial keeps at least this many repetitions, because a failure at the first may have been luck. */
+/** A sequence of repetitions is never shortened below this length, because an early failure may have been chance. */
 const MIN_REPETITIONS = 3;
 /** If a finding reproduces unreliably, this many further trials with its cause are examined to find a better one. */
 const MAX_REEXAMINATIONS = 2;
@@ -261,10 +263,12 @@ export class Sweep {
       steps: executedTrials,
       seed,
       attempt: result,
+      // The failure has not recurred so far. Only a reproduced failure gets a measured count.
       repeated: { failed: 0, of: 1 },
     };
     const reproduced = await this.#reproduce(original, suspect);
 
+    // A failure that did not recur is dismissed as noise if a busy machine can cause it, and if its cause is new.
     const mayBeNoise = this.#options.categories.mayBeNoise(checker);
     const isTimingNoise = reproduced === null && knownFinding === undefined && mayBeNoise;
     const hasOtherCheckerFailed = reproduced !== null && reproduced.checker !== checker;
@@ -283,7 +287,7 @@ export class Sweep {
     const failedTrials = reproduced?.steps ?? [suspect];
     for (const trial of failedTrials) this.#setOutcome(trial, 'broke');
 
-    // A failure that cannot be noise is reported even if it did not recur, with all trials up to the suspect.
+    // If the failure did not recur but is not noise, it is still reported. Its steps are all trials up to the suspect.
     const failure = reproduced ?? { ...original, steps: executedTrials.slice(0, result.suspectIndex + 1) };
     const storedFinding = this.#mergeFinding(createFinding(failure, suspect, foundAtMs), suspect);
     if (storedFinding !== null && reproduced !== null)
@@ -350,6 +354,7 @@ export class Sweep {
 
     const shrunkFailure = await this.#reproducer.shrink(batchFailure);
     yield shrunkFailure;
+    // Shrinking may have singled out another trial than the suspect, so that trial is repeated too.
     if (shrunkFailure.steps.length === 1)
       yield* this.#generateRepeatedCandidates(original, shrunkFailure.steps[0] as Trial);
   }
@@ -393,10 +398,11 @@ export class Sweep {
 
   /**
    * Runs the failed trial with the most similar fault instead, for example losing the request instead of the response.
-   * If that always passes, the difference between the two faults explains the failure. These control runs stop at
-   * their first failure, so they can share one project.
+   * If that always passes, the difference between the two faults explains the failure. These control runs need no fresh
+   * project in between, because they continue only while they pass.
    *
-   * @returns Null if there is no similar fault, or if it does not always pass.
+   * @returns Null if the steps are not all the same trial, if there is no similar fault, or if a control run did not
+   *   pass.
    */
   async #runControlTrials({ steps, seed }: TrialFailure): Promise<SweepFinding['contrast']> {
     const { repeats, variants } = this.#options;

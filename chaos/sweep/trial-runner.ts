@@ -37,7 +37,9 @@ import type { TrialRunResult, SweepState } from './sweep.ts';
 
 export type TrialRunnerOptions = Pick<RunOptions, 'nodes' | 'resultsDirectory' | 'signal' | 'reportProgress'>;
 
+/** The nemesis is the part of the lab that injects and heals faults. Its field `lab` is the context of the run. */
 type RunNemesis = Parameters<typeof runScheduledSteps>[0];
+/** `held` (the trial passed), `not reached` (its fault had no effect, or the run was inconclusive) or `unsupported`. */
 type StepOutcome = TrialRunResult['outcomes'][number];
 
 /** The progress of the trials of one run. The arrays have one entry for each step that has begun or ended. */
@@ -81,6 +83,7 @@ export class TrialRunner {
   readonly #options: TrialRunnerOptions & { readonly categories: CheckerCategories };
   /** Keeps the project running after a run with one of these verdicts. */
   readonly #sharedCluster = new SharedCluster(['pass', 'inconclusive']);
+  /** The number of runs that needed an empty project. It gives each of them a sharing key of its own. */
   #unsharedRunCount = 0;
 
   constructor(target: Target, options: TrialRunnerOptions & { readonly categories: CheckerCategories }) {
@@ -118,6 +121,7 @@ export class TrialRunner {
       callSummary = await recordRequests(context, requests, { closesConnections: false });
 
       const traceDurationMs = MIN_RECORDING_MS + callSummary.slowestCallMs;
+      // Each service has one such fault point, and its `victim` is the name of the service's first node.
       const nodeNames = listServicePoints(layout).map((point) => point.victim);
       const pointsByNode = await Promise.all(
         nodeNames.map((nodeName) => recordSyscallPoints(context, nodeName, traceDurationMs, notes)),
@@ -125,6 +129,7 @@ export class TrialRunner {
       fileCallPoints.push(...pointsByNode.flat());
     });
 
+    // A run that is inconclusive but has passed all checks is good enough here.
     const { verdict, reasons } = cleanRun.results;
     if (verdict !== 'pass' && !hasPassedAllChecks(cleanRun.results)) {
       const headline = `The project did not pass even without faults (verdict: ${verdict}). Fix this before you sweep:`;
@@ -187,6 +192,7 @@ export class TrialRunner {
 
       let hasNodeCrashed = false;
       history.addListener((op) => {
+        // A crash is excused if the system under test allows that node to exit and restart.
         if (!hasNodeCrashed) hasNodeCrashed = LAB_EVENTS.died.is(op) && op.value.isExcused !== true;
         // The lab could not verify that the fault had an effect, for example because the message was not sent again.
         if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') batch.outcomes[op.value.id] = 'not reached';
@@ -237,6 +243,7 @@ export class TrialRunner {
       suspectIndex: findSuspectIndex(results, batch),
       hasRunAllChecks: hasRunAllChecks(results, failedCheckers),
       reasons,
+      // Failures that look the same get the same symptom, because the pattern omits ids, counts and times.
       symptom: `${worstCheck?.checker} ${toMessagePattern(firstViolation?.what ?? '')}`,
       firstLoggedError: findFirstLoggedError(results),
       reportPath: path.join(directory, RUN_FILES.report),
@@ -319,8 +326,9 @@ function hasRunAllChecks(results: RunResults, failedCheckers: readonly string[])
 
 /** Returns the index of the trial during which the first violation happened. The default is the last trial. */
 function findSuspectIndex(results: RunResults, batch: BatchProgress): number {
-  // A violation of `calls-end` has the time at which the call began, which may precede the fault that made it hang.
-  // That fault is the last one, because a hanging call ends the run, so the times of these violations are ignored.
+  // A violation of the checker `calls-end` has the time at which the hanging call began, which may precede the fault
+  // that made it hang. These violations are therefore ignored. A hanging call ends the run, so the default of the last
+  // trial is right for them.
   const checks = results.checks.filter((check) => !(batch.hasHangingCall && check.checker === 'calls-end'));
   const violations = checks.flatMap((check) => check.violations);
   const firstViolationAt = Math.min(...violations.map((violation) => violation.at ?? Infinity));
@@ -387,6 +395,7 @@ async function recordRequests(
   // The recorder is a link fault that sees every request and lets it pass.
   const maxRequestCount = requests.length + MAX_REQUESTS_PER_RECORDING;
   const selectCondition: LinkConditionSelector = (link) => ({
+    // `fresh` closes the connections that are open when the fault begins.
     fresh: closesConnections,
     decideAction: async (request) => {
       if (requests.length < maxRequestCount) {
@@ -407,6 +416,7 @@ async function recordRequests(
   let hasOnlyCustomCalls = true;
   history.addListener((op) => {
     const completedCall = tracker.add(op);
+    // The field `f` is the kind of a call, such as `read`.
     if (op.type === 'invoke') begunCallKinds.add(op.f);
     if (completedCall === null) return;
 
@@ -425,6 +435,7 @@ async function recordRequests(
   const budgetMs = closesConnections ? MIN_RECORDING_MS : MAX_RECORDING_MS;
   await poll(checkRecordingDone, { everyMs: RECORDING_POLL_INTERVAL_MS, budgetMs, signal });
 
+  // Lifting a fault removes it, which ends the recording.
   await recorder?.lift();
   return { slowestCallMs: Math.round(slowestCallMs), hasOnlyCustomCalls };
 }

@@ -79,14 +79,16 @@ export const callClaimsWorkload: TargetWorkload = {
     return claimsOfRun.map(([name, { statement, check }]): Checker => ({
       name,
       claim: statement,
+      // A failure in `safety` proves a bug. A failure in `calls` may also be caused by a busy machine.
       category: name === 'graceful-stop' ? 'safety' : 'calls',
       begin: (_nodes, getSharedState) => {
-        // All these checkers share one log, which receives the history's operations in their place.
+        // All these checkers share one log. The log receives the history's operations, so `add` has nothing to do.
         const log = getSharedState(CallLog);
         return {
           add: () => undefined,
           evaluate: () => {
-            // The limit is a time in ms, except for `error-rate`, where it is a fraction.
+            // The limit is a time in ms, except for `error-rate`, where it is a fraction. `graceful-stop` has no limit,
+            // and ignores the fallback of 0.
             const limit = findBudgetMs(claims, name) ?? 0;
             return requireCoverage(check(log, limit), [log.calls.length > 0, 'the clients made no calls']);
           },
@@ -94,6 +96,7 @@ export const callClaimsWorkload: TargetWorkload = {
       },
     }));
   },
+  // There are no clients to start.
   open: () => null,
 };
 
@@ -114,6 +117,7 @@ class CallLog {
 
   add(op: Op): void {
     this.#addCompletedCall(this.#tracker.add(op));
+    // The lab records the mark `steady` when the system has first become healthy.
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#hasReachedSteadyState = true;
     if (!FAULT_EVENT.is(op)) return;
 
@@ -129,6 +133,7 @@ class CallLog {
   #addCompletedCall(call: Call | null): void {
     const adapterOperation = toAdapterOperation(call);
     if (!this.#hasReachedSteadyState || call === null) return;
+    // Only the calls of a user's workload and of the built-in clients (the adapter) are checked.
     if (!isCustomCall(call) && adapterOperation === null) return;
 
     // A compare-and-swap that finds an unexpected value has worked correctly, so it is not an error.

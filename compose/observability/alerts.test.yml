@@ -15,8 +15,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: a, job: aethel }
             exp_annotations:
-              summary: 'a does not answer'
-              description: 'The others go on, but writes with w=all fail.'
+              summary: 'a does not respond'
+              description: 'The other nodes keep working, but writes with w=all fail.'
 
   - name: AethelOutOfTouch
     interval: 1m
@@ -33,7 +33,7 @@ tests:
           - exp_labels: { severity: critical, instance: a, job: aethel, mode: NONE }
             exp_annotations:
               summary: 'a reaches no member over either lung'
-              description: 'It still answers, but it neither sends nor receives changes.'
+              description: 'The node still responds to clients, but it neither sends nor receives changes.'
 
   - name: AethelSecondLung
     interval: 1m
@@ -47,8 +47,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, job: aethel, mode: HTTP }
             exp_annotations:
-              summary: 'a works on its second lung'
-              description: 'Nothing is lost. P2P reaches no member, so if HTTP fails too, the node is alone.'
+              summary: 'a has failed over to HTTP'
+              description: 'Nothing is lost. P2P reaches no member, so if HTTP fails too, the node is isolated.'
 
   - name: AethelNotReady
     interval: 1m
@@ -65,7 +65,7 @@ tests:
           - exp_labels: { severity: critical, instance: a, job: aethel, reason: clock }
             exp_annotations:
               summary: 'a is not ready: clock'
-              description: 'GET /ready at this node gives the whole reason.'
+              description: 'GET /ready at this node returns the full reason.'
 
   - name: AethelStatesDiffer
     interval: 1m
@@ -86,7 +86,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel }
             exp_annotations:
               summary: 'a and other members have had different states for ten minutes'
-              description: 'A member is away, or something keeps records from spreading.'
+              description: 'A member is offline, or something prevents records from replicating.'
 
   - name: AethelStateNearlyFull
     interval: 1m
@@ -103,7 +103,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel, in: store }
             exp_annotations:
               summary: 'a has used 90% of its store'
-              description: 'When it is full, it answers writes with 507.'
+              description: 'At the limit, the node responds to writes with status 507.'
 
   - name: AethelMemberSilent
     interval: 1m
@@ -117,8 +117,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, job: aethel, state: silent }
             exp_annotations:
-              summary: 'a has not heard from 2 members'
-              description: 'Silent members count for w=majority until they have been away for AETHEL_MEMBER_ABSENCE_MS.'
+              summary: 'a receives no messages from 2 members'
+              description: 'These members count for w=majority until they have been offline for AETHEL_MEMBER_ABSENCE_MS.'
 
   - name: AethelDisputedValues
     interval: 1m
@@ -132,8 +132,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: a, job: aethel }
             exp_annotations:
-              summary: 'A member tells a to drop values that were not replaced'
-              description: 'The values are kept. The member lies, or its state directory was replaced by an old copy.'
+              summary: 'A member instructs a to drop values that were not replaced'
+              description: 'The values are kept. The member is malicious, or its state directory was replaced by an old copy.'
 
   - name: AethelLungsUnsteady
     interval: 1m
@@ -147,8 +147,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
-              summary: 'a has changed its lung 10 times in ten minutes'
-              description: 'The network between the P2P ports comes and goes.'
+              summary: 'a has changed its mode 10 times in ten minutes'
+              description: 'The network between the P2P ports fails intermittently.'
 
   - name: AethelSlowDisk
     interval: 1m
@@ -182,7 +182,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, reason: slow }
             exp_annotations:
               summary: 'a loses log lines: slow'
-              description: 'Whoever reads its log is too slow or gone, or the disk of its log file is full.'
+              description: 'The reader of the log is too slow or has exited, or the disk of the log file is full.'
 
   - name: AethelWarnings
     interval: 1m
@@ -197,7 +197,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel, condition: threads }
             exp_annotations:
               summary: 'a is degraded: threads'
-              description: 'GET /ready at this node says what to do.'
+              description: 'GET /ready at this node reports what to do.'
 
   - name: AethelCertificateExpires
     interval: 1m
@@ -227,4 +227,4 @@ tests:
           - exp_labels: { severity: critical, instance: a, job: ledger }
             exp_annotations:
               summary: 'The ledger process a cannot write its archive'
-              description: 'Payments go on, but older entries pile up on the nodes until the disk works again.'
+              description: 'Payments continue, but older entries accumulate on the nodes until the disk works again.'

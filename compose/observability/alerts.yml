@@ -1,6 +1,6 @@
 # What an operator should be told. `npm run docs` lists these alerts in docs/reference/metrics.md.
 #
-# `promtool test rules compose/observability/alerts.test.yml` plays each of them.
+# `promtool test rules compose/observability/alerts.test.yml` tests each of them.
 groups:
   - name: aethel
     rules:
@@ -14,8 +14,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
-          description: The others go on, but writes with w=all fail.
+          summary: '{{ $labels.instance }} does not respond'
+          description: The other nodes keep working, but writes with w=all fail.
 
       - alert: AethelOutOfTouch
         expr: aethel_sync_mode{mode="NONE"} == 1 and on (instance) aethel_members{state="counted"} > 1
@@ -23,15 +23,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} reaches no member over either lung'
-          description: It still answers, but it neither sends nor receives changes.
+          description: The node still responds to clients, but it neither sends nor receives changes.
 
       - alert: AethelSecondLung
         expr: aethel_sync_mode{mode="HTTP"} == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} works on its second lung'
-          description: Nothing is lost. P2P reaches no member, so if HTTP fails too, the node is alone.
+          summary: '{{ $labels.instance }} has failed over to HTTP'
+          description: Nothing is lost. P2P reaches no member, so if HTTP fails too, the node is isolated.
 
       - alert: AethelNotReady
         expr: aethel_not_ready{reason!="lungs"} == 1
@@ -39,7 +39,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is not ready: {{ $labels.reason }}'
-          description: GET /ready at this node gives the whole reason.
+          description: GET /ready at this node returns the full reason.
 
       - alert: AethelStatesDiffer
         # Roots always differ under steady writes. That is fine while all peers confirm over one record a second.
@@ -48,7 +48,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} and other members have had different states for ten minutes'
-          description: A member is away, or something keeps records from spreading.
+          description: A member is offline, or something prevents records from replicating.
 
       - alert: AethelStateNearlyFull
         expr: aethel_state_bytes / aethel_state_bytes_max > 0.85
@@ -56,29 +56,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its {{ $labels.in }}'
-          description: When it is full, it answers writes with 507.
+          description: At the limit, the node responds to writes with status 507.
 
       - alert: AethelMemberSilent
         expr: aethel_members{state="silent"} > 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has not heard from {{ $value }} members'
-          description: Silent members count for w=majority until they have been away for AETHEL_MEMBER_ABSENCE_MS.
+          summary: '{{ $labels.instance }} receives no messages from {{ $value }} members'
+          description: These members count for w=majority until they have been offline for AETHEL_MEMBER_ABSENCE_MS.
 
       - alert: AethelDisputedValues
         expr: increase(aethel_disputed_values_total[10m]) > 0
         labels: { severity: critical }
         annotations:
-          summary: A member tells {{ $labels.instance }} to drop values that were not replaced
-          description: The values are kept. The member lies, or its state directory was replaced by an old copy.
+          summary: A member instructs {{ $labels.instance }} to drop values that were not replaced
+          description: The values are kept. The member is malicious, or its state directory was replaced by an old copy.
 
       - alert: AethelLungsUnsteady
         expr: sum by (instance) (increase(aethel_mode_switches_total[10m])) > 6
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has changed its lung {{ $value | humanize }} times in ten minutes'
-          description: The network between the P2P ports comes and goes.
+          summary: '{{ $labels.instance }} has changed its mode {{ $value | humanize }} times in ten minutes'
+          description: The network between the P2P ports fails intermittently.
 
       - alert: AethelSlowDisk
         expr: aethel:commit_seconds:p99 > 0.25
@@ -93,7 +93,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} loses log lines: {{ $labels.reason }}'
-          description: Whoever reads its log is too slow or gone, or the disk of its log file is full.
+          description: The reader of the log is too slow or has exited, or the disk of the log file is full.
 
       - alert: AethelWarnings
         expr: aethel_degraded == 1
@@ -101,7 +101,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is degraded: {{ $labels.condition }}'
-          description: GET /ready at this node says what to do.
+          description: GET /ready at this node reports what to do.
 
       - alert: AethelCertificateExpires
         expr: aethel_certificate_expiry_timestamp_seconds - time() < 3 * 86400
@@ -116,4 +116,4 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'The ledger process {{ $labels.instance }} cannot write its archive'
-          description: Payments go on, but older entries pile up on the nodes until the disk works again.
+          description: Payments continue, but older entries accumulate on the nodes until the disk works again.

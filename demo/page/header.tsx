@@ -15,6 +15,7 @@ export function Header({ settings }: { readonly settings: Settings }) {
   const { view, texts, isStale, sendCommand, sendCommandAndWait } = usePage();
   const [isAuditing, setIsAuditing] = useState(false);
 
+  // `view` is the server's latest report of the demo's state. It is stale if the server has been silent for too long.
   const isTourRunning = view.tour?.running === true;
   const hasOutage = listStalledSites(view).length > 0 && !isStale;
   const otherLanguage = settings.language === 'pt' ? 'en' : 'pt';
@@ -81,6 +82,7 @@ export function Header({ settings }: { readonly settings: Settings }) {
 function downloadEvidence(): void {
   const link = document.createElement('a');
   link.href = 'room/evidence';
+  // The attribute makes the link a download. An empty value keeps the file name that the server suggests.
   link.download = '';
   link.click();
 }
@@ -115,6 +117,7 @@ function StatusSummary() {
 
 /** Returns the transport that carries the data of these nodes, or `MIXED` if the nodes differ. */
 function summarizeTransports(nodes: readonly NodeView[]) {
+  // `said` is the status that the node has reported, and `mode` is the transport that it uses.
   const modes = new Set(nodes.map(({ said: status }) => status?.mode));
   if (modes.size > 1) return 'MIXED';
   if (modes.has('P2P')) return 'P2P';

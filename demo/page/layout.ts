@@ -62,11 +62,13 @@ export function computeGraphLayout(nodeNames: readonly string[], width: number, 
   const topMargin = discRadius + MARGINS.vertical;
   const bottomMargin = discRadius + (hasLabels ? LABEL_MARGINS.bottom : MARGINS.vertical);
   const availableHeight = height - topMargin - bottomMargin;
+  // The nodes span one vertical radius above the centre, and up to one more below it.
   const radiusY = Math.max(MIN_ELLIPSE_RADIUS, availableHeight / (1 + computeLowestNodeDepth(nodeCount)));
 
   const centre = { x: width / 2, y: topMargin + radiusY };
   const positions = new Map<string, Point>();
   for (const [index, name] of nodeNames.entries()) {
+    // The angle -π/2 points straight up.
     const angle = -Math.PI / 2 + (2 * Math.PI * index) / nodeCount;
     positions.set(name, { x: centre.x + radiusX * Math.cos(angle), y: centre.y + radiusY * Math.sin(angle) });
   }
@@ -118,6 +120,7 @@ export function computeEdge(
   const scale = isSmallDisc ? SMALL_DISC_OFFSET_SCALE : 1;
   const sideOffset = lungOffset * orderSign * scale;
 
+  // Moves a point by `forwardOffset` along the line, and by `sideOffset` at a right angle to the line.
   const shiftPoint = (point: Point, forwardOffset: number): Point => ({
     x: point.x + directionX * forwardOffset - directionY * sideOffset,
     y: point.y + directionY * forwardOffset + directionX * sideOffset,

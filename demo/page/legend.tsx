@@ -9,7 +9,7 @@ export function Legend() {
   return (
     <ul class="legend">
       {EDGE_KINDS.map((kind) => {
-        // Data travels over P2P by gossip, so the text for P2P edges has that key.
+        // The text for P2P edges has the key `gossip`, which is the name of the protocol that carries data over P2P.
         const textKey = kind === 'p2p' ? 'gossip' : kind;
         return (
           <li key={kind}>

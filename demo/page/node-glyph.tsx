@@ -39,14 +39,18 @@ interface NodeGlyphProps {
 
 export function NodeGlyph({ appearance, position, radius, peerCount }: NodeGlyphProps) {
   const { texts, selectedNode, searchText } = usePage();
+  // Nodes that hold the same records form a group. `groupIndex` is null if the node's state is unknown. `condition` is
+  // the node's most serious problem, or null.
   const { node, groupIndex, condition, isOffline } = appearance;
   const { x, y } = position;
+  // The status is null if the node is offline, or has not responded yet.
   const status = getCurrentStatus(appearance);
 
   const isSmall = radius < MIN_FULL_SIZE_RADIUS;
   const arcRadius = radius + (isSmall ? LUNG_ARC_GAP.smallDisc : LUNG_ARC_GAP.fullSizeDisc);
   const p2pShare = (status?.aliveP2p ?? 0) / peerCount;
   const httpShare = (status?.aliveHttp ?? 0) / peerCount;
+  // Each `#state-N` is the colour and pattern of one group. Any further groups share the last of them.
   const fill =
     groupIndex === null ? 'var(--out)' : `url(#state-${Math.min(groupIndex, GROUP_COLOUR_COUNT - 1)})`;
   // A small disc has room only for the number at the end of the node's name.
@@ -127,6 +131,7 @@ interface LungArcProps {
 /** Draws the arc of one lung as a track, which is filled from its middle towards both ends. */
 function LungArc({ centre, radius, side, filledShare, lung }: LungArcProps) {
   const clampedShare = Math.max(0, Math.min(1, filledShare));
+  // The angle 0 points to the right.
   const middleDegrees = side === 'left' ? 180 : 0;
   const createPath = (spanDegrees: number): string =>
     createArcPath(centre, radius, middleDegrees - spanDegrees / 2, middleDegrees + spanDegrees / 2);

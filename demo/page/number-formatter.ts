@@ -4,6 +4,7 @@
 import type { Language } from '../language.ts';
 
 const LOCALES: Readonly<Record<Language, string>> = { en: 'en-GB', pt: 'pt-BR' };
+/** The real (plural: reais) is the currency of Brazil. */
 const CENTS_PER_REAL = 100;
 
 export interface NumberFormatter {

@@ -27,7 +27,7 @@ export function PartitionForm({ nodeNames, startDrawing, close }: PartitionFormP
   };
 
   const applyPartition = (): void => {
-    // `lung: 'both'` cuts both transports, P2P and HTTP.
+    // A lung is one of a node's two transports, P2P and HTTP. The partition cuts both.
     sendCommand({ do: 'partition', groups: [[...firstSide], secondSide], lung: 'both' });
     close();
   };

@@ -4,6 +4,9 @@
  * The ledger has two sites. Each site has its own nodes and ledger processes, and one further node serves both sites.
  * The tab shows each site with its money and its recent payments, a sentence about the current situation, and the
  * results of the ledger's checkers. Visitors can also make a payer named Zeca attempt payments.
+ *
+ * Controls are disabled while the page `isStale`, which means that the server has been silent for too long. Text with
+ * the CSS class `for-ears` is only for screen readers.
  */
 import { splitNodesBySite } from '../room/model.ts';
 import type { PaymentAttempt, LedgerView, SiteView, SpendingView } from '../room/model.ts';
@@ -24,6 +27,7 @@ const SPEND_KINDS = ['far', 'twice'] as const;
 
 export function PaymentsView() {
   const { view, texts, formatter } = usePage();
+  // `books` is the state of the ledger. It is null until the ledger has opened.
   const { books: ledger } = view;
   if (ledger === null)
     return <p class="story quiet">{texts.paymentsView.describeSituation({ type: 'closed' }, formatter)}</p>;
@@ -59,6 +63,7 @@ function SiteCard({ site }: { readonly site: SiteView }) {
   const { view, texts, formatter } = usePage();
   const siteTexts = texts.paymentsView;
   const { books: ledger } = view;
+  // While the ledger is closed, for example for an audit, no site pays, so that does not count as a stall.
   const isLedgerOpen = ledger !== null && !ledger.isClosed;
   const isStalled = isLedgerOpen && !site.isPaying;
   // At a stalled site, a warning takes the place of the first payment in the list.
@@ -171,6 +176,7 @@ function NodeButton({ name }: { readonly name: string }) {
 function getHealthClass(appearance: NodeAppearance | undefined): string {
   if (appearance === undefined) return '';
 
+  // `cutBoth` means that both of the node's transports, P2P and HTTP, are cut.
   const isIsolated = appearance.condition === 'cutBoth';
   if (appearance.isOffline || isIsolated) return ' is-out';
   return appearance.condition === null ? '' : ' is-hurt';
@@ -213,9 +219,12 @@ function PayerControls() {
   const isPartitioned = partition !== undefined;
 
   const togglePartition = (): void => {
-    // `lung: 'both'` cuts both transports, P2P and HTTP.
-    if (isPartitioned) sendCommand({ do: 'heal', fault: partition.id });
-    else sendCommand({ do: 'partition', groups: splitNodesBySite(view), lung: 'both' });
+    if (isPartitioned) {
+      sendCommand({ do: 'heal', fault: partition.id });
+    } else {
+      // `lung: 'both'` cuts both transports, P2P and HTTP.
+      sendCommand({ do: 'partition', groups: splitNodesBySite(view), lung: 'both' });
+    }
   };
 
   return (

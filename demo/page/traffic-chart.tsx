@@ -2,8 +2,8 @@
  * The chart of payments on the demo's page. It shows settled payments per second as a line, late payments as bars, and
  * the duration of each fault as a band.
  *
- * The data counts a settled payment as an `acknowledged` write, and a late payment as a `failed` write. All lengths are
- * in pixels.
+ * A payment is late if it has had no outcome in time. The data counts a settled payment as an `acknowledged` write, and
+ * a late payment as a `failed` write. All lengths are in pixels.
  */
 import type { FaultView, TrafficSecond } from '../room/model.ts';
 import { usePage } from './page-context.ts';

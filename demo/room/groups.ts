@@ -9,8 +9,8 @@ import { isResponding } from '../cluster-view.ts';
 import type { ClusterView, NodeView } from '../cluster-view.ts';
 
 /**
- * The window is far longer than a write needs to reach all nodes, but short enough to show a divergence soon. According
- * to docs/DESIGN.md, a write needs at most 1 s even if one of the two transports is cut.
+ * The window is far longer than the 1 s within which a write must reach all nodes (docs/DESIGN.md). It is still short
+ * enough to show a divergence soon.
  */
 const ROOT_WINDOW_MS = 3000;
 
@@ -60,6 +60,7 @@ export function groupNodesByState(view: ClusterView): readonly NodeGroup[] {
 
 /** Lists the roots that the node has had within the last `ROOT_WINDOW_MS`. A root lasts until the next root appears. */
 function listRecentRoots(node: NodeView, now: number): readonly string[] {
+  // `node.roots` lists the node's roots from oldest to newest, each with the time `at` which it appeared.
   const recentRoots = node.roots.filter((_, index) => {
     const validUntil = node.roots[index + 1]?.at ?? now;
     return validUntil >= now - ROOT_WINDOW_MS;

@@ -30,6 +30,7 @@ export function computePairLinks(view: ClusterView): readonly PairLink[] {
   const peerLinksByNode = new Map(nodes.map((node) => [node, indexLinksByPeerId(node)]));
 
   const findReportedLink = (reporter: NodeView, peer: NodeView): PeerLinkStates | undefined => {
+    // `said` is the status that a node last reported. Without it, the peer's id is unknown, and '' matches no link.
     const peerStatus = peer.said;
     return peerLinksByNode.get(reporter)?.get(peerStatus?.peerId ?? '');
   };

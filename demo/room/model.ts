@@ -46,7 +46,7 @@ export interface TrafficSecond {
   readonly second: number;
   /** The number of payments that were settled. */
   readonly acknowledged: number;
-  /** The number of payments that became late, because they had no outcome in time. */
+  /** The number of payments that timed out while waiting for an outcome. */
   readonly failed: number;
 }
 
@@ -264,6 +264,13 @@ export interface PaymentAttempt {
   readonly site: string;
   /** The account that receives the money. */
   readonly to: string;
+  /**
+   * The ledger's response. These values need an explanation:
+   *
+   * - `funds-unreachable`: The site lacks the money, and cannot reach the other site to request it.
+   * - `id-reused`: The payment's id already belongs to a different payment.
+   * - `archived`: The id is so old that the site no longer remembers its outcome.
+   */
   readonly outcome:
     | 'pending'
     | 'settled'

@@ -40,7 +40,9 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
     log: [],
     lastLogId: 0,
     tour: null,
+    // The state of the payment ledger.
     books: null,
+    // The latest payments of Zeca, who is the payer that visitors control.
     zeca: null,
     conflict: null,
   };
@@ -50,6 +52,7 @@ export function createEmptyRoomView(startedAt: number, backend: RoomView['backen
 export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
   switch (event.type) {
     case 'begun': {
+      // A fault has been injected.
       const faults = [...room.faults, event.fault].slice(-MAX_FAULTS);
       return addLogLine({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
     }
@@ -66,7 +69,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact': {
-      // What happened while the nodes were starting is of no interest to visitors, so it is cleared.
+      // The event carries a finished log entry (`fact`). The entry `started` also clears the log and the payment
+      // counts, because visitors have no interest in what happened while the nodes were starting.
       const isDemoStart = event.fact.type === 'started';
       const baseRoom = isDemoStart ? { ...room, log: [], traffic: [] } : room;
       return addLogLine(baseRoom, event.at, event.fact);
@@ -78,6 +82,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
         traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), event.outcome),
       };
     case 'reach': {
+      // A node's `reach` is `up` or `down`, depending on whether the demo's server can reach the node.
       const previousReach = room.cluster.nodes.find((node) => node.name === event.node)?.reach;
       const updatedRoom = { ...room, cluster: reduceClusterView(room.cluster, event) };
 
@@ -86,15 +91,18 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return addLogLine(updatedRoom, event.at, { type: 'reach', node: event.node, reach: event.reach });
     }
     case 'lattice': {
+      // A node has reported an event of its own. `dated` wraps that event with its id and time.
+      const nodeEvent = event.dated.event;
       const cluster = reduceClusterView(room.cluster, event);
       const updatedRoom = { ...room, cluster };
 
       // The cluster's reducer ignores an event that a node has sent before. The log must ignore it too.
       const isNewEvent = findLastEventId(cluster, event.node) !== findLastEventId(room.cluster, event.node);
       if (!isNewEvent) return updatedRoom;
-      return logNodeEvent(updatedRoom, event.node, event.at, event.dated.event);
+      return logNodeEvent(updatedRoom, event.node, event.at, nodeEvent);
     }
     case 'clock':
+      // The event only reports that time has passed.
       return logSyncChange({
         ...room,
         cluster: reduceClusterView(room.cluster, event),
@@ -106,6 +114,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
   }
 }
 
+/** Lists the faults that have not been healed. `until` is the time at which a fault was healed. */
 export function listActiveFaults(room: RoomView): readonly FaultView[] {
   return room.faults.filter((fault) => fault.until === null);
 }
@@ -115,6 +124,7 @@ function recordVerification(room: RoomView, event: Extract<RoomEvent, { readonly
   const checkedFault = room.faults.find((fault) => fault.id === event.id);
   if (checkedFault === undefined) return room;
 
+  // `proven` is the result of the check, and `dropped` counts the packets that the fault has dropped.
   const { proven, dropped } = event;
   const faults = room.faults.map((fault) => (fault === checkedFault ? { ...fault, proven, dropped } : fault));
   const updatedRoom = { ...room, faults };
@@ -248,6 +258,7 @@ function logSyncChange(room: RoomView): RoomView {
   // Until the log reports otherwise, the nodes are assumed to be in sync.
   const loggedCount = lastEntry?.type === 'states' ? lastEntry.count : 1;
 
+  // A count of 0 means that no node is responding.
   if (stateCount === 0 || stateCount === loggedCount) return room;
   return addLogLine(room, room.cluster.now, { type: 'states', count: stateCount });
 }
@@ -286,6 +297,7 @@ function updateTraffic(
     return [...traffic.slice(0, -1), updatedSample];
   }
 
+  // The given second is later than all samples, so empty samples are appended up to and including that second.
   const missingCount =
     lastSample === undefined ? 1 : Math.min(second - lastSample.second, MAX_TRAFFIC_SECONDS);
   const firstMissingSecond = second - missingCount + 1;

@@ -45,11 +45,14 @@ export function determineSituation(view: RoomView, ledger: LedgerView): Situatio
   const ledgerProcesses = sites.flatMap((site) => site.processes);
   if (ledgerProcesses.some(({ isServing }) => !isServing)) return { type: 'process' };
 
+  // Only the faults that cut the network name a lung.
   for (const { request } of listActiveFaults(view)) {
     if ('lung' in request && request.lung !== 'both') return { type: 'lung', lung: request.lung };
   }
 
-  return { type: ledger.isFrozen ? 'rejoining' : 'well' };
+  // A ledger process still waits for a response from the other site for a few seconds after a cut has been healed.
+  const isWaitingForOtherSite = ledger.isFrozen;
+  return { type: isWaitingForOtherSite ? 'rejoining' : 'well' };
 }
 
 /** Returns whether the active faults cut both lungs between two nodes. */
@@ -75,7 +78,10 @@ function isIsolated(view: RoomView, nodeName: string): boolean {
   );
 }
 
-/** Returns the lung or lungs that a fault cuts between two nodes, or null if the fault does not separate them. */
+/**
+ * Returns the lung or lungs that a fault cuts between two nodes, or null if the fault does not separate them. A `cut`
+ * separates each of its nodes from all other nodes, and a `partition` separates groups of nodes.
+ */
 function findCutLung(request: FaultRequest, firstNode: string, secondNode: string): CutLung | null {
   if (request.kind === 'cut') {
     const affectsEitherNode = request.nodes.includes(firstNode) || request.nodes.includes(secondNode);

@@ -62,11 +62,14 @@ const FLAG_DEFINITIONS = {
 } as const;
 
 const DEFAULT_NODE_COUNT = 5;
-/** The largest cluster outside containers. Each node needs about 120 MB of memory and some of the time of two cores. */
+/**
+ * The largest cluster outside containers. It is small because each node needs about 120 MB of memory, and all nodes may
+ * have to share two cores.
+ */
 const MAX_PROCESS_NODES = 10;
 /**
- * The largest cluster in containers. This limit is higher because containers reach each other directly, whereas
- * processes need four of the demo's proxies for each pair of nodes.
+ * The largest cluster in containers. This limit is higher because containers reach each other directly. Processes
+ * communicate through proxies that the demo runs, and each pair of nodes needs four of them.
  */
 const MAX_CONTAINER_NODES = 50;
 const MIN_ZONES = 2;
@@ -111,6 +114,7 @@ function parseRunFlags(flags: Flags, language: Language): DemoArgs {
   const nodeCountText = flags.nodes ?? String(DEFAULT_NODE_COUNT);
   const nodeCount = parseNodeCount(nodeCountText);
   const maxNodes = flags.cluster === 'containers' ? MAX_CONTAINER_NODES : MAX_PROCESS_NODES;
+  // The demo runs the ledger, a sample payment application, which needs a minimum number of nodes.
   if (nodeCount < MIN_LEDGER_NODES) return createUsageError(texts.tooFewNodes, language);
   if (Number.isNaN(nodeCount) || nodeCount > maxNodes) {
     return createUsageError(
@@ -164,7 +168,7 @@ function parseNodeCount(text: string): number {
 /** Returns NaN unless the text consists of one to five digits. */
 function parsePort(text: string): number {
   const isWellFormed = /^[0-9]{1,5}$/.test(text);
-  return Number(isWellFormed ? text : 'NaN');
+  return isWellFormed ? Number(text) : Number.NaN;
 }
 
 /**

@@ -13,7 +13,7 @@ import type { Session } from './session-runner.ts';
 
 /** Zeca's account, which no simulated payer uses. */
 const PAYER_ACCOUNT = SPARE_ACCOUNT;
-/** The account from which Zeca gets his money. */
+/** The account from which Zeca gets his money. It belongs to a simulated payer who never runs out of money. */
 const FUNDING_ACCOUNT = HONEST_ACCOUNTS[3];
 /** Zeca's whole balance, which is also the amount of each of his payments. */
 const BALANCE_CENTS = 100_000;
@@ -69,6 +69,7 @@ export class DemoPayer {
     const transfer = { from: FUNDING_ACCOUNT, to: PAYER_ACCOUNT, amount: BALANCE_CENTS };
 
     while (this.#isSessionOpen()) {
+      // A gateway is the client through which payers reach one site.
       const firstSite = payers.gateways[0]?.site ?? '';
       const { outcome } = await payers.pay(firstSite, transfer);
       if (outcome !== 'expired') return;
@@ -83,7 +84,6 @@ export class DemoPayer {
    */
   async #returnMoneyToFirstSite(): Promise<void> {
     const { payers } = this.#session;
-    // A gateway is the client through which payers reach one site.
     const otherGateways = payers.gateways.slice(1);
 
     for (const { site, preferredProcess: ledgerProcess } of otherGateways) {
@@ -121,6 +121,7 @@ export class DemoPayer {
       if (receipt === undefined) return;
 
       // The ledger's own command line verifies the receipt. Its output must name this payment.
+      // The argument `-` below makes the command read the receipt from standard input.
       const json = JSON.stringify(receipt);
       const { exitCode, output } = await payers.ledger.runCommand(['receipt', '-'], json);
       const isValid = exitCode === 0 && output.includes(`${id} `);
@@ -133,6 +134,7 @@ export class DemoPayer {
     await Promise.all(attempts.map(sendPayment));
 
     const hasSpentMoney = attempts.some((attempt) => attempt.outcome === 'settled');
+    // The next attempt waits for this transfer.
     if (hasSpentMoney) this.#funding = this.#fundAccount();
     publishProgress({ isOver: true });
   }

@@ -44,8 +44,8 @@ interface Subscriber {
 
 export class EventFeed {
   /**
-   * A random prefix for the ids of messages. Events are numbered from the start whenever the server starts, so the feed
-   * must recognise ids from an earlier start.
+   * A random prefix for the ids of messages. The numbering of events begins again whenever the server starts. The
+   * prefix lets the feed recognise an id from an earlier start.
    */
   readonly #feedId = randomBytes(FEED_ID_BYTES).toString('hex');
   readonly #getView: () => RoomView;
@@ -70,7 +70,7 @@ export class EventFeed {
   /** Adds an event to the next batch. */
   append(event: RoomEvent): void {
     this.#latestEventNumber += 1;
-    // Buffering begins only once a page is connected, because the first page gets a snapshot anyway.
+    // Nothing is buffered until the first page connects, because that page gets a snapshot anyway.
     if (this.#subscribers.size === 0 && this.#bufferedEvents.length === 0) return;
 
     const { maxMissedEvents, batchDelayMs } = this.#options;

@@ -146,6 +146,7 @@ export class FaultController {
 
     const isBlocked = (lung: string, sender: string, receiver: string): boolean =>
       partitions.some((partition) => {
+        // `grudges` is the stored name of the drop rules, by which one node drops the packets of another.
         const dropRules = partition.grudges ?? {};
         return coversPort(partition, lung) && isCut(dropRules, sender, receiver);
       });
@@ -173,6 +174,8 @@ export class FaultController {
         ? await this.#killLedgerProcess(request.process)
         : await this.#injectClusterFault(id, request);
 
+    // `means` describes how the fault is caused, and `from` and `until` are its start and end. `proven` stays null
+    // until the fault is verified, and `dropped` counts the traffic that it has blocked.
     const view: FaultView = {
       id,
       request,
@@ -189,6 +192,7 @@ export class FaultController {
 
   async #injectClusterFault(id: number, request: ClusterFaultRequest): Promise<FaultHandle> {
     const { nemesis } = this.#getSession();
+    // `lab` is the context of the current run. Its history has its own clock, whose times are converted below.
     const { history } = nemesis.lab;
 
     this.#validateRequest(request);
@@ -198,6 +202,7 @@ export class FaultController {
       throw new RoomRefusal(unsupportedReason, `Esta falha não é possível aqui (${unsupportedReason}).`);
     }
 
+    // `at` and `holdMs` are placeholders. The fault is not planned in advance, and lasts until `heal` is called.
     const fault = await nemesis.inject({ do: 'fault', id, at: 0, holdMs: 0, spec });
     if (fault.begunAt === null) {
       // The injection has failed. The nemesis gives the reasons in the result of `heal`.
@@ -211,12 +216,14 @@ export class FaultController {
       collectEvidence: () => fault.collectEvidence(),
       heal: async () => {
         const result = await fault.heal();
+        // `liftedAt` is when the fault was removed, and `activeEvidence` was collected while it was still active.
         return { healedAt: history.toEpochMs(result.liftedAt), lastEvidence: result.activeEvidence };
       },
     };
   }
 
   async #killLedgerProcess(processName: string): Promise<FaultHandle> {
+    // `payers` runs the ledger's processes and the clients that send payments to them.
     const { payers } = this.#getSession();
     const ledgerProcess = payers.ledger.processes.find(
       ({ name, pid }) => name === processName && pid !== null,

@@ -107,10 +107,12 @@ export class LedgerMonitor {
     const isCheckDue = now - this.#lastCheckedAt > CHECK_INTERVAL_MS;
     const checks = isCheckDue ? this.runCheckers() : this.#lastCheckResults;
 
-    // A ledger process marks another site as frozen if that site has not responded to a request for money.
+    // A ledger process marks another site as frozen if that site has not responded to a request for money. Here the
+    // word does not refer to a suspended process.
     const processReports = [...payers.reports.values()];
     const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
 
+    // `shared` names the node that is a witness of both sites. `isClosed` is true only after the session has ended.
     return { shared: payers.ledger.layout.sharedWitness, sites, checks, isFrozen, isClosed: false };
   }
 
@@ -120,6 +122,7 @@ export class LedgerMonitor {
       if (!isLate) continue;
 
       this.#pendingPayments.delete(payment.id);
+      // The page has no separate outcome for a late payment, and shows it as failed.
       this.#reportPayment(payment.id, 'failed');
     }
   }

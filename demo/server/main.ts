@@ -77,7 +77,8 @@ async function runDemo(args: RunArgs, texts: TerminalTexts): Promise<number> {
     pageBuild?.catch(() => undefined);
     cluster = await startCluster(args, print, interrupt.signal);
 
-    // If the wait for a large cluster times out, the control room opens anyway and shows which nodes lack their links.
+    // The nodes of a large cluster take a while to connect to each other. If this wait times out, the control room
+    // opens anyway, and shows which nodes lack their links.
     const nodeCount = cluster.nodes.length;
     if (args.cluster === 'containers' && isLargeCluster(nodeCount)) {
       const printProgress = (linkedCount: number): void =>

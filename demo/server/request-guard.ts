@@ -75,8 +75,8 @@ export function parseHostName(host: string): string | null {
 
 /**
  * Returns whether the origin matches the `Host` header or has an allowed name. The scheme is ignored, because a proxy
- * may add TLS. An allowed name need not match, because a proxy may replace `Host` with the address to which it
- * forwards.
+ * may add TLS. An origin with an allowed name may differ from `Host`, because a proxy may replace `Host` with the
+ * address to which it forwards.
  */
 function isOriginAllowed(origin: HeaderValue, host: string, options: GuardOptions): boolean {
   const originHost = typeof origin === 'string' ? HTTP_ORIGIN.exec(origin)?.[1] : undefined;
@@ -89,6 +89,7 @@ function isOriginAllowed(origin: HeaderValue, host: string, options: GuardOption
 /** Returns whether the browser reports that another site has caused the request, other than by a link to the page. */
 function isCrossSiteFetch(request: IncomingRequest): boolean {
   const fetchSite = request.headers['sec-fetch-site'];
+  // The value `none` means that the user has made the request, for example by typing the URL.
   const isFromOtherSite = fetchSite !== undefined && fetchSite !== 'same-origin' && fetchSite !== 'none';
   const isNavigation = request.headers['sec-fetch-mode'] === 'navigate' && request.method === 'GET';
   return isFromOtherSite && !isNavigation;

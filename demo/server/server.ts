@@ -1,6 +1,7 @@
 /**
  * The HTTP server of the control room, which is the demo's web page. It serves the page's files, streams live events to
- * the page, accepts the page's commands, and offers the results of the latest audit for download.
+ * the page, and accepts the page's commands. It also offers a download of the results of the latest audit, in which the
+ * demo checks the cluster's guarantees.
  *
  * The server is meant for this machine only. Every request must pass the checks in request-guard.ts, and every command
  * must match the schema in demo/room/commands.ts.
@@ -33,7 +34,7 @@ interface RoomAppDependencies {
 
 /**
  * Reports that a command is valid but not possible now, for example because the fault has already been healed or the
- * node is already down. The page shows the message to the visitor, so the error carries it in both languages.
+ * node is already down. The page shows the message to the visitor, so the error has it in English and in Portuguese.
  */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
@@ -153,6 +154,7 @@ function streamEvents(request: Request, response: Response, feed: EventFeed): vo
 
   const header = request.headers['last-event-id'];
   const lastEventId = typeof header === 'string' ? header : undefined;
+  // The feed refuses the page if too many pages are connected.
   const isAccepted = feed.connect(response, lastEventId);
   if (!isAccepted) response.end();
 }

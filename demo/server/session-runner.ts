@@ -47,8 +47,9 @@ export interface SessionListeners {
 }
 
 /**
- * A visitor's click must take effect at once. The nemesis therefore does not probe the network, and does not wait for
- * evidence that a fault has taken effect. If one fault fails, the other faults stay active.
+ * The options of the nemesis. A visitor's click must take effect at once, so the nemesis does not probe the network
+ * (`allowsProbes`), and does not wait for evidence that a fault has taken effect (`proofLimitMs`). If one fault cannot
+ * be injected, the other faults stay active (`survivesFailures`).
  */
 export const NEMESIS_OPTIONS = { allowsProbes: false, proofLimitMs: 0, survivesFailures: true };
 
@@ -97,13 +98,15 @@ export class SessionRunner {
       this.#closeRequest = Promise.withResolvers();
       this.#sessionResult = Promise.withResolvers();
 
-      const result = this.#runSession(outputDirectory, listeners, signal);
-      this.#sessionResult.resolve(result);
-      // Only a caller of `close` awaits this promise. The empty handler prevents an unhandled rejection if there is
-      // none.
+      const sessionRun = this.#runSession(outputDirectory, listeners, signal);
+
+      // `#sessionResult` passes the session's result or error on to a caller of `close`. There may be no such caller,
+      // so the empty handler prevents an unhandled rejection.
+      this.#sessionResult.resolve(sessionRun);
       this.#sessionResult.promise.catch(() => undefined);
 
-      await result.catch((error: unknown) => {
+      // An error of the session also ends this loop. After an abort, an error is expected and is ignored.
+      await sessionRun.catch((error: unknown) => {
         if (!signal.aborted) throw error;
       });
     }
@@ -124,6 +127,8 @@ export class SessionRunner {
     const cluster = this.#cluster;
     // Aborting this controller removes the event listeners that the session has added.
     const cleanupController = new AbortController();
+    // The lab calls back twice. It first starts the workload, which sets `payers`. It then calls `keepSessionOpen`,
+    // which sets `genesisJson`.
     let payers: Payers | undefined;
     // The ledger's genesis file holds the public keys that verify its receipts. It is read once the ledger is running.
     let genesisJson = '';
@@ -135,7 +140,8 @@ export class SessionRunner {
         start: async () => {
           payers = await Payers.start(runContext, { slowdown: computePayerSlowdown(cluster.nodes.length) });
         },
-        // If the run has ended early, the payers only read what can still be read.
+        // After a complete run, the payers wind down in the normal way. After an early end, they only read the state
+        // that they can still reach.
         readFinal: async (isRunComplete) => (isRunComplete ? payers?.finish() : payers?.readFinalState()),
         close: async () => {
           await Promise.all([payers?.close(), stopCpuSampling()]);
@@ -161,7 +167,7 @@ export class SessionRunner {
     signal.addEventListener('abort', () => this.#closeRequest.resolve(), {
       signal: cleanupController.signal,
     });
-    const { results, directory } = await runAndReport({
+    const { results, directory: runDirectory } = await runAndReport({
       target,
       scenario: SCENARIO,
       backend: cluster.backend,
@@ -172,7 +178,7 @@ export class SessionRunner {
       resultsDirectory: path.join(outputDirectory, 'chaos-results'),
       signal,
       reportProgress: () => undefined,
-      runCustomSteps: ({ lab }) => keepSessionOpen(lab),
+      runCustomSteps: ({ lab: runContext }) => keepSessionOpen(runContext),
     }).finally(() => cleanupController.abort());
 
     this.current = null;
@@ -180,10 +186,11 @@ export class SessionRunner {
     const hasLedgerStarted = genesisJson !== '';
     if (!hasLedgerStarted) throw new Error(results.reasons.join('; '));
 
-    writeFileSync(path.join(directory, 'genesis.json'), genesisJson);
-    const evidencePackPath = `${directory}.evidence.tar.gz`;
+    writeFileSync(path.join(runDirectory, 'genesis.json'), genesisJson);
+    const evidencePackPath = `${runDirectory}.evidence.tar.gz`;
     await packEvidence({
-      run: directory,
+      run: runDirectory,
+      // This is the directory in which to look up a run by its ID. It is not needed here, because `run` is a path.
       results: outputDirectory,
       key: path.join(outputDirectory, SIGNING_KEY_FILE),
       out: evidencePackPath,
@@ -202,6 +209,7 @@ export class SessionRunner {
     cleanupSignal: AbortSignal,
   ): Target {
     return {
+      // `LATTICE` is the usual target, which describes a cluster of this project's nodes.
       ...LATTICE,
       workloads: LATTICE.workloads.map((workload) => ({
         ...workload,

@@ -16,10 +16,14 @@ export interface TerminalTexts {
   /** Announces that the web page (the control room) is available. */
   readonly formatPageReady: (url: string) => string;
   readonly tooFewNodes: string;
-  /** Each of these rejects an option, which is given together with its value, and names the valid values. */
+  /**
+   * This message and the next two reject an option and name its valid values. `option` includes the value that the user
+   * gave.
+   */
   readonly formatOutOfRange: (option: string, min: number, max: number) => string;
   readonly formatUnknownChoice: (option: string, choices: readonly string[]) => string;
   readonly formatInvalidHost: (option: string) => string;
+  /** Rejects `--zones` for a cluster that the demo does not start itself. */
   readonly zonesNeedOwnCluster: string;
   readonly stopping: string;
   readonly stopped: string;

@@ -1,7 +1,7 @@
 /**
- * The checkers that evaluate the audit which follows every recovery (./workload.ts). Each part of the audit has its own
- * checker, so that a failure names the violated guarantee. `P2`, `P4` and `P6` are ids of the guarantees in
- * ../promises.ts. A lung is one of a node's two transports, P2P (libp2p) or HTTP.
+ * The checkers that evaluate the audit, which examines the cluster after every recovery from faults (./workload.ts).
+ * Each part of the audit has its own checker, so that a failure names the violated guarantee. A "promise" is such a
+ * guarantee, and ../promises.ts defines the ids `P2`, `P4` and `P6`.
  */
 import {
   FAULT_EVENT,
@@ -90,6 +90,7 @@ function createLivenessChecker(options: LivenessOptions): Checker {
  */
 class LivenessCheckerState implements CheckerState {
   readonly #options: LivenessOptions;
+  /** Tracks the periods in which the machine was starved of CPU time. */
   readonly #clock = new UnstarvedClock();
   readonly #audits: InferOp<typeof LATTICE_EVENTS.audit>[] = [];
   #recoveryCount = 0;
@@ -108,12 +109,14 @@ class LivenessCheckerState implements CheckerState {
   }
 
   isApplicable(): boolean {
-    // A stored history may be checked on another operating system, so recorded audits also prove that the part can run.
+    // Whether a backend is supported depends on the current operating system, and a stored history may come from
+    // another one. If the history contains audits, this part was evidently able to run there.
     const canAudit = this.#isBackendSupported || this.#audits.length > 0;
     return this.#recoveryCount > 0 && canAudit;
   }
 
   evaluate(): Finding {
+    // An audit began at `value.from`, and ended at `time`.
     const failedAudits = this.#audits.filter((audit) => audit.value.problems.length > 0);
     const conclusiveFailures = failedAudits.filter(
       (audit) => !this.#clock.isTooStarved(audit.value.from, audit.time),

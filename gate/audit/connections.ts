@@ -35,6 +35,9 @@ export function canCountConnections(backend: string): boolean {
   return backend === 'containers' || (backend === 'processes' && process.platform === 'linux');
 }
 
+/**
+ * Checks each node repeatedly until it passes or the time is up. The check returns a problem, or null if there is none.
+ */
 export const auditConnections: AuditPart = (context) => {
   const cluster = context.cluster as ManagedCluster;
   return pollEachMember(context, async ({ node }) => {
@@ -45,7 +48,8 @@ export const auditConnections: AuditPart = (context) => {
       connectionCount: remoteAddresses.filter((address) => address === destination.address).length,
     }));
 
-    // The audit of the links has just made the node use its connections. Finding none means that the table was misread.
+    // An earlier part of the audit (./links.ts) has just made the node contact all other nodes, so the node must have
+    // open connections. Finding none means that the table was misread.
     if (pools.every(({ connectionCount }) => connectionCount === 0))
       return '/proc/net/tcp shows no open connection from this node to any other node';
 
@@ -80,6 +84,7 @@ function parseHexAddress(hexAddress: string): string {
 }
 
 async function readSocketTable(cluster: ManagedCluster, nodeName: string): Promise<string> {
+  // All processes share this machine's table. Their connections can be told apart, because their destinations differ.
   if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
 
   const container = cluster.nodes.find((node) => node.name === nodeName);

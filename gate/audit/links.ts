@@ -44,15 +44,17 @@ function auditLinksFrom(
   healedAt: number,
 ): Promise<readonly AuditProblem[]> {
   const { history, observer } = context;
-  // A node of version 2.0 would postpone its polls instead of sending them. Its status lacks the field `local_health`.
+  // Nodes of version 2.0 cannot be made to poll immediately. They are recognised by a status without `local_health`.
   const canTriggerPolls = observer.findLatest(member.node.name)?.status.local_health !== undefined;
+  // Only a contact after these times counts. A triggered poll must be new, so that it tests this node's direction.
   const contactRequiredSince = { p2p: healedAt, http: canTriggerPolls ? history.now() : healedAt };
   let lastTriggeredAt = -Infinity;
 
+  // `pollMember` repeats this check until the check returns null instead of a problem, or the time is up.
   return pollMember(context, member, async ({ client }) => {
     if (canTriggerPolls && history.now() - lastTriggeredAt >= POLL_RETRY_INTERVAL_MS) {
       lastTriggeredAt = history.now();
-      // Selecting the automatic choice of the lung makes the node poll all members over HTTP immediately.
+      // The mode null lets the node choose its lung itself. As a side effect, the node polls all members at once.
       await client.forceMode(null);
     }
 

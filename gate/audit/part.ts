@@ -8,9 +8,9 @@ import { tryWaitUntil } from '../best-effort-wait.ts';
 import type { Member } from '../member.ts';
 
 /**
- * How long one part of the audit may take, not counting CPU starvation (see ../unstarved-clock.ts). Correct nodes are
- * slowest in two cases. After a long freeze, a node needs 6 s to return to its normal timeouts. A node of version 2.0
- * needs up to 14 s to poll a member over HTTP.
+ * How long one part of the audit may take. Time in which the nodes wait for a CPU does not count (see
+ * ../unstarved-clock.ts). The limit is about twice the longest time that a correct node needs: a node of version 2.0
+ * may take 14 s to contact a member over HTTP.
  */
 export const AUDIT_LIMIT_MS = 30_000;
 

@@ -30,11 +30,12 @@ export async function auditRemovedKeys(
   const auditMember = async (member: Member, memberIndex: number): Promise<void> => {
     const recordProbe = createProbeRecorder(context, member, removedKeyChecker.name);
 
-    // A libp2p connection is opened over the network path from another node, so it needs a second running member.
+    // The test of libp2p connects from the network of another node, so it needs a second running member.
     const nextMember = runningMembers[(memberIndex + 1) % runningMembers.length] ?? member;
     const canTryP2p = nextMember !== member;
     const route = { from: nextMember.node.name, to: member.node.name };
 
+    /** Tries a key on both transports. `isControl` marks the current key, which the member must accept. */
     const tryKey = async (
       keyName: string,
       key: Buffer,
@@ -45,8 +46,10 @@ export async function auditRemovedKeys(
         canTryP2p ? greetOverP2p(cluster, route, deriveLungKeys(key).p2p) : null,
       ]);
 
+      // `greeted` means that the member has responded with libp2p's opening bytes, and so has accepted the key.
       const expected = isControl ? { http: '200', p2p: 'greeted' } : { http: '401', p2p: 'refused' };
       const httpResult = httpStatus?.toString() ?? null;
+      // A probe is an entry in the history, with the acceptable results (`wanted`) and the actual result (`found`).
       recordProbe({
         what: `an HTTP handshake with ${keyName}`,
         wanted: [expected.http],

@@ -3,11 +3,12 @@
  * revoked earlier in the run. This tests the guarantee P6, "only members take part".
  *
  * The most recently revoked member keeps running, and keeps trying to synchronise over both transports. A record that
- * leaks to or from that member stays in the store, so each audit also finds the leaks since the previous audit. In
- * addition, the audit sends a request with the identity of every revoked member.
+ * leaks to or from that member stays in the store, so each audit also finds the leaks since the previous audit. Members
+ * that were revoked earlier are *retired*: their processes are ended for good. In addition, the audit sends a request
+ * with the identity of every revoked member, retired or not.
  *
- * Each check is recorded in the run's history as a probe, with the expected and the actual result. A control probe only
- * shows that the other probes were able to work.
+ * Each check is recorded in the run's history as a probe, with the acceptable results (`wanted`) and the actual result
+ * (`found`). A control probe only shows that the other probes were able to work.
  */
 import { KeysResponse } from '../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -32,7 +33,10 @@ import { AUDIT_LIMIT_MS } from './part.ts';
 /** The first audit of a revoked member waits this long, so that the member has time to try both of its transports. */
 const FIRST_AUDIT_WAIT_MS = BUDGETS_MS.failover + 500;
 
-/** The revoked members for which that wait has already taken place. */
+/** The value of the keys that the audit writes. Only the existence of these keys matters. */
+const ARBITRARY_VALUE = true;
+
+/** The revoked members for which the wait of the first audit has already taken place. */
 const alreadyAuditedMembers = new WeakSet<RevokedMember>();
 
 /**
@@ -47,8 +51,8 @@ export async function provokeRevokedMembers(context: GateContext, cluster: Manag
 }
 
 /**
- * Permanently ends ("retires") the processes of all revoked members except the latest. Call this after an audit. A
- * revoked member needs as much CPU time as a regular node, so many revocations would otherwise overload the machine.
+ * Retires all revoked members except the latest. Call this after an audit. A revoked member needs as much CPU time as a
+ * regular node, so many revocations would otherwise overload the machine.
  */
 export async function retireEarlierRevokedMembers(cluster: ManagedCluster): Promise<void> {
   const runningRevokedMembers = getExclusions(cluster).revokedMembers.filter(
@@ -66,8 +70,8 @@ export async function auditRevokedMembers(
   cluster: ManagedCluster,
   runningMembers: readonly Member[],
 ): Promise<void> {
-  // A member is started only once all nodes know of its revocation. If it has not run yet, some node may still rightly
-  // accept it, so it is skipped.
+  // A revoked member's process is started only once all nodes know of the revocation. Until then, some node may still
+  // rightly accept that member, so the audit skips it.
   const revokedMembers = getExclusions(cluster).revokedMembers.filter(
     ({ node, isRetired }) => isRetired || node.state === 'running',
   );
@@ -141,7 +145,7 @@ async function provokeLeak(
   if (alreadyAuditedMembers.has(revokedMember)) return;
   alreadyAuditedMembers.add(revokedMember);
 
-  // ./revoked-record-pusher.ts can only do its work if the revoked member has signed a record.
+  // Another check (./revoked-record-pusher.ts) sends the revoked member's records to the nodes, so it needs a record.
   const recordProbe = createProbeRecorder(context, revokedMember, revokedMemberChecker.name);
   const hasRecord = revokedMember.records.length > 0;
   recordProbe({
@@ -161,7 +165,8 @@ async function writeNewKey(
   prefix: string,
 ): Promise<void> {
   const key = `${prefix}${writer.node.name}/${Math.round(context.history.now())}`;
-  const { status } = await sendProbeRequest(context, writer, formatKeyPath(key), createPutOptions(true));
+  const putOptions = createPutOptions(ARBITRARY_VALUE);
+  const { status } = await sendProbeRequest(context, writer, formatKeyPath(key), putOptions);
 
   const recordProbe = createProbeRecorder(context, writer, revokedMemberChecker.name);
   recordProbe({

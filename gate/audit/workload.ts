@@ -41,7 +41,8 @@ import { auditWrites } from './writes.ts';
 
 export const auditWorkload: TargetWorkload = {
   name: 'audit',
-  // Scenario files of version 2.0 may contain this claim. It has no effect, because its checker now always runs.
+  // Scenario files of version 2.0 may opt in to this claim, so it is still accepted. It has no effect, because its
+  // checker now always runs.
   claims: { [revokedMemberChecker.name]: OptInClaim },
   createCheckers: () => [
     linkRecoveryChecker,
@@ -51,15 +52,17 @@ export const auditWorkload: TargetWorkload = {
     revokedMemberChecker,
     removedKeyChecker,
   ],
+  /** Starts the workload for one run. `lab` is the context that the chaos lab provides for that run. */
   open(lab, schedule) {
     const context = getOrCreateContext(lab, schedule);
+    // While the run lasts, the pusher attacks every starting node with the records of revoked members.
     const pusher = new RevokedRecordPusher(context);
     return {
       start: async () => pusher.start(),
       stop: () => pusher.stop(),
       recover: (healedAt) => runAudit(context, healedAt),
-      // This last check finds leaks after the last audit, and leaks in a run that ended because the cluster did not
-      // recover.
+      // This last check finds records of excluded members that got in after the last audit. It also covers a run that
+      // ended without an audit, because the cluster did not recover.
       readFinal: () => auditExclusions(context),
     };
   },
@@ -81,6 +84,8 @@ async function runAudit(context: GateContext, healedAt: number): Promise<void> {
     runPart(healthRecoveryChecker, auditHealth),
   ]);
 
+  // This starts the revoked members and writes new records on both sides, so that `auditExclusions` can see whether any
+  // record gets across. Simulated clusters are not audited for exclusions.
   if (cluster.backend !== 'simulated') await provokeRevokedMembers(context, cluster);
 
   const connectionAudit = canCountConnections(cluster.backend)
@@ -88,6 +93,7 @@ async function runAudit(context: GateContext, healedAt: number): Promise<void> {
     : null;
   await Promise.all([connectionAudit, auditExclusions(context)]);
 
+  // This ends the processes of all revoked members except the latest, to save CPU time.
   if (cluster.backend !== 'simulated') await retireEarlierRevokedMembers(cluster);
   context.reportProgress('audited');
 }

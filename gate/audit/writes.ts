@@ -15,10 +15,13 @@ const WRITE_TIMEOUT_MS = 3_000;
 
 export const auditWrites: AuditPart = (context) => {
   const { members, history } = context;
-  // The nodes are audited concurrently, but the operator's requests are sent for one of them at a time.
+  // The nodes are audited concurrently. This queue keeps their calls of `forgetDepartedMembers`, which acts as the
+  // cluster's operator, from overlapping.
   const operatorQueue = new PQueue({ concurrency: 1 });
 
+  // The callback returns a problem, or null if there is none. It is repeated until it returns null or time runs out.
   return pollEachMember(context, async ({ node, client }) => {
+    // The checkers of the clients' reads and writes ignore keys with this prefix.
     const key = `${TRIAL_KEY_PREFIX}audit/${node.name}/${Math.round(history.now())}`;
     try {
       await client.createKeyValueClient().put(key, true, { w: 'all', timeoutMs: WRITE_TIMEOUT_MS });

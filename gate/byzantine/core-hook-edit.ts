@@ -6,7 +6,8 @@ import type { SourceEdit } from './edits.ts';
 
 export const coreHookEdit: SourceEdit = {
   point: 'new-core',
-  // The marked statement is `return new Core(…);`, and `identity` is a variable in its scope.
+  // `point` names a marker comment in the node's source, and `code` rewrites the statement below that marker. The
+  // statement is `return new Core(…);`, and `identity` is a variable in its scope.
   code: (statement) => {
     const constructorCall = statement.replace('return ', '');
     return `const core = ${constructorCall} globalThis.lieWith(core, identity); return core;`;

@@ -25,8 +25,8 @@ import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 const MIN_GOSSIP_INTERVAL_MS = 100;
 
 /**
- * The time from the first heartbeat until gossip reaches every member. The malicious member waits this long, because it
- * does not keep retrying the records that it authors.
+ * The time from the first heartbeat until gossip reaches every member. The malicious member waits this long before it
+ * gossips forged records. It does not keep retrying them, so records that it sent earlier could be lost.
  */
 const GOSSIP_WARM_UP_MS = 1_000;
 
@@ -45,9 +45,11 @@ export class MaliciousCore {
   #lieName: LieName | null = null;
   /** This count is above zero once the current lie has falsified a message or forged a record. */
   #forgeryCount = 0;
-  /** Whether the current lie falsifies only responses and relayed records, and so depends on other members' traffic. */
+  /**
+   * Whether the current lie is reactive: it falsifies only responses and relayed records, so it needs others' traffic.
+   */
   #isReactiveLie = false;
-  /** Whether a reactive lie is connected to enough members, and only waits for their traffic. */
+  /** Whether the lie is reactive and the node has enough links, so that only the other members' traffic is missing. */
   #isWaitingForTraffic = false;
   /** The earliest time for the next round of forged records, on the monotonic clock. */
   #nextGossipAtMs = 0;
@@ -101,7 +103,7 @@ export class MaliciousCore {
     this.#forgeryCount = 0;
   }
 
-  /** Whether the current lie has been used at least once, or would have been used if a member had sent a request. */
+  /** Whether the current lie has had its turn: it has been used, or it is reactive and only waits for traffic. */
   get hasExercisedLie(): boolean {
     return this.#forgeryCount > 0 || this.#isWaitingForTraffic;
   }
@@ -119,6 +121,7 @@ export class MaliciousCore {
     }
 
     if (!this.#hasEnoughLinks()) {
+      // The warm-up starts again for as long as links are missing.
       this.#nextGossipAtMs = now.monotonicMs + GOSSIP_WARM_UP_MS;
     } else if (this.#isReactiveLie && !this.hasExercisedLie) {
       this.#isWaitingForTraffic = true;
@@ -132,7 +135,7 @@ export class MaliciousCore {
 
   /** Forges the next records of the current lie, and returns the effects that store and publish them. */
   #gossipForgedRecords(now: StepContext): readonly Effect[] {
-    // Tombstones (null values) are left out, because the gate computes roots from listings, which omit tombstones.
+    // Tombstones (null values) are left out. The tests recompute the Merkle root from a listing, which omits them.
     const candidates = this.#falsifier.forgeRecords(this.#iterateKnownRecords());
     const forgedRecords = candidates.filter(({ value }) => value !== null);
     this.#countForgeries(forgedRecords.length);
@@ -144,6 +147,7 @@ export class MaliciousCore {
     const publishEffects = batches.map((batch): Effect => ({
       type: 'publish',
       records: batch,
+      // This node waits for no acknowledgements of the batch.
       awaited: null,
     }));
     return [...this.#storeLocally(forgedRecords, now), ...publishEffects];
@@ -162,8 +166,8 @@ export class MaliciousCore {
   }
 
   /**
-   * Feeds the forged records to the node's own core, as if another member had gossiped them. A busy member drops gossip
-   * and fetches the records later through anti-entropy, which works only if some node has stored them.
+   * Feeds the forged records to the node's own core, as if another member had gossiped them. The reason is that a busy
+   * member drops gossip, and later fetches the records from another node. That works only if some node has stored them.
    *
    * Records with this node as their author are skipped. The core did not write them, and would conclude that another
    * process is using its identity.
@@ -203,7 +207,8 @@ export class MaliciousCore {
 
   /** Creates a view that behaves like the real state, except that it reports the root of the current lie. */
   #createFalsifiedState(): StateView {
-    // Lies falsify the root only as part of a beacon, the summary that a node sends with each heartbeat.
+    // A lie can falsify the root only as part of a beacon, the summary that a node sends with each heartbeat. So a
+    // beacon is built here just to read its falsified root. The fields after `records` are placeholders.
     const getFalsifiedRoot = (): Digest => {
       const realBeacon = {
         root: this.#realState.getRoot(),

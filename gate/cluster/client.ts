@@ -167,9 +167,11 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
     return new PublicClient({
       endpoints: PLACEHOLDER_ENDPOINT,
       ...(this.#token === null ? {} : { token: this.#token }),
+      // `tryMs` limits one attempt, and `callMs` limits a whole call with its retries.
       tryMs: this.#timeoutMs,
       callMs: this.#timeoutMs,
-      // Sessions are switched off, because a node must show a client its own writes even without a session token.
+      // With sessions, the client would wait for a node that has the client's earlier writes. They are switched off,
+      // because a node must show a client its own writes even without that help.
       sessionMs: 0,
       fetch: (input, init) => this.#fetchForPublicClient(input, init, options),
     });
@@ -305,6 +307,7 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
 
       const clientRequest = http.request(baseUrl + path, options, resolve);
       clientRequest.on('error', reject);
+      // The message of this error becomes the reason that `send` reports for a timeout.
       clientRequest.on('timeout', () => clientRequest.destroy(new Error('ECONNABORTED')));
       clientRequest.end(body);
     });
@@ -323,8 +326,9 @@ export class HttpNodeClient implements NodeClient, HttpCalls {
     try {
       const response = await fetch(this.#getUrl() + pathname + search + limitParameter, init);
 
-      // A node that reaches no other member responds with 503 if the request has the header `Aethel-Require`. That is
-      // only a notice and not a failure, because the node serves the request when the client sends it again.
+      // With the header `Aethel-Require`, the client requires a node that is in contact with other members. A node that
+      // is cut off from all of them responds with 503. That is only a notice and not a failure, because the node serves
+      // the request when the client sends it again without the header.
       const isCutOffNotice =
         response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
       if (response.status >= 500 && !isCutOffNotice) onFailedAttempt?.(response.status);
@@ -390,11 +394,13 @@ function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['fetchBackup'
       if (part.type === 'records') {
         records.push(...part.records);
       } else if (part.type === 'anew') {
-        // These keys changed while the backup was being written, so their earlier records no longer count.
+        // `paths` has the hashes of the keys that changed while the backup was being written. The earlier records of
+        // these keys no longer count.
         records = records.filter(({ key }) => !part.paths.includes(computeKeyPath(key)));
       } else if (part.type === 'end') {
         // A record may occur more than once. The map keeps one record for each id.
         const recordsById = new Map(records.map((record) => [record.id, record]));
+        // The note is the node's signed statement of its Merkle root and its number of keys.
         return { ...part.note, records: [...recordsById.values()] };
       }
     }

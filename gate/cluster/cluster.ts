@@ -1,6 +1,7 @@
 /**
  * The interfaces of a cluster of our key-value nodes (a "lattice") under test. They extend the chaos lab's general
- * cluster types with what the gate needs to start the nodes and to talk to them.
+ * cluster types with what the gate needs to start the nodes and to talk to them. The gate is our suite of chaos
+ * scenarios.
  *
  * This is the main file of the folder. Three backends implement these interfaces: ./containers/, ./processes/ and
  * ./simulated/. Read ./open.ts next for how a backend is started, and ./client.ts for the requests to a node.
@@ -14,7 +15,10 @@ export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
   /** The bearer token for writes, or null if clients on the same machine may write without a token. */
   readonly apiToken: string | null;
-  /** The operator and the tokens of the hardened set-up (./bank.ts). It is absent or null in the default set-up. */
+  /**
+   * The credentials of the hardened set-up that we recommend to banks (./bank.ts). The field is absent or null in the
+   * default set-up.
+   */
   readonly bank?: BankSetup | null;
   /** Creates a client for a simulated node. If this is absent, clients send HTTP requests to the node's URL. */
   readonly createClient?: (node: LatticeNode) => NodeClient;
@@ -58,7 +62,10 @@ export interface LatticeOptions extends ClusterOptions {
   readonly preparation?: LatticePreparation;
   /** The zone (a site or rack) of each node, in the order of the nodes. Nodes without an entry have no zone. */
   readonly zones?: readonly string[];
-  /** If this is set, the nodes derive small page sizes, queue lengths and timer durations from this seed. */
+  /**
+   * If this is set, the nodes use unusually small limits, such as page sizes, queue lengths and timer durations. The
+   * seed determines the values.
+   */
   readonly limitsSeed?: number | undefined;
   /** Further environment variables for every node. They override the variables that the cluster sets. */
   readonly env?: Readonly<Record<string, string>>;
@@ -76,7 +83,7 @@ export interface LatticePreparation {
     /** The smallest number of nodes that any one of the disk faults affects. */
     readonly minAffectedNodes: number;
   };
-  /** Whether guests (see `GuestOptions`) will join. As containers, they need an image of their own. */
+  /** Whether additional members (see `GuestOptions`) will join. As containers, they need an image of their own. */
   readonly needsGuests?: boolean;
   /** Whether the nodes must support failpoints, which are places in their code at which a fault can stop them. */
   readonly needsFailpoints?: boolean;

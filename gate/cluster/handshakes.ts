@@ -20,7 +20,10 @@ const NO_BYTES = Buffer.alloc(0);
 /** The length of the random nonce that begins a connection in a private libp2p network. */
 export const NONCE_BYTES = 24;
 
-/** The protocol negotiation that both ends of a libp2p connection send first, encrypted with the network's key. */
+/**
+ * The protocol negotiation that both ends of a libp2p connection send first, encrypted with the network's key. Each of
+ * its two lines begins with a byte that gives the line's length.
+ */
 export const GREETING = Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n');
 
 /** Derives the pre-shared key of each lung from the cluster key, the secret that all members have. */
@@ -43,6 +46,7 @@ export function createFirstNoiseMessage(preSharedKey: Buffer): Buffer {
   // The handshake is never completed, so random bytes can stand in for a real public key.
   const ephemeralKey = randomBytes(KEY_BYTES);
 
+  // The pre-shared key and then the ephemeral key are mixed into the chaining key, which yields the cipher's key.
   const [chainingKey, preSharedKeyHash] = deriveNoiseKeys(paddedProtocolName, preSharedKey);
   const [, cipherKeyMaterial] = deriveNoiseKeys(chainingKey, ephemeralKey);
   const cipherKey = cipherKeyMaterial.subarray(0, KEY_BYTES);
@@ -53,6 +57,7 @@ export function createFirstNoiseMessage(preSharedKey: Buffer): Buffer {
     handshakeHash = hash(HASH_ALGORITHM, Buffer.concat([handshakeHash, input]), 'buffer');
   }
 
+  // The payload is empty, so the cipher produces only a tag, which authenticates the handshake hash.
   const zeroNonce = Buffer.alloc(CIPHER_NONCE_BYTES);
   const cipher = createCipheriv('chacha20-poly1305', cipherKey, zeroNonce, { authTagLength: AUTH_TAG_BYTES });
   cipher.setAAD(handshakeHash, { plaintextLength: 0 });

@@ -14,7 +14,9 @@ const DEFAULT_TIMEOUT_MS = 3_000;
 /** A node that is starting on a busy machine may need many seconds to respond. */
 export const STARTUP_RESPONSE_LIMIT_MS = 20_000;
 
-/** Test writes cycle through this many keys. Large values under all of them exceed the free space of any store. */
+/**
+ * Test writes cycle through this many keys. That is enough keys for large values to fill the free space of any store.
+ */
 const TEST_KEY_COUNT = 200;
 
 /** The error types with which a node refuses a write before the write reaches the disk. */

@@ -5,6 +5,7 @@
  */
 import { createInjector } from 'aethel-chaos/plugin';
 import type { Backend, Injector, LabBackend } from 'aethel-chaos/plugin';
+// "Lattice" in a name refers to our key-value store, as opposed to other systems that the chaos lab can test.
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import type { LatticeCluster, LatticeNode, LatticeOptions } from './cluster.ts';
 import type { ContainerCluster } from './containers/cluster.ts';
@@ -60,7 +61,11 @@ export function attachFaultInjector<C extends LatticeCluster>(cluster: C): C & I
   return Object.assign(cluster, createInjector(LATTICE_FAULTS, cluster));
 }
 
-/** Returns the environment variables that switch on the nodes' test features, together with the caller's variables. */
+/**
+ * Returns the environment variables that switch on the nodes' test features, together with the caller's variables. With
+ * `limitsSeed`, the nodes derive small page sizes, queues and timers from that seed. A failpoint is a place in a node's
+ * code at which a fault can stop the node.
+ */
 function createNodeEnvironment(options: OpenOptions): Readonly<Record<string, string>> {
   const testVariables: Record<string, string> = {};
   if (options.limitsSeed !== undefined) testVariables.AETHEL_TEST_LIMITS_SEED = String(options.limitsSeed);

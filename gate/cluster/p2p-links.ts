@@ -16,7 +16,8 @@ import type { StatusResponse } from '../../node/http/schemas.ts';
 export function hasAllP2pLinks(status: StatusResponse, runningNodeCount: number): boolean {
   const { peers, members: membership } = status;
   const activeView = membership?.active_view;
-  if (membership === undefined || activeView === undefined) {
+  const isSmallCluster = membership === undefined || activeView === undefined;
+  if (isSmallCluster) {
     const linkedPeers = peers.filter(({ p2p }) => p2p.state === 'alive');
     return linkedPeers.length === runningNodeCount - 1;
   }
@@ -28,6 +29,7 @@ export function hasAllP2pLinks(status: StatusResponse, runningNodeCount: number)
   const areNeighboursLinked =
     responsiveNeighbours.length > 0 && responsiveNeighbours.every(({ p2p }) => p2p.state === 'alive');
 
+  // `counted` is the number of members that count towards write quorums, including this node.
   const presentMemberCount = membership.counted - membership.absent_count;
   return areNeighboursLinked && presentMemberCount === runningNodeCount;
 }

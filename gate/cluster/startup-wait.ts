@@ -1,6 +1,6 @@
 /**
  * Waits for a starting node by polling its HTTP API. The node first responds to `/health`, and serves the rest of its
- * API once it has loaded its state. The container backend and the process backend both use this.
+ * API once it has loaded its state. This file is used both for nodes in containers and for nodes that run as processes.
  */
 import { HttpNodeClient } from './client.ts';
 import { STARTUP_RESPONSE_LIMIT_MS } from './node-requests.ts';

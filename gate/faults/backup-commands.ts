@@ -13,7 +13,10 @@ import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 type ManagedNode = ManagedCluster['nodes'][number];
 
-/** The name of the backup in the node's state directory. The fault `wipe` keeps names that begin with `.lab-`. */
+/**
+ * The name of the backup in the node's state directory. The fault `wipe`, which empties that directory, spares files
+ * whose names begin with `.lab-`.
+ */
 const BACKUP_FILE = '.lab-backup.aethel';
 const STORE_CHECKSUM_COMMAND = 'cksum <store/data.mdb';
 /** `aethel backup` fails with this message while the node is sending another backup. */
@@ -48,11 +51,13 @@ export const restoreBackupFault: FaultKind<NodesSpec, ManagedCluster> = {
     createFaultPerNode<ManagedNode>(spec.nodes, cluster.nodes, (node) => createRestoreFault(node, cluster)),
 };
 
-/** Creates a fault that only saves a backup. The node keeps running, so there is nothing to undo. */
+/** Creates a fault that only saves a backup. The node keeps running, so `lift` has nothing to undo. */
 function createBackupFault(node: ManagedNode): StepFault {
+  // `inject` adds the evidence of its success to this list. The lab reads it through `checkActive` and `checkHealed`.
   const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'save-backup',
+    // `means` describes in the report how the fault is caused.
     means: `aethel backup at ${node.name}`,
     inject: async () => {
       await saveBackupWithRetries(node);
@@ -75,8 +80,8 @@ function createRestoreFault(node: ManagedNode, cluster: ManagedCluster): Fault {
 }
 
 /**
- * Saves a backup, and retries while the node is busy. A node sends only one backup at a time, and the randomly
- * generated API requests of the test (../requests/) fetch backups too.
+ * Saves a backup, and retries while the node is busy. A node sends only one backup at a time, and the test's random API
+ * requests (../requests/) fetch backups too.
  */
 async function saveBackupWithRetries(node: ManagedNode): Promise<void> {
   /** Returns null if the node is busy, which makes `poll` try again. */

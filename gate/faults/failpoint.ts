@@ -60,7 +60,9 @@ function findUnsupportedReason(spec: FailpointSpec, cluster: ManagedCluster): st
 
   const points = spec.points ?? ALL_FAILPOINTS;
   const hasEnoughNodes = spec.nodes.length >= points.filter(needsKeyChange).length;
-  return hasEnoughNodes ? null : 'each failpoint of a key change needs a node of its own';
+  return hasEnoughNodes
+    ? null
+    : 'each failpoint of a key change needs a separate node; use more nodes or fewer failpoints';
 }
 
 function createFailpointFault(spec: FailpointSpec, cluster: ManagedCluster): StepFault {

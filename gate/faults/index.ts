@@ -58,7 +58,9 @@ export function computeLatticePreparation(specs: readonly FaultSpec[]): LatticeP
   return {
     needsClocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
     ...diskPreparation,
+    // A guest is an additional member that runs its own program.
     needsGuests: specs.some(({ kind }) => kind === maliciousMemberFault.name),
+    // A failpoint is a named place in the node's code at which a fault can make the node pause or crash.
     needsFailpoints: specs.some(({ kind }) => kind === failpointFault.name),
     firstImage,
   };

@@ -16,8 +16,12 @@ import { explainUnmanagedCluster } from './managed-cluster.ts';
 
 /** The options that a scenario can give this fault. */
 const fields = {
-  lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told in this order, in a loop'),
-  eachMs: z.int().min(100).max(600_000).describe('how long each lie is told'),
+  lies: z
+    .array(z.enum(LIE_NAMES))
+    .min(1)
+    .readonly()
+    .describe('the kinds of forged messages, which are sent in this order, in a loop'),
+  eachMs: z.int().min(100).max(600_000).describe('how long each kind of forged message is sent'),
 };
 
 /** What the malicious member's log shows about the requested kinds of forgery. */
@@ -88,16 +92,24 @@ function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: Man
     const isProven = missing.length === 0 && sent.length > 0;
     if (!isProven) {
       const unsentKinds = missing.length > 0 ? missing : forgeryKinds;
-      return [{ claim: `the liar did not tell: ${unsentKinds.join(', ')}`, holds: false }];
+      return [
+        {
+          claim: `the malicious member did not send these kinds of forged messages: ${unsentKinds.join(', ')}`,
+          holds: false,
+        },
+      ];
     }
     return [
-      { claim: `the liar told these lies: ${sent.join(', ')}`, holds: maliciousNode?.state === 'running' },
+      {
+        claim: `the malicious member sent these kinds of forged messages: ${sent.join(', ')}`,
+        holds: maliciousNode?.state === 'running',
+      },
     ];
   };
 
   return new StepFault({
     name: 'liar',
-    means: `an extra member that lies: ${forgeryKinds.join(', ')}`,
+    means: `an extra member that sends forged messages: ${forgeryKinds.join(', ')}`,
     inject: async () => {
       maliciousNode = await cluster.grow({ program: 'gate/byzantine/node.ts', env });
       // The fault takes effect with the first forgery, which the member can send only once it has a link to a node.
@@ -107,6 +119,8 @@ function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: Man
     lift: async () => {
       if (maliciousNode !== null) await cluster.shrink();
     },
-    checkHealed: async () => [{ claim: 'the liar is gone', holds: maliciousNode?.state !== 'running' }],
+    checkHealed: async () => [
+      { claim: 'the malicious member is gone', holds: maliciousNode?.state !== 'running' },
+    ],
   });
 }

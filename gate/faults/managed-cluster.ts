@@ -11,9 +11,10 @@ export type ManagedCluster = ContainerCluster | ProcessCluster;
 
 /** Explains why the fault cannot run on this cluster. Returns null if the cluster is a `ManagedCluster`. */
 export function explainUnmanagedCluster({ kind }: FaultSpec, cluster: Cluster): string | null {
-  if (cluster.backend === 'simulated') return `the simulator does not model ${kind}`;
+  if (cluster.backend === 'simulated')
+    return `the simulator does not model ${kind}; run the scenario with real nodes`;
 
   // An adopted cluster was started by the user, and the lab has only attached to it.
   const isAdopted = 'isAdopted' in cluster && cluster.isAdopted === true;
-  return isAdopted ? `${kind} needs a lattice that the lab has started` : null;
+  return isAdopted ? `${kind} needs a cluster that the lab has started itself` : null;
 }

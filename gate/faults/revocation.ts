@@ -7,7 +7,8 @@
  * keep it out. The audit (../audit/) tests that they do so after each recovery. The member runs until the audit that
  * follows the next revocation, or until the end of the run.
  *
- * Neither fault touches any of the cluster's regular nodes, and lifting the faults changes nothing.
+ * Neither fault touches any of the cluster's regular nodes, and lifting (removing) the faults changes nothing.
+ * `getExclusions` returns the lists in which the faults and the audit keep track of the extra members.
  */
 import { z } from 'zod';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
@@ -59,6 +60,7 @@ export const extraMemberFault: FaultKind<FaultSpec, ManagedCluster> = {
   },
   findUnsupportedReason: explainUnmanagedCluster,
   create(_spec, cluster) {
+    // `inject` collects the evidence that the fault took effect, and `checkActive` later returns it.
     const checks: EvidenceCheck[] = [];
     return new StepFault({
       name: 'extra-member',
@@ -69,7 +71,7 @@ export const extraMemberFault: FaultKind<FaultSpec, ManagedCluster> = {
       },
       checkActive: async () => checks,
       lift: async () => undefined,
-      checkHealed: async () => [{ claim: 'the member stays down, so there is nothing to lift', holds: true }],
+      checkHealed: async () => [{ claim: 'the member stays down, so there is nothing to heal', holds: true }],
     });
   },
 };
@@ -145,6 +147,7 @@ export async function startRevokedMember(cluster: ManagedCluster, member: Revoke
 }
 
 function createRevocationFault(cluster: ManagedCluster): StepFault {
+  // `inject` collects the evidence that the fault took effect, and `checkActive` later returns it.
   const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'revocation',
@@ -170,7 +173,7 @@ function createRevocationFault(cluster: ManagedCluster): StepFault {
     checkActive: async () => checks,
     lift: async () => undefined,
     checkHealed: async () => [
-      { claim: 'a revocation is permanent, so there is nothing to lift', holds: true },
+      { claim: 'a revocation is permanent, so there is nothing to heal', holds: true },
     ],
   });
 }
@@ -187,7 +190,8 @@ async function addExtraMember(cluster: ManagedCluster, checks: EvidenceCheck[]):
   const identity = createIdentityFromSeed(Buffer.from(encodedKeySeed, 'base64'));
   const member = { node, identity, records: [], isRetired: false };
 
-  // In the hardened set-up (../cluster/bank.ts), a node can join only when the operator has admitted it.
+  // `cluster.bank` exists only in the hardened set-up (../cluster/bank.ts), in which a node can join only when the
+  // operator has admitted it.
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
   const membershipChecks = await checkMembership(cluster, member);
   checks.push(...membershipChecks);
@@ -212,7 +216,7 @@ async function checkMembership(
     return status.peers.some(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive');
   }, JOIN_POLL_TIMING);
 
-  // The test itself sends a request of the replication protocol, and signs it with the extra member's key.
+  // The lab itself sends a request of the replication protocol, and signs it with the extra member's key.
   const isIdentityAccepted = await pollUntilTrue(async () => {
     const { currentKey } = await readClusterKeys(cluster);
     const { url } = getFirstRunningNode(cluster);
@@ -273,7 +277,8 @@ async function revokeMember(cluster: ManagedCluster, member: RevokedMember): Pro
  */
 function getFirstRunningNode({ nodes }: ManagedCluster): LatticeNode {
   const node = nodes.find(({ state }) => state === 'running');
-  if (node === undefined) throw new FaultError('a revocation needs a node that runs');
+  if (node === undefined)
+    throw new FaultError('cannot revoke a member, because no node is running to accept the revocation');
   return node;
 }
 

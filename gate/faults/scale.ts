@@ -20,7 +20,7 @@ export const scaleFault: FaultKind<InferSpec<typeof fields>, ManagedCluster> = {
   fields,
   effect: 'stopped',
   listAffectedNodes: ({ to: targetCount }, nodeNames) => nodeNames.slice(targetCount),
-  docs: { does: 'New nodes start, or some nodes stop.', proof: 'As many nodes answer as there should be.' },
+  docs: { does: 'New nodes start, or some nodes stop.', proof: 'The expected number of nodes respond.' },
   createExamples: ({ nodes }) => ({
     'one more': { to: nodes.length + 1 },
     'one fewer': { to: nodes.length - 1 },
@@ -59,6 +59,6 @@ async function checkRespondingNodeCount(
   const healthResults = await Promise.all(runningNodes.map((node) => respondsToHealthCheck(node.url)));
   const respondingCount = healthResults.filter((isResponding) => isResponding).length;
 
-  const claim = `${respondingCount} nodes answer (${expectedCount} wanted)`;
+  const claim = `${respondingCount} nodes respond (${expectedCount} expected)`;
   return [{ claim, holds: respondingCount === expectedCount }];
 }

@@ -31,20 +31,23 @@ export const upgradeFault: FaultKind<InferSpec<typeof fields>, ContainerCluster>
   effect: 'restarted',
   docs: {
     does: 'Containers keep their data and change `from` an image to your checkout, or to an `image` and back.',
-    proof: 'Each node runs the requested image and answers.',
+    proof: 'Each node runs the requested image and responds.',
   },
   createExamples: ({ nodes }) => ({ 'all nodes': { nodes, image: NEXT_IMAGE } }),
   findUnsupportedReason: (spec, cluster) => {
     // The lab calls this function for every backend, although the parameter's type allows only containers.
     const { backend } = cluster as Cluster;
-    if (backend === 'processes') return 'processes run no image';
+    if (backend === 'processes')
+      return 'an upgrade changes the container image, so the nodes must run in containers, not as processes';
 
     const clusterProblem = explainUnmanagedCluster(spec, cluster);
     if (clusterProblem !== null) return clusterProblem;
 
     if (spec.image === undefined)
       return spec.from === undefined ? 'an upgrade needs the name of another image' : null;
-    return cluster.hasImage(spec.image) ? null : `the engine has no image ${spec.image}`;
+    return cluster.hasImage(spec.image)
+      ? null
+      : `the container engine has no image ${spec.image}; build or pull the image first`;
   },
   create: (spec, cluster) => {
     const nodes = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
@@ -69,7 +72,7 @@ function createUpgradeFault(
   const checkRunsNewImage = async (node: LatticeContainer): Promise<EvidenceCheck> => {
     const originalImage = originalImageByNode.get(node) ?? '';
     const currentImage = await node.readImageName();
-    const claim = `${node.name} ran ${originalImage}, now runs ${currentImage}, and answers`;
+    const claim = `${node.name} ran ${originalImage}, now runs ${currentImage}, and responds`;
 
     const hasChangedImage = currentImage === newImage && currentImage !== originalImage;
     if (!hasChangedImage) return { claim, holds: false };
@@ -79,7 +82,7 @@ function createUpgradeFault(
   const checkRunsOriginalImage = async (node: LatticeContainer): Promise<EvidenceCheck> => {
     const originalImage = originalImageByNode.get(node) ?? '';
     const currentImage = await node.readImageName();
-    const claim = `${node.name} runs ${currentImage} and answers`;
+    const claim = `${node.name} runs ${currentImage} and responds`;
 
     if (currentImage !== originalImage) return { claim, holds: false };
     return { claim, holds: await respondsToHealthCheck(node.url) };

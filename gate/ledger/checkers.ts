@@ -74,15 +74,21 @@ function checkNoOverdraft(payments: PaymentHistory): Finding {
   const rejectedCount = outcomes.filter((outcome) => outcome.includes('funds')).length;
   const reportCount = payments.reports.length;
 
-  const detail = `${settledCount} settled and ${rejectedCount} rejected transfers, ${reportCount} reports of balances`;
+  const detail = `${settledCount} settled and ${rejectedCount} rejected transfers, ${reportCount} balance reports`;
   return requireCoverage(
     createFinding(violations, detail, {
       settled: settledCount,
       rejected: rejectedCount,
       reports: reportCount,
     }),
-    [settledCount > 0 && reportCount > 0, 'no transfer was settled, or no balance was read'],
-    [rejectedCount > 0, 'no transfer was rejected for lack of funds'],
+    [
+      settledCount > 0 && reportCount > 0,
+      'no transfer was settled, or no balance was read; check the logs of the ledger processes',
+    ],
+    [
+      rejectedCount > 0,
+      'no transfer was rejected for lack of funds, so the overdraft protection was not tested; use a longer run',
+    ],
   );
 }
 
@@ -106,7 +112,10 @@ function findImpliedOverdrafts(payments: PaymentHistory): readonly Violation[] {
     const isDebit = amount < 0;
     if (isDebit && maxBalance < 0)
       violations.push(
-        createPaymentViolation(payment, `was settled, which leaves ${account} with ${maxBalance} at most`),
+        createPaymentViolation(
+          payment,
+          `was settled although it overdraws the account ${account}, whose balance is then at most ${maxBalance}`,
+        ),
       );
   }
   return violations;
@@ -151,11 +160,16 @@ function checkOneOutcomePerId(payments: PaymentHistory): Finding {
 
   const idCount = payments.callsByTransferId.size;
   const { repeated, reused, archived } = payments.counts;
-  const detail = `${idCount} ids, ${repeated} repeats, ${archived} of forgotten ids, ${reused} with other content`;
+  const detail =
+    `${idCount} transfer ids, ${repeated} repeated requests, ${archived} requests with an archived id, ` +
+    `${reused} requests that reused an id for a different transfer`;
   return requireCoverage(
     createFinding(violations, detail, { ids: idCount, repeated, reused, archived }),
-    [repeated > 0, 'no id was repeated'],
-    [reused > 0, 'no id was sent with other content'],
+    [repeated > 0, 'no client sent a transfer id twice, so retries were not tested; use a longer run'],
+    [
+      reused > 0,
+      'no client reused an id for a different transfer, so that case was not tested; use a longer run',
+    ],
   );
 }
 
@@ -172,7 +186,10 @@ function findWrongReuseRefusals({
   for (const [content, refusedCall] of refusedCallsByContent) {
     if (isEveryContentRefused || content === decidedContent)
       violations.push(
-        createPaymentViolation(refusedCall, 'was refused as a reused id, although no other content had it'),
+        createPaymentViolation(
+          refusedCall,
+          'was refused with the outcome id-reused, although the id did not belong to a different transfer',
+        ),
       );
   }
   return violations;
@@ -185,7 +202,12 @@ function findDuplicateRecords(payments: PaymentHistory): readonly Violation[] {
   const violations: Violation[] = [];
   for (const [id, records] of recordsById) {
     if (records.length > 1)
-      violations.push(createFinalViolation(payments, `${id} is on record ${records.length} times`));
+      violations.push(
+        createFinalViolation(
+          payments,
+          `the exports of the ledger contain the transfer ${id} ${records.length} times instead of once`,
+        ),
+      );
   }
   return violations;
 }
@@ -200,11 +222,19 @@ function checkMoneyIsConserved(payments: PaymentHistory): Finding {
 
   const recordCount = payments.recordedTransfers.length;
   const finalReportCount = payments.finalReports.length;
-  const detail = `${recordCount} outcomes on record explain the last balances of ${finalReportCount} processes`;
+  const detail =
+    `compared ${recordCount} exported transfers with the final balances of ${finalReportCount} ledger ` +
+    'processes';
   return requireCoverage(
     createFinding(violations, detail),
-    [recordCount > 0, 'no outcome is on record'],
-    [finalReportCount === payments.layout?.processes.length, 'not every process was read in the end'],
+    [
+      recordCount > 0,
+      'the exports of the ledger contain no transfer; check the logs of the ledger processes',
+    ],
+    [
+      finalReportCount === payments.layout?.processes.length,
+      'not every ledger process reported its final balances; check the logs of the ledger processes',
+    ],
   );
 }
 
@@ -223,7 +253,8 @@ function findForkedEntries(payments: PaymentHistory): readonly Violation[] {
       violations.push(
         createPaymentViolation(
           conflictingPayment,
-          `and ${firstPayment?.id} have receipts of two different ${entryName}`,
+          `and ${firstPayment?.id} have receipts with different hashes for ${entryName}, so the ledger of ` +
+            'that site has forked',
         ),
       );
   }
@@ -235,7 +266,9 @@ function checkExports(payments: PaymentHistory): readonly Violation[] {
   const auditResult = payments.audit?.value;
   if (auditResult === undefined) return [];
   if (auditResult.problem !== null)
-    return [createFinalViolation(payments, `the audit says: ${auditResult.problem}`)];
+    return [
+      createFinalViolation(payments, `the exports of the ledger failed the audit: ${auditResult.problem}`),
+    ];
 
   return [
     ...findUnrecordedPayments(payments),
@@ -255,7 +288,11 @@ function findUnrecordedPayments(payments: PaymentHistory): readonly Violation[] 
   return payments.decidedPayments
     .filter((payment) => !recordedSummaries.has(`${payment.id} ${formatDecision(payment)}`))
     .map((payment) =>
-      createPaymentViolation(payment, `was ${formatDecision(payment)}, which is not on record`),
+      createPaymentViolation(
+        payment,
+        `was reported to a client as "${formatDecision(payment)}", but the exports of the ledger have no ` +
+          'such entry',
+      ),
     );
 }
 
@@ -267,7 +304,11 @@ function findUnsentRecords(payments: PaymentHistory): readonly Violation[] {
     return parseTransferId(record.id).isFromTestPayer && !wasSent;
   });
   return unsentRecords.map(({ id }) =>
-    createFinalViolation(payments, `nobody has sent ${id} as it is on record`),
+    createFinalViolation(
+      payments,
+      `the exports of the ledger contain the transfer ${id}, but no client sent it with those accounts ` +
+        'and that amount',
+    ),
   );
 }
 
@@ -287,7 +328,9 @@ function findWrongFinalBalances(payments: PaymentHistory): readonly Violation[] 
       const [, reportedBalance] = reportedAccount ?? [];
       if (reportedBalance === expectedBalance) continue;
 
-      const description = `${account} ends with ${reportedBalance}, but the settled transfers give ${expectedBalance}`;
+      const description =
+        `the account ${account} has a final balance of ${reportedBalance}, but the settled transfers ` +
+        `result in ${expectedBalance}`;
       violations.push(createFinalViolation(payments, description, report.process));
     }
   }

@@ -44,12 +44,15 @@ export function checkDeadlines(payments: PaymentHistory): Finding {
   );
 
   const lateSuffix = formatLateSettlements(lateSettlements);
-  const detail = `${observations.length} outcomes, ${expiredCount} of them expired${lateSuffix}`;
+  const detail = `${observations.length} payments were decided, ${expiredCount} of them expired${lateSuffix}`;
   const finding = createFinding(violations, detail, {
     expired: expiredCount,
     confirmedLate: lateSettlements.length,
   });
-  return requireCoverage(finding, [expiredCount > 0, 'no payment came after its deadline']);
+  return requireCoverage(finding, [
+    expiredCount > 0,
+    'no payment expired, so deadlines were not tested; use a longer run',
+  ]);
 }
 
 function toObservation(firstCall: Payment, decidedCall: Payment): Observation {
@@ -69,7 +72,9 @@ function formatLateSettlements(settlements: readonly Observation[]): string {
   const delaysMs = settlements.map(({ receivedMs, deadlineMs }) => Math.round(receivedMs - deadlineMs));
   const maxDelayMs = delaysMs.reduce((max, delayMs) => Math.max(max, delayMs), 0);
   const lateCount = settlements.length;
-  const description = `${lateCount} were in doubt at their deadline and settled up to ${maxDelayMs} ms after it`;
+  const description =
+    `${lateCount} were still pending at their deadline, and were confirmed as settled up to ` +
+    `${maxDelayMs} ms later`;
   return `; ${description}`;
 }
 
@@ -79,23 +84,32 @@ function findProblem(observation: Observation, wasDecidedAfterDeadline: boolean)
   const isSettled = payment.outcome === 'settled';
   const isExpired = payment.outcome === 'expired';
 
-  if (isSettled && firstSentMs > deadlineMs) return 'was sent after its deadline, and settled';
+  if (isSettled && firstSentMs > deadlineMs)
+    return 'was settled although it was first sent after its deadline; it should have expired';
   if (isSettled && wasDecidedAfterDeadline)
-    return 'was accepted after a payment that was sent after its deadline';
-  if (isExpired && receivedMs + MAX_CLOCK_SKEW_MS < deadlineMs) return 'expired before its deadline';
+    return (
+      'was settled too late: the ledger accepted it after another payment that was sent when the ' +
+      'deadline had already passed'
+    );
+  if (isExpired && receivedMs + MAX_CLOCK_SKEW_MS < deadlineMs)
+    return 'was rejected as expired before its deadline had passed';
 
   // If the receipt has no time, all comparisons with NaN are false, and so the time counts as implausible.
   const receiptTimeMs = payment.finalMs ?? NaN;
   const isSettledWithLateReceipt = isSettled && receiptTimeMs > deadlineMs;
   const isExpiredWithTimelyReceipt = isExpired && receiptTimeMs <= deadlineMs;
   if (isSettledWithLateReceipt || isExpiredWithTimelyReceipt)
-    return `is ${payment.outcome}, which the time in its receipt contradicts`;
+    return (
+      `has the outcome ${payment.outcome}, but the time in its receipt is on the wrong side of its ` +
+      'deadline for that outcome'
+    );
 
   const isReceiptTimePlausible =
     firstSentMs - MAX_CLOCK_SKEW_MS <= receiptTimeMs && receiptTimeMs <= receivedMs + MAX_CLOCK_SKEW_MS;
   return isReceiptTimePlausible
     ? null
-    : 'has a receipt whose time is not between its request and its response';
+    : 'has a receipt whose time is missing, or is not between the request and the response; check the ' +
+        'clocks of the ledger processes and the nodes';
 }
 
 /**

@@ -41,8 +41,9 @@ const SOUTH_NODE_INDEXES = [2, 3, 6];
 const SHARED_NODE_INDEX = 4;
 
 /**
- * Places the ledger on these nodes. In a small cluster, a site has three witnesses, of which two decide. From seven
- * nodes on, a site has four witnesses, of which three decide. Any further nodes only replicate the data.
+ * Places the ledger on these nodes. In a small cluster, a site has three witnesses, and a decision needs two votes.
+ * From seven nodes on, a site has four witnesses, and a decision needs three votes. Any further nodes only replicate
+ * the data.
  */
 export function createLedgerLayout(nodeNames: readonly string[]): LedgerLayout {
   const getNodeName = (index: number): string => nodeNames[index] ?? '';

@@ -1,6 +1,9 @@
 /**
  * Runs one process of the ledger, our sample payment system (see ledger/README.md), on this machine. Tests control the
  * process only through its command line and its HTTP API, and share no code with it.
+ *
+ * The ledger runs as four processes, two at each of its two sites. A site decides transfers by appending signed entries
+ * to its hash chain.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -27,8 +30,9 @@ export interface LedgerProcessOptions extends ProcessPlacement {
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
   /**
-   * Whether the process gets a low CPU priority. Each process has its own session, and Linux may give each session as
-   * much CPU time as all containers together. Four starting processes would then starve the nodes that they wait for.
+   * Whether the process gets a low CPU priority. Each process is detached, and so has its own Unix session. Linux may
+   * give each session as much CPU time as all containers together. The four starting processes would then starve the
+   * nodes that they wait for.
    */
   readonly hasLowPriority: boolean;
   /** Is called if the process exits without a call of `kill`. */
@@ -125,7 +129,8 @@ export class LedgerProcess {
     await once(child, 'spawn');
 
     if (this.options.hasLowPriority) {
-      // A failure is ignored, because a system without this file does not need the lower priority.
+      // This file sets the nice value of the process's whole session. A failure is ignored, because a system without
+      // the file does not share CPU time by session.
       await writeFile(`/proc/${child.pid}/autogroup`, LOW_PRIORITY_NICE_VALUE, { flag: 'r+' }).catch(
         () => undefined,
       );
@@ -140,18 +145,24 @@ export class LedgerProcess {
   async waitUntilServing(signal?: AbortSignal): Promise<void> {
     /** Returns `serving`, or the reason for a failure, or null while the process is still starting. */
     const checkStart = async (): Promise<string | null> => {
-      if (this.#child === null) return 'it ended';
+      if (this.#child === null) return 'the ledger process exited during startup';
       const response = await this.fetchReport();
       return response?.status === 'serving' ? 'serving' : null;
     };
 
     const pollOptions = signal === undefined ? START_POLL_TIMING : { ...START_POLL_TIMING, signal };
     const result = await poll(checkStart, pollOptions);
-    if (result !== 'serving') throw new NodeStartError(this.name, result ?? 'it does not serve', this.log);
+    if (result !== 'serving')
+      throw new NodeStartError(
+        this.name,
+        result ?? 'the ledger process did not report the status "serving" in time',
+        this.log,
+      );
   }
 
   /** Waits until the process responds with any status, has exited, or has exceeded the time limit for a start. */
   async waitUntilResponding(): Promise<void> {
+    // `poll` repeats the function for as long as it returns null.
     await poll(async () => {
       const hasExited = this.#child === null;
       if (hasExited) return true;
@@ -281,6 +292,7 @@ export class LedgerProcess {
     if (wasKilledOnPurpose) return;
 
     this.#child = null;
+    // `said` holds the last output of the process.
     this.options.onDeath?.({ node: this.name, exitCode, said: getLogTail(this.log) });
   }
 }
@@ -289,7 +301,8 @@ function toPaymentResult(response: z.infer<typeof TransferResponse>): PaymentRes
   if (!('receipt' in response)) return response;
 
   const { receipt } = response;
-  // `Object` lets a payload that is not a JSON object pass, whose sequence number is then NaN.
+  // If the payload is not a JSON object, `Object` wraps it in one. The sequence number then becomes NaN, and nothing is
+  // thrown.
   const signedEntry: Record<string, unknown> = Object(parseJsonOrText(receipt.payload));
   return {
     outcome: 'reason' in response ? response.reason : response.outcome,

@@ -250,7 +250,7 @@ export class Ledger {
 
   #getNodeUrl(name: string): string {
     const node = this.#options.cluster.nodes.find((candidate) => candidate.name === name);
-    if (node === undefined) throw new RangeError(`there is no node ${name}`);
+    if (node === undefined) throw new RangeError(`the cluster has no node named ${name}`);
     return node.url;
   }
 

@@ -3,9 +3,9 @@
  * ledger/README.md).
  *
  * Each site of the ledger has a few nodes, its witnesses, which vote on payments. The site must keep settling payments
- * as long as one of its processes runs and reaches a quorum (a majority) of those witnesses. The checker derives these
- * periods from the faults in the run's history. It then looks for long pauses in them between the site's steady
- * payments, which clients send at a fixed rate.
+ * as long as one of its processes runs and reaches a quorum (a majority) of those witnesses. The checker derives the
+ * periods with a quorum from the faults in the run's history. Clients send "steady" payments at a fixed rate, and the
+ * checker looks for long pauses between these payments within those periods.
  *
  * Unless a name says otherwise, times are milliseconds on the history's clock.
  */
@@ -50,9 +50,9 @@ interface ProcessAvailability {
   readonly downtimes: readonly TimeSpan[];
 }
 
-/** How long a site may keep a payer waiting. As with the nodes' time budgets, it is three times the goal of 1 s. */
+/** How long a site may keep a payer waiting. The goal is 1 s, and the checker allows three times as much. */
 const MAX_PAYMENT_DELAY_MS = 3_000;
-/** A pause includes the interval between two steady payments. The limit allows at least this long for that interval. */
+/** Even a healthy site pauses between two steady payments. The limit on a pause adds at least this much for that. */
 const MIN_PAYMENT_INTERVAL_MS = 1_000;
 /** The time that a site gets after it has regained its quorum. Its nodes catch up, and old connections time out. */
 const RECOVERY_GRACE_MS = 5_000;
@@ -82,7 +82,9 @@ function checkLiveness(sources: HistorySources): Finding {
         const pauseMs = Math.round(pause.to - pause.from);
         longestPauseMs = Math.max(longestPauseMs, pauseMs);
         if (clock.exceedsLimit(pause.from, pause.to, pauseLimitMs)) {
-          const description = `${site} had a quorum, and settled nothing for ${pauseMs} ms`;
+          const description =
+            `the site ${site} settled no payment for ${pauseMs} ms, although one of its processes could reach ` +
+            'a quorum. Check the logs of its ledger processes.';
           violations.push({ what: description, at: pause.from, node: `ledger-${site}` });
         }
       }
@@ -90,11 +92,19 @@ function checkLiveness(sources: HistorySources): Finding {
   }
 
   const failureCount = survivableFailureTimes.size;
-  const detail = `${failureCount} failures left a site its quorum; longest pause: ${longestPauseMs} ms`;
+  const detail = `${failureCount} faults occurred while a site kept its quorum; longest pause: ${longestPauseMs} ms`;
+  // A pass becomes inconclusive unless both conditions are met. The second refers to the end of the run, when clients
+  // try to spend the whole balance of an account.
   return requireCoverage(
     createFinding(violations, detail, { failures: failureCount, pauseMs: longestPauseMs }),
-    [failureCount > 0, 'no failure left a site its quorum'],
-    [payments.counts.wholeBalances > 0, 'no whole balance was spent in the end'],
+    [
+      failureCount > 0,
+      'no fault occurred while a site kept its quorum, so availability during faults was not tested',
+    ],
+    [
+      payments.counts.wholeBalances > 0,
+      'the final test, in which a payment spends the whole balance of an account, did not run',
+    ],
   );
 }
 
@@ -106,7 +116,13 @@ function listSites(payments: PaymentHistory): readonly string[] {
 function findFailedProcesses(payments: PaymentHistory): readonly Violation[] {
   return payments.finalReports
     .filter((report) => report.status !== 'serving')
-    .map((report) => ({ what: `the process ends as ${report.status}`, at: report.at, node: report.process }));
+    .map((report) => ({
+      what:
+        `the ledger process ${report.process} has the status ${report.status} instead of serving at the ` +
+        'end of the run. Check its log.',
+      at: report.at,
+      node: report.process,
+    }));
 }
 
 /** Lists the times at which a fault took effect on the nodes or on a process of the ledger. */
@@ -116,7 +132,10 @@ function listFailureTimes({ payments, reachability }: HistorySources): readonly 
   return [...nodeFailureTimes, ...processFailures.map((event) => event.time)];
 }
 
-/** Lists the periods in which the site must settle payments. They are the gaps between its excused periods. */
+/**
+ * Lists the periods in which the site must settle payments. They are the gaps between its excused periods, in which it
+ * had no quorum or was recovering.
+ */
 function listSpansWithQuorum(site: string, sources: HistorySources): readonly TimeSpan[] {
   const { payments } = sources;
 
@@ -157,6 +176,7 @@ function listExcusedSpans(site: string, { payments, reachability }: HistorySourc
     .filter((time) => time < lastPaymentAt)
     .sort((a, b) => a - b);
 
+  // Nothing changes between two neighbouring times, so the midpoint stands for the whole interval.
   return changeTimes.flatMap((from, i) => {
     const to = changeTimes[i + 1] ?? lastPaymentAt;
     const midpoint = (from + to) / 2;
@@ -183,6 +203,7 @@ function hasQuorum(
 
     const reachableVoters = voters.filter((voter) => !areFullyPartitioned(faults, homeNodeName, voter, time));
     return reachableVoters.some((voter) => {
+      // The expected readers of a node are the other nodes that its writes reach, directly or through relays.
       const connectedVoters = connectivity
         .listExpectedReaders(voter)
         .filter((other) => reachableVoters.includes(other));
@@ -192,13 +213,14 @@ function hasQuorum(
   });
 }
 
-/** Lists the periods from each fault of a process until the process, after that fault, first reports that it serves. */
+/** Lists the periods in which a process was down. Each begins with a fault, and ends when the process serves again. */
 function listDowntimes({ name }: ProcessPlacement, payments: PaymentHistory): readonly TimeSpan[] {
   const events = payments.processEvents.filter((event) => event.value.name === name);
 
   return events.flatMap((event, i) => {
     if (event.value.state === 'started') return [];
 
+    // The process's next event ends the fault. Infinity means that the fault lasted until the end of the run.
     const healedAt = events[i + 1]?.time ?? Infinity;
     const firstServingReport = payments.reports.find(
       (report) => report.process === name && report.status === 'serving' && report.at > healedAt,
@@ -232,7 +254,8 @@ function findWrongRejections(payments: PaymentHistory): readonly Violation[] {
   return wrongRejections.map((payment) =>
     createPaymentViolation(
       payment,
-      `was rejected, although ${parseTransferId(payment.id).site} had the money`,
+      'was rejected for lack of funds, although the payer had enough money at the site ' +
+        `${parseTransferId(payment.id).site}`,
     ),
   );
 }

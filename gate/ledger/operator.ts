@@ -33,6 +33,7 @@ const CONFIGURE_RETRY_TIMING = { everyMs: 500, budgetMs: 45_000 };
  */
 export async function replaceWipedWitnesses(context: GateContext, ledger: Ledger): Promise<void> {
   for (const [site, witnessNames] of Object.entries(ledger.layout.witnesses)) {
+    // The observer polls the status of every node, and a node's latest status has its current peer id.
     const peerIds = witnessNames
       .map((name) => context.observer.findLatest(name)?.status.peer_id)
       .filter((peerId) => peerId !== undefined);
@@ -69,9 +70,11 @@ async function ensureWitnesses(
       ...peerIds,
     ]);
     lastOutput = getLogTail(output);
+    // The next attempt checks whether the command has worked.
     return null;
   };
 
+  // This stopwatch slows down while the machine is short of CPU time, so that an overload does not use up the limit.
   const stopwatch = context.clock.createStopwatch(context);
   const result = await poll(checkAndConfigure, {
     ...CONFIGURE_RETRY_TIMING,

@@ -18,6 +18,7 @@ export class PauseTracker {
 
   /** Takes the next entry of the history. */
   add(op: Op): void {
+    // The tracker pairs the end of a call with its start. The result is empty for an entry that does not end a call.
     const completedCall = this.#callTracker.add(op);
     const payment = toPayment(op, completedCall);
     if (payment?.purpose !== 'steady' || payment.outcome !== 'settled') return;
@@ -37,6 +38,7 @@ export class PauseTracker {
     const firstIndex = allTimes.findLastIndex((time) => time <= from) + 1;
     const timesInInterval = allTimes.slice(firstIndex).filter((time) => time < to);
 
+    // Each pause starts where the previous pause ended, and the first pause starts at `from`.
     const endTimes = [...timesInInterval, to];
     return endTimes.map((endTime, i) => ({ from: endTimes[i - 1] ?? from, to: endTime }));
   }

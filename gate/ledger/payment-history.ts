@@ -112,6 +112,7 @@ export class PaymentHistory {
       this.lastSteadyPaymentAt = Math.max(this.lastSteadyPaymentAt, payment.invokedAt);
     }
 
+    // A call that is still running has the end time Infinity.
     const hasEnded = payment.endedAt !== Infinity;
     if (hasEnded) this.#addResult(payment, calls);
   }
@@ -122,10 +123,19 @@ export class PaymentHistory {
     if (spendsWholeBalance) this.counts.wholeBalances += 1;
 
     if (outcome === 'pending') {
-      this.unservedPaymentViolations.push(createPaymentViolation(payment, 'has no outcome in the end'));
+      this.unservedPaymentViolations.push(
+        createPaymentViolation(
+          payment,
+          'was still pending at the end of the run, although every payment must get an outcome',
+        ),
+      );
     } else if (spendsWholeBalance && outcome !== 'settled') {
       this.unservedPaymentViolations.push(
-        createPaymentViolation(payment, `spends a whole balance while all is well, and is ${outcome}`),
+        createPaymentViolation(
+          payment,
+          'tried to spend the whole balance of an account while no fault was active, and got the outcome ' +
+            `${outcome} instead of settled`,
+        ),
       );
     }
 
@@ -151,7 +161,10 @@ export class PaymentHistory {
     if (newDecision === firstDecision) this.counts.repeated += 1;
     else
       this.changedDecisionViolations.push(
-        createPaymentViolation(payment, `was first ${firstDecision}, and later ${newDecision}`),
+        createPaymentViolation(
+          payment,
+          `got two different results: first "${firstDecision}", and later "${newDecision}"`,
+        ),
       );
   }
 
@@ -160,11 +173,14 @@ export class PaymentHistory {
     this.reports.push({ process: processName, status, at });
     if (report.isFinal === true) this.finalReports.push(report);
 
+    // An account's balance is divided among the sites, and each site's part is its share.
     for (const [account, balance, smallestShare] of accounts) {
       const lowestAmount = Math.min(balance, smallestShare);
       if (lowestAmount < 0)
         this.negativeBalanceViolations.push({
-          what: `${account} has a balance or share of ${lowestAmount}`,
+          what:
+            `${processName} reported a negative amount (${lowestAmount}) as the balance of the account ` +
+            `${account}, or as one site's share of that balance`,
           at,
           node: processName,
         });
@@ -174,7 +190,9 @@ export class PaymentHistory {
     const reportedTotal = accounts.reduce((sum, [_account, balance]) => sum + balance, 0);
     const initialTotal = [...this.initialBalances.values()].reduce((sum, balance) => sum + balance, 0);
     if (report.isConsistent && reportedTotal !== initialTotal) {
-      const description = `the balances add up to ${reportedTotal}, but ${initialTotal} were issued`;
+      const description =
+        `the balances that ${processName} reported add up to ${reportedTotal}, but the initial balances ` +
+        `add up to ${initialTotal}, so money was created or lost`;
       this.wrongTotalViolations.push({ what: description, at, node: processName });
     }
   }

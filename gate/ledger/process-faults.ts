@@ -1,6 +1,7 @@
 /**
- * Defines the faults that a scenario can inject into a process of the ledger, our sample payment system. A scenario's
- * step selects the process by naming the process's home node (see ./layout.ts). The fault is healed when the step ends.
+ * Defines the faults that a scenario can inject into a process of the ledger, our sample payment system. Each process
+ * is assigned to one node of the cluster, its home node (see ./layout.ts). A scenario's step selects the process by
+ * naming that node. The fault is healed when the step ends.
  */
 import { z } from 'zod';
 import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
@@ -18,6 +19,7 @@ interface ProcessFault {
   /**
    * Injects the fault.
    *
+   * @param payers Runs the ledger's processes and the clients that pay through them, and records the processes' states.
    * @param fields The options that the step has given.
    * @returns The checks that prove that the fault took effect, or nothing if a successful call is proof enough.
    */

@@ -47,14 +47,18 @@ interface LedgerSession {
   readonly recordPauses: () => void;
 }
 
-/** @param program The path of the ledger's main module. The default is ledger/main.ts of this repository. */
+/**
+ * Creates the workload.
+ *
+ * @param program The path of the ledger's main module. The default is ledger/main.ts of this repository.
+ */
 export function createLedgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
     claims: { ledger: OptInClaim },
     actions: PROCESS_FAULTS,
     createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
-    // A lane is a row in the timeline of a run's report.
+    // A lane is a row in the timeline of a run's report. `f` is the name under which the history records a payment.
     lanes: [createOutcomeLane(PAY_CALL.f)],
     open: (lab, schedule) => createLedgerClients(lab, schedule, program),
   };
@@ -70,6 +74,7 @@ function createLedgerClients(
   program: string | undefined,
 ): WorkloadClients {
   const context = getOrCreateContext(lab, schedule);
+  // Each process of the ledger has a home node. A scenario's step selects the process by the name of that node.
   const homeNodeNames = listHomeNodes(schedule);
   /** This is null while no ledger is running. */
   let session: LedgerSession | null = null;
@@ -79,9 +84,12 @@ function createLedgerClients(
     const clusterProblem = explainUnsuitableCluster(context);
     if (clusterProblem !== null) throw new ScenarioUnsupportedError(clusterProblem);
 
+    // The payers are the ledger's clients. Starting them also starts the ledger's processes.
     const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
+    // The gate samples the CPU time of the processes in this set.
     for (const ledgerProcess of payers.ledger.processes) context.sampledProcesses.add(ledgerProcess);
     session = { payers, recordPauses: startMeasuringPauses(context, payers) };
+    // Wait until the cluster has replicated a few more writes from each of its members.
     await waitForMoreWrites(context, context.members);
   };
 
@@ -114,6 +122,7 @@ function createLedgerClients(
         const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.homeNode));
         try {
           for (const target of targets) {
+            // The result is undefined if the successful call is itself proof that the fault took effect.
             const checks = await fault.inject(payers, target, fields);
             if (checks !== undefined)
               lab.recordProof(`${action}: in effect`, createEvidence(checks, NO_DROPPED_PACKETS));
@@ -128,6 +137,7 @@ function createLedgerClients(
 
     async recover() {
       if (session === null) return;
+      // A witness is a node that votes on the ledger's entries. A node whose disk was wiped has lost its votes.
       await replaceWipedWitnesses(context, session.payers.ledger);
       await session.payers.waitForRecovery();
       session.recordPauses();
@@ -138,7 +148,7 @@ function createLedgerClients(
   };
 }
 
-/** Lists the nodes by which a step can select a process of the ledger. It is empty if the run has no ledger. */
+/** Lists the home nodes of the ledger's processes. The list is empty if the run has no ledger. */
 function listHomeNodes(schedule: Schedule): readonly string[] {
   const scenarios = [schedule, ...(schedule.chapters ?? [])];
   const usesLedger = scenarios.some(({ claims }) => 'ledger' in claims);
@@ -150,18 +160,22 @@ function listHomeNodes(schedule: Schedule): readonly string[] {
 /** Explains why the ledger cannot run on this cluster. Returns null if it can. */
 function explainUnsuitableCluster({ cluster }: GateContext): string | null {
   const hasEnoughRealNodes = cluster.backend !== 'simulated' && cluster.nodes.length >= MIN_LEDGER_NODES;
-  return hasEnoughRealNodes ? null : 'the ledger needs five real nodes';
+  return hasEnoughRealNodes
+    ? null
+    : 'the ledger needs a cluster of five nodes that run as containers or processes, not in the simulator';
 }
 
 /**
  * Starts to track the failures and the pauses between settled payments.
  *
- * @returns The function to call after each recovery. It records each site's longest pause since the first failure that
- *   followed the previous call.
+ * @returns The function to call after each recovery. It records each site's longest pause since the first failure, and
+ *   then starts a new measurement.
  */
 function startMeasuringPauses(context: GateContext, payers: Payers): () => void {
   const { history, recordMeasurement } = context;
   const pauseTracker = new PauseTracker();
+  // The listener below collects the failures in these two variables. The returned function reads and resets them.
+  // `measuredFrom` is Infinity until the first failure.
   let measuredFrom = Infinity;
   let failureDescriptions: string[] = [];
 
@@ -182,6 +196,7 @@ function startMeasuringPauses(context: GateContext, payers: Payers): () => void 
         what: `longest pause at ${site}: ${failureDescriptions.join(', ')}`,
         from: measuredFrom,
         ms: pauseTracker.computeLongestPauseMs(site, measuredFrom, history.now()),
+        // A pause has no time limit, and does not belong to a particular round of the scenario.
         budgetMs: null,
         round: 0,
       });
@@ -197,6 +212,7 @@ function describeFailure(op: Op): string | null {
     return `${op.value.name} ${op.value.state}`;
 
   if (FAULT_EVENT.is(op) && op.value.phase === 'begun') {
+    // For a partition, `isolated` lists the nodes that are cut off, which describes the fault better than `nodes`.
     const affectedNodes = op.value.spec.isolated ?? op.value.nodes;
     return [op.value.label, ...affectedNodes].join(' ');
   }

@@ -40,8 +40,10 @@ export async function waitUntilKillIsNoticed(context: GateContext, spec: FaultSp
 
   const [killedNode] = killedNodes;
   const survivors = context.members.filter(({ node }) => node.name !== killedNode);
+  // Each survivor had the other survivors and the killed node as its peers.
   const peerCountBeforeKill = survivors.length;
   const hasLostPeer = (nodeName: string): boolean => {
+    // `p2pAlive` is the number of peers that the node's latest status shows as alive on P2P.
     const livePeerCount = context.observer.findLatest(nodeName)?.p2pAlive ?? peerCountBeforeKill;
     return livePeerCount < peerCountBeforeKill;
   };
@@ -69,21 +71,22 @@ export function measureActiveFault(context: GateContext, fault: MeasuredFault): 
 }
 
 /** Records how long a killed node took to restart, or how long writes were delayed during the cut of one lung. */
-export function measureHealedFault(context: GateContext, fault: MeasuredFault, liftedAt: number): void {
+export function measureHealedFault(context: GateContext, fault: MeasuredFault, healedAt: number): void {
   const { spec } = fault;
   if (spec.kind === 'kill') {
     context.recordMeasurement({
       what: 'restarted → accepts requests',
-      from: liftedAt,
-      ms: context.history.now() - liftedAt,
+      from: healedAt,
+      ms: context.history.now() - healedAt,
       budgetMs: null,
       round: fault.id,
     });
   }
 
-  // While every pair of nodes has one lung left, a write may stay invisible only for as long as the failover takes.
+  // While every pair of nodes has one lung left, a write may stay invisible only for as long as the change to that lung
+  // takes. If both lungs are cut, there is no such limit to measure against.
   const cutsOnlyOneLung = spec.kind === 'partition' && getAffectedLungs(spec) !== 'both';
-  if (cutsOnlyOneLung) measureWriteVisibility(context, fault, liftedAt);
+  if (cutsOnlyOneLung) measureWriteVisibility(context, fault, healedAt);
 }
 
 /** Records the time until the mode change of each node that a partition has cut off from all its P2P peers. */
@@ -131,6 +134,7 @@ function measureFirstWritesOverHttp(context: GateContext, fault: MeasuredFault, 
       round: fault.id,
     });
 
+  // A fact's `seenAt` maps the name of a node to the time at which the fact became readable there.
   const factsAfterCut = context.facts.facts.filter(({ invokedAt }) => invokedAt > fault.completeAt);
   const outgoingFacts = factsAfterCut.filter((fact) => fact.node === nodeName);
   const outgoingArrivalTimes = outgoingFacts.flatMap((fact) => [...fact.seenAt.values()]);
@@ -143,9 +147,9 @@ function measureFirstWritesOverHttp(context: GateContext, fault: MeasuredFault, 
 }
 
 /** Records the longest time that a write during the fault took to become readable on another node. */
-function measureWriteVisibility(context: GateContext, fault: MeasuredFault, liftedAt: number): void {
+function measureWriteVisibility(context: GateContext, fault: MeasuredFault, healedAt: number): void {
   const factsDuringFault = context.facts.facts.filter(
-    ({ ackedAt }) => ackedAt >= fault.begunAt && ackedAt < liftedAt,
+    ({ ackedAt }) => ackedAt >= fault.begunAt && ackedAt < healedAt,
   );
   const nodeNames = context.members.map(({ node }) => node.name);
   const longestDelay = findLongestReplicationDelay(factsDuringFault, nodeNames, context.history.now());

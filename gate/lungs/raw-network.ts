@@ -2,9 +2,12 @@
  * Gives tests direct access to the network between the nodes. `startCapture` records a node's traffic, as an
  * eavesdropper would. `sendRawBytes` connects to a node's port and sends arbitrary bytes, as an intruder would.
  *
- * A lung is one of a node's two transports, P2P (libp2p) or HTTP. The method depends on where the nodes run. Each
- * container has a sidecar that runs shell scripts in the container's network. Nodes that run as processes talk to each
- * other through the test's TCP proxies. The simulator only counts bytes.
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP.
+ *
+ * How the network is accessed depends on where the nodes run:
+ * - A container has a sidecar, which is a helper container that runs shell scripts in the node's network.
+ * - Nodes that run as processes talk to each other through the test's TCP proxies.
+ * - The simulator only counts bytes.
  */
 import net from 'node:net';
 import { HTTP_PORT, P2P_PORT } from '../cluster/ports.ts';
@@ -68,6 +71,7 @@ export async function startCapture(
 
   return async () => {
     const controlBytes = Buffer.from(CONTROL_REQUEST);
+    // One byte of the response is enough to show that the request has arrived.
     const controlResponse = await sendRawBytes(cluster, nodeName, peerName, 'http', controlBytes, 1).catch(
       () => null,
     );
@@ -132,6 +136,7 @@ function sendThroughProxy(
 
   return new Promise((resolve) => {
     let response = Buffer.alloc(0);
+    // If there is no such link, the connection to port 0 fails, and the response is empty.
     const socket = net.connect(link?.proxy.port ?? 0, '127.0.0.1', () => socket.write(payload));
 
     socket.setTimeout(RESPONSE_TIMEOUT_SECONDS * 1_000, () => {
@@ -154,8 +159,9 @@ async function startTcpdump({ nodes }: ContainerCluster, nodeName: string): Prom
   const destinationFilter = peers.map((peer) => `dst host ${peer.address}`).join(' or ');
   const packetFilter = `tcp and src host ${address} and (${destinationFilter})`;
 
-  // This script starts tcpdump in the background, with the packet filter as its argument. It waits until tcpdump is
-  // listening, and prints the path of the capture file. If tcpdump does not start, the script prints the log and fails.
+  // This script starts tcpdump in the background, with the packet filter as its argument. The options make tcpdump
+  // write each packet to the file `$f` at once. The script then waits for up to 20 seconds until tcpdump is listening,
+  // and prints the path of that file. If tcpdump does not start, the script prints tcpdump's log and fails.
   const startScript = `f=$(mktemp); touch $f.log
 tcpdump -Z root -i eth0 -p --immediate-mode -U -B 32768 -w $f "$1" </dev/null >$f.log 2>&1 &
 echo $! >$f.pid
@@ -182,6 +188,7 @@ kill $(cat $1.pid); base64 -w0 $1; rm $1 $1.*`;
 function startProxyRecording({ links }: ProcessCluster, nodeName: string): StopRecording {
   const nodeLinks = links.all.filter(({ from, to }) => from === nodeName || to === nodeName);
   const recordings = nodeLinks.map(({ from, lung, proxy }) => {
+    // The dialler is the side that has opened the connection, and the target is the other side.
     const outgoingDirection = from === nodeName ? 'toTarget' : 'toDialler';
     return { lung, stop: proxy.startRecording(outgoingDirection) };
   });
@@ -195,7 +202,7 @@ function startCountingBytes(cluster: SimulatedCluster, nodeName: string): StopCa
   const hostNumber = cluster.hosts.get(nodeName)?.number;
   const sentTraffic = { p2p: { bytes: 0, streams: [] }, http: { bytes: 0, streams: [] } };
 
-  // The simulator calls `tap` for every message.
+  // The simulator calls `onMessage` for every message, and identifies each node by the number of its host.
   const { traffic } = cluster.simulation;
   traffic.onMessage = (_kind, byteCount, senderNumber, _receiverNumber, lung) => {
     if (senderNumber === hostNumber) sentTraffic[lung].bytes += byteCount;
@@ -214,6 +221,6 @@ function toLungTraffic(streams: readonly Buffer[]): LungTraffic {
 
 function getNode<T extends { readonly name: string }>(nodes: readonly T[], name: string): T {
   const node = nodes.find((candidate) => candidate.name === name);
-  if (node === undefined) throw new RangeError(`there is no ${name}`);
+  if (node === undefined) throw new RangeError(`the cluster has no node named ${name}`);
   return node;
 }

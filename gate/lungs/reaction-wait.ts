@@ -30,6 +30,7 @@ async function waitForExpectedMode(context: GateContext, member: Member): Promis
   const findExpectedMode = () => computeCurrentConnectivity(context).findExpectedMode(nodeName);
 
   const expectedMode = findExpectedMode();
+  // Null means that the active faults make the mode unpredictable.
   if (expectedMode === null) return;
 
   const isReported = (): boolean => observer.findLatest(nodeName)?.status.sync_mode === expectedMode;
@@ -47,16 +48,18 @@ async function writeAndWaitForDelivery(context: GateContext, member: Member): Pr
   const connectivity = computeCurrentConnectivity(context);
   const readers = connectivity.listExpectedReaders(nodeName);
 
-  // One lung must be enough for a value of any size, so a write that has to cross a cut gets the largest value. The
-  // label determines the value that is written (see ../keys.ts).
+  // A cut is a fault that blocks a lung between two nodes. The remaining path must carry values of any size, so a write
+  // that has to cross a cut gets the largest value. The label determines the value that is written (see ../keys.ts).
   const crossesCut = readers.some((reader) => connectivity.isCut(nodeName, reader));
   const label = context.recorder.createLabel() + (crossesCut ? MAX_SIZE_VALUE_SUFFIX : '');
 
-  // A node that reaches no other node must accept writes too, so the fault stays active until that node has responded.
+  // Without readers there is no delivery to wait for. The write is still made if the node reaches no other node,
+  // because such a node must accept writes too. The fault then stays active until the node has responded.
   const reachesNoNode = connectivity.findExpectedMode(nodeName) === 'NONE';
   const mustAcceptWriteAlone = reachesNoNode && !reachability.mayRefuseWrites(nodeName, history.now());
   if (readers.length === 0 && !mustAcceptWriteAlone) return;
 
+  // A fact is a write to a key that is written only once. The result is null if the write was not acknowledged.
   const write = await context.facts.writeFact(member, {}, label);
   if (write === null) return;
 

@@ -83,7 +83,7 @@ async function measureOnce(context: GateContext, member: Member): Promise<Traffi
   };
   // A failed capture does not fail the run, because a fault may stop the node and its capture at any time.
   const handleCaptureError = (error: unknown): null => {
-    context.reportProgress(`no capture of ${nodeName}: ${getErrorMessage(error)}`);
+    context.reportProgress(`could not capture the packets of ${nodeName}: ${getErrorMessage(error)}`);
     return null;
   };
 

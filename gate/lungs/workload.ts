@@ -39,8 +39,8 @@ import type { GateContext } from '../context.ts';
 
 const RETURN_TO_P2P_LIMIT_MS = 60_000;
 /**
- * After the last recovery, the clients continue for this long and then for two more writes. That reveals a cluster that
- * fails again soon after recovering.
+ * After the last recovery, the clients continue for this long, and then for a few more writes. That reveals a cluster
+ * that fails again soon after recovering.
  */
 const COOL_DOWN_MS = 2_000;
 
@@ -78,15 +78,16 @@ export const lungsWorkload: TargetWorkload = {
       findState: findLaneState,
     },
   ],
-  // The timeline also marks each time that an operator forces a node to use one lung, or ends that.
+  // The timeline also marks each time that an operator forces a node to use one lung, or lets it choose again.
   findMark(op) {
     if (!LATTICE_EVENTS.force.is(op)) return null;
     return op.value === null ? 'automatic again' : `${op.value} forced`;
   },
-  open: (lab, schedule) => new LungClients(getOrCreateContext(lab, schedule), schedule.claims),
+  open: (runContext, schedule) => new LungClients(getOrCreateContext(runContext, schedule), schedule.claims),
 };
 
 function isClaimed(checker: Checker, claims: RunClaims): boolean {
+  // The checker `budgets` compares the measured times with their limits, which includes the time of a recovery.
   const isNeededForRecoveryClaim = checker === budgetsChecker && 'recovery' in claims;
   return checker.name in claims || isNeededForRecoveryClaim;
 }
@@ -128,12 +129,13 @@ class LungClients implements WorkloadClients {
     const context = this.#context;
     const reactionHooks = await this.#reactionObserver.prepareForFault(injection, this.#claims);
 
-    // This wait begins before the injection, because Docker may report the exit of a killed node long after the other
-    // nodes have noticed that exit.
+    // If the fault kills a node, this promise gives the time at which the other nodes have noticed the kill. The wait
+    // begins before the injection, because Docker may confirm the kill long after the nodes have noticed it.
     const pendingNoticeTime = isAlone() ? waitUntilKillIsNoticed(context, spec) : Promise.resolve(null);
     // This prevents an unhandled rejection before `onActive` awaits the promise.
     pendingNoticeTime.catch(() => undefined);
 
+    // `onActive` sets this variable, and `onHealed` reads it later.
     let activeFault: MeasuredFault | null = null;
     return {
       onActive: async ({ begunAt, completeAt, hold: waitForFaultDuration }) => {
@@ -172,6 +174,7 @@ class LungClients implements WorkloadClients {
       );
     };
 
+    // A fact is a write of a new key that is never overwritten.
     const newWrites = await writeNewFacts(context, members);
     const [allOnP2pAt, writesReplicatedAt] = await Promise.all([
       waitUntilOrThrow(context, 'sync_mode P2P on all nodes', RETURN_TO_P2P_LIMIT_MS, () =>

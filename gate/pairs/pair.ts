@@ -2,9 +2,11 @@
  * Plans one round of a pair scenario (./scenarios.ts), in which two faults occur without a recovery between them.
  *
  * The workload is the ledger, our sample payment application. The ledger has two sites. Each site has nodes of its own,
- * and one further node is shared by both sites. Those nodes are the site's witnesses, which vote on its payments.
+ * and one further node is shared by both sites. A site's own nodes and the shared node are the site's witnesses, which
+ * vote on its payments.
  *
- * The second fault always hits one of a site's own nodes. Another node of the same site is called the neighbour.
+ * A victim is the node that a fault hits. The second victim is always one of a site's own nodes. Another node of the
+ * same site is called the neighbour.
  */
 import type { PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
@@ -33,7 +35,7 @@ export interface FaultPair {
   readonly circumstance: Circumstance;
 }
 
-/** The nodes that a round affects. A victim is the node that a fault hits. Both faults may have the same victim. */
+/** The nodes that a round affects. Both faults may have the same victim. */
 interface NodeRoles {
   readonly firstVictim: string;
   readonly secondVictim: string;
@@ -46,14 +48,20 @@ interface Timeline {
   readonly circumstanceStart: number;
   readonly firstFaultStart: number;
   readonly firstFaultEnd: number;
-  /** From this time on, the second victim is cut off from up-to-date nodes, if the circumstance requires that. */
+  /**
+   * The start of the recovery cut, which is a partition that leaves the second victim with only outdated peers. Only
+   * the circumstances `stale` and `minority` have such a cut.
+   */
   readonly recoveryCutStart: number;
   readonly secondFaultStart: number;
   readonly secondFaultEnd: number;
   readonly afterBothFaults: number;
 }
 
-/** The cluster runs for this long before the first fault, so that the neighbour or a backup misses several payments. */
+/**
+ * The circumstance lasts this long before the first fault. A node that is cut off thus misses several payments, and so
+ * does a backup that was taken to prepare a fault.
+ */
 const LEAD_TIME_MS = 2_500;
 /**
  * For how long after the faults the second victim can reach only nodes that lack its latest records, by circumstance.
@@ -103,8 +111,10 @@ function chooseRoles(
   const layout = createLedgerLayout(nodes);
   const site = pickOne(Object.keys(layout.witnesses), random);
   const [siteNodes, otherNodes] = separateSiteNodes(layout, site, nodes);
+  // A site has at least two nodes of its own, so the defaults only satisfy the type checker.
   const [secondVictim = '', neighbour = ''] = shuffle(siteNodes, random);
 
+  // The shared witness belongs to the second victim's site too, so these two must not both lose records.
   const mustSpareSharedWitness = first.losesRecords && second.losesRecords;
   const otherCandidates = mustSpareSharedWitness
     ? otherNodes.filter((node) => node !== layout.sharedWitness)
@@ -116,11 +126,14 @@ function chooseRoles(
 
 /** Places the second fault within the first fault if they can overlap, and otherwise right after the first fault. */
 function computeTimeline({ first, second }: FaultPair, { firstVictim, secondVictim }: NodeRoles): Timeline {
-  // The lab verifies that each fault is active. It cannot do so on a machine that the second fault has stopped.
+  // `stops` names what a fault kills. The lab must verify that the first fault is still active, and cannot do so if the
+  // second fault has killed that machine's processes.
   const canOverlap = first.stops === 'nothing' && second.stops !== 'cluster' && firstVictim !== secondVictim;
 
   const circumstanceStart = 2 * STEP_GAP_MS;
   const firstFaultStart = circumstanceStart + LEAD_TIME_MS;
+  // `holdMs` is a fault's minimum duration. The recovery cut and then the second fault begin halfway through the first
+  // fault, or just after its end.
   const recoveryCutStart = firstFaultStart + (canOverlap ? first.holdMs / 2 : first.holdMs + STEP_GAP_MS);
   const secondFaultStart = recoveryCutStart + STEP_GAP_MS;
   const secondFaultEnd = secondFaultStart + second.holdMs;
@@ -162,7 +175,8 @@ function planCircumstance(
     : [createCut(nodes, [secondVictim, sharedWitness])];
   const recoveryCut = createCut(nodes, isStale ? [secondVictim, neighbour] : [sharedWitness]);
 
-  // This step keeps the recovery cut active. It does not count time in which the nodes were starved of CPU time.
+  // The wait keeps the recovery cut active. `unstarvedMs` excludes any time in which the nodes got too little CPU time,
+  // so the wait is longer on a busy machine.
   const waitMs = RECOVERY_CUT_MS[circumstance];
   const waitStep = { action: 'wait', nodes: [neighbour], fields: { unstarvedMs: waitMs } };
   const waitEnd = afterBothFaults + waitMs;

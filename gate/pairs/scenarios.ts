@@ -17,9 +17,9 @@ import type { StateFault } from './state-faults.ts';
 type FaultCombination = Omit<FaultPair, 'circumstance'>;
 
 /**
- * The pace of the test clients. It is slow, because a machine with two cores must have time left to start nodes and to
- * refill their stores. At twice this load, two slow cores are never idle, requests time out, and the retries keep a
- * restarted node from catching up.
+ * The pace of the test clients (../settings.ts explains the fields). It is slow, so that a machine with two cores has
+ * time left to start nodes and to refill their stores. At twice this load, requests timed out on such a machine, and
+ * their retries kept a restarted node from catching up.
  */
 const CLIENT_PACE = {
   facts: { writeEveryMs: 3_000, readEveryMs: 500 },
@@ -28,24 +28,26 @@ const CLIENT_PACE = {
   payersSlowdown: 5,
 };
 /**
- * Multiplies the checkers' time limits. Even at the slow pace above, two slow cores have no idle time while a node
- * starts or fetches a minute's worth of records, so the normal limits would only measure the machine's speed. The
- * scenarios with one fault at a time check the normal limits.
+ * Multiplies the checkers' time limits. Even at the slow pace above, a small machine is fully busy while a node starts
+ * or catches up. The normal limits would then only measure the machine's speed. The scenarios with one fault at a time
+ * still check the normal limits.
  */
 const TIME_LIMIT_FACTOR = 3;
 const COMMON_DEFINITION = {
+  // This turns on the ledger's checker.
   claims: { ledger: true },
   settings: {
     ...LEDGER_SETTINGS,
     clients: CLIENT_PACE,
+    // The hardened set-up, with TLS and API tokens.
     setup: 'bank',
     'time-limit-factor': TIME_LIMIT_FACTOR,
   },
 } as const;
 
 /**
- * The scenario that the gate runs for every change. It shuffles the faults that the cluster supports and splits them
- * into pairs, so that each fault occurs.
+ * The scenario that every change to the code must pass. It shuffles the faults that the cluster supports and splits
+ * them into pairs, so that each fault occurs.
  */
 export const pairsSampleScenario = defineScenario({
   ...COMMON_DEFINITION,
@@ -96,8 +98,9 @@ function splitIntoPairs(faults: readonly StateFault[]): readonly FaultCombinatio
 }
 
 /**
- * Plans one round for each combination. The rounds cycle through the circumstances (such as a neighbour that is cut
- * off), so that each circumstance occurs with every seed.
+ * Plans one round for each combination. Each round has a circumstance, which is a condition of the cluster during the
+ * two faults, such as a neighbour that is cut off. The rounds cycle through the circumstances instead of picking them
+ * at random, so that the seed cannot leave one out.
  */
 function planRounds(combinations: readonly FaultCombination[], context: PlanContext): readonly PlannedStep[] {
   return combinations.flatMap((combination, i) => {

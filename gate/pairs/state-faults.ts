@@ -44,8 +44,9 @@ const BRIEF_FAULT_MS = 100;
  */
 const LASTING_FAULT_MS = 6_000;
 /**
- * Nodes reject a clock that is more than 60 s off, so there are jumps below and above that limit. Every jump exceeds
- * the 10 s deadline of the test payments.
+ * The jumps of the fault `clock`, forwards and backwards. Nodes reject a clock that is more than 60 s off, so there are
+ * jumps below and above that limit. Every jump is longer than the 10 s within which a test payment must be decided, so
+ * the jumps also test the ledger's deadlines.
  */
 const CLOCK_JUMPS_MS = [25_000, 45_000, 120_000, 3_600_000].flatMap((ms) => [ms, -ms]);
 
@@ -86,6 +87,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     holdMs: BRIEF_FAULT_MS,
     stops: 'nothing',
     losesRecords: false,
+    // An extra member joins first, so that the fault has a member to revoke.
     createPreparationSteps: () => [{ spec: { kind: 'extra-member' } }],
     createSteps: () => [{ spec: { kind: 'revocation' } }],
   },
@@ -115,7 +117,8 @@ export const STATE_FAULTS: readonly StateFault[] = [
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
-      // All ledger processes of a site share one archive, as in compose/ledger.yml, so they all get a full disk.
+      // The ledger's nodes are divided into sites, and a site's nodes are called its witnesses. All ledger processes of
+      // a site share one archive, as in compose/ledger.yml, so they all get a full disk.
       const witnessesOfEachSite = Object.values(createLedgerLayout(target.nodes).witnesses);
       const victimSiteNodes =
         witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
@@ -126,8 +129,8 @@ export const STATE_FAULTS: readonly StateFault[] = [
     },
   },
   {
-    // The victim also loses its disk. The writes that it has acknowledged survive only if other nodes have flushed
-    // them.
+    // All nodes lose power, and the victim also loses its disk. The writes that the victim has acknowledged survive
+    // only if other nodes have flushed them.
     name: 'power-loss',
     holdMs: BRIEF_FAULT_MS,
     stops: 'cluster',

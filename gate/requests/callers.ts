@@ -35,7 +35,7 @@ export function listCallers({
   apiToken,
   bank,
 }: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
-  // `bank` is set if the cluster has the hardened configuration, in which even reads need a token.
+  // `bank` holds the settings of the hardened configuration, if the cluster uses it. Even reads then need a token.
   const publicRoles = bank ? [] : ['read'];
   const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
   // The wrong token differs from the valid token only in its last eight characters.
@@ -77,6 +77,7 @@ export function listRequiredRights({
   const isStateSummary = route === 'getState' && !query.has('entries');
   if (tag !== 'Keys' || isStateSummary) return ['status'];
 
+  // Generated requests use keys under `SAMPLE_PREFIX`. Some writes instead use a key outside that prefix.
   if (method === 'GET' || method === 'HEAD') {
     const isLimitedToPrefix = path.includes(encodeURIComponent(SAMPLE_PREFIX));
     return [isLimitedToPrefix ? `read:${SAMPLE_PREFIX}` : 'read:'];
@@ -84,6 +85,7 @@ export function listRequiredRights({
 
   const writtenPrefix = body.includes(KEY_OUTSIDE_PREFIX) ? KEY_OUTSIDE_PREFIX : SAMPLE_PREFIX;
   const writeRight = `write:${writtenPrefix}` as const;
+  // The signed acknowledgements of a write also name other writes, so they need the right to read all keys.
   const requestsSignatures = query.get('signatures') === '1';
   return requestsSignatures ? [writeRight, 'read:'] : [writeRight];
 }

@@ -126,9 +126,10 @@ class RouteRequestGenerator {
     const formatPathWithValue = (value: unknown): string =>
       this.#formatPathWith({ ...otherValues, [name]: value });
 
-    // `wait` delays the response while the ETag matches the node's state. This ETag never matches, so there is no
-    // delay.
+    // `wait` delays the response for as long as the ETag in `If-None-Match` matches the node's state. An ETag of zeros
+    // never matches, so there is no delay.
     const headers = name === 'wait' ? { 'if-none-match': `"${'0'.repeat(64)}"` } : {};
+    // A variant is a valid or invalid value that is derived from the schema.
     for (const [description, value, isValid] of generateVariants(schema, name)) {
       // A URL can carry only strings, so variants of other types do not apply.
       if (typeof value !== 'string') continue;
@@ -215,9 +216,10 @@ function formatPath(template: string, values: ParameterValues): string {
   return queryParts.length === 0 ? path : `${path}?${queryParts.join('&')}`;
 }
 
-/** Percent-encodes a value. A string with a lone surrogate is deliberately encoded as invalid UTF-8. */
+/** Percent-encodes a value. A lone surrogate (half of a UTF-16 pair) is deliberately encoded as invalid UTF-8. */
 function encodeUrlValue(value: unknown): string {
   // `encodeURIComponent` throws on a lone surrogate, so `toWellFormed` first turns it into the replacement character.
+  // After the encoding, the bytes of that character are swapped for those of a surrogate.
   const encoded = encodeURIComponent(String(value).toWellFormed());
   const replacementCharacter = '%EF%BF%BD';
   const loneSurrogate = '%ED%A0%80';

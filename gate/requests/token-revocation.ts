@@ -27,11 +27,14 @@ interface EventStream {
 /** Creates a token, opens streams with it, and revokes it. A checker evaluates the recorded results afterwards. */
 export async function testTokenRevocation(context: GateContext, member: Member): Promise<void> {
   const { cluster, history } = context;
+  // A probe is one observation, with the `wanted` values and the `found` value. The checker `read-access` compares
+  // them.
   const recordProbe = createProbeRecorder(context, member, 'read-access');
   const runTokenCommand = (...args: string[]): Promise<string> =>
     (cluster as ManagedCluster).runAdminCommand('token', ...args);
 
   const tokenName = `revoked-${Math.round(history.now())}`;
+  // The new token gets the roles `read` and `operate`.
   const commandOutput = await runTokenCommand('add', tokenName, 'read', 'operate');
   const token = /aethel_\w+_[\w-]+/.exec(commandOutput)?.[0] ?? '';
   const headers = { authorization: `Bearer ${token}` };
@@ -40,7 +43,8 @@ export async function testTokenRevocation(context: GateContext, member: Member):
     const response = await sendProbeRequest(context, member, STATUS_PATH, { headers });
     return response.status;
   };
-  // The node needs a moment to notice that a token was added or revoked.
+  // The node needs a moment to notice that a token was added or revoked. A timeout is no error here, because the status
+  // is recorded in any case.
   const waitForHttpStatus = async (description: string, expectedStatus: string): Promise<void> => {
     await tryWaitUntil(context, async () => (await fetchHttpStatus()) === expectedStatus);
     const actualStatus = await fetchHttpStatus();

@@ -34,7 +34,9 @@ type JsonWithRawText = JSON & { rawJSON(text: string): object };
 /** The prefix of the keys in generated requests. The sender replaces the zeros with the six digits of a unique id. */
 export const SAMPLE_PREFIX = `${REQUEST_KEY_PREFIX}000000/`;
 export const SAMPLE_KEY = `${SAMPLE_PREFIX}key`;
-/** A key outside of the prefix above. A token that is limited to a prefix may not access this key. */
+/**
+ * A key that does not begin with `REQUEST_KEY_PREFIX`. A token that is limited to that prefix may not access this key.
+ */
 export const KEY_OUTSIDE_PREFIX = `${REQUEST_KEY_PREFIX.slice(0, -1)}-foreign`;
 
 /**
@@ -140,6 +142,7 @@ function* generateUnionVariants(alternatives: readonly JsonSchema[], fieldName: 
     if (alternative.type === 'null') continue;
 
     for (const [description, value, isValid] of generateVariants(alternative, fieldName)) {
+      // The description calls the second alternative "form 2", and so on.
       const fullDescription = i === 0 ? description : `(form ${i + 1}) ${description}`;
       yield [fullDescription, value, isValid];
     }
@@ -163,27 +166,33 @@ function* generateObjectVariants(
 
   // The remaining variants violate rules for writes that the documentation states, but the schema does not.
   if ('ttl_ms' in properties) {
+    // Each of the two fields is valid alone, but a write may not have both.
     yield ['has ttl_ms and expires_at', { ...sample, ttl_ms: 60_000, expires_at: 2 ** 47 }, false];
   }
   if ('key' in properties) {
+    // The prefix `\0aethel/` is reserved for the cluster's own records.
     const forbiddenKeys = ['.', '..', `\0aethel/${SAMPLE_KEY}`];
     for (const key of forbiddenKeys)
       yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
   }
 }
 
-/** The API's arrays of objects are batches of writes, in which each item needs a different key. */
+/**
+ * Generates the variants of an array. In this API, an array of objects is a batch of writes, in which each item needs a
+ * different key.
+ */
 function* generateArrayVariants(
   { minItems, maxItems }: JsonSchema,
   itemSchema: JsonSchema,
 ): Generator<Variant> {
-  // The last alternative for an item of a batch is a delete. The keys do not exist, so long batches write nothing.
+  // An item of a batch is a write or a delete, and the delete is the last alternative in the schema. The long arrays
+  // delete keys that do not exist, so they do not fill the store.
   const deleteSchema = itemSchema.anyOf?.at(-1) ?? itemSchema;
   const createArray = (length: number): unknown[] =>
     Array.from({ length }, (_, i) => createItem(deleteSchema, `${SAMPLE_PREFIX}${i}`));
   yield* createBoundaryVariants(minItems, maxItems, 'has length', createArray);
 
-  // Each variant of an item comes second in its array, after a valid item.
+  // Each variant of an item comes second in its array, after a valid item. `[1]` in a description is that index.
   const validItem = createItem(itemSchema, `${SAMPLE_PREFIX}first`);
   for (const [description, value, isValid] of generateVariants(itemSchema, '')) {
     yield [`[1] ${description}`, [validItem, value], isValid];
@@ -213,6 +222,7 @@ function* generateStringVariants(schema: JsonSchema, fieldName: string): Generat
   );
   yield* lengthVariants.filter(([_description, _value, isValid]) => !isValid);
 
+  // These three texts become invalid variants, except for those that the schema's pattern or enum allows.
   const enumPattern = schema.enum === undefined ? undefined : `^(${schema.enum.join('|')})$`;
   const validPattern = pattern ?? enumPattern;
   if (validPattern === undefined) return;
@@ -250,7 +260,8 @@ function createBoundaryVariants(
 ): readonly Variant[] {
   const createVariantsAtLimit = (limit: number, outwardStep: number): readonly Variant[] =>
     [limit, limit + outwardStep].map((number) => {
-      // Adding 1 does not change a very large limit, and the number then remains valid.
+      // This is not simply false for the second number. Adding 1 does not change a very large limit, so that number may
+      // still equal the limit.
       const isValid = number === limit;
       return [`${descriptionPrefix} ${number}`, createValue(number), isValid];
     });

@@ -25,7 +25,10 @@ const REQUESTS_PER_BURST = 6;
 /** How often and for how long the workload tries to send the remaining requests at the end of a run. */
 const FINAL_SEND_TIMING = { everyMs: 100, budgetMs: 30_000 };
 
-/** The ids P6, P7 and P10 name the guarantees that the checkers test (see ../promises.ts). */
+/**
+ * These checkers evaluate probes. A probe is a test request, which is recorded with its expected and its actual result.
+ * The ids P6, P7 and P10 name the guarantees that the checkers test (see ../promises.ts).
+ */
 export const REQUEST_CHECKERS: readonly Checker[] = [
   createProbeChecker('bad-input', 'an invalid request gets a 4xx error response and changes nothing', 'P7'),
   createProbeChecker(
@@ -50,6 +53,7 @@ export const requestsWorkload: TargetWorkload = {
 
 function createClients(context: GateContext): WorkloadClients {
   const { cluster, members, history, random, recorder, time, signal } = context;
+  // The pass holds all requests that the run must send, and tracks which of them are still pending.
   const requestPass = new RequestPass(listCallers(cluster), random);
   const loops = new LoopGroup(time);
 
@@ -69,6 +73,7 @@ function createClients(context: GateContext): WorkloadClients {
 
   return {
     async start() {
+      // The second argument is the delay before the first burst.
       loops.startLoop(BURST_INTERVAL_MS, 0, () => sendRequests(pickOne(members, random), REQUESTS_PER_BURST));
     },
     stop: () => loops.stop(),
@@ -98,9 +103,11 @@ function omitPromisesIfReadsArePublic(checker: Checker): Checker {
           checkerState.add(op);
           if (!LATTICE_EVENTS.probe.is(op) || op.value.check !== checker.name) return;
 
-          // Backups do not count, because they are restricted to operators even if reads are public.
-          const isBackup = op.value.what.includes('/backup');
-          const expectsDenial = op.value.wanted.includes(DENIED_OUTCOME);
+          // A read that is expected to be denied shows that reads are restricted. Backups do not count, because they
+          // are restricted to operators even if reads are public.
+          const { what: requestDescription, wanted: expectedResults } = op.value;
+          const isBackup = requestDescription.includes('/backup');
+          const expectsDenial = expectedResults.includes(DENIED_OUTCOME);
           if (expectsDenial && !isBackup) areReadsRestricted = true;
         },
         evaluate() {

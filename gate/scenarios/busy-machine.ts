@@ -3,6 +3,7 @@ import { defineScenario } from 'aethel-chaos/plugin';
 
 /** The number of CPU-bound processes ("hogs") in the whole cluster, however many nodes it has. */
 const TOTAL_HOG_COUNT = 40;
+/** The highest number that the fault `cpu-hog` accepts. */
 const MAX_HOGS_PER_NODE = 16;
 
 export const busyMachineScenario = defineScenario({
@@ -12,6 +13,7 @@ export const busyMachineScenario = defineScenario({
   claims: { recovery: 30_000 },
   planSteps({ nodes }) {
     const hogsPerNode = Math.min(MAX_HOGS_PER_NODE, Math.ceil(TOTAL_HOG_COUNT / nodes.length));
+    // The only step injects the fault after 500 ms, and heals it a minute later.
     return [{ at: 500, holdMs: 60_000, spec: { kind: 'cpu-hog', nodes: [...nodes], hogs: hogsPerNode } }];
   },
 });

@@ -17,7 +17,10 @@ import { toPortSelection } from '../cluster/lungs.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import { createLedgerLayout, MIN_LEDGER_NODES, separateSiteNodes } from '../ledger/layout.ts';
 
-/** A step with a duration, which has not been assigned to a round or a start time yet. */
+/**
+ * A step with a duration (`holdMs`), which has not been assigned to a round or a start time yet. A round is a group of
+ * steps after which the cluster must recover.
+ */
 type Failure = StepBody & Pick<PlannedStep, 'holdMs'>;
 
 /**
@@ -53,6 +56,7 @@ export const ledgerSampleScenario = defineScenario({
     'clients overspend and reuse payment ids during a sample of ' +
     'single failures: both sites keep settling payments',
   claims: { ledger: true },
+  // 'bank' is the hardened set-up (../cluster/bank.ts).
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   planSteps(context) {
     const categories = Object.values(createFailuresByCategory(context));
@@ -74,6 +78,7 @@ export const ledgerRandomScenario = defineScenario({
 export function createCut(nodes: readonly string[], isolatedNodes: readonly string[]): StepBody {
   const otherNodes = nodes.filter((node) => !isolatedNodes.includes(node));
   const dropRules = splitNodes(nodes, [isolatedNodes, otherNodes]);
+  // `grudges` is the stored name of the drop rules, by which one node drops the packets of another.
   return { spec: { kind: 'partition', grudges: dropRules, isolated: isolatedNodes, how: 'drop' } };
 }
 
@@ -99,6 +104,8 @@ function planRandomRounds(context: PlanContext): readonly PlannedStep[] {
     const { processFailure, siteFailure } = pickLedgerFailures(context, failures);
     if (i % 2 === 1) return roundSteps;
 
+    // The added failures take their timing from the round's first step. No round is empty, so the fallback only
+    // satisfies the type checker.
     const { round, at: startMs, holdMs } = roundSteps[0] ?? { round: undefined, at: 0, holdMs: 0 };
     const nodeSteps = i % 4 === 0 ? [{ ...siteFailure, round, at: startMs }] : roundSteps;
     const processStep = { ...processFailure, round, at: startMs + 500, holdMs: Math.round(holdMs / 2) };
@@ -168,6 +175,7 @@ function createIsolation(
   lung: 'p2p' | 'http' | 'both',
 ): Failure {
   const connectedNodes = nodes.filter((node) => !isolatedNodes.includes(node));
+  // The connected nodes form the only group, and `splitNodes` isolates every node that is in no group.
   const dropRules = splitNodes(nodes, [connectedNodes]);
   return toFailure({
     spec: {

@@ -7,6 +7,8 @@ import type { Scenario } from 'aethel-chaos/plugin';
 
 const FIRST_UPGRADE_AT_MS = 2_000;
 const UPGRADE_INTERVAL_MS = 6_000;
+/** How long each upgrade counts as an active fault. The node keeps the new image afterwards. */
+const UPGRADE_HOLD_MS = 500;
 
 /**
  * Creates the scenario.
@@ -32,10 +34,11 @@ export function createRollingUpgradeScenario(oldImage: string | null): Scenario 
       return nodes.map((node, i) => ({
         spec: { kind: 'upgrade', nodes: [node], from: oldImage },
         at: FIRST_UPGRADE_AT_MS + i * UPGRADE_INTERVAL_MS,
-        holdMs: 500,
+        holdMs: UPGRADE_HOLD_MS,
       }));
     },
   });
+  // The lab calls `applyVariables` with the user's `--var` options, and uses the scenario that it returns.
   return { ...scenario, applyVariables: createScenarioFromVariables };
 }
 

@@ -11,7 +11,7 @@
  */
 import { waitForAll } from '../util/errors.ts';
 import { OperationGenerator } from './generator.ts';
-import { Abandoned, ScriptSession } from './session.ts';
+import { ScriptAbandonedError, ScriptSession } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
 import type { Script } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
@@ -145,7 +145,7 @@ export class StoreClients {
       await script(new ScriptSession(this.#dependencies, { prefix, isWarmUp, signal }));
       return true;
     } catch (error) {
-      if (error instanceof Abandoned) return false;
+      if (error instanceof ScriptAbandonedError) return false;
       throw error;
     }
   }

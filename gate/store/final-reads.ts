@@ -22,11 +22,16 @@ import type { FinalEntry } from '../observations.ts';
 
 /** The number of entries on a page, both in a node's listing and in the history. */
 const ENTRIES_PER_PAGE = 1_000;
-/** The time limit is longer than the time by which the checkers (./model/key.ts) allow an expiry to be late. */
+/**
+ * The checkers (./model/key.ts) tolerate a value that expires somewhat late. This time limit exceeds their tolerance.
+ */
 const EXPIRY_POLL_TIMING = { everyMs: 400, budgetMs: 15_000 };
 /** A value with at least this time-to-live is meant to outlive the run. */
 const MIN_LONG_TTL_MS = 60_000;
-/** A read is repeated if the root changes meanwhile. That happens every ten seconds, when a node purges tombstones. */
+/**
+ * A read is repeated if the root changes meanwhile. Even without writes, the root can change every ten seconds, when
+ * the node purges old tombstones.
+ */
 const MAX_READ_ATTEMPTS = 5;
 
 /** The results of a node's listings and of its other summaries of the state. */
@@ -52,7 +57,8 @@ export async function waitForShortLivedValuesToExpire({
 }: ClientDependencies): Promise<void> {
   const [member] = members;
 
-  // This uses a backup because a listing would miss the values that have lost a conflict.
+  // The check returns null to make `poll` try again. It reads a backup, because a listing would miss the values that
+  // have lost a conflict.
   const checkExpiry = async (): Promise<true | null> => {
     const backup = await member?.client.fetchBackup();
     const records = backup?.records ?? [];
@@ -87,6 +93,7 @@ export async function recordFinalState(
     history.add(LATTICE_EVENTS.entries.createOp(entries, node.name));
   }
 
+  // `root` and `size` (the number of keys) come from the backup. The checkers compare them with `told` and `counts`.
   const summary = {
     root: backup.root,
     size: backup.size,
@@ -110,7 +117,8 @@ function hasShortTtl({ expiresAt = Infinity, stamp: timestamp }: SignedRecord): 
 
 /**
  * Fetches a backup and a listing that show the same state, if possible. Taking a backup changes the state, because the
- * node stores a log entry about it. The backup therefore matches either the listing before it or the listing after it.
+ * node stores a log entry about it. The backup may or may not include that entry, so it is compared first with the
+ * listing before it, and then with a new listing.
  */
 async function fetchState(client: NodeClient) {
   let listing = await fetchListing(client);

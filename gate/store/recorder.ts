@@ -103,7 +103,8 @@ export class CallRecorder {
     const invokedAt = this.#history.now();
     const input = { key, value: label, ...toHistoryFields(options) };
 
-    // The history does not need the version, so the version is not part of the call's recorded output.
+    // The caller needs the version, but the history does not. Whatever the callback returns is recorded, so the
+    // callback passes the version out through this variable.
     let version = '';
     const result = await this.recordCall(member, STORE_CALLS.write, input, async ({ store }) => {
       const response = await store.put(key, createValueFromLabel(label), toClientOptions(options));
@@ -254,6 +255,7 @@ export function toReadResult(entry: FoundEntry | null): ReadResult {
   return { values, conflict: entry.conflict, expires: entry.expires_at !== undefined };
 }
 
+/** Decides whether a failed call may have had an effect. The status is 0 if there was no usable response. */
 function classifyError(error: LatticeError | NodeUnreachableError): {
   outcome: UnsuccessfulOutcome;
   status: number;
@@ -267,6 +269,7 @@ function classifyError(error: LatticeError | NodeUnreachableError): {
   return { outcome: mayHaveTakenEffect ? 'info' : 'fail', status: error.status };
 }
 
+/** Converts the options to the fields that the history records. `expects` is the label of the expected value. */
 function toHistoryFields({ expectedWrite, ...otherOptions }: WriteOptions) {
   const conditionField = expectedWrite === undefined ? {} : { expects: expectedWrite?.label ?? null };
   return { ...otherOptions, ...conditionField };
@@ -283,6 +286,10 @@ function toConditionOption(expectedWrite: AcknowledgedPut | null | undefined): P
   return { ifMatch: expectedWrite.version };
 }
 
+/**
+ * Returns whether any attempt has failed (`retried`). If several attempts got a 5xx response, `refused` holds the times
+ * of the first and the last of those responses.
+ */
 function summarizeFailedAttempts(failedAttempts: readonly FailedAttempt[]): RetryInfo {
   if (failedAttempts.length === 0) return {};
 

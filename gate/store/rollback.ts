@@ -1,11 +1,13 @@
 /**
  * Implements a scenario action that tests a rollback, in which an operator takes a backup and later restores the whole
  * cluster to that backup. The action uses the real `aethel` command line. It tests part of the guarantee that stored
- * data stays (P9 in docs/DESIGN.md).
+ * data is not lost (P9 in docs/DESIGN.md).
  *
  * A key can be absent, or have a value with or without an expiry time. For every pair of such states, one test key has
- * the first state at the time of the backup and the second state at the time of the restore. The other test clients are
- * paused meanwhile, so their checkers notice if the rollback changes one of their keys.
+ * the first state at the time of the backup and the second state at the time of the restore.
+ *
+ * The other test clients are paused from the backup until the restore. The rollback must therefore leave their keys
+ * unchanged, and their checkers notice if it does not.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -45,7 +47,7 @@ const CA_FILE_NAME = 'ca.pem';
 const BACKUP_FILE_NAME = 'backup.aethel';
 const MAX_ERROR_LENGTH = 300;
 
-/** Runs the test. The writes and the commands go to the node of `member`. */
+/** Runs the test while the other test clients are paused. The writes and the commands go to the node of `member`. */
 export function testRollback(context: GateContext, member: Member): Promise<void> {
   const directory = mkdtempSync(path.join(tmpdir(), 'aethel-rollback-'));
   const rollback = backUpAndRollBack(context, member, directory);
@@ -61,7 +63,8 @@ async function backUpAndRollBack(context: GateContext, member: Member, directory
     KEY_STATES.map((newState, j): Transition => ({ key: `${prefix}${i}${j}`, oldState, newState })),
   );
 
-  // `bank` is set if the cluster has the hardened configuration, whose TLS certificate the command line must trust.
+  // `cluster.bank` holds the credentials of a cluster that uses TLS. The command line must trust its certificate
+  // authority.
   writeFileSync(path.join(directory, CA_FILE_NAME), cluster.bank?.caCertificate ?? '');
   await waitForShortLivedValuesToExpire(context);
 
@@ -78,6 +81,7 @@ async function backUpAndRollBack(context: GateContext, member: Member, directory
   await writeEntries(context, member, 'the HTTP status of the batch write after the backup', newEntries);
   await runCommand(context, member, directory, ['restore', BACKUP_FILE_NAME, '--cluster', '--delete-others']);
 
+  // A root is the hash of a node's whole state, so equal roots mean that the restore has reached every node.
   await waitForEqualRoots(context);
   for (const reader of members) await recordRestoredStates(context, reader, prefix, transitions);
 }
@@ -92,7 +96,8 @@ async function writeEntries(
   const request = { method: 'POST', body: JSON.stringify({ entries }) };
   const { status } = await sendProbeRequest(context, member, '/api/lattice/state', request);
 
-  // The write is only a preparation. If such a "control" fails, the test is inconclusive instead of failed.
+  // A probe records the acceptable values (`wanted`) and the actual value (`found`) for the checker. `isControl` marks
+  // this write as a mere preparation. If it fails, the test is inconclusive instead of failed.
   const recordProbe = createProbeRecorder(context, member, CHECKER_NAME);
   recordProbe({ what: description, wanted: ['200'], found: status, isControl: true });
 

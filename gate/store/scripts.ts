@@ -6,10 +6,10 @@
  * of every execution. Scripts do not check their responses. The checkers in ./model/ evaluate the recorded calls.
  */
 import { LONG_TTL_MS } from './generator.ts';
-import { Abandoned } from './session.ts';
+import { ScriptAbandonedError } from './session.ts';
 import type { ScriptSession } from './session.ts';
 
-/** A script throws `Abandoned` if it could not create the situation that its checker needs. */
+/** A script throws `ScriptAbandonedError` if it could not create the situation that its checker needs. */
 export type Script = (session: ScriptSession) => Promise<void>;
 
 const SHORT_TTL_MS = 1_000;
@@ -38,7 +38,7 @@ async function exerciseKeyLifecycle(session: ScriptSession): Promise<void> {
   await session.pause();
 
   const deleteResult = await session.delete(mainMember, key, { w: 'all' });
-  if (deleteResult === 'fail') throw new Abandoned();
+  if (deleteResult === 'fail') throw new ScriptAbandonedError();
   await session.prove(otherMember, key);
 }
 
@@ -59,7 +59,7 @@ async function exerciseBatches(session: ScriptSession): Promise<void> {
 
   await session.list(mainMember, { prefix, end: session.toKey('d') }, keys);
   await session.get(mainMember, session.toKey('d'));
-  if (validBatchResult === 'fail') throw new Abandoned();
+  if (validBatchResult === 'fail') throw new ScriptAbandonedError();
 }
 
 /** Writes a value that outlives the run, a value that is replaced before it expires, and a value that expires. */
@@ -96,7 +96,7 @@ async function provokeConflicts(session: ScriptSession): Promise<void> {
   await session.prove(mainMember, newKey);
 
   const acceptedCount = createResults.filter((result) => result !== 'fail').length;
-  if (acceptedCount < 2) throw new Abandoned();
+  if (acceptedCount < 2) throw new ScriptAbandonedError();
 }
 
 /** Lists keys by prefix, by range and in reverse, and deletes keys by prefix. */
@@ -107,7 +107,7 @@ async function exerciseListings(session: ScriptSession): Promise<void> {
   // of their order in UTF-16.
   const keys = ['a', 'b', 'b/1', 'b/2', 'c d', '\uFFFD', '😀'].map((name) => session.toKey(name));
   const batchResult = await session.batch(mainMember, keys);
-  if (batchResult === 'fail') throw new Abandoned();
+  if (batchResult === 'fail') throw new ScriptAbandonedError();
 
   await session.list(mainMember, { prefix }, keys);
   await session.pause();

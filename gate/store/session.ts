@@ -13,7 +13,7 @@ import type { BatchOptions, UnsuccessfulOutcome, WriteOptions, AcknowledgedPut }
 import type { ClientDependencies } from '../loops.ts';
 
 /** This error ends a session early. The checkers still evaluate the calls that the session has made. */
-export class Abandoned extends Error {}
+export class ScriptAbandonedError extends Error {}
 
 export interface ScriptSessionOptions {
   /** The prefix of the session's keys, which ends with a slash. */
@@ -42,7 +42,7 @@ export class ScriptSession {
   /** A second member. It is the same as the first member if only one node is running. */
   readonly otherMember: Member;
 
-  /** @throws Abandoned if no node is running. */
+  /** @throws ScriptAbandonedError if no node is running. */
   constructor(dependencies: ClientDependencies, options: ScriptSessionOptions) {
     this.dependencies = dependencies;
     this.isWarmUp = options.isWarmUp;
@@ -53,7 +53,7 @@ export class ScriptSession {
     this.members = shuffle(runningMembers, dependencies.random).slice(0, MAX_SESSION_MEMBERS);
 
     const [firstMember, secondMember] = this.members;
-    if (firstMember === undefined) throw new Abandoned();
+    if (firstMember === undefined) throw new ScriptAbandonedError();
     this.mainMember = firstMember;
     this.otherMember = secondMember ?? firstMember;
   }
@@ -66,7 +66,7 @@ export class ScriptSession {
   /** Writes a value, and abandons the session if the write fails. */
   async put(member: Member, key: string, options?: WriteOptions): Promise<AcknowledgedPut> {
     const result = await this.tryPut(member, key, options);
-    if (result === 'fail') throw new Abandoned();
+    if (result === 'fail') throw new ScriptAbandonedError();
     return result;
   }
 
@@ -124,19 +124,19 @@ export class ScriptSession {
     return waitForAll(operations);
   }
 
-  /** @throws Abandoned if the test clients are stopping. */
+  /** @throws ScriptAbandonedError if the test clients are stopping. */
   async waitUntilRunning({ node }: Member): Promise<void> {
     while (node.state !== 'running' && !this.signal.aborted) {
       await this.dependencies.time.wait(NODE_STATE_POLL_INTERVAL_MS, this.signal);
     }
-    if (this.signal.aborted) throw new Abandoned();
+    if (this.signal.aborted) throw new ScriptAbandonedError();
   }
 
   /** Performs a write, and abandons the session if the write's outcome is unknown (`info`). */
   async #write<T>(member: Member, performWrite: () => Promise<T | UnsuccessfulOutcome>): Promise<T | 'fail'> {
     await this.waitUntilRunning(member);
     const result = await performWrite();
-    if (result === 'info') throw new Abandoned();
+    if (result === 'info') throw new ScriptAbandonedError();
     return result;
   }
 
@@ -144,7 +144,7 @@ export class ScriptSession {
   async #read<T>(member: Member, performRead: () => Promise<T | UnsuccessfulOutcome>): Promise<T> {
     await this.waitUntilRunning(member);
     const result = await performRead();
-    if (result === 'info' || result === 'fail') throw new Abandoned();
+    if (result === 'info' || result === 'fail') throw new ScriptAbandonedError();
     return result;
   }
 }

@@ -37,7 +37,10 @@ export const LAG_THRESHOLDS_MS = [250, 1_000] as const;
 const OVERDUE_AGE_MS = 2_000;
 /** The delay between two polls for a missing fact is this fraction of the fact's age. */
 const BACKOFF_FRACTION_OF_AGE = 0.1;
-/** This is a twentieth of the time limit for a recovery, so the delay adds little error to measured recovery times. */
+/**
+ * The longest delay between two polls. It is a twentieth of the time limit for a recovery, so it adds little error to
+ * measured recovery times.
+ */
 const MAX_BACKOFF_MS = 300;
 /** If fewer facts are missing, they are read one by one, because a listing costs a node as much as several reads. */
 const MIN_FACTS_FOR_LISTING = 12;
@@ -51,7 +54,10 @@ export class UniqueFacts {
   readonly #stateLossTimeByNode = new Map<string, number>();
   /** The lag threshold that was last recorded for each reader. */
   readonly #recordedLagMsByReader = new Map<string, number>();
-  /** For each pair of reader and writer, a function that returns the oldest fact that the reader must still receive. */
+  /**
+   * For each pair of reader and writer, a function that returns the oldest fact that the reader must still receive. The
+   * function reads the current position of the pair's loop in `#pollForFacts`.
+   */
   readonly #oldestMissingFactGetters = new Map<string, () => Fact | undefined>();
   #writeCount = 0;
   #isPolling = false;
@@ -82,6 +88,7 @@ export class UniqueFacts {
   /** Starts writing and polling. This method may be called again after `stopWriting`. */
   start(): void {
     const { members, pacer } = this.#dependencies;
+    // The pacer sets how often the clients act, and may change that during a run.
     const getIntervalMs = pacer.createIntervalGetter((pace) => pace.facts.writeEveryMs);
     this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.writeFact(member));
     this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.#rereadLatestFact(member));
@@ -121,6 +128,7 @@ export class UniqueFacts {
     const key = `${formatWriterPrefix(writerName)}${String(this.#writeCount).padStart(8, '0')}`;
 
     const result = await this.#dependencies.recorder.put(member, key, options, label);
+    // `info` means that the outcome of the write is unknown.
     if (result === 'fail' || result === 'info') return null;
 
     const fact: TrackedFact = {
@@ -144,6 +152,7 @@ export class UniqueFacts {
     });
   }
 
+  /** Returns whether the reader has this fact, and lacks no earlier fact of the same writer. */
   #hasSeenUpTo(readerName: string, fact: Fact): boolean {
     return (
       fact.seenAt.has(readerName) && this.#getOldestMissingAckTime(readerName, fact.node) >= fact.ackedAt
@@ -207,6 +216,7 @@ export class UniqueFacts {
   #recordLag(readerName: string): void {
     const { history, members } = this.#dependencies;
     const ackTimes = members.map(({ node }) => this.#getOldestMissingAckTime(readerName, node.name));
+    // If the reader lacks no fact, the lag is -Infinity, which exceeds no threshold. That is recorded as 0.
     const lagMs = history.now() - Math.min(...ackTimes);
     const exceededThresholdMs = LAG_THRESHOLDS_MS.findLast((thresholdMs) => lagMs > thresholdMs) ?? 0;
 
@@ -296,6 +306,7 @@ async function findArrivedFacts<F extends Fact>(
     if (!hasNewest) return [];
   }
 
+  // The listing begins after the oldest fact, so `hasOldest` decides about that fact.
   const keysAfterOldest = await client.listKeys(formatWriterPrefix(oldest.node), oldest.key).catch(() => []);
   const listedKeys = new Set(keysAfterOldest);
   return missingFacts.filter((fact) => (fact === oldest ? hasOldest : listedKeys.has(fact.key)));

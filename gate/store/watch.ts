@@ -19,7 +19,7 @@ import type { Member } from '../member.ts';
 import { STORE_CALLS } from './calls.ts';
 import { ignoreFailedRequest } from './final-reads.ts';
 import type { OperationGenerator } from './generator.ts';
-import { Abandoned } from './session.ts';
+import { ScriptAbandonedError } from './session.ts';
 import type { ScriptSession } from './session.ts';
 
 /** The prefix of the keys that this client writes itself. */
@@ -30,7 +30,8 @@ const FINAL_STATE_POLL_TIMING = { ...MARKER_POLL_TIMING, everyMs: 100 };
 /** The probability that a round uses the same node as the round before. Only then can it resume without a snapshot. */
 const SAME_NODE_PROBABILITY = 0.6;
 /**
- * The limit for both the events and the keys of a round. Together they must fit into a list of 1,000 in the history.
+ * The limit for the events of a round, and also for the keys whose values it records. The history stores both in one
+ * list, which may have 1,000 entries.
  */
 const MAX_EVENTS = 500;
 
@@ -70,8 +71,10 @@ export class WatchClient {
   /**
    * Runs one round, and records it in the history.
    *
-   * @throws Abandoned if the round could not be completed. During the warm-up, this error is also thrown if the stream
-   *   started with a snapshot, so that the warm-up continues until a stream has been resumed.
+   * @param session Makes and records the round's reads and writes.
+   * @throws ScriptAbandonedError if the round could not be completed. During the warm-up before the first fault, this
+   *   error is also thrown if the stream started with a snapshot, so that the warm-up continues until a stream has been
+   *   resumed.
    */
   async runRound(session: ScriptSession): Promise<void> {
     const { history, random } = this.#dependencies;
@@ -83,7 +86,7 @@ export class WatchClient {
     // The client is disconnected during this pause, and misses changes. The pause grows by a millisecond for each key,
     // because the snapshots of a large copy are expensive and should be rarer.
     await session.pause(1_000 * random() + this.#copy.size);
-    // The warm-up skips pauses, so it makes a change that the client misses.
+    // The warm-up skips pauses, so there would be no change to miss. The client therefore makes one itself.
     if (session.isWarmUp) await session.put(member, session.toKey('missed'));
 
     const oldMarkers = this.#existingMarkers.splice(0);
@@ -100,7 +103,8 @@ export class WatchClient {
     const openedAt = this.#dependencies.history.now();
     if (member === null) return;
 
-    // This text goes into the failure message if no listing succeeds.
+    // `compareWithNode` stores a key that still differs here. The initial text goes into the failure message if no
+    // listing succeeds.
     let differingKey: string | undefined = 'any key';
     const compareWithNode = async (): Promise<true | null> => {
       const nodeState = new Map<string, string>();
@@ -143,8 +147,9 @@ export class WatchClient {
     const hasMarkerArrived = (): boolean => this.#hasCompleteSnapshot() && this.#copy.has(marker);
     const isInterrupted = (): boolean => session.signal.aborted || member.node.state === 'stopped';
     await poll(async () => (hasMarkerArrived() || isInterrupted() ? true : null), MARKER_POLL_TIMING);
-    if (!hasMarkerArrived() && isInterrupted()) throw new Abandoned();
+    if (!hasMarkerArrived() && isInterrupted()) throw new ScriptAbandonedError();
 
+    // A new snapshot would have moved `#eventsCompleteSince` to a time after the client connected.
     const isResumed = this.#eventsCompleteSince <= openedAt;
     if (hasMarkerArrived()) {
       const summary = { openedAt, markerInvokedAt: markerWrite.invokedAt, isResumed };
@@ -152,7 +157,7 @@ export class WatchClient {
     } else {
       this.#recordFailure(member, openedAt, `did not deliver the write of the key ${marker} in time`);
     }
-    if (session.isWarmUp && !isResumed) throw new Abandoned();
+    if (session.isWarmUp && !isResumed) throw new ScriptAbandonedError();
   }
 
   /** Receives changes from the member's node for as long as `action` runs. */
@@ -192,6 +197,7 @@ export class WatchClient {
     if (change.type === 'delete') this.#copy.delete(change.key);
     if ('key' in change) this.#events.push([change.key, this.#copy.get(change.key) ?? null]);
 
+    // The list of events restarts at the end of a snapshot, and whenever it has become too long for the history.
     const hasTooManyEvents = this.#hasCompleteSnapshot() && this.#events.length > MAX_EVENTS;
     if (change.type === 'live' || hasTooManyEvents) {
       this.#events = [];
@@ -218,6 +224,8 @@ export class WatchClient {
     const currentValues = keys.map((key) => [key, this.#copy.get(key) ?? null]);
     const events = [...receivedEvents, ...currentValues];
 
+    // `f` is the name of the call in the history. The call is recorded as if it had begun with the marker's write,
+    // because the copy must include everything up to that moment.
     const invocation = { f: STORE_CALLS.watch.f, value: { keys, openedAt }, node: node.name };
     const call = this.#dependencies.history.invoke(invocation, markerInvokedAt);
     const completedAt = call.complete('ok', { events, liveAt: this.#eventsCompleteSince, isResumed });

@@ -84,7 +84,8 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'store-group',
         code: (it) =>
-          `${it} for (const effect of group.heldEffects) if (effect.type === 'reply') this.#dependencies.perform(effect);`,
+          `${it} for (const effect of group.heldEffects) ` +
+          `if (effect.type === 'reply') this.#dependencies.perform(effect);`,
       },
     ],
     scenario: 'failpoints',
@@ -110,7 +111,8 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'merge-request',
         code: () =>
-          "const mergeOutcome = this.#mergeAndSpread(isPush(message) ? recordsOf(message) : [], 'push', peer, lung);",
+          'const mergeOutcome = this.#mergeAndSpread(' +
+          "isPush(message) ? getMessageRecords(message) : [], 'push', peer, lung);",
       },
     ],
     scenario: 'halves',
@@ -635,7 +637,7 @@ function holdsWritesBack(need: string): SourceEdit {
     point: 'acknowledge-write',
     code: (it) => `
       (this.held ??= []).push(...writes);
-      if (this.#roster.refusal(${need}) !== null) return;
+      if (this.#roster.checkReachableMembers(${need}) !== null) return;
       writes = this.held.splice(0);
       ${it}`,
   };

@@ -4,6 +4,9 @@
  * The money of an account is divided among the ledger's sites, and the part that one site holds is its share. Each site
  * records its operations in its own chain of entries, and a book (book.ts) is the result of applying one such chain. A
  * balance therefore combines the books of all sites. Amounts are in centavos.
+ *
+ * Money moves between sites in three steps. The requester asks for it, the donor grants it, and the requester credits
+ * it to its own share. Between the grant and the credit, the money is in transit.
  */
 import type { Book } from './book.ts';
 import { sum } from './schema.ts';
@@ -44,19 +47,20 @@ export function computeAccounts(
 }
 
 /**
- * Returns whether the books agree about the money that has moved between sites.
+ * Returns whether the books agree about the money that has moved between sites. The chains are read independently, so
+ * the books can disagree in two ways:
  *
- * The chains are read independently, so one book may already contain a credit while another book still lacks the
- * matching grant. That money is then counted twice. A book may also lag so far behind that the donor's book no longer
- * lists all the grants that seem to be in transit.
+ * - The requester's book contains a credit, but the donor's book still lacks the grant. That money is counted twice.
+ * - The requester's book lags far behind. The donor's book lists only its last `MAX_OPEN_REQUESTS` grants, so older
+ *   grants are missing from the money in transit.
  */
 export function areBooksConsistent(books: readonly Book[]): boolean {
   return books.every((donor) => books.every((requester) => isChannelConsistent(donor, requester)));
 }
 
 /**
- * Computes for how long the sites of these books may have made payments that the books do not show. An idle site writes
- * no entries, so the age of its book grows just as if the site were unreachable.
+ * Computes how outdated the books may be, because a site may have made payments since the last entry in its book. An
+ * idle site writes no entries, so the age of its book grows just as if the site were unreachable.
  *
  * @returns The longest time since the last entry of any book, in ms, or null if the time of such an entry is unknown.
  */
@@ -70,6 +74,10 @@ export function computeAgeMs(books: readonly Book[], nowMs: number): number | nu
   return nowMs - oldestTime;
 }
 
+/**
+ * Compares the donor's count of grants with the requester's count of credits. A channel holds a site's counts for one
+ * other site.
+ */
 function isChannelConsistent(donor: Book, requester: Book): boolean {
   const grantCount = getChannel(donor.state, requester.state.site).granted;
   const creditCount = getChannel(requester.state, donor.state.site).credited;

@@ -1,11 +1,13 @@
 /**
- * Enforces the ledger's rules for transfers, for moving money between sites, and for the operator's orders. Each site
- * records its operations in a chain of entries. A draft is the next entry of such a chain, either while the site is
- * composing it (proposal.ts) or while a reader is checking it (book.ts). A draft depends only on that site's chain, and
- * collects its changes without modifying the site's book (the result of the earlier entries).
+ * Enforces the ledger's rules for transfers, for moving money between sites, and for the operator's orders.
+ *
+ * Each site records its operations in a chain of entries, and its book is the result of applying those entries. A draft
+ * is the next entry of such a chain. The site uses a draft to compose the entry (proposal.ts), and a reader uses one to
+ * check the entry (book.ts). A draft depends only on that site's chain, and never modifies the book.
  *
  * A site pays only from its own shares, which are the parts of each account's money that it holds. Money moves between
  * sites in three steps: one site requests it, the other site grants it, and the first site credits it to its share.
+ * Each of these steps is called an exchange. A site's channel holds the state of its exchanges with one other site.
  *
  * @see O'Neil 1986, "The escrow transactional method"
  * @see Balegas et al. 2015, arxiv.org/abs/1503.09052
@@ -14,11 +16,12 @@ import { parseDeadlineMs, parseDecidingSite, MAX_ISSUED_CENTAVOS, MAX_SITES } fr
 import type { Decision, Exchange, Genesis, Operation, SignedOrder } from './schema.ts';
 import { getChannel, MAX_OPEN_REQUESTS, type Channel, type SiteState } from './state.ts';
 
-/** The number of accounts is limited because every checkpoint lists all of them, at about 25 bytes each. */
+/** The number of accounts is limited because every checkpoint (a stored copy of a book) lists all of them. */
 const MAX_ACCOUNTS = 100_000;
 
 /** The read-only view of a site's book on which a draft builds. */
 export interface DraftBase {
+  /** The ledger's initial configuration, which lists the original sites. */
   readonly genesis: Genesis;
   readonly state: SiteState;
   /** The site's share of each account, in centavos, keyed by the account's name. */
@@ -78,6 +81,9 @@ export class Draft {
     return this.#applyExchange(operation);
   }
 
+  /**
+   * Applies the site's decision on a transfer. Only a settled transfer moves money, but every decision uses up the id.
+   */
   #applyDecision({ id, from, to, amount, outcome }: Decision): string | null {
     if (parseDecidingSite(id) !== this.state.site) return `${id} belongs to another site`;
     if (this.#decidedIds.has(id) || this.#base.isTransferIdUsed(id)) return `${id} already has an outcome`;
@@ -157,10 +163,13 @@ export class Draft {
         break;
       }
       case 'recover':
+        // The order replaces the key and the witnesses (the nodes that vote on entries) of a site whose witnesses are
+        // lost.
         if (order.after !== state.head.hash)
           return `--after must be the last entry's hash in GET /sites, which is now entry ${state.head.sequence}`;
         if (order.public_key === state.key)
           return 'a recovery needs a new key. Create one with `keygen`, and pass it as --key';
+        // A new epoch makes the witnesses store their votes separately from the votes before the recovery.
         stateChanges = { ...toSiteConfig({ order, signature }), epoch: order.number };
         break;
       case 'configure':
@@ -196,7 +205,10 @@ type SiteConfigOrder = SignedOrder & {
   readonly order: Pick<Genesis['sites'][number], 'public_key' | 'witnesses'>;
 };
 
-/** Returns the fields of a site's state that an `add-site`, `configure` or `recover` order sets. */
+/**
+ * Returns the fields of a site's state that an `add-site`, `configure` or `recover` order sets. `authority` keeps the
+ * order itself, as the proof of the other two fields.
+ */
 export function toSiteConfig(
   signedOrder: SiteConfigOrder,
 ): Pick<SiteState, 'key' | 'witnesses' | 'authority'> {
@@ -208,6 +220,7 @@ export function toSiteConfig(
 function getLastExchangeNumber(channel: Channel, type: Exchange['type']): number {
   switch (type) {
     case 'request':
+      // Every request so far has either been credited or is still open.
       return channel.credited + channel.requests.length;
     case 'credit':
       return channel.credited;

@@ -5,7 +5,8 @@
  *
  * A site pays only from its own share of an account. If that share is too small, the site sends a request to a peer
  * (another site), the peer responds with a grant, and the site credits the grant to its share. Each of these steps is
- * an operation in an entry.
+ * an operation in an entry. A site's channel to a peer records these steps. It numbers the requests from 1, and the
+ * grant and the credit for a request have the same number.
  */
 import assert from 'node:assert/strict';
 import type { Book } from './book.ts';
@@ -82,8 +83,8 @@ function addCredits(builder: DraftBuilder, { book, peers }: ProposalContext): vo
   for (const peer of peers) {
     const peerName = peer.state.site;
     for (const grant of listGrantsInTransit(peer.state, book.state)) {
-      // Another process of this site may have written the request, and this process may have read the peer's grant
-      // before it has read that request.
+      // A grant is credited only if it belongs to the oldest open request. That request may be unknown here: another
+      // process of this site may have written it, and this process may have read the peer's grant first.
       const [oldestRequest] = getChannel(builder.draft.state, peerName).requests;
       const matchesRequest =
         oldestRequest?.number === grant.number && oldestRequest.account === grant.account;
@@ -99,6 +100,7 @@ function addCredits(builder: DraftBuilder, { book, peers }: ProposalContext): vo
  */
 function addTransfers(builder: DraftBuilder, context: ProposalContext): ReadonlySet<string> {
   const accountsNeedingFunds = new Set<string>();
+  // A book that has reached its memory limit accepts no more transfers for now.
   if (context.book.isFull(context.entryTimeMs)) return accountsNeedingFunds;
 
   for (const pendingTransfer of context.pendingTransfers) {
@@ -142,6 +144,7 @@ function addGrants(
     const peerName = peer.state.site;
     for (const request of getChannel(peer.state, siteName).requests) {
       const { number, account } = request;
+      // Requests are granted in order, so this check skips the requests that already have their grant.
       const nextGrantNumber = getChannel(draft.state, peerName).granted + 1;
       if (number !== nextGrantNumber) continue;
 
@@ -184,6 +187,7 @@ function planTransfer(
   const hasResponded = (peer: Book): boolean => {
     const peerName = peer.state.site;
     const earlierRequestCount = pendingTransfer.requestCountsAtArrival.get(peerName) ?? 0;
+    // Every response is credited, so a higher count of credits shows a response to a later request.
     return getChannel(draft.state, peerName).credited > earlierRequestCount;
   };
 

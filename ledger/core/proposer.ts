@@ -6,9 +6,9 @@
  * one acceptor under one key, called its register. The proposer reads the register, applies the acceptor's rule itself,
  * and writes the result on the condition that the key's version is unchanged.
  *
- * There is no leader election and no lease. Whichever process has work takes a higher ballot, which fences off the
- * site's other processes, its rivals. A register holds only one entry, so the caller proposes the next entry only after
- * it has published the previous one.
+ * There is no leader election and no lease. The processes of a site are rivals. Whichever process has work takes a
+ * higher ballot. This fences off its rivals: the acceptors no longer accept their lower ballots. A register holds only
+ * one entry, so the caller proposes the next entry only after it has published the previous one.
  *
  * A witness's store gets a new incarnation (a random name) whenever it loses records. The witness's register then
  * counts as lost and has no vote, even if replication has returned a copy of it. A proposer that sees a lost register
@@ -109,9 +109,11 @@ interface Backoff {
 const NO_BACKOFF: Backoff = { endsAt: 0, abandonedEntryHash: '' };
 
 /**
- * The base duration of a backoff is the time that this many calls take. With a fixed duration, two slow processes would
- * fence each other off for ever. The base duration doubles with each defeat until the chain advances, within the limits
- * below, and the actual backoff is a random time between one and two base durations.
+ * The base duration of a backoff starts as the time that this many calls take. It depends on the speed of the calls,
+ * because with a fixed duration, two slow processes would fence each other off for ever.
+ *
+ * The base duration doubles each time the proposer is fenced off, until the chain advances. It stays within the limits
+ * below. The actual backoff is a random time between one and two base durations.
  */
 const BACKOFF_CALL_COUNT = 5;
 const MIN_BASE_BACKOFF_MS = 100;
@@ -119,7 +121,9 @@ const MAX_BASE_BACKOFF_MS = 1_500;
 
 /** The delay before the next call to a register that is lost, or whose last call has failed. */
 const RETRY_DELAY_MS = 250;
-/** Each successful call moves the average duration by one part in this many towards its own duration. */
+/**
+ * The smoothing of the average call duration. Each successful call moves the average 1/8 of the way to its duration.
+ */
 const CALL_DURATION_SMOOTHING = 8;
 /** A ballot has the form `<round>.<random digits>`. Both parts have this many digits, so ballots sort as strings. */
 const BALLOT_PART_DIGITS = 16;
@@ -134,7 +138,7 @@ export class Proposer {
   readonly #lossHistories = new Map<string, LossHistory>();
   /** The registers that decide the next entry. */
   #registerNames: readonly string[] = [];
-  /** The incarnation for which each register is first written, keyed by the name of the register. */
+  /** The incarnation that each witness had when it became a witness, keyed by the name of its register. */
   #firstIncarnations: ReadonlyMap<string, string> = new Map();
   #ballot: string | null = null;
   #proposal: Entry | null = null;
@@ -249,8 +253,8 @@ export class Proposer {
 
   /** Notifies the proposer that the chain has a new last entry, no matter which process has proposed it. */
   handleChainAdvanced(entryHash: string): void {
-    // A rival may have to finish this proposer's abandoned entry first. The backoff then continues, so that the rival
-    // has time for an entry of its own.
+    // A new entry ends the backoff, because the rival has succeeded. The exception is this proposer's own abandoned
+    // entry, which the rival may have to finish first. The rival then still needs time for an entry of its own.
     if (entryHash !== this.#backoff.abandonedEntryHash) this.#backoff = NO_BACKOFF;
     this.#proposal = null;
     this.#defeatCount = 0;

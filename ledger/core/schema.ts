@@ -1,9 +1,11 @@
 /**
- * Defines the data that all sites of the ledger share: the genesis (the ledger's initial configuration), the operator's
- * orders, and the entries of each site's hash chain. Amounts are in centavos, and times are in ms since the epoch.
+ * Defines the data that all sites of the ledger, a payment system, have in common: the genesis (the ledger's initial
+ * configuration), the operator's orders, and the entries of each site's hash chain. Amounts are in centavos (cents),
+ * and times are in ms since the epoch.
  *
- * A site is a location that makes payments on its own. It holds a share of each account's money, and its witnesses are
- * the nodes of the key-value store that vote on its entries.
+ * A site is a location that makes payments on its own, and holds a share of each account's money. Each site has
+ * witnesses, which are nodes of the key-value store. An entry is final once most of its site's witnesses have voted for
+ * it.
  */
 import { z } from 'zod';
 
@@ -35,9 +37,11 @@ const Witnesses = z
   .max(7, 'a site needs 3 to 7 witnesses')
   .refine(areDistinct, 'the witnesses must be different nodes');
 /**
- * Maps the peer ids of witnesses to the incarnations of their stores. An incarnation is a random name that a node's
- * store gets whenever it loses records. The map lists the nodes that lost records before they became witnesses. Such a
- * loss is harmless, because the node had not voted yet.
+ * Maps the peer ids of witnesses to the incarnations of their stores. A node's store gets a new random name, its
+ * incarnation, whenever it loses records. A witness whose incarnation changes may therefore have lost votes.
+ *
+ * The map lists the nodes that lost records before they became witnesses, so that this earlier loss is not mistaken for
+ * a loss of votes.
  */
 const Incarnations = z.record(z.string().max(64), z.string().max(64)).optional();
 const SiteDefinition = z.strictObject({
@@ -52,7 +56,10 @@ export const Genesis = z
   .strictObject({
     version: z.literal(2, 'must be 2; a ledger of release 1.0 needs the program of that release'),
     operator_key: PublicKey,
-    /** Roughly the number of operations between two checkpoints of a site. book.ts has the exact measure. */
+    /**
+     * Roughly the number of operations after which a site stores a checkpoint, which is a snapshot of its state.
+     * book.ts has the exact measure.
+     */
     checkpoint_every: z.int().min(1).max(40_000),
     sites: z.array(SiteDefinition).min(1).max(MAX_SITES),
     /** The `shares` of an account have one amount for each site, in the order of `sites`. */
@@ -116,7 +123,7 @@ export const Order = z.discriminatedUnion('type', [
 ]);
 export type Order = z.infer<typeof Order>;
 
-/** An order together with the operator's signature of it. */
+/** An order together with the operator's signature of it. The 64 bytes of a signature take 88 characters. */
 export const SignedOrder = z.strictObject({ order: Order, signature: z.base64().length(88) });
 export type SignedOrder = z.infer<typeof SignedOrder>;
 
@@ -140,7 +147,10 @@ export const Transfer = z.strictObject({
 });
 export type Transfer = z.infer<typeof Transfer>;
 
-/** The result of a transfer. Every outcome other than `settled` is a rejection. */
+/**
+ * The result of a transfer. Every outcome other than `settled` is a rejection. `funds-unreachable` means that the
+ * site's own share is too small, and another site has not responded to its request for more.
+ */
 const Outcome = z.enum(['settled', 'no-funds', 'funds-unreachable', 'expired']);
 export type Outcome = z.infer<typeof Outcome>;
 

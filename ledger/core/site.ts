@@ -8,12 +8,20 @@
  * processes to read. A process follows the chains of all sites, and appends to the chain of its own site. A site may
  * run any number of processes at once, which are called rivals here.
  *
+ * The voting follows Paxos. A process takes a ballot, which is a number that outranks the earlier ballots of its
+ * rivals. Once a quorum (a majority) of the witnesses has promised to refuse lower ballots, the process is "prepared"
+ * and may propose an entry. The entry is "chosen", and thus final, once a quorum has accepted it. Each witness stores
+ * its vote in one key, called its register. A register is lost if its node loses data.
+ *
+ * The other sites are called peers. A site that needs more money writes a request into its chain. The peer responds
+ * with a grant in its own chain, and the first site then records a credit.
+ *
  * Read these files next:
  *
  * - schema.ts defines entries, transfers and the operator's orders, and draft.ts has the rules for them.
- * - book.ts applies a chain. The result is the book of that site.
+ * - book.ts applies a chain. The result is the book of that site, whose `head` is the last applied entry.
  * - proposal.ts decides what goes into the next entry.
- * - proposer.ts gets an entry chosen by Paxos. Each witness stores its vote in one key, called its register.
+ * - proposer.ts implements Paxos.
  * - clocks.ts determines the time of an entry.
  */
 import assert from 'node:assert/strict';
@@ -50,7 +58,7 @@ export type SiteInput =
   | { readonly type: 'checkpoint'; readonly book: Book }
   /** This entry of the site's own chain is missing, and no checkpoint makes up for it. */
   | { readonly type: 'gap'; readonly sequence: number }
-  /** A `call` effect has ended. `reading` is null if the call has failed. */
+  /** A `RegisterCall` effect has ended. `acceptor` is the register's name. `reading` is null if the call has failed. */
   | { readonly type: 'answered'; readonly acceptor: string; readonly reading: RegisterReading | null }
   /** A `read-clock` effect has succeeded. */
   | { readonly type: 'clock'; readonly witness: string; readonly report: ClockReport }
@@ -63,6 +71,7 @@ export type SiteInput =
 
 /** An action that the caller of `step` must perform. */
 export type SiteEffect =
+  /** Reads or writes the register of one witness. */
   | RegisterCall
   /** Stores a final entry in the lattice, on at least `copies` nodes. */
   | { readonly type: 'publish'; readonly entry: RetainedEntry; readonly copies: number }
@@ -72,7 +81,10 @@ export type SiteEffect =
   | { readonly type: 'read-clock'; readonly witness: string }
   /** Reports that the site's own chain has advanced. `entry` is null if the book was loaded from a checkpoint. */
   | { readonly type: 'advanced'; readonly entry: Entry | null }
-  /** Archives the entries of these segments of the site's own chain, and stores the snapshot as a checkpoint. */
+  /**
+   * Stores the snapshot as a checkpoint of the site's own chain, and archives the segments. A segment consists of the
+   * entries between two checkpoints.
+   */
   | {
       readonly type: 'checkpoint';
       readonly snapshot: BookSnapshot;
@@ -115,8 +127,9 @@ const MAX_READS_WITHOUT_RESPONSE = 20;
 /** A process that did not write the last entry waits this long for its rival to do work that is not urgent. */
 const DEFER_TO_RIVAL_MS = 1_000;
 /**
- * A process gives up its ballot after it has been idle for this long. If the site loses its quorum while it is idle,
- * the process therefore proposes nothing, and new payments expire instead of remaining in doubt.
+ * A process gives up its ballot after it has been idle for this long. Its next proposal then needs a new ballot, and so
+ * a quorum that responds. Without a quorum, it proposes nothing, and new payments simply expire. A payment that had
+ * been proposed would remain in doubt instead.
  */
 const IDLE_TIMEOUT_MS = 700;
 /**
@@ -125,8 +138,8 @@ const IDLE_TIMEOUT_MS = 700;
  */
 const REGISTER_READ_INTERVAL_MS = 3_000;
 /**
- * An idle process begins an attempt to restore a lost register at this interval. It pauses between the attempts, so
- * that its ballots do not keep interrupting a busy rival.
+ * An idle process begins an attempt to restore a lost register at this interval, and each attempt lasts
+ * `RESTORATION_ATTEMPT_MS`. The pauses in between keep its ballots from constantly interrupting a busy rival.
  */
 const RESTORATION_INTERVAL_MS = 4_000;
 const RESTORATION_ATTEMPT_MS = 2_000;
@@ -144,7 +157,10 @@ export class Site {
   /** For each site whose chain has an invalid next entry, a description of the problem. */
   readonly chainProblems = new Map<string, string>();
   readonly proposer: Proposer;
-  /** Whether the process has reached the end of its chain once, so that its book has all payments before its start. */
+  /**
+   * Whether the process has reached the end of its chain once. Its book then has all payments that were made before the
+   * process started.
+   */
   hasStarted = false;
   readonly #dependencies: SiteDependencies;
   /** The transfers that have no outcome yet, keyed by id, oldest first. */
@@ -407,9 +423,12 @@ export class Site {
   /**
    * Returns the reading with `isLost` cleared if the pending `recover` order already accounts for the loss.
    *
-   * When the operator repeats a failed `recover` order, the new order has the same number, and therefore uses the same
-   * registers. One of those registers may have been lost since the first attempt. It counts as blank instead of lost if
-   * the new order lists the current incarnation of its witness (the name that a store gets at each loss of records).
+   * A `recover` order replaces a site's witnesses, and gives them new registers that are named after the order's
+   * number. If the operator repeats a failed order, the number and the registers stay the same. One of those registers
+   * may have been lost since the first attempt.
+   *
+   * A node's store gets a new name, its incarnation, at each loss of records. If the repeated order lists the current
+   * incarnation of the witness, the operator knows of the loss. The register then counts as blank instead of lost.
    */
   #ignoreLossKnownToOrder(registerName: string, reading: RegisterReading | null): RegisterReading | null {
     const order = this.#pendingOrder?.order;
@@ -473,6 +492,8 @@ export class Site {
     const { book } = this;
     assert(book !== undefined, 'a site takes transfers only after its start');
 
+    // A channel tracks the exchange of money with one peer. The requests sent to that peer so far are those that have
+    // been credited plus those that are still open.
     const requestCountsAtArrival = new Map(
       book.state.channels.map((channel) => [channel.peer, channel.credited + channel.requests.length]),
     );
@@ -566,7 +587,8 @@ export class Site {
     this.#effects.push({ type: 'advanced', entry });
     if (!book.isAtCheckpoint) return;
 
-    // The skipped entries of a loaded checkpoint may have decided pending transfers, and other ids may now be too old.
+    // A transfer can no longer be decided if its id now counts as used. That happens if a loaded checkpoint has skipped
+    // the entry that decided it, or if the id has become too old for the book to remember.
     for (const id of this.#pendingTransfers.keys()) {
       if (book.isTransferIdUsed(id)) this.#pendingTransfers.delete(id);
     }
@@ -582,6 +604,7 @@ export class Site {
     const { genesis, genesisHash } = this.#dependencies;
     for (const snapshot of createInitialSnapshots(genesis, genesisHash, firstSiteState)) {
       const { site } = snapshot.state;
+      // Only the site's own book has to remember the ids of transfers.
       const tracksIds = site === this.name;
       if (!this.books.has(site)) this.books.set(site, new Book(genesis, snapshot, tracksIds));
     }
@@ -592,14 +615,16 @@ export class Site {
     const { proposer } = this;
     this.#applyProposalIfChosen(book);
 
-    // The new witnesses of a `recover` order already vote on the entry that contains the order.
+    // The new witnesses of a `recover` order already vote on the entry that contains the order. Only such an order
+    // increases the epoch, so the epoch of the draft (the tentative next entry) reveals it.
     const orderDraft = this.#draftPendingOrder(book);
     const isRecovering = orderDraft !== null && orderDraft.state.epoch > book.state.epoch;
     const votingState = isRecovering ? orderDraft.state : book.state;
     this.#setWitnesses(book.genesis, votingState);
     if (proposer.proposal !== null) return;
 
-    // Release 2.0 could date an entry in the future. Only a recovery may set the time of such a chain back.
+    // Release 2.0 of the ledger could date an entry in the future, and `getEntryTime` then returns null. A recovery may
+    // still go ahead, and sets the chain's time back to the agreed time.
     let entryTime = this.getEntryTime(now);
     if (entryTime === null && isRecovering) entryTime = this.getAgreedTime(now);
 
@@ -641,6 +666,8 @@ export class Site {
 
   /** Makes the witnesses of this state the voters for the next entry. */
   #setWitnesses(genesis: Genesis, state: SiteState): void {
+    // The proposer gets each witness's incarnation from the time when it became a witness. A different incarnation
+    // later shows that the witness has lost records.
     const firstIncarnations = new Map<string, string>();
     for (const witness of state.witnesses) {
       const registerName = formatRegisterName(state.epoch, witness);
@@ -678,6 +705,7 @@ export class Site {
     const isUrgent =
       !this.hasStarted || this.#isLastWriter || this.#pendingTransfers.size > 0 || work.hasOrder;
     const hasWaitedForRival = !work.isBehind && now - this.#workPendingSince > DEFER_TO_RIVAL_MS;
+    // The time only helps to choose a high ballot, so 0 will do if the clocks disagree.
     if (isUrgent || hasWaitedForRival) this.proposer.prepare(now, work.entryTime ?? 0);
   }
 
@@ -688,6 +716,9 @@ export class Site {
    *
    * - A process that is behind still uses the former witnesses, which lack the votes that came after the order.
    * - The new witnesses may lack the vote for the order itself, until they have accepted the entry after it.
+   *
+   * To rule out both cases, the newest entry in the registers must be the book's last entry, or a next entry that is
+   * not a `configure` order. Empty registers are safe only while the chain is empty too.
    */
   #mayRestoreRegisters({ head }: SiteState): boolean {
     const acceptedEntry = this.proposer.newestAcceptedEntry;

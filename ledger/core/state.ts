@@ -2,6 +2,9 @@
  * Defines the state of a ledger site, and helpers that read it. The state results from applying the site's chain of
  * entries. It covers everything except the site's money and the ids of its decided transfers, which book.ts keeps. The
  * state is plain data, and a checkpoint stores all of it as JSON, so its field names must not change.
+ *
+ * An order is a signed administrative command of the ledger's operator. An `Exchange` is a numbered request or grant of
+ * money between two sites.
  */
 import type { Exchange, Genesis, Order, SignedOrder } from './schema.ts';
 
@@ -106,6 +109,7 @@ export function getFirstIncarnation(
   { site, authority }: SiteState,
   witness: string,
 ): string {
+  // The witnesses were set by the operator's latest such order, or else by the genesis.
   const siteDefinition = authority?.order ?? genesis.sites.find(({ name }) => name === site);
   if (siteDefinition === undefined || !('incarnations' in siteDefinition)) return '';
   return siteDefinition.incarnations?.[witness] ?? '';

@@ -174,7 +174,8 @@ describe('a second lung', () => {
     [
       { p2p: false, http: true },
       [
-        'no other member is reachable over P2P, so replication depends on HTTP alone: if HTTP fails too, this node will be isolated',
+        'no other member is reachable over P2P, so replication depends on HTTP alone: ' +
+          'if HTTP fails too, this node will be isolated',
       ],
     ],
     [{ p2p: false, http: false }, []],
@@ -198,7 +199,10 @@ describe('a second lung', () => {
 });
 
 function lungs(reached: { readonly p2p: boolean | null; readonly http: boolean }) {
-  const core = { getMembersReport: () => ({}), getPeerReports: () => [{ p2p: { state: reached.p2p ? 'alive' : 'dead' } }] };
+  const core = {
+    getMembersReport: () => ({}),
+    getPeerReports: () => [{ p2p: { state: reached.p2p ? 'alive' : 'dead' } }],
+  };
   const http = {
     get respondingPeers() {
       return reached.http ? ['a'] : [];

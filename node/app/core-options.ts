@@ -3,7 +3,8 @@
  * durations for failure detection: the heartbeat interval, the suspicion timeout, and the HTTP poll interval. This file
  * computes the failure detector's other timings from them.
  *
- * The failure detector marks a silent peer first as suspect, and as dead once the suspicion timeout has passed.
+ * The failure detector marks a silent peer as dead once the suspicion timeout (`suspicionMs`) has passed. Before that,
+ * after the shorter time `suspectMs`, it marks the peer as suspect.
  */
 import type { Config } from '../config/config.ts';
 import { getMemoryLimitBytes, computeDefaultMaxStateBytes } from '../config/memory.ts';
@@ -73,6 +74,7 @@ export function createCoreOptions(settings: CoreSettings): CoreOptions {
       idleHeartbeatMs: timings.idleHeartbeatMs,
       keepAlivePollMs: settings.httpPollIntervalMs,
       absenceMs: settings.memberAbsenceMs,
+      // Only nodes that have the cluster's key can become members.
       admission: 'key',
       maxMembers: settings.maxMembers,
       fullMeshMax: settings.maxFullMeshMembers,

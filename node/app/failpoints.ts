@@ -10,8 +10,8 @@
  *     before-flush sleep:300 crash:300
  *
  * Both actions delay the operation by the given number of milliseconds, and `crash` then kills the process with
- * SIGKILL. The rest of the node keeps working during the delay. If the node sends a response before it should, that
- * response therefore reaches the client, where the test can detect it.
+ * SIGKILL. The rest of the node keeps working during the delay. A faulty node that responds before the operation is
+ * done thus has time to send that response, and the test can detect the bug.
  *
  * @see https://github.com/etcd-io/gofail
  */

@@ -105,6 +105,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
   const { logger, server, settings } = host;
   const { config, identity, storage, core, stateWatch } = state;
   const runtimeOptions = createRuntimeOptions(config, logger);
+  // A failpoint is a named place in the code at which a test can delay or crash the node.
   const reachFailpoint = config.test.failpoints ? armFailpoints(config.stateDir, logger) : undefined;
   const metrics = new NodeMetrics({
     getStatus: () => api.getStatus(),
@@ -127,6 +128,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     onPeerAddedToView: (peer) => peerDiscovery.handlePeerAdded(peer),
     onP2pRetryFinished: (error) => lifecycle.handleP2pRestart(error),
   });
+  // `p2p` is null if P2P is switched off.
   const { http, p2p } = lungs;
 
   // The node's events feed the log, the metrics and the health checks.
@@ -143,6 +145,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     memberFile,
     logger,
     waitForFlush: () => driver.waitForFlush(),
+    // If the node was restored from a backup, the audit log's entry about that can be published now.
     onCatchUpRecorded: () => auditLog.publishRestore(findPublishedAuditHash(state)),
   });
   const emit = (event: LatticeEvent): void => {
@@ -176,7 +179,8 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
       reachFailpoint,
       hasWatchers: (): boolean => changeLog.hasWatchers,
       countSeedNodes: (): number => {
-        // The configured addresses matter to the core only until the node has joined the cluster.
+        // Seed nodes are the nodes whose addresses are configured. They matter to the core only until this node has
+        // joined the cluster.
         const hasJoined = core.initialSync === 'done' && core.hasMemberList;
         return hasJoined ? 0 : peerDiscovery.countSeedNodes();
       },
@@ -242,6 +246,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     incidents,
     addresses: peerDiscovery.knownAddresses,
     memberFile,
+    // Protections are security features. One is lost if the node used to run with it, and now runs without it.
     listLostProtections: watchProtections(config.stateDir, settings, logger),
   });
   const conditionWatch: ConditionWatch = new ConditionWatch({ clock, logger }, healthChecks);
@@ -295,6 +300,7 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
     peerId: identity.id,
     start: async () => {
       const lifecycleStart = lifecycle.start();
+      // The operator can cancel the recovery from a loss of records by creating the file `accept-loss`.
       if (state.isRecoveryOverridden) {
         auditLog.append({ action: 'accept-loss', by: 'the file accept-loss', from: null, detail: {} });
       }
@@ -303,8 +309,8 @@ function connectModules(state: NodeState, host: NodeHost, traces: Traces | null)
       await Promise.all([lifecycleStart, memberFile.save()]);
     },
     stop: async () => {
-      // The audit log is flushed first, so that its latest hash still reaches the other members. The shutdown does not
-      // wait for the same to happen with actions that come later.
+      // The audit log is flushed first, so that its latest hash still reaches the other members. An action that is
+      // logged after this point is not waited for, so its hash may not reach them.
       await auditLog.flush();
       await lifecycle.stop();
       // The audit log is closed last, because requests can append to it until the server has closed.
@@ -363,6 +369,7 @@ class CatchUpProgressRecorder {
     const isDurable = await this.#dependencies.waitForFlush();
     if (!isDurable) return;
 
+    // The records that the store had lost are back, so the state directory's note of the loss is removed.
     if (loss !== null) removeLoss(config.stateDir);
     if (core.hasMemberList) await this.#recordJoin();
     else this.#isWaitingForMemberList = true;
@@ -436,8 +443,8 @@ function createBatchWriter({ storage, stateWatch }: NodeState, memberFile: Membe
   return {
     writeRecords: async (batch) => {
       if (stateWatch.failure !== null) throw stateWatch.failure;
-      // Waiting for both ensures that the revocation of a member is confirmed only once it would survive the loss of
-      // the store.
+      // The store and the copy are both awaited. The revocation of a member is thus confirmed only once it would
+      // survive the loss of the store.
       await Promise.all([storage.writeRecords(batch), memberFile.save()]);
     },
   };
@@ -480,6 +487,7 @@ function findPublishedAuditHash({ core, identity }: NodeState): string | null {
 
 function createSecretWatches(host: NodeHost): readonly SecretWatch[] {
   return host.secretPathGetters.map((getPath) => {
+    // If no file is configured, the path '' finds no version.
     const versionAtStart = host.fileVersions.get(getPath() ?? '');
     return new SecretWatch({ clock, getPath, onChange: host.onSecretChange }, versionAtStart);
   });

@@ -7,7 +7,8 @@
  * - The node keeps the intact records, and is "healing" until another member returns the lost records or the operator
  *   accepts the loss.
  * - A node that has no other members refuses to start after a loss, because nobody could return the records.
- * - Every kind of loss also begins a recovery, during which the node counts for no quorum (protocol/sync/recovery.ts).
+ * - The node also begins a "recovery", during which it counts for no quorum (protocol/sync/recovery.ts). A recovery
+ *   begins even if records are only likely to be missing, for example because the directory is a copy.
  */
 import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -71,7 +72,10 @@ export interface NodeState {
   readonly incarnation: string | null;
   /** How the node must recover from a loss of records, or null if it need not recover. */
   readonly recovery: RecoveryPlan | null;
-  /** The membership certificates to put back into a store that has lost records. */
+  /**
+   * The membership certificates to put back into a store that has lost records. They come from the saved member list,
+   * which is a file outside the store.
+   */
   readonly savedCertificates: readonly VerifiedRecord[];
   /** Whether the operator has cancelled a recovery at this start, by creating the file `accept-loss`. */
   readonly isRecoveryOverridden: boolean;
@@ -81,6 +85,7 @@ export interface NodeState {
   readonly damagedStoreFiles: readonly string[];
 }
 
+/** x */
 /** What the steps that follow the opening of the store have in common. */
 interface StoreContext {
   readonly config: Config;
@@ -100,6 +105,8 @@ const MAX_LISTED_ITEMS = 5;
  * @throws StartError, or an error of the operating system, if the directory cannot be used.
  */
 export async function openNodeState(initialConfig: Config, logger: Logger): Promise<NodeState> {
+  // `stateSlots` is the path of a volume that several replicas share, or null if this node has its own directory. On a
+  // shared volume, a backup is always restored into the same subdirectory.
   const { stateSlots } = initialConfig;
   const restoreTargetDir = stateSlots === null ? initialConfig.stateDir : join(stateSlots, RESTORED_SLOT);
   assertNoUnfinishedRestore(restoreTargetDir);
@@ -109,6 +116,7 @@ export async function openNodeState(initialConfig: Config, logger: Logger): Prom
   const identity = await openIdentity(config.stateDir, directoryStatus);
 
   const storage = await LmdbStorage.open(join(config.stateDir, STORE_DIR), {
+    // Allows a damaged store file to be moved aside and replaced with an empty store.
     maySetAside: canStartAfterLoss(config, directoryStatus),
     isStoreExpected: directoryStatus.hadStore,
     logger,
@@ -182,7 +190,8 @@ async function openIdentity(stateDir: string, directoryStatus: StateDirectorySta
   const { hadIdentity, isLossAccepted } = directoryStatus;
 
   // If somebody has put a key into an unused directory, that identity may have had a store elsewhere. The records of
-  // that store are missing here.
+  // that store are missing here, so the node acts as after a loss. `hadIdentity` is false for such a directory, because
+  // it is derived from the traces of a store, and not from the key file.
   const isImportedKey = !hadIdentity && existsSync(join(stateDir, IDENTITY_FILE));
   if (isImportedKey) {
     renewIncarnation(stateDir);
@@ -203,7 +212,7 @@ async function loadStoredState(context: StoreContext, slot: number | null): Prom
   const diskReserve: DiskReserve = new DiskReserve({
     measureSpace: () => storage.measureSpace(),
     describeHowToFreeSpace: () => core.getFreeSpaceAdvice(),
-    // Requesting stubs avoids reading the values from the disk.
+    // Requesting stubs (records without their values) avoids reading the values from the disk.
     hasKey: (key) => core.state.getLiveRecords(key, 'stub').length > 0,
     clock: systemClock,
   });
@@ -217,7 +226,7 @@ async function loadStoredState(context: StoreContext, slot: number | null): Prom
   const firstLoad = await loadCoreFromStore();
   let core: Core = firstLoad.core;
 
-  // The damage that was just found adds to any unresolved loss from an earlier start.
+  // `firstLoad.faults` is the damage that was just found. It adds to any unresolved loss from an earlier start.
   let loss = readLoss(stateDir);
   const earlierLossDescriptions = loss?.lost ?? [];
   const lossDescriptions = [...earlierLossDescriptions, ...firstLoad.faults.map(describeLoss)];
@@ -234,6 +243,7 @@ async function loadStoredState(context: StoreContext, slot: number | null): Prom
   if (isCopiedDirectory || isRollbackReported(stateDir)) renewIncarnation(stateDir);
   const hasLostRecords = lossDescriptions.length > 0 || isCopiedDirectory || isRecovering(stateDir);
   const recovery = hasLostRecords && !isLossAccepted ? beginRecovery(stateDir, savedMembers) : null;
+  // If the cluster has no operator, only the certificates that this node has signed itself are trusted.
   const certificateSigner = config.operator ?? identity.id;
   const savedCertificates = hasLostRecords ? verifySavedCertificates(savedMembers, certificateSigner) : [];
 
@@ -287,9 +297,9 @@ async function loadStoredState(context: StoreContext, slot: number | null): Prom
 }
 
 /**
- * Writes the marker file from which later starts know that this directory must contain a store. A new store may not be
- * used without the marker. An existing store is used even if the marker cannot be written, because a node must be able
- * to start on a full disk.
+ * Writes the marker file from which later starts know that this directory must contain a store. If the marker cannot be
+ * written, a node with a new store refuses to start. A node with an existing store starts anyway, because it must be
+ * able to start on a full disk.
  */
 function markDirectoryAsUsed({ config, directoryStatus, storage, logger }: StoreContext): void {
   try {
@@ -325,8 +335,8 @@ function verifySavedCertificates(
  * vector (the set of records that the node has seen) is removed too, because the other members would conclude from it
  * that this node lacks nothing.
  *
- * @param knownLoss The descriptions of all damage. If an earlier loss is still unresolved, it also has the time and the
- *   members of that loss, which are kept.
+ * @param knownLoss Its field `lost` describes all damage. If an earlier loss is still unresolved, the object also has
+ *   the time and the members of that loss. These take precedence over the current time and members.
  * @param savedMembers The copy of the member list that is kept outside the store, or null if there is none.
  */
 async function recordLossAndRepair(
@@ -362,7 +372,8 @@ function listMembersBeforeLoss(
 ): readonly NodeId[] | null {
   const storedMembers = storeMetadata === null ? [] : decodeMetadata(storeMetadata).members;
 
-  // A store that has replaced a lost store knows only the members that the node has seen after the loss.
+  // If the whole store was lost, its replacement knows only the members that the node has seen after the loss. The
+  // saved list is then the only source. Its field `heard` lists the members that have ever sent this node a message.
   const wasWholeStoreLost = faults.some((fault) => fault.isWholeStoreLost);
   if (wasWholeStoreLost) return savedMembers?.heard ?? null;
 
@@ -385,6 +396,7 @@ function createEmptyCore(
       self: identity.id,
       sign: (bytes) => identity.sign(bytes),
       rng: Math.random,
+      // The core reads the bodies (the content) of large records from the store on demand.
       bodies: storage,
       disk: diskReserve,
     },

@@ -23,7 +23,11 @@ export type KeyValueEntry = Pick<SignedRecord, 'key' | 'value' | 'expiresAt'>;
 
 /** The operations that a rollback needs from the running cluster, which it reaches through one node. */
 export interface ClusterClient {
-  /** Records in the node's audit log that an operator restores this backup. It is called before any write. */
+  /**
+   * Records in the node's audit log that an operator restores this backup. It is called before any write.
+   *
+   * @param backup The signed summary of the state that the backup contains.
+   */
   recordRestore(backup: StateNote): Promise<void>;
   /** Lists every key that has a value. */
   listEntries(): AsyncIterable<KeyValueEntry>;
@@ -119,7 +123,9 @@ async function* readWinningRecords(
     const winnerSoFar = conflictWinners.get(record.key);
     const isOnlyRecordOfKey = winnerSoFar === undefined && content.countRecords(record.key) === 1;
 
-    // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+    // `content` starts with the backup's live records, which are those that no later record has replaced. So `remove`
+    // returns false for a replaced record, and for a second copy of a record. It also lowers the count that is read
+    // above.
     const isLive = content.remove(record);
     if (!isLive || isReserved(record.key)) continue;
 
@@ -140,7 +146,10 @@ async function* readWinningRecords(
   }
 }
 
-/** Keeps only what decides a conflict. The value is dropped to save memory, as it only matters whether there is one. */
+/**
+ * Keeps only what decides a conflict: the record's author and sequence number (`dot`), its timestamp and its id. The
+ * value is dropped to save memory, as it only matters whether there is one.
+ */
 function toRankingFields({ value, dot, stamp, id }: SignedRecord): RankedRecord {
   return { value: value === null ? null : '', dot, stamp, id };
 }

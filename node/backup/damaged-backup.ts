@@ -52,7 +52,8 @@ export async function openBackup(file: StoreFile): Promise<OpenedBackup> {
     const isDamaged = error instanceof CodecError || getErrorCode(error) === 'EIO';
     if (!isDamaged) throw error;
 
-    // A header that names another format may itself be damaged, so the file is scanned in that case too.
+    // A `BackupFormatError` means that the header names another format. The header may simply be damaged, so the file
+    // is scanned in that case too. Only if the scan finds no record is the file taken to have another format.
     const backup = await openDamagedBackup(file, describeDamage(error));
     if (error instanceof BackupFormatError && !backup.hasRecords) throw error;
     return backup;
@@ -95,7 +96,8 @@ async function* readLiveRecords(
     if (part.type !== 'records') continue;
 
     for (const record of part.records) {
-      // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+      // `content` holds only the records of the final state. So `remove` returns false for a record that was replaced
+      // later, and for a second copy of a record.
       const isLive = content.remove(record);
       if (isLive) yield trustStoredRecord(record);
     }

@@ -7,7 +7,9 @@
  * clients again, but it does not count towards any quorum until it has recovered its missing records (ADR 90).
  *
  * The new store is built under a temporary name and renamed when it is complete, so a crash leaves no partial store.
- * The restore is written to the audit log before that rename, so no restore goes unrecorded.
+ *
+ * Each node has an audit log, which lists administrative actions. The restore is written to that log before the rename,
+ * so no restore goes unrecorded.
  */
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -62,7 +64,7 @@ interface TemporaryStore {
   readonly recordCount: number;
   /** The signed summary at the end of the backup. */
   readonly note: StateNote;
-  /** The records in which the nodes published the last lines of their audit logs. */
+  /** The records in which the nodes have published the hash of the last line of their audit logs. */
   readonly auditEndRecords: readonly SignedRecord[];
 }
 
@@ -93,16 +95,17 @@ export async function restoreDirectory(
     unlock?.();
   }
 
+  // The incarnation is a random id of the store. It must change whenever the store may have lost records.
+  renewIncarnation(stateDir);
   // The backup may lack records that this node has confirmed before. A node that keeps its identity must therefore
   // recover those records from the other members.
-  renewIncarnation(stateDir);
   if (inspectStateDirectory(stateDir).hadIdentity) beginRecovery(stateDir, readSavedMembers(stateDir));
 
   if (oldStorePath !== null) renameSync(storePath, oldStorePath);
   renameSync(join(stateDir, RESTORE_DRAFT_DIR), storePath);
   flushDirectory(stateDir);
 
-  // Note that the directory has a store now, and remove any report that the earlier store was lost.
+  // The marker file records that the directory has a store. A report that the earlier store was lost is obsolete now.
   writeStoreMarker(stateDir);
   removeLoss(stateDir);
   return { recordCount: newStore.recordCount, oldStorePath };
@@ -123,6 +126,7 @@ function hasState(stateDir: string): boolean {
 
   const ignoredPrefixes = ['lost+found', RESTORE_DRAFT_DIR, INCARNATION_FILE];
   const wasRestoreInterrupted = names.includes(RESTORE_DRAFT_DIR);
+  // An interrupted restore may already have created an identity and an audit log.
   if (wasRestoreInterrupted) ignoredPrefixes.push(IDENTITY_FILE, AUDIT_FILE);
 
   const isIgnored = (name: string): boolean => ignoredPrefixes.some((prefix) => name.startsWith(prefix));
@@ -187,7 +191,8 @@ async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<
     for await (const part of readBackupParts(file)) {
       if (part.type !== 'records') continue;
 
-      // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+      // `content` holds the live records that the first pass has found. `remove` returns true only for those records,
+      // and only once for each. Replaced records and second copies are therefore skipped.
       const liveRecords = part.records.filter((record) => content.remove(record));
       auditEndRecords.push(...liveRecords.filter(isAuditEndRecord));
       for (const record of liveRecords) {

@@ -56,6 +56,7 @@ export class PartialDownload {
     const progressByAuthor = new Map<NodeId, AuthorProgress>();
     for await (const records of readResumableRecords(this.#listAttemptFiles())) {
       for (const record of records) {
+        // A record's dot is the pair that identifies it.
         const { author, sequence } = record.dot;
         const progress = progressByAuthor.get(author) ?? { highestSequence: 0, recordCount: 0 };
         progressByAuthor.set(author, {
@@ -83,7 +84,7 @@ export class PartialDownload {
    *
    * @param isResumed True if the last attempt requested only the records that earlier attempts lacked. The number of
    *   files does not show this, because another command may have deleted the earlier files in the meantime.
-   * @param destination The path of the finished backup. It must be in the same directory as the default path.
+   * @param destination The path of the finished backup. It must be in the same directory as FILE, the default.
    * @returns The error that makes the backup invalid, or null if the backup is valid and has been moved.
    */
   async finish(isResumed: boolean, destination = this.#backupPath): Promise<CodecError | null> {
@@ -180,6 +181,7 @@ async function* assembleBackup(
     yield writer.encodeRecords(missingRecords);
   }
 
+  // The part `omitted` lists the keys that the node could not read. `end` holds the node's signed note on its state.
   for await (const part of readBackupParts(lastAttempt)) {
     if (part.type === 'anew') yield writer.encodeSupersededKeys(part.paths);
     if (part.type === 'records') yield writer.encodeRecords(part.records);

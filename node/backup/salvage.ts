@@ -16,8 +16,8 @@ import { Provenance, type SalvageSource, type UncertainValues } from './provenan
 import type { LocatedRecord, StoreFile } from './store-file.ts';
 
 /**
- * The current time that the merge assumes. A merge refuses records whose timestamps are too far ahead. No timestamp is
- * ahead of this time, which is intended, because a node has accepted each of the records before.
+ * The current time that the merge assumes. A merge normally refuses records whose timestamps are too far ahead of the
+ * current time. This time turns that check off, because a node has already accepted each of the records.
  */
 const FAR_FUTURE_MS = 2 ** 47;
 
@@ -31,7 +31,10 @@ interface RecordLocation {
   readonly sizeBytes: number;
 }
 
-/** Builds the merged state. Add all stores and backups first, and then call `addStrayRecords`. */
+/**
+ * Builds the merged state. Add all stores and backups first, and then call `addStrayRecords`. A stray record is one
+ * that lies in a store's file, but is not part of the intact database.
+ */
 export class Salvage {
   /** A key pair that exists only for this run. It signs the Merkle root of the resulting backup. */
   readonly #identity = createIdentityFromSeed(randomBytes(SEED_BYTES));
@@ -49,6 +52,7 @@ export class Salvage {
     { self: this.#identity.id, sign: (bytes) => this.#identity.sign(bytes), bodies: this.#bodies },
     REPLICA_DEFAULTS,
   );
+  /** Tracks which source each record came from. */
   readonly #provenance = new Provenance();
   readonly #sourcesByStore = new Map<StoreFile, SalvageSource>();
   #mergedRecordCount = 0;
@@ -119,6 +123,7 @@ export class Salvage {
       },
     };
 
+    // `writeBackup` can resume an interrupted backup, and then omits the records that the reader already has.
     const noReceivedRecords = new Map();
     return writeBackup({ driver, state: this.state, identity: this.#identity, clock }, noReceivedRecords);
   }
@@ -127,12 +132,15 @@ export class Salvage {
   async #mergeStoredRecord(file: StoreFile, storedRecord: LocatedRecord): Promise<void> {
     const { record } = storedRecord;
     const isNew = await this.#mergeRecord(record);
-    if (isNew && this.#bodies.isBodyKeptOnDisk(record.bytes, 0)) {
+    const recordStartOffset = 0;
+    if (isNew && this.#bodies.isBodyKeptOnDisk(record.bytes, recordStartOffset)) {
       const location = {
         file,
         offset: storedRecord.offset,
+        // In the file, a header of `STORED_RECORD_OFFSET` bytes precedes the record's own bytes.
         sizeBytes: STORED_RECORD_OFFSET + record.bytes.length,
       };
+      // The record has just been merged, so it has the latest serial number.
       this.#largeRecordLocations.set(this.state.lastSerial, location);
     }
   }

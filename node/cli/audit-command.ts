@@ -73,7 +73,8 @@ async function runAudit(context: CommandContext): Promise<number> {
   const escapedLines = logText.split('\n').map(escapeInvisibleCharacters);
   await context.write(escapedLines.join('\n'));
 
-  // The exit code does not show acknowledged gaps, so they are printed with `--json` too.
+  // An acknowledged gap does not affect the exit code. It is therefore printed even with `--json`, so that it is not
+  // overlooked.
   for (const gap of report.acknowledged) context.warn(escapeInvisibleCharacters(gap));
   if (!context.isJson) context.warn(describeResult(report, problems));
   return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.negativeResult;
@@ -84,7 +85,7 @@ function checkEndOfLog(
   report: AuditReport,
   logText: string,
   publishedHash: string,
-  peerId: string,
+  nodeId: string,
 ): readonly AuditProblem[] {
   const problems: AuditProblem[] = [];
 
@@ -98,7 +99,7 @@ function checkEndOfLog(
   }
 
   // Checking the signer of the last line is enough, because the chain of hashes ties all earlier lines to that line.
-  if (report.lineCount > 0 && report.signers.at(-1) !== peerId)
+  if (report.lineCount > 0 && report.signers.at(-1) !== nodeId)
     problems.push({ text: 'the last line is not signed by this node', gap: null });
   return problems;
 }
@@ -148,8 +149,9 @@ async function acknowledgeGap(context: CommandContext, problems: readonly AuditP
 }
 
 /** Fetches the hash that the node last published for the end of its log. Returns null if it has published none. */
-async function fetchPublishedHash(context: CommandContext, peerId: string): Promise<string | null> {
-  const prefix = encodeURIComponent(getAuditEndKey(peerId as NodeId));
+async function fetchPublishedHash(context: CommandContext, nodeId: string): Promise<string | null> {
+  // The node publishes the hash as the field `last` of a reserved key, which is a key for the cluster's own data.
+  const prefix = encodeURIComponent(getAuditEndKey(nodeId as NodeId));
   const response = await context
     .createClient()
     .request(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);

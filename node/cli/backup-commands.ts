@@ -115,6 +115,7 @@ async function runVerify(context: CommandContext): Promise<number> {
   const [file = ''] = context.args;
   try {
     const content = await verifyBackup(() => openInput(file));
+    // The note is the node's signed summary at the end of the backup.
     const { size, root, timestamp, peerId } = content.note;
 
     const lines = [
@@ -257,6 +258,7 @@ function chooseStateDirectory(shouldReplaceStore: boolean): string {
   if (slotsDir === null) return readLocalSetting('AETHEL_STATE_DIR') ?? '';
 
   const names = existsSync(slotsDir) ? readdirSync(slotsDir) : [];
+  // The backup goes into `slot-0`. Any slot with a higher number belongs to another replica.
   const hasOtherSlots = names.some((name) => /^slot-[1-9]/.test(name));
   if (hasOtherSlots && !shouldReplaceStore) {
     throw new CommandError(
@@ -286,8 +288,8 @@ async function runWithRereadableInput<T>(path: string, action: (file: BackupFile
 
   const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
   try {
-    // Deleting the file at once means that a killed command leaves no data behind, and the open file stays usable. NFS
-    // refuses to remove the directory while the file is open, so the removal is repeated below.
+    // The copy is deleted at once, so that a killed command leaves no data behind. It stays usable for as long as it is
+    // open. On NFS, the directory cannot be removed while the file is open, so the `finally` block removes it again.
     await removeDirectory().catch(() => undefined);
 
     await writeFile(copy, openInput(path));

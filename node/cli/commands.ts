@@ -25,6 +25,7 @@ export function createCommands(runNode: () => Promise<void>): readonly Command[]
       help:
         'The node is configured by AETHEL_… variables in the environment and in ' +
         'the .env file. See docs/reference/settings.md.',
+      // The command has no JSON output, so `run` returns no result.
       isTextOnly: true,
       run: async () => {
         await runNode();

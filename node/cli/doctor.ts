@@ -152,6 +152,7 @@ export function checkNodeConditions(status: StatusResponse): readonly DoctorFind
  * members, it knows only which are absent.
  */
 export function checkMembers(status: StatusResponse): readonly DoctorFinding[] {
+  // In a small cluster, the status has no active view, and every peer counts.
   const reachedPeers = status.peers.filter((peer) => {
     const isInActiveView = status.members?.active_view?.includes(peer.peer_id) ?? true;
     return isInActiveView && (peer.p2p.state === 'alive' || peer.http.state === 'alive');
@@ -189,9 +190,13 @@ function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly Doct
   return [{ about: 'members', isFine: false, text, advice }];
 }
 
-/** Reports each absent member that still counts towards quorums. Nobody expects the other absent members to respond. */
+/**
+ * Reports each absent member that still counts towards quorums. A member that stays absent for long stops counting, and
+ * is then no longer reported.
+ */
 function checkAbsentMembers(status: StatusResponse): readonly DoctorFinding[] {
   const absentMembers = status.members?.absent ?? [];
+  // `counts_until` is the time at which the member will stop counting, or null if it has already stopped.
   const expectedMembers = absentMembers.filter((member) => member.counts_until !== null);
 
   return expectedMembers.map(({ peer_id: peerId }): DoctorFinding => {
@@ -249,6 +254,7 @@ function checkVersions(reference: ProbeResult, peers: readonly ProbeResult[]): r
 
 /** Checks the disk that holds the state directory. Returns an empty list if that directory is not on this machine. */
 function checkDiskSpace(): readonly DoctorFinding[] {
+  // Both settings are paths. The first names a shared directory that holds one state directory (slot) for each replica.
   const candidates = [readLocalSetting('AETHEL_STATE_SLOTS'), readLocalSetting('AETHEL_STATE_DIR')];
   const directory = candidates.find((path) => path !== null && existsSync(path)) ?? null;
   if (directory === null) return [];

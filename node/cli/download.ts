@@ -35,9 +35,9 @@ export interface DownloadResult {
 }
 
 /**
- * Writes a backup to standard output, without verifying the signatures of its records. This command usually runs in the
- * node's container, where verifying would use the node's memory. It would also slow the download, and a node aborts a
- * backup whose reader is too slow.
+ * Writes a backup to standard output, without verifying the signatures of its records. There are two reasons not to
+ * verify. The command usually runs in the node's container, so it would take memory from the node. It would also read
+ * more slowly, and a node aborts a backup whose reader is too slow.
  */
 export async function printBackup(context: CommandContext): Promise<DownloadResult> {
   const response = await requestBackup(context, BACKUP_PATH);
@@ -64,13 +64,15 @@ export async function saveBackup(context: CommandContext, file: string): Promise
     );
 
   const partialDownload = new PartialDownload(file);
+  // The loop ends by returning or throwing, after `MAX_ATTEMPTS` at the latest.
   for (let attempt = 1; ; attempt++) {
     const receivedSequences = await partialDownload.readReceivedSequences();
     try {
       return await attemptDownload(context, file, partialDownload, receivedSequences);
     } catch (error) {
       if (isPermanentFailure(error)) throw error;
-      // If the very first request fails, the address or the credentials are probably wrong.
+      // A `CommandError` means that the request itself has failed. If that happens to the very first request, the
+      // address or the credentials are probably wrong, so there is no retry.
       const hasFailedAtOnce = error instanceof CommandError && attempt === 1 && partialDownload.isEmpty;
       if (hasFailedAtOnce) throw error;
 
@@ -102,6 +104,7 @@ async function attemptDownload(
 ): Promise<DownloadResult> {
   const isResumed = receivedSequences.size > 0;
   const sequenceList = Array.from(receivedSequences, ([author, sequence]) => `${author}:${sequence}`).join();
+  // `held` lists what has already arrived, so that the node sends only the rest.
   const path = isResumed ? `${BACKUP_PATH}?held=${sequenceList}` : BACKUP_PATH;
   const response = await requestBackup(context, path);
 
@@ -117,7 +120,8 @@ async function attemptDownload(
     return { file: destination, bytes: statSync(destination).size, omitted: omittedKeys };
 
   if (!isResumed) throw new DamagedBackupError(verificationError);
-  // The earlier attempts may be at fault. `finish` has discarded them, so the next attempt starts from the beginning.
+  // The data from earlier attempts may have caused the failure. `finish` has discarded that data, so this error leads
+  // to a retry that starts from the beginning.
   throw new Error('the partial download does not match the state of the node');
 }
 
@@ -149,6 +153,7 @@ async function requestBackup(context: CommandContext, path: string): Promise<Inc
         'keep the earlier backups, and take a backup from another node with --at',
     );
 
+  // A node that is full stops accepting the records of other members, and therefore marks its backups as incomplete.
   const isNodeFull = 'aethel-incomplete' in response.headers;
   if (!isNodeFull || context.hasFlag('incomplete')) return response;
 
@@ -180,7 +185,10 @@ async function* readCheckedChunks(
   reader.end();
 }
 
-/** Returns whether the error comes from the local file system, so that a retry would not fix it. */
+/**
+ * Returns whether the error comes from the local file system, so that a retry would not fix it. Node.js sets `path` on
+ * the errors of file operations, but not on those of writes to an open file, such as a full disk.
+ */
 function isLocalFileError(error: unknown): boolean {
   return error instanceof Error && ('path' in error || OUT_OF_SPACE_CODES.has(getErrorCode(error)));
 }

@@ -123,6 +123,7 @@ async function runGet(context: CommandContext): Promise<number> {
     return EXIT_CODE.negativeResult;
   }
 
+  // The fields are kept as JSON text, because parsing and serialising the value could change it.
   const fields = splitJsonObject(response.text);
   if (fields.get('conflict') === 'true')
     context.warn(
@@ -232,6 +233,7 @@ async function runList(context: CommandContext): Promise<number> {
  * @param itemJson The JSON text of an entry, or of a key alone if `--keys` was given.
  */
 function formatListItem(context: CommandContext, itemJson: string): string {
+  // Each entry must stay on one line. In JSON, a line break can only be white space, so replacing it is harmless.
   if (context.isJson) return itemJson.replaceAll(/[\r\n]/g, ' ');
   if (context.hasFlag('keys')) return formatKey(JSON.parse(itemJson) as string);
 
@@ -365,6 +367,7 @@ async function readInput(file: string): Promise<Buffer> {
   } catch (error) {
     throw new CommandError(
       `${file} cannot be read (${getErrorCode(error)}); check the path given to --file and its permissions`,
+      // Despite its name, this exit code stands for any file that cannot be used.
       EXIT_CODE.store,
     );
   }

@@ -72,7 +72,7 @@ it('refuses a step while another one waits, and still lists the keys', async () 
   const first = changeKey('use', file, 300);
   const second = run('remove');
   const list = run('list');
-  await expect(second).rejects.toThrow('another command is changing it');
+  await expect(second).rejects.toThrow('another command is changing this file');
   expect(await list).toHaveLength(2);
   expect((await first).keys[1]).toEqual({ fingerprint: OLD, use: 'accepted' });
 });

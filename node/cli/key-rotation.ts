@@ -23,7 +23,10 @@ import { replaceFile } from '../system/files.ts';
 
 export type KeyStep = 'list' | 'add' | 'use' | 'remove';
 
-/** A node notices a change within 2 s, and replaces its connections in the 8 s after that. */
+/**
+ * The time after which all nodes have applied a step. A node notices a change of the file within 2 s, and replaces its
+ * connections in the 8 s after that.
+ */
 const MIN_STEP_INTERVAL_MS = 10_000;
 const KEY_BYTES = 32;
 
@@ -58,7 +61,8 @@ export async function changeKey(
 
   let releaseLock: (() => void) | undefined;
   try {
-    // The command fails instead of waiting for the lock, because a second `key use` would undo the first.
+    // The timeout is 0, so the command fails instead of waiting for the lock. A second `key use` that waited for the
+    // first would undo it.
     releaseLock = lockFile(file, 0);
 
     // The keys are read again, because another command may have changed them before the lock was taken.

@@ -1,7 +1,7 @@
 /**
- * The HTTP client with which the commands send requests to a running node. Response bodies are returned as text,
- * because parsing and serialising a stored JSON value may change it: `-0` loses its sign, and property names that look
- * like numbers change their order.
+ * The HTTP client with which the `aethel` commands send requests to a running node. Response bodies are returned as
+ * text, because parsing and serialising a stored JSON value may change it: `-0` loses its sign, and property names that
+ * look like numbers change their order.
  */
 import { once } from 'node:events';
 import { request as requestHttp, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
@@ -79,6 +79,7 @@ export class NodeClient {
    * @throws CommandError if the node does not respond, or responds with an unexpected status.
    */
   async request(path: string, options: NodeRequestOptions = {}): Promise<NodeResponse> {
+    // Null makes `requestStream` accept any status. This method checks the status itself, once it has the body.
     const response = await this.requestStream(path, { ...options, expectedStatuses: null });
     const status = response.statusCode ?? 0;
     const text = await this.#readBody(response);

@@ -115,7 +115,7 @@ function formatStatus(status: StatusResponse): string {
 /** Formats the output of `aethel members`: a table with this node, its peers, and all other members that it knows. */
 function formatMembers(status: StatusResponse): string {
   const absentMembers = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
-  // Older nodes do not report which members count.
+  // Older nodes do not report which members count. `countingIds` is then undefined.
   const countingList = status.members?.counting;
   const countingIds = countingList === undefined ? undefined : new Set(countingList);
 
@@ -148,7 +148,8 @@ function formatMembers(status: StatusResponse): string {
     addRow(cells, peer.zone);
   }
 
-  // A node has no connection to members that it knows only from a backup, or to most members of a large cluster.
+  // The last rows list the members to which the node has no connection. These are the members that it knows only from a
+  // backup, and most members of a large cluster.
   const unconnectedIds = new Set([...(countingIds ?? []), ...absentMembers.keys()]);
   for (const peer of status.peers) unconnectedIds.delete(peer.peer_id);
   for (const peerId of unconnectedIds) addRow([peerId, '-', '-', '-', 'unknown', describeCounting(peerId)]);

@@ -19,7 +19,7 @@ export const EXIT_CODES_HELP = `Exit codes:
   ${EXIT_CODE.listen}    the node cannot start, because its HTTP port is in use
   ${EXIT_CODE.unreachable}    the node does not respond
   ${EXIT_CODE.refused}    the node refused the request
-  ${EXIT_CODE.negativeResult}    negative result: the key has no value, the node is not ready, or a check found a problem
+  ${EXIT_CODE.negativeResult}    the key has no value, the node is not ready, or a check found a problem
   ${EXIT_CODE.interrupted}  interrupted by a signal`;
 
 /**
@@ -44,7 +44,7 @@ export function createParser(
     const lastWord = words.at(-1) ?? '';
     const parentParser = getOrCreateGroupParser(groupWords, rootParser, groupParsers);
 
-    // The summary of a group is the list of its subcommands.
+    // The summary of a group is the list of its subcommands. It is rewritten for each subcommand that is added.
     if (parentParser !== rootParser) {
       const earlierSubcommands = parentParser.commands.map((subcommand) => subcommand.name());
       parentParser.summary([...earlierSubcommands, lastWord].join(', '));

@@ -37,6 +37,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     help: 'Exits with 0 if a node would start, and with 2 otherwise. Never prints secrets.',
     examples: ['aethel config check'],
     run: async (context) => {
+      // `inspectConfig` parses the settings as a node would. It also checks the files that they name.
       const report = createConfigReport(inspectConfig(process.env, realFileSystem), context.isJson);
       await context.write(`${report.text}\n`);
       return report.isValid ? EXIT_CODE.ok : EXIT_CODE.config;
@@ -111,7 +112,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
       const outputDirectory = getRequiredOption(context, 'out', 'DIR');
       const result = await initTls(authorityDirectory, outputDirectory, context.args);
 
-      // Both settings name the same file, which holds the certificate and its key.
+      // `result.node` is the path of node.pem. Both settings name that file, which holds the certificate and its key.
       const settings = `AETHEL_TLS_CERT_FILE=${result.node}\nAETHEL_TLS_KEY_FILE=${result.node}`;
       context.printResult(
         `# for ${result.names.join(', ')}; give ${result.ca} to clients\n${settings}`,
@@ -125,6 +126,7 @@ export const SET_UP_COMMANDS: readonly Command[] = [
     summary: 'print a certificate for a client, with its private key',
     args: '<name>',
     options: [AUTHORITY_OPTION],
+    // If the reader of the output closes the pipe, the private key is lost, so the command must fail.
     onClosedPipe: 'fail',
     help: 'To give the client roles, run `token add NAME ROLE… --certificate` with the same name.',
     examples: ['(umask 077; aethel tls client billing --authority ~/aethel-authority > billing.pem)'],
@@ -211,6 +213,7 @@ function createTokenCommand(action: TokenAction, summary: string): Command {
       fileOption,
       ['--certificate', 'create no token, and give the roles to the TLS client certificate with this name'],
     ],
+    // A new token that does not reach the reader is lost, so a closed pipe is an error.
     onClosedPipe: 'fail',
     help: 'Roles: read, write, operate, read:PREFIX, write:PREFIX.',
     examples: ['aethel token add billing read write:bills/'],

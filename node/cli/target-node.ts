@@ -57,6 +57,7 @@ export function createNodeClient(getOption: CommandContext['getOption']): NodeCl
   const urlOption = getOption('at');
   const url = urlOption === undefined ? getLocalNodeUrl(inspection) : parseUrlOption(urlOption);
 
+  // Even with an HTTP URL, the certificates are needed if the command goes on to contact peers that use TLS.
   const mayUseTls = url.startsWith('https:') || getSettingText(inspection, 'AETHEL_TLS_CERT_FILE') !== '';
   if (!mayUseTls) return new NodeClient(url, token);
 
@@ -124,6 +125,7 @@ function readPemFile(
   const sourceName = optionValue === undefined ? source.setting : `--${source.option}`;
   const pem = readCredentialFile(sourceName, file);
 
+  // The first line of a PEM block ends with its kind, as in `-----BEGIN EC PRIVATE KEY-----`.
   const missingBlock = source.requiredBlocks.find((block) => !pem.includes(`${block.toUpperCase()}-----`));
   if (missingBlock !== undefined)
     throw new CommandError(
@@ -141,6 +143,7 @@ function readCredentialFile(sourceName: string, file: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
+    // The exit code `store` applies to any file that cannot be used.
     throw new CommandError(`${sourceName}: ${describeUnreadableSecretFile(error)}`, EXIT_CODE.store);
   }
 }

@@ -157,7 +157,9 @@ function writeTokenEntries(file: string, entries: readonly TokenEntry[]): void {
   if (typeof entriesOrProblem === 'string') throw new TokenError(entriesOrProblem);
 
   wrapWriteErrors(file, () => {
+    // `createFile` returns false if the file has appeared in the meantime.
     const wasCreated = existsSync(file) ? false : createFile(file, text);
+    // The real path is used so that a symbolic link keeps pointing to the file, and is not replaced itself.
     if (!wasCreated) replaceFile(realpathSync(file), text);
   });
 }

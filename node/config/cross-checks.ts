@@ -36,8 +36,8 @@ export function checkNames(env: Env, reportProblem: ProblemReporter): void {
 }
 
 /**
- * Makes the name of a variable safe to print. If an unknown name starts with the name of a secret, the rest is hidden,
- * because a line that lacks its `=` makes the secret part of the name.
+ * Makes the name of a variable safe to print. If a line in an env file lacks its `=`, the value becomes part of the
+ * name. An unknown name that starts with the name of a secret is therefore cut off after that prefix.
  */
 export function redactVariableName(name: string): string {
   if (SETTING_NAMES.includes(name)) return redactValue(name);
@@ -56,6 +56,7 @@ export function removeJoinedSettings(env: Env, reportProblem: ProblemReporter): 
       name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxyName) => proxyName === name);
     if (!isNodeSetting || value === undefined) return [name, value];
 
+    // The pattern finds `NAME=` for any setting of the node, and captures the name.
     const match = SETTING_ASSIGNMENT_PATTERN.exec(value);
     if (match === null) return [name, value];
 
@@ -78,8 +79,8 @@ export function checkQuotes(env: Env, reportProblem: ProblemReporter): void {
 }
 
 /**
- * Returns the warning about variables that a container engine has set for other services. The text continues a sentence
- * that starts with the first of the names.
+ * Returns the warning about variables that a container engine has injected, such as the addresses of other services.
+ * The caller prints the first name, and the returned text continues that sentence.
  */
 export function describeInjectedVariables(names: readonly string[]): string {
   const sentenceStart = names.length === 1 ? 'is' : `and ${names.length - 1} more like it are`;
@@ -121,8 +122,9 @@ export function reportSettingsThatNeedToken(env: Env, reportProblem: ProblemRepo
 }
 
 /**
- * Reports a conflict between AETHEL_STATE_DIR and AETHEL_STATE_SLOTS, which are alternatives. They may both name the
- * same directory, because the container image always sets AETHEL_STATE_DIR.
+ * Reports a conflict between two alternative settings. AETHEL_STATE_DIR is the node's own state directory, and
+ * AETHEL_STATE_SLOTS is a shared directory in which each replica gets a subdirectory. The container image always sets
+ * AETHEL_STATE_DIR, so both may be set if they name the same directory.
  */
 export function checkStateDirectories(env: Env, reportProblem: ProblemReporter): void {
   const stateDirectory = env['AETHEL_STATE_DIR'];
@@ -145,6 +147,7 @@ export function checkStateLimit(
   reportWarning: ProblemReporter,
 ): void {
   const memoryBytes = getMemoryLimitBytes(variables.AETHEL_MEMORY_MAX);
+  // An unset limit counts as 0, so it never causes the warning.
   const configuredLimitBytes = variables.AETHEL_STATE_BYTES_MAX ?? 0;
   if (configuredLimitBytes <= computeStateCapacityBytes(memoryBytes)) return;
 

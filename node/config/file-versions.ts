@@ -8,8 +8,8 @@ import type { ConfigFileSystem } from './exposure.ts';
 /**
  * Wraps the file system for the two occasions on which a node loads its settings: at its start, and on a reload.
  *
- * A setting may name a pipe or a device, and reading one may block for ever. So only the start reads such a file, and a
- * reload gets the bytes that the start read.
+ * A setting may name a special file, which is a pipe or a device. Reading one may block for ever. So only the start
+ * reads such a file, and a reload gets the bytes that the start read.
  *
  * @param versionsByPath Receives the version of each file just before the start reads that file.
  */
@@ -24,6 +24,7 @@ export function trackFileVersions(
     versionsByPath.set(path, version);
 
     const bytes = files.read(path);
+    // A missing file has no version either, but then `read` has thrown.
     const isSpecialFile = version === null;
     if (isSpecialFile) specialFileContents.set(path, bytes);
     return bytes;

@@ -66,8 +66,9 @@ function isLinkNameVariable(name: string, env: Env): boolean {
   const expectedName = `${alias.toUpperCase().replaceAll('-', '_')}_NAME`;
   if (name !== expectedName) return false;
 
-  // Such a value is also a valid cluster name, and dropping a real cluster name could merge two clusters. So this one
-  // variable counts as a link only if the link's port variable is present too.
+  // A value such as /consumer/aethel-cluster is also a valid value of the real setting AETHEL_CLUSTER_NAME. Dropping a
+  // real cluster name could merge two clusters, so this one variable counts as a link only if the link's port variable
+  // is present too.
   if (name === 'AETHEL_CLUSTER_NAME') return env['AETHEL_CLUSTER_PORT'] !== undefined;
   return true;
 }

@@ -76,7 +76,7 @@ function isSpecialFile(path: string): boolean {
 }
 
 function describeWriteError(path: string, error: unknown): string {
-  return `${redactValue(path)} cannot be written (${getErrorCode(error)}); choose a file that the node has permission to write`;
+  return `${redactValue(path)} cannot be written (${getErrorCode(error)}); choose a file that the node may write`;
 }
 
 function createSystemError(code: string): Error {

@@ -53,6 +53,7 @@ function countUnpredictableBytes(bytes: Uint8Array): number {
   for (let index = 1; index < bytes.length; index += 1) {
     const previousByte = bytes[index - 1] ?? 0;
     const currentByte = bytes[index] ?? 0;
+    // This packs the two bytes into one number, so that a Set can compare pairs.
     const pair = previousByte * 256 + currentByte;
     const step = currentByte - previousByte;
 

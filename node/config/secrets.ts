@@ -1,7 +1,7 @@
 /**
  * Reads and validates the secret settings of a node: its cluster keys and its API token. Each secret comes either from
- * a variable, or from the file that the same variable with the suffix `_FILE` names. A secret that is easy to guess is
- * refused, and so is a file that other users can write. No message contains the secret.
+ * a variable `NAME`, or from the file whose path is in `NAME_FILE`. A secret that is easy to guess is refused, and so
+ * is a file that other users can write. No message contains the secret.
  *
  * A file in UTF-8 is treated as text. White space around that text is ignored, so that `echo` and `printf` write the
  * same key. Any other file is binary, and every byte of it counts.
@@ -50,7 +50,8 @@ const HEX_KEY_LENGTH = 64;
 /** Matches the content of a file that has fewer hex digits than a whole key, and no final line break. */
 const TRUNCATED_HEX_KEY_PATTERN = /^[0-9a-f]{16,63}$/i;
 /**
- * Node puts this character in place of a variable's bytes that are not UTF-8, so different secrets could become equal.
+ * Node.js puts this character in place of a variable's bytes that are not UTF-8. A variable that contains it is
+ * refused, because two different secrets could have become equal.
  */
 const REPLACEMENT_CHARACTER = '\ufffd';
 
@@ -108,6 +109,7 @@ function readSecretFile(source: string, path: string, context: SecretContext): S
   const mayHoldTwoKeys = source === 'AETHEL_CLUSTER_KEY_FILE';
   if (!mayHoldTwoKeys) return validateSecret(source, secretBytes, context);
 
+  // During a key rotation, the file holds the key that this node uses (`own`) and a second key that it accepts.
   const keys = parseKeyFile(secretBytes);
   const secret = validateSecret(source, keys.own, context);
   return secret === null ? null : { ...secret, acceptedKey: keys.accepted };
@@ -128,6 +130,7 @@ export function checkPermissions(
   const file = redactValue(path);
   const { mode } = exposure;
   switch (exposure.level) {
+    // Only the owner has access to the file.
     case 'closed':
       return true;
     case 'readable':

@@ -41,7 +41,10 @@ const DAY_MS = 86_400_000;
 /** The warning starts this long before a certificate expires. It is a guess at the time needed to renew one by hand. */
 const EXPIRY_WARNING_DAYS = 14;
 const PEM_BLOCK_PATTERN = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
-/** Matches the remains of a half-written block. Other text between the blocks is allowed, as it may be a comment. */
+/**
+ * Matches the remains of a half-written block: a BEGIN or END line, or the start of such a line at the end of the text.
+ * Other text between the blocks is allowed, as it may be a comment.
+ */
 const PEM_FRAGMENT_PATTERN = /-----(BEGIN|END)|(^|\n)-+[A-Z]*$/;
 /**
  * Matches the key types and curves that can sign in TLS 1.3 (RFC 8446, section 4.2.3, and RFC 8734). With any other
@@ -51,7 +54,8 @@ const SUPPORTED_KEY_TYPE_PATTERN =
   /^(rsa|ed25519|ed448|prime256v1|secp(384|521)r1|brainpoolP(256|384|512)r1)/;
 
 /**
- * Reads the TLS files, and reports their mistakes to the context. The content of a file that cannot be parsed is null.
+ * Reads the TLS files, and reports any problems with them to the context. In the result, the content of a file that
+ * cannot be read or parsed is null.
  */
 export function readTls(
   context: SecretContext,
@@ -144,12 +148,14 @@ function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: S
 
 /** Returns the reason why a server cannot use this certificate and key, or null if it can. */
 function findTlsIncompatibility(cert: CertificateFile, key: PemFile<KeyObject>): string | null {
+  // An elliptic-curve key is identified by its curve, and any other key by its algorithm.
   const keyType = key.parsed.asymmetricKeyDetails?.namedCurve ?? key.parsed.asymmetricKeyType ?? 'unknown';
   if (!SUPPORTED_KEY_TYPE_PATTERN.test(keyType))
     return `its key is of the type ${keyType}; use an RSA, ECDSA P-256 or Ed25519 key`;
 
   try {
-    // The module is loaded only here, because most nodes do not use TLS.
+    // Creating a context tests whether a server would accept the pair. The module is loaded only here, because most
+    // nodes do not use TLS.
     const tls = process.getBuiltinModule('node:tls');
     tls.createSecureContext({ cert: Buffer.from(cert.bytes), key: Buffer.from(key.bytes) });
     return null;
@@ -210,6 +216,7 @@ function readPemFile<T>(
   try {
     bytes = context.files.read(path);
     if (isPrivateKey) {
+      // The key is refused if other users can change its file. `checkPermissions` reports that problem itself.
       const isProtected = checkPermissions(settingName, path, context.files.getExposure(path), context);
       if (!isProtected) return null;
     }

@@ -15,7 +15,9 @@ import { redactValue, describeUnreadableSecretFile } from './values.ts';
 
 const SETTING_NAME = 'AETHEL_API_TOKENS_FILE';
 
-/** Both limits are guesses. They exceed what people manage by hand, and are low enough for a search on each request. */
+/**
+ * Both limits are estimates. They exceed what people manage by hand, and are low enough for a search on each request.
+ */
 const MAX_TOKENS = 256;
 const MAX_ROLES_PER_TOKEN = 64;
 
@@ -95,7 +97,8 @@ export function readTokens(
     return null;
   }
 
-  // The file holds only hashes, so there is no warning if everybody can read it.
+  // The exposure describes what other users can do with the file. The file holds only hashes, so the check of the
+  // permissions is skipped if they can merely read it.
   if (exposure.level !== 'readable') {
     const isProtected = checkPermissions(SETTING_NAME, path, exposure, context);
     if (!isProtected) return null;

@@ -120,6 +120,7 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
   const serverClosing = new AbortController();
   app.once(SERVER_CLOSING_EVENT, () => serverClosing.abort());
 
+  // A reload of the settings may withdraw a token, so the access of the open connections is then checked again.
   const accessChecks = createAccessChecks(options);
   app.addListener(SETTINGS_RELOADED_EVENT, () =>
     accessChecks.recheck(dependencies.admission.connections.listSockets()),
@@ -148,6 +149,7 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
     if (context.isForMember(response)) return next();
 
     dependencies.onRequestStart?.(request);
+    // The routes that change something check the client's rights themselves.
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     // mutation point: check-reader
     if (isRead && !isPublicPath(request.path)) accessChecks.assertCanRead(request, request.path);
@@ -168,7 +170,8 @@ export function createApp(dependencies: AppDependencies, options: AppOptions): S
   app.use(rejectUnknownRoute);
   app.use(createProblemHandler(dependencies.logger, dependencies.onProblem));
 
-  // The server calls this function before it admits a request, because members are exempt from the limit on requests.
+  // The server calls `claimsToBeMember` before it admits a request, because members are exempt from the limit on
+  // requests.
   const claimsToBeMember = dependencies.claimsToBeMember ?? (() => false);
   return Object.assign(app, { claimsToBeMember });
 }
@@ -188,7 +191,9 @@ function createEmptyExpressApp(): Express {
   return app;
 }
 
-/** Creates the checks of who may read, write and operate. The getters let the checks see reloaded settings. */
+/**
+ * Creates the checks of who may read, write and act as an operator. The getters let the checks see reloaded settings.
+ */
 function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
   const tokens: ConfiguredTokens = {
     get apiToken() {

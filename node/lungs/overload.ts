@@ -2,8 +2,9 @@
  * Helps the lungs (the node's two transports, libp2p and HTTP) cope with overload, both of this node and of its peers.
  *
  * The node measures its own load as a "local health multiplier", from 1 (healthy) to 9 (see protocol/local-health.ts).
- * The functions in this file use the multiplier to lengthen timeouts and to reduce concurrency. Without them, twenty
- * nodes on two processors never connect, because each node dials all others and times out before the responses arrive.
+ * The functions in this file use the multiplier to lengthen timeouts and to reduce concurrency. Without them, many
+ * nodes that share a few processors never connect. Each node would dial all others, and time out before the responses
+ * arrive.
  */
 import type { Clock } from '../ports.ts';
 import { OVERLOADED_MULTIPLIER } from '../protocol/local-health.ts';
@@ -13,7 +14,10 @@ export type HealthMultiplierSource = () => number;
 
 const MAX_SCALED_DURATION_MS = 15_000;
 
-/** The head start for each point of the multiplier above 1. The value is an estimate that covers several handshakes. */
+/**
+ * An overloaded node gives a peer a head start, in which only the peer dials. Each point of the multiplier above 1 adds
+ * this much time. The value is an estimate that covers several handshakes.
+ */
 const HEAD_START_PER_POINT_MS = 2_500;
 
 /** A cluster stays connected if each node has this many links to random other nodes. */
@@ -46,11 +50,11 @@ export function computeHeadStartMs(multiplier: number): number {
 }
 
 /**
- * Returns the limit on concurrent dials to addresses at which no member of the cluster has responded yet. The limit
- * does not apply to the addresses of earlier links.
+ * Returns the limit on concurrent dials to untried addresses. An address is untried until a member of the cluster has
+ * responded at it.
  *
- * Once every node has enough links, broadcast messages reach the whole cluster. The remaining dials can then wait until
- * the machine has time for them.
+ * Once every node has enough links, broadcast messages reach the whole cluster, and further dials are not urgent. They
+ * then run one at a time, or not at all while this node is overloaded.
  *
  * @param maxDials The limit for a node that still needs more links.
  * @param linkCount The number of links that are up.

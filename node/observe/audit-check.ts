@@ -1,6 +1,6 @@
 /**
- * Checks an audit log (see audit-log.ts) without a running node. It verifies the signature of each line, and that no
- * line is missing before it. The command `aethel audit` uses this check.
+ * Checks an audit log (see audit-log.ts) without a running node. Each line is signed, and holds the hash of the line
+ * before it in the field `previous`. The check verifies both. The command `aethel audit` uses this check.
  *
  * A place where lines are missing or changed is called a gap. An operator can acknowledge a gap, which appends a line
  * with the gap's id to the log. The id is a hash of the lines on both sides of the gap, so a gap that grows or moves
@@ -56,6 +56,7 @@ interface LogLine {
  */
 export function checkAuditLog(file: string): AuditReport {
   const currentLines = readAuditLines(file).map((text, index) => parseLine(text, `line ${index + 1}`));
+  // The very first line of a log has no predecessor, and refers to `INITIAL_HASH` instead.
   const isFirstFile = currentLines[0]?.entry?.previous === INITIAL_HASH;
   const olderTexts = isFirstFile ? [] : readAuditLines(`${file}.1`);
   const olderLines = olderTexts.map((text, index) =>
@@ -63,8 +64,9 @@ export function checkAuditLog(file: string): AuditReport {
   );
   const allLines = [...olderLines, ...currentLines];
 
-  // Only a full file is rotated. So a full previous file may continue an even older file that was deleted, whereas a
-  // smaller file that does so has lost its first lines.
+  // The first line of the previous file may refer to a line that no longer exists. That is normal if the file is full,
+  // because rotation deletes the file before it. A file that is not full must have lost lines, because only full files
+  // are rotated.
   const isOlderFileFull = computeFileBytes(olderTexts) > MAX_AUDIT_FILE_BYTES;
   const signers = listSigners(currentLines);
   const acknowledgementsByGap = collectAcknowledgements(allLines, signers.at(-1));
@@ -150,8 +152,8 @@ function* findProblems(lines: readonly LogLine[], mayContinueDeletedFile: boolea
       continue;
     }
 
-    // An incomplete line has been reported above. The line after it may refer either to the incomplete line or to the
-    // last valid line.
+    // An invalid line has been reported above, and must not cause a second problem. The line after it may therefore
+    // refer either to the invalid line or to the last valid line.
     const followsLastValidLine = entry.previous === (lastValidLine?.hash ?? INITIAL_HASH);
     const followsPreviousLine = entry.previous === previousLine?.hash;
     const followsDeletedFile = index === 0 && mayContinueDeletedFile;

@@ -15,7 +15,7 @@ import type { NodeId } from '../protocol/ids.ts';
 const WARNING_THRESHOLDS = {
   /** A flush to disk was slow. */
   slow_flush: 2,
-  /** A node was refused that has the cluster key, but is not a member. */
+  /** A node that has the cluster key was refused, because it is not a member. */
   outsider: 1,
   /** An unauthenticated client was refused, such as a node without the cluster key or a port scanner. */
   stranger: 3,
@@ -34,8 +34,9 @@ const WARNING_THRESHOLDS = {
 type IncidentKind = keyof typeof WARNING_THRESHOLDS;
 
 /**
- * A series ends after this long without an incident. The time must bridge the gaps in a lasting problem: some refusals
- * are reported only once a minute, and their senders pause for up to 12.5 s.
+ * A series ends after this long without an incident. The time must exceed the gap between two incidents of a lasting
+ * problem. That gap can be 72.5 s: some refusals are reported only once a minute, and the refused sender may wait
+ * another 12.5 s before it tries again.
  */
 const SERIES_TIMEOUT_MS = 75_000;
 
@@ -69,7 +70,10 @@ export class Incidents {
     this.#clock = clock;
   }
 
-  /** Returns the latest incident of a kind, or undefined unless its series is active and has reached its threshold. */
+  /**
+   * Returns the latest incident of a kind if its series is active and has reached its threshold. Otherwise returns
+   * undefined.
+   */
   findLatest(kind: IncidentKind): Pick<Series, 'detail' | 'peer'> | undefined {
     const series = this.#findActiveSeries(kind);
     if (series === undefined) return undefined;
@@ -78,15 +82,17 @@ export class Incidents {
 
   /** Records an incident if an event of the node's protocol logic describes one. */
   observe(event: LatticeEvent): void {
+    // `limited` means that a message was too large. `disputed` means that a peer claims deletes that it cannot prove.
     if (event.type === 'limited') this.#addIncident('size_limit', `${event.bytes} bytes to ${event.peer}`);
     if (event.type === 'disputed')
       this.#addIncident('record', `${event.peer} reported deletes without a signed record to prove them`);
     if (event.type !== 'refused') return;
 
-    // A node whose state is full already reports that through the health check `missing_records`, which ends as soon as
-    // there is room again.
+    // This node refused the item because its own memory is full, which is not counted as an incident. The health check
+    // `missing_records` already reports that problem, and ends as soon as there is room again.
     if (event.reason === 'state_full') return;
 
+    // The refused item is a record, a message, or the peer itself. The peer's id is null if it has not authenticated.
     const { what: refusedItem, peer, reason } = event;
     const peerKind = peer === null ? 'stranger' : 'outsider';
     const kind = refusedItem === 'peer' ? peerKind : refusedItem;
@@ -103,7 +109,8 @@ export class Incidents {
   observeProblem({ slug, status, message }: HttpProblem, clientAddress = 'an unknown address'): void {
     if (slug === 'unavailable') this.#addIncident('overload', message);
 
-    // The problem's message is left out here, because that of a 403 may name a key that other clients must not see.
+    // The incident names only the problem's type (`slug`), and not its message. The message of a 403 may name a key
+    // that other clients must not see.
     if (UNAUTHORIZED_STATUSES.includes(status)) {
       this.#addIncident('unauthorized', `${status} ${slug} for ${clientAddress}`);
     }

@@ -94,6 +94,7 @@ export class LogOutput extends Writable {
     if (this.#pause !== null) {
       this.#recordDroppedLines(1, this.#pause.reason);
     } else if (this.#queuedLength + line.length > MAX_QUEUED_LENGTH) {
+      // No system call has failed, but a full queue is reported with the system's code for "try again later".
       this.#recordDroppedLines(1, 'slow', 'EAGAIN');
     } else {
       this.#queue.push(line);
@@ -152,6 +153,7 @@ export class LogOutput extends Writable {
       if (this.#unreportedDropCount === 0) this.#failure = null;
     } while (this.#queue.length > 0 || this.#unreportedDropCount > 0);
 
+    // The loop has awaited at least once, so this runs after `#startWriteLoop` has stored the loop's promise.
     this.#writeLoop = null;
   }
 
@@ -195,7 +197,8 @@ export class LogOutput extends Writable {
   /**
    * Counts lost lines, and reports the failure if it is new.
    *
-   * @param code the system's error code. It is omitted for lines that are dropped during a pause.
+   * @param code the system's error code. It is omitted for lines that are dropped during a pause, because the failure
+   *   that caused the pause has already been reported.
    */
   #recordDroppedLines(lineCount: number, reason: DropReason, code?: string): void {
     this.#unreportedDropCount += lineCount;

@@ -183,6 +183,7 @@ export class Traces {
         await batchWriter.writeRecords(batch);
 
         for (const record of batch.put.values()) {
+          // A record's `dot` consists of its author and its sequence number.
           if (this.#isSampled(record.id)) this.#recordStoreSpan(record.id, record.dot.author, startedAtMs);
         }
       },

@@ -23,7 +23,7 @@ const MAX_U48 = 2 ** 48 - 1;
 const INITIAL_BUFFER_BYTES = 512;
 const HEX_32_PATTERN = /^[0-9a-f]{64}$/;
 
-/** Each byte of a varint holds one base-128 digit in its lower seven bits. */
+/** A varint is an integer of variable length. Each of its bytes holds one base-128 digit in the lower seven bits. */
 const VARINT_BASE = 0x80;
 const VARINT_DIGIT_MASK = 0x7f;
 /** This bit is set in every byte of a varint except the last. */
@@ -180,6 +180,7 @@ export class ByteCounter extends ByteWriter {
   #byteCount = 0;
 
   constructor() {
+    // The inherited buffer is never used, so it gets the size 0.
     super(0);
   }
 

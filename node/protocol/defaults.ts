@@ -73,9 +73,7 @@ export interface CoreOptions {
   readonly policy: Policy;
   readonly detector: DetectorOptions;
   readonly mode: ModeOptions;
-  /**
-   * A record whose timestamp is further ahead of this node's clock than this is refused. See `MAX_TIMESTAMP_LEAD_MS`.
-   */
+  /** How far a record's timestamp may be ahead of this node's clock. A record that is further ahead is refused. */
   readonly maxTimestampLeadMs: number;
   /** The maximum size of the records in memory. By default, there is no limit. */
   readonly maxStateBytes?: number;

@@ -1,9 +1,9 @@
 /**
  * Lists the node's failpoints, which are named places in the code at which a test can make the node pause or crash.
  *
- * The protocol core contains no failpoints. They are in the code that performs the core's effects, and
- * app/failpoints.ts activates them. The list is in this folder because the chaos tests import it, in order to trigger
- * every failpoint.
+ * The protocol core in this folder contains no failpoints. They are in the code that does the I/O for the core, and
+ * app/failpoints.ts activates them. The list is nevertheless here, because the chaos tests import it in order to
+ * trigger every failpoint.
  */
 
 /**

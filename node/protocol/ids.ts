@@ -38,8 +38,9 @@ const publicKeysById = new Map<NodeId, Uint8Array>();
 const MAX_CACHED_IDS = 10_000;
 
 /**
- * A faster cache in front of `idsByPublicKey`. It holds the most recently converted key for each value of a key's first
- * byte. Decoding a record converts one key for each record that it replaces, and a hit here allocates no string.
+ * A faster cache in front of `idsByPublicKey`. Its index is the first byte of a public key, and each entry holds the
+ * most recently converted key that begins with this byte. Unlike a lookup in the map, a lookup here allocates no
+ * string. That matters because decoding a single record can convert many keys.
  */
 const recentIdsByFirstByte: { readonly publicKey: Uint8Array; readonly id: NodeId }[] = [];
 
@@ -81,6 +82,7 @@ export function isNodeId(text: string): text is NodeId {
 }
 
 function encodeAndCacheNodeId(publicKey: Uint8Array): NodeId {
+  // A map compares byte arrays by identity, so the cache key is a string with one character for each byte.
   const cacheKey = Buffer.from(publicKey.buffer, publicKey.byteOffset, publicKey.length).toString('latin1');
   const cachedId = idsByPublicKey.get(cacheKey);
   if (cachedId !== undefined) return cachedId;

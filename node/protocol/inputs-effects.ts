@@ -13,6 +13,9 @@
  * - A version vector is the set of records that a node has seen, identified by author and sequence number.
  * - A zone is a site or rack that may fail as a whole.
  * - An exchange is one request between two nodes, together with its response.
+ * - A heartbeat is a periodic message over P2P. A poll is the periodic request over HTTP.
+ * - Gossip sends batches of new records to all members over P2P.
+ * - A node is catching up while it fetches the records that it has missed.
  */
 import type { LatticeEvent, LungName } from './events.ts';
 import type { AwaitedBatch, BatchAcknowledgement, RelayedAcks } from './gossip/batch.ts';
@@ -130,11 +133,11 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'clock'; readonly detail: string }
   /** The write's deadline passed while the write was waiting in the queue. */
   | { readonly ok: false; readonly reason: 'late' }
-  /** The operator has not admitted this node to the cluster, so no member would accept the write. */
+  /** The cluster's operator has not admitted this node, so no member would accept the write. */
   | { readonly ok: false; readonly reason: 'outsider' }
   /** The store has lost records. The node signs nothing until it has fetched them again, which is called healing. */
   | { readonly ok: false; readonly reason: 'healing' }
-  /** The write has a precondition or needs a quorum, but this node is still recovering from a loss of records. */
+  /** The write has a precondition or needs a quorum, but this node may still lack records that it had acknowledged. */
   | { readonly ok: false; readonly reason: 'recovering' }
   /** An older process that is still running has the same identity as this node. */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
@@ -346,7 +349,7 @@ export type Effect =
       readonly commits: readonly LogEntry[];
       /** The last sequence number that this node has used. It must be durable before the records leave the node. */
       readonly sequence: number;
-      /** The wall-clock part of the greatest timestamp that this node has seen. It must be durable just as early. */
+      /** The wall-clock part of the greatest timestamp that this node has seen. It is stored with `sequence`. */
       readonly wallMs: number;
       /** The logical counter of the same timestamp. */
       readonly counter: number;

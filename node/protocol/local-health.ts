@@ -50,15 +50,16 @@ export class LocalHealth {
   #scaledNow = 0;
 
   /**
-   * Updates the multiplier and the scaled clock. This must be called at the start of every step of the core.
+   * Updates the multiplier and the scaled clock. This must be called at the start of every step, in which the protocol
+   * core handles one input.
    *
    * @param timerDueAt The time at which the earliest pending timer is or was due.
    */
   advance(now: number, timerDueAt: number): void {
     const previousStepAt = this.#lastStepAt ?? now;
 
-    // A delay that exceeds the maximum score means that the process was suspended and could not receive anything. The
-    // excess does not count as running time.
+    // If a timer is later than the delay that gives the maximum score, the process was presumably suspended and could
+    // not receive anything. The time beyond that delay does not count as running time.
     const presumedSuspendedAt = Math.max(previousStepAt, timerDueAt) + MAX_SCORE * DELAY_PER_POINT_MS;
     const runningMs = Math.min(now, presumedSuspendedAt) - previousStepAt;
 
@@ -78,6 +79,7 @@ export class LocalHealth {
     const elapsedMs = now - (this.#lastStepAt ?? now);
     // mutation point: fade-health
     const decayedScore = (this.#multiplier - 1) * 2 ** (-elapsedMs / SCORE_HALF_LIFE_MS);
+    // This is negative while the timer is not due yet, and the decayed score then applies.
     const currentDelayScore = (now - timerDueAt) / DELAY_PER_POINT_MS;
 
     return 1 + Math.min(MAX_SCORE, Math.max(decayedScore, currentDelayScore));

@@ -1,7 +1,8 @@
 /**
- * Generates small internal limits for tests, from the seed in the setting `AETHEL_TEST_LIMITS_SEED`. With the default
- * limits, only a large or old store fills a page of records, overflows a queue or stops counting a member. With small
- * limits, a few thousand keys cause these cases within seconds.
+ * Generates small internal limits for tests, from the seed in the setting `AETHEL_TEST_LIMITS_SEED`. Some cases occur
+ * only in a large or long-running cluster if the default limits apply: a page of records is full, a queue overflows, or
+ * an absent member stops counting towards quorums. With small limits, a few thousand keys cause these cases within
+ * seconds.
  *
  * The limits of the API and of the wire format are not changed, and neither are the timeouts of the failure detector.
  * All nodes of a cluster need the same seed, because they must garbage-collect tombstones (the records of deletes) in
@@ -23,23 +24,29 @@ export const SMALL_LIMIT_RANGES = {
   // These limits apply to anti-entropy, in which two nodes compare their states and transfer the difference in pages.
   pageBytes: [4 * KIB, 64 * KIB],
   pageRecords: [8, 128],
-  /** The number of hashes in a response. It must suffice for the record ids of a subtree that is listed at once. */
+  /** The number of hashes in a response. The record ids of a small Merkle subtree must all fit into one response. */
   hashesMax: [256, 1_024],
+  /** The number of Merkle subtrees that one request compares. */
   subtreesMax: [2, 32],
+  /** The number of missing writes above which a session may be reported as a snapshot of the whole state. */
   snapshotMin: [16, 256],
+  /** The number of missing records above which a node fetches each record from only one peer at a time. */
   fetchMin: [4, 64],
   sessionsMax: [1, 3],
+  /** The shortest pause between two comparisons of the whole state. */
   fullPauseMs: [2_000, 5_000],
 
   // These limits apply to sending new records by gossip and by direct pushes.
   batchBytes: [KIB, 16 * KIB],
   queueRecords: [8, 64],
+  /** The number of received records that a node announces to other members. */
   announceMax: [2, 32],
 
   // These limits apply to background work: collecting tombstones, correcting timestamps and checking the store.
   collectAfterMs: [1_000, 3_000],
   collectEveryMs: [1_000, 2_000],
   collectMax: [1, 16],
+  /** The number of its own records whose timestamps a node corrects in one tick. */
   restampMax: [2, 64],
   /** The pause in the background check of the store. It must be far longer than a flush to disk. */
   scrubPauseMs: [4_000, 8_000],
@@ -47,19 +54,23 @@ export const SMALL_LIMIT_RANGES = {
   // These limits decide how long a stopped or silent member still counts towards quorums.
   stoppedMs: [1_000, 2_000],
   /**
-   * After a longer network partition, both sides would have a majority, and deleted values would return. The partitions
-   * of the chaos tests last up to 15 seconds.
+   * This must exceed the network partitions of the chaos tests, which last up to 15 seconds. Otherwise each side would
+   * stop counting the other side and have a majority of its own, and deleted values would return.
    */
   absenceMs: [60_000, 90_000],
 
   // These limits are applied by the runtime, outside the core.
+  /** The number of queued entries at which writes go to the core without waiting for the next flush to disk. */
   stepEntriesMax: [1, 8],
   /**
-   * The size up to which a flush rewrites the whole metadata. The range is below the size of the metadata of five
-   * members, so that flushes append incremental updates and compact them later.
+   * A flush rewrites the store's whole metadata if it has at most this size, and otherwise appends only the changes.
+   * The metadata of a test cluster with five members exceeds this range, so the tests exercise the appending.
    */
   wholeBytesMax: [1, 256],
-  /** The size of the log of recent changes. A larger flush forces even up-to-date watch streams to start over. */
+  /**
+   * The size of the log of recent changes, which feeds the clients that watch keys. If one flush exceeds this size,
+   * even an up-to-date client must start over.
+   */
   changeLogBytes: [512 * KIB, 1_024 * KIB],
 } as const;
 

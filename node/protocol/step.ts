@@ -48,7 +48,7 @@ export class Step {
     return this.#now.isStoreFailing ?? false;
   }
 
-  /** Lengthens a timeout or a pause according to this node's load, by applying the local health multiplier. */
+  /** Lengthens a timeout or a pause while this node is overloaded. The multiplier is 1 on a healthy node. */
   scaleByLoad(durationMs: number): number {
     return durationMs * this.health.multiplier;
   }

@@ -103,6 +103,8 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
 
   // These modules hold the records, and decide which records are accepted.
   const bodies = new RecordBodies(dependencies.bodies ?? null);
+  // A stable serial above 0 means that the member has been found in sync with this node at least once. If that is true
+  // of all members, none of them has a write of this node that this node has lost.
   const hasSyncedWithAllMembers = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.getStableSerial(id) > 0);
   const replica: Replica = new Replica(
@@ -117,8 +119,10 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
 
   const refusals = new Refusals(maxTimestampLeadMs);
   const duplicateIdGuard = new DuplicateIdGuard(step, self);
+  // A node may not write if another process has its identity, if its clock is wrong, or while it fetches lost records.
   const canWrite = (): boolean =>
     duplicateIdGuard.writeStopReason === null && clock.getReport().isSane && !initialSync.isHealing;
+  // Siblings are the concurrent records of one key. This module limits their number.
   const siblingLimiter = new SiblingLimiter({ step, replica, rng, canWrite });
   const recordFilter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
     isKnownNode: (id) => contact.hasPeer(id) || members.isCounted(id),
@@ -177,6 +181,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
       step,
       replica,
       hasMembers: () => members.size > 0,
+      // Only the clocks of counted members are compared with this node's clock. A node without any uses all peers.
       canVote: (id) => members.countedMemberCount === 0 || members.isCounted(id),
       areWritesStopped: () => duplicateIdGuard.writeStopReason !== null || initialSync.isHealing,
     },
@@ -269,6 +274,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     policy,
   );
 
+  // These certificates show that the operator has admitted this node to the cluster.
   const listOperatorCertificatesForSelf = () => {
     if (policy.operator === null) return [];
     return replica.getLiveRecords(toCertificateKey(policy.operator, self));
@@ -325,6 +331,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     policy,
   );
 
+  // The clock module supplies the median of the clocks in the cluster.
   const getAgreedWallMs = (): number | null => {
     const medianWallMs = clock.getClusterTimeMs();
     if (medianWallMs !== null) return medianWallMs;
@@ -347,6 +354,7 @@ export function wireModules(dependencies: CoreDependencies, options: CoreOptions
     canWrite: () => canWrite() && roster.isMember,
   });
 
+  // The scrub reads the large values on disk in the background, in order to find damaged ones.
   const scrub = new Scrub({ step, records: replica.largeRecords, bodies }, policy);
   const repair = new Repair({
     step,
@@ -427,7 +435,8 @@ function createContactListeners(getModules: () => ListeningModules): ContactList
       gossip.handlePeerHealthChange();
       if (from === 'dead') exchanges.onLungRecovered(peer, lung);
 
-      // A session on a suspect link is aborted only if the other lung is usable. Otherwise the session may yet finish.
+      // The preferred lung is looked up only if the link is no longer alive. A session on a dead link is always
+      // aborted. A session on a suspect link may yet finish, so it is aborted only if the other lung is now preferred.
       const preferredLung = to === 'alive' ? null : contact.reachability.chooseLung(peer);
       const shouldSwitchLung = preferredLung !== null && preferredLung !== lung;
       if (to === 'dead' || shouldSwitchLung) reconciler.abortSession(peer, lung, 'lung_in_doubt');

@@ -1,8 +1,7 @@
 /**
- * Finds the address of a cluster member for the second of the node's two lungs (its transports, libp2p and HTTP). When
- * the node has reached a member over HTTP, it requests that member's P2P addresses, and vice versa. One kind of
- * configured address is therefore enough to use both lungs. app/peer-discovery.ts creates one lookup for each
- * direction.
+ * A node has two transports, called lungs: P2P (libp2p) and HTTP. When it has reached a cluster member over one lung,
+ * this file requests the member's addresses for the other lung. One kind of configured address is therefore enough to
+ * use both lungs. app/peer-discovery.ts creates one lookup for each direction.
  *
  * If the member does not listen on the other lung yet, the request is repeated for a while. Every new link causes a
  * request, and a malicious member may return false addresses, so only a limited number of addresses is accepted from

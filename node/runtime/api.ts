@@ -87,7 +87,7 @@ export interface ApiDependencies {
 
 /**
  * The longest time that a request waits for the node to catch up. It is long enough for a restarted node to find out
- * that it is alone, and shorter than the 2 s that clients wait.
+ * that it can reach no other member. It is shorter than the clients' timeout of 2 s.
  */
 const MAX_CATCH_UP_WAIT_MS = 1_700;
 const CATCH_UP_POLL_INTERVAL_MS = 50;
@@ -118,10 +118,11 @@ export class Api implements LatticeApi {
     const refusal = this.#findWriteRefusal(entries);
     if (refusal !== null) return Promise.reject(refusal);
 
-    // Besides a number of acknowledgements, a client can demand "majority" or "all".
+    // `acks.need` is how many members must acknowledge the write. It is a number, or the text "majority" or "all".
     const dependsOnMemberCount = typeof acks?.need === 'string';
     if (dependsOnMemberCount && this.#isWaitingToJoin()) {
-      // The size of the cluster is unknown, but the write needs at least one member besides this node.
+      // The write is refused for too few reachable members. The size of the cluster is unknown, but the write needs at
+      // least one member besides this node.
       return Promise.resolve({
         ok: false,
         reason: 'members',
@@ -131,7 +132,8 @@ export class Api implements LatticeApi {
       });
     }
 
-    // A node that lacks records could misjudge a precondition, the number of members, or the 404 of a delete.
+    // A node that lacks records could misjudge a precondition, the number of members, or whether a deleted key exists.
+    // Such a write waits until the node has caught up. `#isCaughtUp` explains the two requirements.
     const dependsOnRecords = (): boolean =>
       precondition !== null || dependsOnMemberCount || this.#hasDeleteOfAbsentKey(entries);
     const requirement = precondition === null ? 'absence' : 'all';
@@ -143,6 +145,7 @@ export class Api implements LatticeApi {
 
     const submitWrite = (): Promise<WriteOutcomeWithRoot> =>
       diskReserve.writeIfSpaceAllows(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+    // A node does not count for quorums while it is recovering.
     const mustWaitForRecovery = !core.countsForQuorum && needsQuorumMember({ precondition, acks });
     if (!mustWaitForRecovery) return submitWrite();
 
@@ -189,6 +192,7 @@ export class Api implements LatticeApi {
   #findDamageError(entries: readonly WriteEntry[]): NodeHealingError | null {
     const { isHealing, damagedValues, state } = this.#dependencies.core;
     if (isHealing) return new NodeHealingError(HEALING_MESSAGE);
+    // An unreachable value is one that lies behind a damaged page.
     if (damagedValues.unreachable === 0) return null;
 
     const areOldValuesIntact = entries.every(({ key }) => state.getLiveRecords(key).every(isBodyAvailable));
@@ -220,15 +224,17 @@ export class Api implements LatticeApi {
   #isWaitingToJoin(): boolean {
     const { core, identity, environment } = this.#dependencies;
 
-    // The version vector names the author of every record that the node has seen. Members admit each other with
-    // records, so the vector also names members that have left.
+    // The version vector names the author of every record that the node has seen. Members admit each other by writing
+    // records, so the vector names every member that this node has met, even one that has left since.
     const { vector } = core.state;
     const isSelfAnAuthor = vector.countAuthorRanges(identity.id) > 0;
     const otherAuthorCount = isSelfAnAuthor ? vector.authorCount - 1 : vector.authorCount;
 
-    // The operator is an author too, and this node's own admission reveals nothing about the other members. Other
-    // authors therefore count only if the node also has the member list.
+    // Another author is not always a member, because the operator is an author too. The operator's admission of this
+    // node reveals nothing about the other members. Other authors therefore count only if the node also has the member
+    // list.
     const hasMetMembers = otherAuthorCount > 0 && core.hasMemberList;
+    // `counted` is the number of members, including this node.
     if (hasMetMembers || core.getMembersReport().counted > 1) return false;
 
     return environment.isExpectingOtherNodes();
@@ -240,6 +246,7 @@ export class Api implements LatticeApi {
   ): ReadEntry | null | Promise<ReadEntry | null> {
     this.#assertNotHealing();
 
+    // Before the node has caught up, it may return a value that it has, but may not claim that a key is absent.
     const canReadNow = this.#isCaughtUp('absence') || this.#dependencies.core.state.hasValue(key);
     if (!canReadNow) return this.waitUntilCaughtUp('absence').then(() => this.read(key, options));
     return this.#keyReader.read(key, options?.isForProof);
@@ -247,11 +254,12 @@ export class Api implements LatticeApi {
 
   computeSpans(writes: Parameters<LatticeApi['computeSpans']>[0]): readonly WriteSpan[] {
     const { state } = this.#dependencies.core;
-    // A dot is a record's author and sequence number. A write without a dot stands for its key's current records.
+    // A span is a range of one author's sequence numbers, from which a client's session token is built. A dot is a
+    // record's author and sequence number. A write without a dot stands for its key's current records.
     const listCurrentDots = (key: string) => state.getLiveRecords(key).map((record) => record.dot);
     const dots = writes.flatMap((write) => write.dot ?? listCurrentDots(write.key));
 
-    // Dots share a span if they belong to the same run, that is, to consecutive sequence numbers of one author.
+    // A run is an unbroken series of one author's sequence numbers. All dots of the same run share one span.
     const spansByRun = new Map<string, WriteSpan>();
     for (const dot of dots) {
       const { author, sequence } = dot;
@@ -275,9 +283,11 @@ export class Api implements LatticeApi {
 
   isCutOff(): boolean {
     const { core, environment } = this.#dependencies;
+    // The mode names the transport that carries data now, and is `NONE` if neither transport reaches a peer.
     const reachesNobody = core.getModeReport().mode === 'NONE';
     if (!reachesNobody) return false;
 
+    // A node that is meant to be alone is not cut off.
     return core.getMembersReport().counted > 1 || environment.isExpectingOtherNodes();
   }
 
@@ -302,6 +312,7 @@ export class Api implements LatticeApi {
     const { core, driver } = this.#dependencies;
     const { state } = core;
     const vector = includesVector ? copyVectorForPoll(state.vector) : null;
+    // `log` is the position at which this node's log of signed commits ends.
     const summary = { root: state.getRoot(), size: state.countKeys(), log: state.log.end, vector };
 
     const isDurable = await driver.waitForFlush();

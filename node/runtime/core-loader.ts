@@ -47,7 +47,10 @@ export async function loadCore(
   return { core, faults };
 }
 
-/** Runs a task to its end, and yields to the event loop every `YIELD_INTERVAL_MS`. */
+/**
+ * Runs a task to its end, and yields to the event loop every `YIELD_INTERVAL_MS`. The task is a generator, and each
+ * call of `next` does a small part of the work.
+ */
 async function runWithPauses(
   task: CooperativeTask<void>,
   { clock, yieldToEventLoop }: CoreLoaderDependencies,

@@ -42,7 +42,8 @@ type ResponseEffect = Extract<RecordEffect, { readonly type: 'send-response' }>;
  * the member's records.
  */
 export function replaceMessageRoot(effect: RecordEffect, root: Digest): RecordEffect {
-  // Requests and responses are handled in separate statements so that TypeScript can narrow the message type.
+  // Gossip (`publish`) and refusals have no root. The first and the last statement have the same result, and are
+  // separate only so that TypeScript can narrow the message type.
   if (effect.type === 'send-request') return { ...effect, message: { ...effect.message, root } };
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
   return { ...effect, message: { ...effect.message, root } };
@@ -67,6 +68,7 @@ export function removeUnflushedRecords(
 
 function restrictRequest(effect: RequestEffect, unflushedIds: ReadonlySet<RecordId>): RequestEffect | null {
   const { message } = effect;
+  // A `delta` request fetches the records that this node lacks, and may also carry records for the member.
   if (message.type === 'delta') {
     const records = selectDurableRecords(message.records, unflushedIds);
     return { ...effect, message: { ...message, records } };
@@ -81,10 +83,12 @@ function restrictRequest(effect: RequestEffect, unflushedIds: ReadonlySet<Record
 function restrictResponse(effect: ResponseEffect, unflushedIds: ReadonlySet<RecordId>): ResponseEffect {
   const { message } = effect;
   switch (message.type) {
+    // The member has requested the records that it lacks. This is the response that normally has a version vector.
     case 'missing': {
       const records = selectDurableRecords(message.records, unflushedIds);
       return { ...effect, message: { ...message, vector: EMPTY_VERSION_VECTOR, records } };
     }
+    // The member has requested certain records by their ids.
     case 'transferred': {
       const records = selectDurableRecords(message.records, unflushedIds);
       return { ...effect, message: { ...message, records } };

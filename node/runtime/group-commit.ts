@@ -10,9 +10,9 @@
  * The next flush starts at one of three times:
  *
  * 1. If writes are waiting, but fewer than were in flight at the last flush, it starts after `lingerMs` or as soon as
- *    the missing writes have arrived. Clients usually write again soon after their response, and signing and
- *    replicating one record costs the cluster as much as sixteen. PostgreSQL's `commit_delay` and `commit_siblings`
- *    work similarly.
+ *    the missing writes have arrived. Waiting pays off, because clients usually write again soon after their response,
+ *    and a group of sixteen records costs about as much to sign and replicate as a single record. PostgreSQL's
+ *    `commit_delay` and `commit_siblings` work similarly.
  * 2. Otherwise, if somebody waits for the group or the group is large, it starts at the end of this turn of the event
  *    loop.
  * 3. If the group has only records that other members sent by gossip, it is deferred until `deferredFlushIntervalMs`
@@ -57,8 +57,8 @@ export interface GroupCommitOptions {
    */
   readonly maxWritesToAwait: number;
   /**
-   * The time between two flushes that nobody waits for. The default of 100 ms is a guess, and covers two gossip batches
-   * of a busy author. A node that crashes has to fetch the gossip of this period again.
+   * The time between two flushes that nobody waits for. The default of 100 ms is a guess. A node that crashes has to
+   * fetch the gossip of this period again.
    */
   readonly deferredFlushIntervalMs: number;
   /**
@@ -152,7 +152,10 @@ export class GroupCommit {
   #lastFlushStartMs = -Infinity;
   /** The number of writes that were passed to the core since the last flush began. */
   #appliedWriteCount = 0;
-  /** The number of writes that were in flight at the end of the last flush that contained writes. */
+  /**
+   * The number of writes that were in flight at the end of the last flush that contained writes. It counts the writes
+   * of that flush and the writes that arrived during it, and so estimates how many clients are writing.
+   */
   #lastInFlightWriteCount = 0;
   #flushTimer: FlushTimer | null = null;
   /** Whether the next flush purges tombstones (the records of deletes) that the core has garbage-collected. */
@@ -246,6 +249,7 @@ export class GroupCommit {
       return;
     }
 
+    // `always` asserts an invariant.
     always(
       newestGroup.lastChangeNumber === this.#lastChangeNumber,
       'an effect waits for every change that came before it',
@@ -254,8 +258,8 @@ export class GroupCommit {
   }
 
   /**
-   * Sends the reply to a write of an earlier step as soon as that write's own group is on disk. The reply does not wait
-   * for later groups, whose flushes may stall or fail.
+   * Sends the reply to a write that has waited for other members' acknowledgements, as soon as that write's own group
+   * is on disk. The reply does not wait for later groups, whose flushes may stall or fail.
    */
   replyToEarlierWrite(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
     const group = this.#listUnflushedGroups().find(({ writesAwaitingAcks }) =>
@@ -392,8 +396,9 @@ export class GroupCommit {
         ? this.#store(batch)
         : this.#storeWithFailpoints(reachFailpoint, batch, hasWrites);
 
-    // Only the replies to writes need the Merkle root of exactly this group. In back-to-back flushes, such as during
-    // the transfer of a snapshot, computing the root would take longer than storing the records.
+    // Replies to writes need the Merkle root of exactly this group, so it is computed before the core's next step.
+    // Groups without writes skip this. When many such groups arrive in a row, computing their roots would take longer
+    // than storing their records.
     const stateOfGroup = hasWrites ? this.#computeRootAndSize() : null;
     const isStored = await storeResult;
     if (!isStored) {
@@ -443,6 +448,7 @@ export class GroupCommit {
 
     this.#appliedWriteCount += writes.length;
     this.#dependencies.applyWrites(writes);
+    // `request` is the id of the write. `acks` is null unless the write waits for other members' acknowledgements.
     for (const { request, acks } of writes) {
       if (acks !== null) this.#openGroup?.writesAwaitingAcks.add(request);
     }
@@ -548,7 +554,7 @@ export class GroupCommit {
 
   #releaseGroupAfterFailure(group: FlushGroup, failure: Error): void {
     const { heldEffects, flushWaiters } = group;
-    // Only the gossip of new records stays in the group. It is sent when a retry has stored those records.
+    // Only the gossip of new records (`publish`) stays in the group. It is sent when a retry has stored those records.
     group.heldEffects = heldEffects.filter(({ type }) => type === 'publish');
     group.flushWaiters = [];
 

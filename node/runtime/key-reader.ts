@@ -14,7 +14,7 @@ import { getEntryFromRecords, toReadEntry } from './entry.ts';
  */
 const MAX_WAITING_BYTES = 8_388_608;
 
-/** The protocol core, which has the state in memory, and the driver, which knows what is on disk. */
+/** `core` has the state in memory, and `driver` knows which part of that state is on disk. */
 export interface KeyReaderDependencies {
   readonly driver: Driver;
   readonly core: ReadView;

@@ -19,7 +19,7 @@ import type { Intake } from './intake.ts';
 const STOP_ANNOUNCEMENT_TIMEOUT_MS = 1_000;
 /** The longest wait for the acknowledgements of unfinished writes. This wait runs in parallel with the wait above. */
 const PENDING_WRITES_TIMEOUT_MS = STOP_ANNOUNCEMENT_TIMEOUT_MS;
-/** The time that the last flush gets even if members and clients have used up `drainMs`. A flush takes a few ms. */
+/** The minimum time for the last flush, even if the earlier waits have used up the stop's time limit (`drainMs`). */
 const MIN_FINAL_FLUSH_MS = 500;
 
 /** The node's HTTP server, which is already listening when the lifecycle starts. */
@@ -33,7 +33,9 @@ interface ListeningServer {
 
 /** The parts that are started and stopped, and what the node found in its state directory (`StartConditions`). */
 export interface LifecycleDependencies extends StartConditions {
+  /** Runs the protocol core: it passes inputs to the core, and performs the actions that the core requests. */
   readonly driver: Driver;
+  /** Turns the messages that arrive on the lungs into inputs of the core. */
   readonly intake: Intake;
   readonly storage: Storage;
   readonly server: ListeningServer;
@@ -51,7 +53,7 @@ export interface LifecycleDependencies extends StartConditions {
   readonly logger: Logger;
 }
 
-/** The facts that the start logs, and the time limit of a stop. */
+/** The details that are logged at the start, and the time limit of a stop. */
 export interface LifecycleOptions {
   readonly peerId: string;
   /** The number of HTTP peers in the configuration. */
@@ -59,8 +61,8 @@ export interface LifecycleOptions {
   /** The DNS name by which members are discovered, or null if there is none. */
   readonly discoveryName: string | null;
   /**
-   * How long a stop waits in total for other members, for clients that still write, and for flushes and their effects.
-   * Default 2000 ms, which keeps the whole stop within the promised five seconds.
+   * How long a stop waits in total for other members, for clients that still write, and for the disk. The default is
+   * 2000 ms, because the node promises to stop within five seconds.
    */
   readonly drainMs: number;
 }
@@ -132,6 +134,7 @@ export class Lifecycle {
   }
 
   #startCore(): void {
+    // These fields are the `StartConditions`. For example, `loss` describes the records that the store has lost.
     const { driver, loss, isJoining = false, recovery = null, savedCertificates = [] } = this.#dependencies;
     driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
   }
@@ -147,8 +150,8 @@ export class Lifecycle {
     const deadlineMs = performance.now() + this.#options.drainMs;
     await Promise.all([this.#announceStop(), driver.finishWrites(PENDING_WRITES_TIMEOUT_MS)]);
 
-    // The driver keeps sending heartbeats while the server drains. The members would otherwise conclude that the open
-    // links are losing their packets.
+    // The driver stops only after the server has drained, so that it sends heartbeats until then. The members would
+    // otherwise conclude that the open links are losing their packets.
     await server.waitUntilDrained(deadlineMs - performance.now());
     const finalFlushMs = Math.max(MIN_FINAL_FLUSH_MS, deadlineMs - performance.now());
     await driver.stop(finalFlushMs);

@@ -1,7 +1,9 @@
 /**
  * Verifies the signatures of the records in a peer's message, before intake.ts passes the records to the protocol core.
- * The records go to the verifier (see node/signing) in batches, so that a large message does not delay heartbeats.
  * Records that this node already has are not verified again.
+ *
+ * A large message must not delay heartbeats, so it is split up twice. The records go to the verifier (see node/signing)
+ * in *batches*, and the valid records then go to the core in *parts*.
  *
  * An author signs several records together, as one commit. Adjacent records of a commit share one signature object,
  * `record.signedStatement`, so the cost of a batch depends on its number of signatures rather than its number of
@@ -16,6 +18,7 @@ import type { Driver } from './driver.ts';
 import { startCallbackTask, type Task } from './fair-scheduler.ts';
 
 export interface MessageVerifierDependencies {
+  /** The driver runs the core, and flushes the core's changes to the store on disk. */
   readonly driver: Pick<Driver, 'backlogBytes' | 'failure'>;
   readonly core: { readonly state: Pick<StateView, 'findRecord'> };
   readonly verifier: Verifier;
@@ -36,19 +39,20 @@ export interface MessageVerifierOptions {
    */
   readonly maxBatchesInFlight: number;
   /**
-   * The number of requested records that the core merges at once. Default 1024, which takes 20 ms. Smaller parts cause
-   * more flushes, and each flush computes a Merkle root.
+   * The number of records that the core merges at once if this node has requested them. Default 1024, which takes 20
+   * ms. Smaller parts are less efficient, because each flush to the disk computes a hash of the state (the Merkle
+   * root).
    */
   readonly requestedRecordsPerPart: number;
   /**
-   * The number of unsolicited records that the core merges at once. Default 128, which takes 5 ms, or 40 ms if the code
-   * is not optimised yet or the records contradict each other. Messages of honest peers are rarely longer.
+   * The number of records that the core merges at once if this node has not requested them. Default 128, which normally
+   * takes 5 ms, and 40 ms in the worst case. An honest peer rarely sends more records than this without a request.
    */
   readonly unsolicitedRecordsPerPart: number;
   /**
    * Unsolicited records are refused while more bytes than this wait for the next flush. The node fetches them later,
-   * when it compares its state with a peer. Requested records need no limit, because the next request waits for the
-   * disk.
+   * when it compares its state with a peer. Requested records need no limit, because this node requests more only after
+   * the earlier records are on disk.
    *
    * The default of 16 MiB is a guess. Flushing a backlog takes four times its size in memory.
    */
@@ -88,7 +92,7 @@ export class MessageVerifier {
 
   /**
    * Verifies the records of a message. The valid records keep their order, because acknowledgements and responses
-   * depend on it.
+   * depend on it. The method is a `Task`: a generator that yields whenever the scheduler may run other work.
    *
    * @param onPartVerified receives valid records in parts while the rest is still being verified. Merging a large
    *   message at once would delay heartbeats.
@@ -103,7 +107,7 @@ export class MessageVerifier {
     const { maxBatchesInFlight, maxBacklogBytes, requestedRecordsPerPart, unsolicitedRecordsPerPart } =
       this.#options;
 
-    // While the store refuses writes, new records would only fill the memory.
+    // After a failure, the store refuses writes, so new records would only fill the memory.
     if (driver.failure !== null) return null;
     if (!isRequested && driver.backlogBytes > maxBacklogBytes) {
       emit({ type: 'refused', peer, lung, what: 'message', reason: 'disk_behind' });
@@ -114,6 +118,7 @@ export class MessageVerifier {
     const batchesInFlight: BatchTask[] = [];
     let validRecords: VerifiedRecord[] = [];
     let batchStart = 0;
+    // Each iteration collects the results of one batch. The loop ends when no batch is left.
     for (;;) {
       // Keep the verifier supplied with batches.
       while (batchStart < records.length && batchesInFlight.length < maxBatchesInFlight) {
@@ -157,7 +162,7 @@ export class MessageVerifier {
     return maxEnd;
   }
 
-  /** Passes the records of a batch that this node does not have yet to the verifier, which starts work at once. */
+  /** Starts to verify a batch at once. The verifier gets only those records that this node does not have yet. */
   #startBatch(records: readonly SignedRecord[]): BatchTask {
     const localCopies = this.#findLocalCopies(records);
     const recordsToVerify = records.filter((_record, index) => localCopies[index] === null);
@@ -193,8 +198,8 @@ export class MessageVerifier {
   }
 
   /**
-   * Returns the record with the same id from the local state, which was verified when it arrived, or null if there is
-   * none. Records with the same id have the same content, whatever their signatures are.
+   * Returns the record with the same id from the local state, or null if there is none. That record was verified when
+   * it arrived. Records with the same id have the same content, whatever their signatures are.
    */
   #findLocalCopy({ id }: SignedRecord): VerifiedRecord | null {
     const localRecord = this.#dependencies.core.state.findRecord(id);

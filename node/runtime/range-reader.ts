@@ -43,6 +43,7 @@ export class RangeReader {
     const readEntry = (key: string) => toReadEntry(createKeySnapshot(key, state.getLiveRecords(key)));
     const page = collectEntryPage(this.#iterateKeysInMemory(range), limits, readEntry);
 
+    // `waitForFlush` yields false if the store refuses writes, so that the page from memory may not be on disk.
     const isDurable = await driver.waitForFlush();
     return isDurable ? page : this.listDurableEntries(range, limits);
   }
@@ -75,12 +76,14 @@ export class RangeReader {
    */
   tryListDurableEntries(range: ListingRange, limits: PageLimits, onRetry: () => void): EntryPage | null {
     try {
-      // This first attempt is strict, so that a value that only looks damaged is not reported as unreadable.
+      // This first attempt is strict: a damaged value throws a `NodeHealingError`. A lenient attempt would list the key
+      // as unreadable, even if its value only looks damaged.
       return this.listDurableEntries(range, { ...limits, isLenient: false });
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
 
-      // If there is no flush to wait for, the damage is real, and the caller's own `limits` decide what happens.
+      // `waitForFlush` returns a promise only if there is a flush to wait for. If there is none, the damage is real,
+      // and the caller's own `limits` decide what happens.
       const flushResult = this.#dependencies.driver.waitForFlush();
       const isFlushPending = typeof flushResult !== 'boolean';
       if (!isFlushPending) return this.listDurableEntries(range, limits);
@@ -91,10 +94,10 @@ export class RangeReader {
   }
 
   #iterateKeysInMemory(range: ListingRange): Iterable<string> {
-    // The core skips deleted keys cheaply. A mass delete, or a client that uses keys as a queue, leaves long runs of
-    // deleted keys, and one page may have to pass them all.
-    const walkOptions = { ...range, skipsDeleted: true };
-    return this.#dependencies.core.state.iterateKeys(range, walkOptions);
+    // Skipping deleted keys is left to the core, where it is cheap. That matters because a mass delete, or a client
+    // that uses keys as a queue, leaves long runs of deleted keys, and one page may have to pass them all.
+    const scanOptions = { ...range, skipsDeleted: true };
+    return this.#dependencies.core.state.iterateKeys(range, scanOptions);
   }
 
   /**

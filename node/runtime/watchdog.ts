@@ -54,7 +54,8 @@ export class Watchdog {
     this.#cancelCheck = null;
     if (this.#remainingMs === null) return;
 
-    // The test comes before the subtraction, because the first tick may come right after the task began.
+    // The timer is shared, so a task's first check may come right after the task began. Testing before subtracting
+    // gives the task one extra interval, so it never times out early.
     if (this.#remainingMs <= 0) {
       this.#onTimeout();
       return;

@@ -22,7 +22,10 @@ import { computeEntryBytes, compareUtf8Bytes } from './page.ts';
 export interface WatcherDependencies {
   readonly changeLog: ChangeLog;
   readonly rangeReader: Pick<RangeReader, 'tryListDurableEntries'>;
-  /** If true, the snapshot reports the key of a damaged value as `unreadable`. If false, a damaged value fails it. */
+  /**
+   * If true, the snapshot reports the key of a damaged value as `unreadable`. If false, the snapshot fails at such a
+   * value.
+   */
   readonly isLenient?: boolean;
 }
 
@@ -97,8 +100,10 @@ export class Watcher implements KeyWatch {
     const { changeLog } = this.#dependencies;
     const events: KeyWatchEvent[] = [];
 
+    // The log lacks the position if the watcher has no valid cursor, or if the log no longer goes back that far.
     const needsSnapshot = !changeLog.hasPosition(this.#logId, this.#position);
     if (needsSnapshot) {
+      // The empty key marks the start of a snapshot.
       this.#moveTo(changeLog.endPosition, '');
       events.push({ type: 'snapshot', cursor: this.cursor });
     }
@@ -153,15 +158,16 @@ export class Watcher implements KeyWatch {
   }
 
   /**
-   * Appends the next page of the snapshot to `events`, and a `live` event after the last page. The caller must have
-   * appended all changes from the log first, because the page shows the state after those changes.
+   * Appends the next page of the snapshot to `events`. The last page is followed by a `live` event, which notifies the
+   * client that only changes will follow. The caller must have appended all changes from the log first, because the
+   * page shows the state after those changes.
    */
   #appendSnapshotPage(events: KeyWatchEvent[], lastKey: string, maxBytes: number): void {
     const { rangeReader, isLenient = false } = this.#dependencies;
     const remainingRange = intersectKeyRanges(createPrefixRange(this.#prefix), createRangeAfterKey(lastKey));
     const limits = { limit: MAX_ENTRIES_PER_SNAPSHOT_PAGE, maxBytes, isLenient };
     const page = rangeReader.tryListDurableEntries(remainingRange, limits, this.#onEventsAvailable);
-    // The page cannot be read until the running flush has ended. `#onEventsAvailable` is called then.
+    // The page is null while a flush to disk is running. `#onEventsAvailable` is called when the flush has ended.
     if (page === null) return;
 
     for (const key of page.unreadable ?? []) events.push({ type: 'unreadable', key, cursor: this.cursor });
@@ -170,6 +176,7 @@ export class Watcher implements KeyWatch {
       events.push({ type: 'put', entry, cursor: this.cursor });
     }
 
+    // `page.next` is the key after which the next page begins, or null if this page is the last one.
     this.#lastSnapshotKey = page.next;
     const isSnapshotComplete = page.next === null;
     if (isSnapshotComplete) events.push({ type: 'live', cursor: this.cursor });

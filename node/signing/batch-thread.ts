@@ -70,6 +70,7 @@ export class BatchThread {
 
   #spawnWorker(): void {
     const worker = new Worker(this.#dependencies.program, {
+      // The worker inherits neither the options of Node.js nor the environment variables of this process.
       execArgv: [],
       env: {},
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 32 },

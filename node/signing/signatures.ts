@@ -41,6 +41,7 @@ export function findDistinctSignatures(records: readonly SignedRecord[]): Distin
 
   const indexes: number[] = [];
   let previousMessage: SignedStatement | null = null;
+  // The first record always replaces this placeholder, because it has no previous message.
   let currentIndex = -1;
   for (const record of records) {
     const signedMessage = getSignedStatement(record);

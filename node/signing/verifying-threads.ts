@@ -1,7 +1,8 @@
 /**
  * Verifies the signatures on the records that other cluster members send, and uses worker threads when there are many.
  * One signature takes 60 µs, and a response to a node that is catching up may hold thousands of separately signed
- * records. Sending a signature to a worker costs only 2 µs.
+ * records. Sending a signature to a worker costs only 2 µs. One signature covers a commit, which is a group of records
+ * that their author has signed together.
  *
  * A small batch is verified in the main thread, which is faster. So is every batch while no worker is ready. The
  * workers start only when there is more work than their start costs. The results do not depend on the thread, because
@@ -35,9 +36,9 @@ export interface VerifyingThreadsOptions {
    */
   readonly minSignaturesForWorker: number;
   /**
-   * The workers start when large batches have brought this many signatures within one second. Default 1024, which is 60
-   * ms of work and less than the start of a worker costs. Catching up after a short network partition brings only a few
-   * hundred signatures.
+   * The workers start when batches that are large enough for a worker have brought this many signatures within one
+   * second. The default of 1024 is 60 ms of work, which is less than the start of a worker costs. Catching up after a
+   * short network partition brings only a few hundred signatures, and so starts no workers.
    */
   readonly signaturesPerSecondToStart: number;
 }
@@ -94,6 +95,7 @@ export class VerifyingThreads implements Verifier {
     records: readonly SignedRecord[],
     onResults: (results: readonly VerificationResult[]) => void,
   ): void {
+    // Records of the same commit share a signature, which is verified only once.
     const { signedMessages, signatureIndexByRecord } = findDistinctSignatures(records);
     // Cached signatures are valid. The other elements of this array are filled in after the verification.
     const isSignatureValid = signedMessages.map((signedMessage) => this.#verifiedCommits.has(signedMessage));
@@ -102,6 +104,7 @@ export class VerifyingThreads implements Verifier {
     );
 
     this.#verifySignatures(uncachedMessages, (uncachedResults) => {
+      // `uncachedResults` has one element for each signature that was not cached, in the same order.
       const resultIterator = uncachedResults.values();
       for (const [index, signedMessage] of signedMessages.entries()) {
         const wasCached = isSignatureValid[index] === true;
@@ -109,7 +112,8 @@ export class VerifyingThreads implements Verifier {
 
         const isValid = resultIterator.next().value === true;
         isSignatureValid[index] = isValid;
-        // Only a signature that covers several records can come again with other records.
+        // A valid signature is cached only if its commit has several records, because only then can the signature
+        // arrive again with another record.
         if (isValid && getCommitRecordCount(signedMessage) > 1) this.#verifiedCommits.add(signedMessage);
       }
 

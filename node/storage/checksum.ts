@@ -13,7 +13,8 @@ import { crc32 } from 'node:zlib';
 export const CHECKSUM_BYTES = 4;
 /**
  * If the stored checksum differs from the computed checksum in at most this many bits, the stored checksum is assumed
- * to be the damaged part. Damaged content changes so few bits of its checksum in only one case out of 100,000.
+ * to be the damaged part. Damage to the content changes the computed checksum at random. The chance that it changes so
+ * few bits is about 1 in 100,000.
  */
 const MAX_FLIPPED_BITS = 4;
 
@@ -47,6 +48,7 @@ export function getVerifiedContent(serial: number, storedValue: Uint8Array): Uin
 export function getStoredChecksum(storedValue: Uint8Array): number {
   if (storedValue.length < CHECKSUM_BYTES) return 0;
 
+  // The bytes are read as a big-endian number.
   let checksum = 0;
   for (let index = 0; index < CHECKSUM_BYTES; index++) checksum = checksum * 256 + (storedValue[index] ?? 0);
   return checksum;

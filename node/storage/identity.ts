@@ -121,7 +121,8 @@ async function installUnlessPresent(temporaryFile: string, file: string): Promis
     if (findErrorCode(error) === 'EEXIST') return false;
   }
 
-  // The file system does not support hard links. A rename is safe while the directory is locked.
+  // Any other error is taken to mean that the file system has no hard links. The fallback is a rename, which is safe
+  // while the directory is locked.
   const unlock = lockDirectory(dirname(file));
   try {
     const existingSeed = await readSeedIfPresent(file);

@@ -102,7 +102,8 @@ export class MemberFile {
     try {
       const text = this.#formatFile(snapshot);
 
-      // A file that is up to date is not written again, so a start on a full disk does not lose the file.
+      // A file that is up to date is not written again. On a full disk, the write would fail, and the error handler
+      // below would then remove a correct file.
       const savedText = await readFile(file, 'utf8').catch(() => null);
       if (text !== savedText) {
         await writeFile(`${file}.draft`, text, { mode: 0o600, flush: true });
@@ -114,13 +115,14 @@ export class MemberFile {
       this.#failure = getErrorCode(error);
       this.#savedVersion = null;
 
-      // After a loss of the store, the node would trust the outdated file. Without the file, it fetches the list from
-      // the other members.
+      // The file is outdated now, so it is removed. If the store were lost later, the node would trust the outdated
+      // list. Without the file, the node fetches the list from the other members.
       await rm(file, { force: true }).catch(() => undefined);
     }
   }
 
   #formatFile(snapshot: MemberSnapshot): string {
+    // Members that were seen only before the start stay in the file for as long as they count towards quorums.
     const quorumMembersSeenEarlier = snapshot.counting.filter((id) => this.#membersSeenBeforeStart.has(id));
     const membersEverSeen = new Set([...snapshot.heard, ...quorumMembersSeenEarlier]);
     const certificates = snapshot.certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64'));
@@ -145,8 +147,8 @@ function readIdentityCreationTime(stateDir: string): string {
 }
 
 /**
- * Returns whether the file system keeps creation times. If it does not, Node reports 0 or the time of the last change
- * instead.
+ * Returns whether the file system keeps creation times. If it does not, Node.js reports the creation time as 0 or as
+ * the time of the last change. The state directory serves as the sample, because it has changed since it was created.
  */
 function hasCreationTimes(stateDir: string): boolean {
   const { birthtimeNs, ctimeNs } = statSync(stateDir, { bigint: true });

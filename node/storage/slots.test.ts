@@ -143,7 +143,7 @@ describe('slots', () => {
 });
 
 function other(number: number): unknown {
-  return { number, since: expect.any(Number) };
+  return { number, createdAtMs: expect.any(Number) };
 }
 
 interface Said {

@@ -3,13 +3,14 @@
  * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot (see app/node-state.ts). A
  * node's identity and data thus outlive its container, because the next replica finds them in the slot.
  *
- * A replica takes the first of these slots that applies:
+ * A replica of Docker Compose has a number, and the slot with that number is its own slot. Other replicas have no
+ * number. A replica takes the first of these choices that is free:
  *
- * 1. The slot with the replica's own number, if that slot is free, and either holds state or no other free slot does.
- *    Only replicas of Docker Compose have a number.
- * 2. A free slot that holds state. A replica with a number takes the lowest such slot, and a replica without a number
- *    takes the slot that was written last.
- * 3. The lowest free slot.
+ * - Its own slot, if that slot holds state.
+ * - Another slot that holds state. A replica with a number takes the lowest such slot, and a replica without a number
+ *   takes the slot that was written last.
+ * - Its own slot, although that slot is empty.
+ * - The lowest slot.
  *
  * The number matters after scaling down. After `--scale node=1`, the first replica continues alone. Without a number,
  * its next start could take the slot of a replica that was removed earlier, and everything written since then would be
@@ -60,8 +61,9 @@ const MAX_SLOTS = 4096;
 /** Matches the name of a slot's directory. The number has up to four digits and no leading zeros. */
 const SLOT_NAME_PATTERN = /^slot-(0|[1-9]\d{0,3})$/;
 /**
- * The byte of the lock file that a replica locks while it chooses a slot. It lies far beyond the slots' own bytes. A
- * replica tests slots by locking them, so without this lock its tests could keep another replica from taking a slot.
+ * A replica locks slot n by locking byte n of a shared lock file. While it chooses a slot, it also locks this byte,
+ * which lies far beyond the bytes of the slots. Only one replica therefore chooses at a time. That is needed because a
+ * replica tests slots by locking them briefly, which could keep another replica from taking a free slot.
  */
 const SELECTION_LOCK = 1 << 20;
 
@@ -156,8 +158,8 @@ function chooseAndLockSlot(
   if (orphanedSlot === undefined) return hasLockedOwnSlot ? ownSlot : lockLowestFreeSlot(locks, slotsDir);
   if (!hasLockedOwnSlot) return orphanedSlot;
 
-  // The replica's own slot is empty, so the orphaned slot is the better choice. Its owner may still be starting,
-  // though.
+  // The replica's own slot is empty, so the orphaned slot is the better choice. However, the orphaned slot's previous
+  // owner may still be starting, so the replica leaves that slot alone until the grace period is over.
   locks.unlock(ownSlot);
   if (!isInGracePeriod) return orphanedSlot;
 

@@ -40,8 +40,8 @@ import { NodeIdListSchema, type SavedMembers } from './member-file.ts';
 /** The subdirectory of the state directory that holds the database. */
 export const STORE_DIR = 'store';
 /**
- * The directory in which the restore of a backup builds its store. A later restore ignores all names that begin with
- * this text.
+ * The directory in which the restore of a backup builds its store. When a restore checks for existing state, it ignores
+ * every name that begins with this text, so that the remains of an interrupted restore do not count.
  */
 export const RESTORE_DRAFT_DIR = 'restoring';
 /** If several replicas share a volume, a backup is restored into this slot (a replica's state directory). */
@@ -64,7 +64,10 @@ const INCARNATION_PATTERN = /^[0-9a-f]{32}$/;
 export interface StateDirectoryStatus {
   /** Whether a store was ever created in this directory. */
   readonly hadStore: boolean;
-  /** Whether the directory must have had a key file. Any trace of a store proves that, because the key comes first. */
+  /**
+   * Whether the directory must have had a key file. Any trace of a store proves that, because the key file is created
+   * before the store.
+   */
   readonly hadIdentity: boolean;
   /** Whether the node has never finished fetching the other members' records. */
   readonly isJoining: boolean;
@@ -130,7 +133,8 @@ export function readLoss(stateDir: string): StoredLoss | null {
     // Copying the lists also checks them, because the spread throws if a list is missing.
     return { atMs, members: members === null ? null : [...members], lost: [...lost] };
   } catch {
-    // The file itself is damaged, so nothing is known about the loss. Only an operator can be sure that it is over.
+    // The file itself is damaged, so nothing is known about the loss. The time 0 stands for an unknown time. With an
+    // empty list of members, no member can resolve the loss, so only the operator can.
     return { atMs: 0, members: [], lost: [`${file} cannot be read`] };
   }
 }
@@ -209,9 +213,11 @@ export function isRollbackReported(stateDir: string): boolean {
  * @param savedMembers the copy of the member list from member-file.ts, or null if there is none
  */
 export function beginRecovery(stateDir: string, savedMembers: SavedMembers | null): RecoveryPlan {
+  // A list in a directory that was copied, for example from a snapshot, may be out of date.
   const isSavedListCurrent = savedMembers !== null && !savedMembers.isCopy;
   const earlierPlan = readRecoveryPlan(stateDir);
   const plan = {
+    // `counting` lists the other members that count towards write quorums.
     formerMembers: earlierPlan?.formerMembers ?? savedMembers?.counting ?? [],
     isMemberListCurrent: isSavedListCurrent && (earlierPlan?.isMemberListCurrent ?? true),
   };

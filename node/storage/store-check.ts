@@ -57,7 +57,8 @@ const CHECK_SCRIPT = `
     if (entries !== db.getStats().entryCount) process.exit(${DAMAGE_EXIT_CODE});
     // Without the header, nobody can tell which records are missing. See checksum.ts.
     const { crc32 } = require('node:zlib');
-    const [header, key] = [db.getBinary(${HEADER_KEY}), Buffer.alloc(8)];
+    const header = db.getBinary(${HEADER_KEY});
+    const key = Buffer.alloc(8);
     key.writeDoubleBE(${HEADER_KEY});
     if (header && header.readUInt32BE(0) !== crc32(header.subarray(4), crc32(key))) throw new Error('bad header');
     require('node:fs').writeSync(1, ' whole');

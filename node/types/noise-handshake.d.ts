@@ -32,12 +32,18 @@ declare module 'noise-handshake' {
     /** The key for receiving, or null until the last message of the handshake. */
     readonly rx: Uint8Array | null;
 
+    /**
+     * @param pattern the name of the Noise handshake pattern, which defines the sequence of messages
+     * @param staticKey this side's long-term key pair
+     * @param options `psk` is the pre-shared key, for a pattern that uses one
+     */
     constructor(
       pattern: string,
       isInitiator: boolean,
       staticKey: KeyPair | null,
       options: { readonly psk?: Uint8Array; readonly curve?: typeof x25519 },
     );
+    /** Starts the handshake. It succeeds only if both sides pass the same prologue. */
     initialise(prologue: Uint8Array): void;
     /** Returns the next handshake message to send to the remote side. */
     send(payload?: Uint8Array): Uint8Array;

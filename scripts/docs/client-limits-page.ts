@@ -41,6 +41,7 @@ export function formatClientLimitsPage(): string {
 
   const rows = Object.entries(POOL_DESCRIPTIONS).map(([name, description]) => {
     const pool = pools[name as PoolName];
+    // `perOwner` is the most that one client may use, and `reserved` is the part that is kept for operators.
     const { perOwner, reserved } = getPoolShares(pool);
     const formatAmount = (amount: number): string =>
       description.unit === 'bytes' ? `${amount / BYTES_PER_MIB} MiB` : String(amount);

@@ -17,6 +17,7 @@ interface Operation {
   readonly security?: unknown;
   readonly parameters: readonly {
     readonly name: string;
+    /** Where the parameter is sent, such as `query`, `path` or `header`. */
     readonly in: string;
     readonly description?: string;
     readonly schema: JsonSchema;

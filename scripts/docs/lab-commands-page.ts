@@ -19,6 +19,7 @@ export function formatLabCommandsPage(): string {
       'and always needs `--target`. Without `--target`, a checkout tests the lattice.\n' +
       'A `<run>` is a directory of results, or `latest`.',
     formatTable(['command', 'what it does'], overviewRows),
+    // A fenced code block. `EXIT_CODES_HELP` begins with the line break that the opening fence needs.
     `\`\`\`text${EXIT_CODES_HELP}\n\`\`\``,
     ...commands.flatMap(formatCommandSection),
   ]);

@@ -1,6 +1,6 @@
 /**
- * Finds log messages that a page quotes in backticks, but that do not occur in the node's source code. The check of the
- * documents (main.ts) uses this file to notice when a message has been reworded.
+ * Finds log messages that a page of the documentation quotes in backticks, but that do not occur in the node's source
+ * code. The check of the documents (main.ts) uses this file to notice when a message has been reworded.
  *
  * A quote counts as a log message if it has at least three words and is not a command. In a quote, `…`, `N` and numbers
  * stand for the parts of the message that vary.

@@ -105,6 +105,7 @@ function toJsonSchema(schema: z.ZodObject): JSONSchema {
  * digit is capitalised too, because json-schema-to-typescript spells the name that way.
  */
 function toTypeName(verb: string): string {
+  // The pattern matches the first letter, a hyphen with the letter after it, and a letter that follows a digit.
   const pascalCaseName = verb.replaceAll(/(?:^|-|(?<=\d))(\w)/g, (_, letter: string) => letter.toUpperCase());
   return `${pascalCaseName}Step`;
 }

@@ -67,9 +67,12 @@ export class NodeProcess {
   async stop(): Promise<void> {
     if (this.#hasExited) return;
 
-    // Windows has no SIGTERM, but a node also shuts down when its IPC channel closes.
-    if (!IS_WINDOWS) this.#process.kill('SIGTERM');
-    else if (this.#process.connected) this.#process.disconnect();
+    if (IS_WINDOWS) {
+      // Windows has no SIGTERM, but a node also shuts down when its IPC channel closes.
+      if (this.#process.connected) this.#process.disconnect();
+    } else {
+      this.#process.kill('SIGTERM');
+    }
 
     const killTimer = setTimeout(() => this.#process.kill('SIGKILL'), STOP_TIMEOUT_MS);
     await this.exited;

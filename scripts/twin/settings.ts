@@ -1,6 +1,6 @@
 /**
- * Parses the command line of `npm run twin` (../twin.ts), the script that runs two nodes on this machine, and the
- * settings that the script needs from the nodes' `.env` files. This file does no I/O.
+ * Parses the input of `npm run twin` (../twin.ts), the script that runs two nodes on this machine. The input consists
+ * of the command line and the nodes' `.env` files. This file does no I/O.
  */
 import { parseArgs } from 'node:util';
 import dotenv from 'dotenv';

@@ -1,10 +1,16 @@
 /**
- * Implements the lies of table.ts with which a malicious member makes false claims: about the records that it has, has
- * seen or has replaced, about its acknowledgements, and about the time. Each lie treats all receivers alike.
+ * Implements some of the lies that a simulated malicious member can tell (table.ts lists all lies). With these lies,
+ * the member makes false claims about its records, its acknowledgements or the time. Each lie treats all receivers
+ * alike.
  *
  * A root is the Merkle root of a node's records, and a version vector lists the writes that a node has seen. A beacon
- * is the summary of its state that a node sends with each heartbeat and poll. The requests and responses are defined in
- * node/protocol/sync/messages.ts.
+ * is the summary of its state that a node sends with each heartbeat and poll. The beacon's flag `isHealing` admits that
+ * the node has lost records.
+ *
+ * node/protocol/sync/messages.ts defines the requests and responses. There are three types of response:
+ * - `missing` is a page of the records that the requester lacks.
+ * - `differences` lists where the Merkle trees of the two nodes differ.
+ * - `transferred` reports what became of the records that the requester has sent.
  */
 import { ByteReader, ByteWriter } from '../../node/protocol/codec.ts';
 import { toPublicKey, type Digest, type NodeId } from '../../node/protocol/ids.ts';
@@ -33,12 +39,13 @@ export function claimAllRecordsReplaced(): Falsifications {
     falsifyResponse: (realResponse, request) => {
       switch (realResponse.type) {
         case 'missing':
-          // This is an empty last page of records.
+          // This is an empty last page: there is no position `after` which to continue, and no records are `left`.
           return { ...realResponse, root, vector: new VersionVector(), after: null, left: 0, records: [] };
         case 'differences':
           return { ...realResponse, root, ...claimEmptySubtrees(request) };
         case 'transferred': {
           const replacedPositions = getMessageRecords(request).map((_, position) => position);
+          // `covered` lists the request's records that newer records have replaced.
           return { ...realResponse, root, refused: 0, covered: replacedPositions, records: [] };
         }
       }
@@ -56,7 +63,8 @@ export function echoReceiverState({ rng, listMembers, getWallMs }: LieDependenci
     return assumedReceiver?.root ?? fallbackRoot;
   };
 
-  // Sequence numbers start at their author's clock in microseconds, so this vector includes all writes so far.
+  // An author's sequence numbers start at the time of its clock in microseconds. No write so far therefore has a
+  // sequence number above the current time in microseconds.
   const createVectorOfAllWrites = (): VersionVector => {
     const memberIds = listMembers().map(({ id }) => id);
     return createVectorUpTo(memberIds, Math.floor(getWallMs() * 1_000));
@@ -98,7 +106,8 @@ export function echoReceiverState({ rng, listMembers, getWallMs }: LieDependenci
 /** Acknowledges each push of records in the name of a random member, but signs with its own key. */
 export function acknowledgeForOtherMembers({ rng, listMembers, sign }: LieDependencies): Falsifications {
   return {
-    // Gossip is acknowledged with an invalid signature. That makes the writer push the records directly instead.
+    // A gossiped batch, which `number` identifies, is acknowledged with an invalid signature. That makes the writer
+    // push the records directly instead.
     falsifyAcknowledgement: ({ number, signature }) => ({ number, signature: sign(signature) }),
     falsifyResponse: (realResponse, request) => {
       if (realResponse.type !== 'transferred') return realResponse;
@@ -108,7 +117,8 @@ export function acknowledgeForOtherMembers({ rng, listMembers, sign }: LieDepend
       if (claimedSigner === undefined) return realResponse;
 
       const acknowledge = createAcknowledgementSigner(claimedSigner.id, sign);
-      const acknowledgement = acknowledge(getMessageRecords(request), 0);
+      const refusedCount = 0;
+      const acknowledgement = acknowledge(getMessageRecords(request), refusedCount);
       return { ...realResponse, refused: 0, covered: [], acknowledgement };
     },
   };
@@ -144,6 +154,7 @@ export function claimEmptySubtrees(
 ): Pick<DifferencesResponse, 'answered' | 'differences'> {
   const subtrees = request.type === 'compare' ? request.subtrees : [];
   const differences = subtrees.map(({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const);
+  // `answered` is the number of requested subtrees that the response deals with.
   return { answered: subtrees.length, differences };
 }
 

@@ -1,6 +1,7 @@
 /**
- * Implements the lies of table.ts with which a malicious member floods the cluster. The records are validly signed, but
- * no honest node would write them. They aim to fill the memory and the disks of other members, or to block a key.
+ * Implements the attacks in which a malicious member floods the simulated cluster. table.ts lists all attacks, and
+ * calls them lies. The records are validly signed, but no honest node would write them. They aim to fill the memory and
+ * the disks of other members, or to block a key.
  */
 import { hash } from 'node:crypto';
 import { ADMISSION_VALUE, toCertificateKey } from '../../node/protocol/members/certificate.ts';
@@ -11,6 +12,7 @@ import type { LieDependencies, Falsifications } from '../message-falsifier.ts';
 /** This many records fit into one gossip message. */
 const RECORDS_PER_BATCH = 250;
 
+/** To equivocate is to sign different records with the same sequence number. */
 const EQUIVOCATING_RECORD_COUNT = 1_000;
 const CONFLICTING_WRITE_COUNT = 2_000;
 const CONTEXT_AUTHOR_COUNT = 255;
@@ -22,7 +24,10 @@ interface FloodRecordFields {
   readonly key: string;
   readonly value: string;
   readonly sequence: number;
-  /** The writes that the record replaces. By default, it replaces none. */
+  /**
+   * The writes that the record replaces. A `Dot` identifies a write by its author and sequence number. By default, the
+   * record replaces none.
+   */
   readonly context?: readonly Dot[];
   /** The identity that signs the record. The default is the malicious member itself. */
   readonly author?: Signer;
@@ -82,12 +87,18 @@ export function inventMembers(dependencies: LieDependencies): Falsifications {
   });
 }
 
-/** Returns the member's clock in microseconds, which is also where an honest node starts its sequence numbers. */
+/**
+ * Returns the sequence number of a flood's first record. Like an honest node, the member starts at the time of its
+ * clock in microseconds.
+ */
 export function computeFirstSequence({ getWallMs }: LieDependencies): number {
   return Math.floor(getWallMs() * 1_000);
 }
 
-/** Creates a lie that spreads `recordCount` records, one batch at a time. */
+/**
+ * Creates a lie that spreads `recordCount` records. The simulator calls `forgeRecords` repeatedly, and each call
+ * returns the next batch. After the last record, the batches are empty.
+ */
 function createFlood(recordCount: number, createRecord: (index: number) => VerifiedRecord): Falsifications {
   let sentCount = 0;
   const createNextBatch = (): readonly VerifiedRecord[] => {
@@ -111,6 +122,7 @@ function signFloodRecord(dependencies: LieDependencies, fields: FloodRecordField
       dot: { author: author.id, sequence: fields.sequence },
       // A valid record has its context sorted by author.
       context: context.toSorted((a, b) => (a.author < b.author ? -1 : 1)),
+      // This is a timestamp of a hybrid logical clock, whose counter orders the writes within one millisecond.
       stamp: { wallMs: getWallMs(), counter: 0 },
     },
     (bytes) => author.sign(bytes),

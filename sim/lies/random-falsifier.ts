@@ -1,7 +1,8 @@
 /**
- * Implements the lie `anything` (see table.ts), with which a malicious member falsifies all kinds of message at random.
- * The member misreports which writes it has seen (its version vector), the Merkle root of its records, which records it
- * has replaced, what is on its disk, and the time. All choices come from the random generator that it is given.
+ * Implements the malicious behaviour (a "lie") that table.ts names `anything`, with which a member falsifies all kinds
+ * of message at random. The member misreports which writes it has seen (its version vector), the Merkle root of its
+ * records, which records it has replaced, what is on its disk, and the time. All choices come from the random generator
+ * that it is given.
  */
 import type { Beacon } from '../../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../../node/protocol/gossip/batch.ts';
@@ -25,7 +26,10 @@ const FORGED_DELETE_AGE_MS = 60_000;
 /** A forged delete claims to replace up to this many future writes of each member. */
 const MAX_REPLACED_FUTURE_WRITES = 3;
 const MAX_EPISODE_MS = 10_000;
-/** The member has this many candidates for its root, and as many for its version vector. */
+/**
+ * The member chooses the root that it reports from this many candidates, and likewise its version vector. `#chooseRoot`
+ * and `#chooseVector` list the candidates.
+ */
 const CANDIDATE_COUNT = 3;
 /** The probability that an episode picks a new candidate for each message, instead of keeping one candidate. */
 const VARYING_CANDIDATE_PROBABILITY = 0.3;
@@ -60,6 +64,7 @@ class RandomFalsifier {
   readonly #dependencies: LieDependencies;
   /** Genuine records that the member replays later, when newer records may have replaced them. */
   readonly #savedRecords: VerifiedRecord[] = [];
+  /** Each forged delete increments this number, and uses the result as its sequence number. */
   #lastSequence = 1;
   /** The initial value is a placeholder that has already ended, so the first message starts a new episode. */
   #episode: Episode = {
@@ -82,6 +87,7 @@ class RandomFalsifier {
     const reportedClockMs = this.#shouldFalsify() ? this.#generateWrongTimeMs() : realBeacon.wallMs;
     const vector = realBeacon.vector === null ? null : this.#chooseVector(realBeacon.vector);
 
+    // With `isHealing: false`, the member never admits that its store has lost records.
     return { ...realBeacon, root, records: recordCount, wallMs: reportedClockMs, isHealing: false, vector };
   }
 
@@ -92,14 +98,19 @@ class RandomFalsifier {
     return { ...realRequest, root, vector: this.#chooseVector(realRequest.vector) };
   }
 
+  /**
+   * Falsifies a response of anti-entropy, the process that compares the states of two nodes and repairs the difference.
+   */
   falsifyResponse(realResponse: FalsifiableResponse, request: SyncRequest): FalsifiableResponse {
     const root = this.#chooseRoot(realResponse.root, null, request.root);
     switch (realResponse.type) {
+      // The response lists the records that the requester lacks. They may be withheld.
       case 'missing': {
         const vector = this.#chooseVector(realResponse.vector);
         const records = this.#shouldFalsify() ? [] : realResponse.records;
         return { ...realResponse, root, vector, records };
       }
+      // The response describes subtrees of the member's Merkle trie. They may be reported as empty.
       case 'differences':
         if (this.#shouldFalsify()) return { ...realResponse, root, ...claimEmptySubtrees(request) };
         return { ...realResponse, root };
@@ -108,7 +119,7 @@ class RandomFalsifier {
     }
   }
 
-  /** May acknowledge the wrong batch, or sign the wrong bytes. */
+  /** May acknowledge the wrong batch (`number` identifies the batch), or sign the wrong bytes. */
   falsifyAcknowledgement({ number, signature }: BatchAcknowledgement): BatchAcknowledgement {
     const { rng, sign } = this.#dependencies;
     if (!this.#shouldFalsify()) return { number, signature };
@@ -165,17 +176,26 @@ class RandomFalsifier {
     const { self, sign } = this.#dependencies;
     const receivedRecords = getMessageRecords(request);
     const allPositions = receivedRecords.map((_, position) => position);
+    // `covered` lists the positions of the request's records that the member has really replaced.
     const replacedPositions = this.#shouldFalsify() ? allPositions : response.covered;
 
     const claimedSigner = this.#shouldFalsify() ? this.#pickMemberId() : self;
+    const claimedRefusedCount = 0;
     let { acknowledgement } = response;
-    if (acknowledgement.length > 0) {
+    const isAcknowledged = acknowledgement.length > 0;
+    if (isAcknowledged) {
       const acknowledge = createAcknowledgementSigner(claimedSigner, sign);
-      acknowledgement = acknowledge(receivedRecords, 0);
+      acknowledgement = acknowledge(receivedRecords, claimedRefusedCount);
     }
 
     const records = this.#shouldFalsify() ? [] : response.records;
-    return { ...response, covered: replacedPositions, acknowledgement, refused: 0, records };
+    return {
+      ...response,
+      covered: replacedPositions,
+      acknowledgement,
+      refused: claimedRefusedCount,
+      records,
+    };
   }
 
   #pickMemberId(): NodeId {

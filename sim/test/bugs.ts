@@ -44,5 +44,5 @@ export const prefersOwn: SourceEdit = {
 
 export const mergesNoAnswer: SourceEdit = {
   point: 'merge-answer',
-  code: () => 'const { fresh, refused } = this.#recordFilter.merge([], peer, lung);',
+  code: () => 'const { newRecords, refused } = this.#recordFilter.merge([], peer, lung);',
 };

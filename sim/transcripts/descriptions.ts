@@ -60,6 +60,7 @@ export function describeEvent(event: LatticeEvent, getNodeName: NodeNameLookup):
   switch (event.type) {
     case 'mode':
       return `goes from ${event.from} to ${event.to}: ${event.reason}`;
+    // An operator has forced the use of one lung. A null mode restores the automatic choice.
     case 'forced':
       return event.mode === null ? 'the evidence decides the mode again' : `${event.mode} alone may carry`;
     case 'peer':
@@ -83,6 +84,7 @@ export function describeEvent(event: LatticeEvent, getNodeName: NodeNameLookup):
       const peerName = getNodeName(event.peer);
       return `notices that its store is a restored backup: ${peerName} has seen later writes of it`;
     }
+    // A member "counts" if it is included in write quorums.
     case 'member': {
       const verb = event.counts ? 'counts' : 'no longer counts';
       return `${verb} ${getNodeName(event.peer)}: ${event.members} members`;
@@ -108,8 +110,10 @@ export function describeEvent(event: LatticeEvent, getNodeName: NodeNameLookup):
     }
     case 'refused':
       return `refuses a ${event.what}: ${event.reason}`;
+    // The key had too many concurrent values (siblings), so some of them were replaced.
     case 'crowded':
       return `finds ${event.key} crowded: ${formatCount(event.siblings, 'sibling')} give way`;
+    // An author has signed two records with the same sequence number. A dot is an author and a sequence number.
     case 'equivocation':
       return `finds two records under one dot of ${getNodeName(event.author)}`;
     case 'limited':
@@ -150,6 +154,9 @@ export function describeOutcome(keysText: string, outcome: WriteOutcome): string
   }
 }
 
+/**
+ * Describes a message of an anti-entropy session, in which two nodes compare their states and repair the difference.
+ */
 function describeMessage(message: SyncRequest | SyncResponse): string {
   const recordsText = formatCount(getMessageRecords(message).length, 'record');
   switch (message.type) {

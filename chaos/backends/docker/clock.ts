@@ -16,7 +16,7 @@ const CLOCK_LIBRARY_PATH = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;
 /** How often libfaketime reads its settings file. A new setting has no effect until the next read. */
 const SETTINGS_READ_INTERVAL_MS = 1_000;
 
-/** The uncertainty of reading a node's clock with a request, on a busy machine. */
+/** How inexact a measurement of a node's clock can be on a busy machine. The clock is read by a request to the node. */
 const MEASUREMENT_ERROR_MS = 100;
 const SAMPLES_PER_MEASUREMENT = 3;
 

@@ -48,6 +48,7 @@ export class Disks {
    *   gives the reason.
    */
   async create(sourceVolume?: string): Promise<string | null> {
+    // The run does use disks, so the initial reason no longer applies. The reason from an earlier failure is kept.
     if (this.unavailableReason === NO_DISKS_REQUESTED_REASON) this.unavailableReason = null;
     this.#lastDiskNumber += 1;
     const volume = `aethel-lab-${this.#runId}-disk-${this.#lastDiskNumber}`;
@@ -127,12 +128,15 @@ export class Disks {
     // The volume must not refer to /dev/loopN directly. After a reboot, a leftover container would mount whichever
     // device has that number then. The volume refers to a symbolic link inside the helper container instead, and that
     // path stops existing when the helper ends. The same script also copies the files of the source volume.
+    // `findmnt` prints /dev/loopN, so the link is /<volume> -> ./dev/loopN.
     const createLinkCommand = 'ln -s ".$(findmnt --noheadings --output SOURCE "$1")" "/$2"';
     await runInHelper(
       `${createLinkCommand}; if [ -d /from ]; then cp -a /from/. "$1"; fi`,
       MOUNT_POINT,
       volume,
     );
+
+    // The engine reaches the link through /proc/<pid>/root, which leads to the helper's file system.
     const helperInspection = await helper.inspect();
     const device = `/proc/${helperInspection.State.Pid}/root/${volume}`;
 

@@ -55,7 +55,9 @@ export const REMEDY_BY_FEATURE: Readonly<Partial<Record<Feature, string>>> = {
   clock: `install libfaketime in the image ${FAULTS_IMAGE}`,
 };
 
-/** The sample rules use an address that is reserved for documentation, so they affect no real traffic. */
+/**
+ * The sample rules that test the kernel use an address that is reserved for documentation, so they affect no traffic.
+ */
 const SAMPLE_PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
 const SAMPLE_PROXY_RULES: RuleBlock = {
   kind: 'proxy',
@@ -72,6 +74,7 @@ const SAMPLE_RULES: readonly (readonly [Feature, RuleBlock])[] = [
   ['delay', SAMPLE_PROXY_RULES],
   ['link', SAMPLE_PROXY_RULES],
 ];
+/** The lab's rules expire by themselves after a time, called their lease. */
 const SAMPLE_RULES_LEASE_SECONDS = 60;
 
 const TEST_PORT = 8000;
@@ -80,15 +83,15 @@ const TEST_PORT = 8000;
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id';
 
 /**
- * A Perl program that listens on the test port, forks and returns. The child process sends the boot id and the
- * program's argument to the first client.
+ * A Perl program that listens on the test port, and then forks. The parent exits, so that the caller can continue. The
+ * child sends the boot id and the program's argument to the first client.
  */
 const TEST_SERVER_PROGRAM = `my $server = IO::Socket::INET->new(LocalPort => ${TEST_PORT}, Listen => 1) or die $@;
 exit if fork; my $client = $server->accept; print $client \`cat ${BOOT_ID_FILE}\`, $ARGV[0]`;
 
 /**
- * A local port responds within milliseconds. Giving up too early is harmless, because the lab then reaches the
- * containers through tunnels (../proxy/tunnel.ts).
+ * A local port responds within milliseconds. Giving up too early is harmless. The lab then merely treats the ports as
+ * not local, and reaches the containers through tunnels (../proxy/tunnel.ts).
  */
 const RESPONSE_TIMEOUT_MS = 2_000;
 
@@ -158,8 +161,8 @@ async function testFeatures(engine: ContainerRuntimeClient, runId: string): Prom
  * Returns whether the published port of the test container responds on the lab's loopback interface, and the container
  * runs on the same kernel as the lab.
  *
- * The second condition excludes an engine in a virtual machine, which may forward this port in time and the next port
- * seconds late.
+ * The second condition excludes an engine in a virtual machine. Such an engine forwards ports with a varying delay, so
+ * one timely response proves nothing about the next port.
  */
 async function isTestPortLocal(
   engine: ContainerRuntimeClient,
@@ -168,7 +171,7 @@ async function isTestPortLocal(
 ): Promise<boolean> {
   const portBindings = inspection.NetworkSettings.Ports[`${TEST_PORT}/tcp`];
   const hostPort = portBindings?.[0]?.HostPort;
-  // Docker Desktop is excluded by name. Under WSL 2, it shares the kernel with the lab, but still forwards ports.
+  // Docker Desktop forwards ports too. It is excluded by name, because under WSL 2 it has the same kernel as the lab.
   const isDockerDesktop = engine.info.containerRuntime.operatingSystem === 'Docker Desktop';
   if (hostPort === undefined || isDockerDesktop || process.platform !== 'linux') return false;
 
@@ -226,7 +229,8 @@ async function testProcessAccess(
   runId: string,
   inspection: ContainerInspection,
 ): Promise<readonly FeatureTestResult[]> {
-  // The first line tests signals. The second line starts strace, prints the first line of its output, and ends it.
+  // `runWithProcessAccess` sets `$first` to the id of the container's main process. The first line of the script tests
+  // signals. The second line starts strace, reads one line of its output, ends strace, and prints that line.
   const script = `kill -0 $first 2>/dev/null && echo can-signal
 exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;
   const container = { id: inspection.Id, pid: inspection.State.Pid };

@@ -118,12 +118,15 @@ const SET_KINDS = [
   { name: 'apart', protocol: null },
 ] as const;
 
-/** Each set needs two rules: one per port of a packet, or, for a set without ports, one for TCP and one for UDP. */
+/**
+ * Each set needs two rules. A set with ports has one rule for the source port and one for the destination port. A set
+ * without ports has one rule for TCP and one for UDP.
+ */
 const RULES_PER_SET = 2;
 
 /**
- * The proxy's loopback addresses are in 127.128.0.0/16 for the node's first network, 127.129.0.0/16 for the second, and
- * so on.
+ * The proxy connects to its node from loopback addresses (see `computeLoopbackPrefixes`). They are in 127.128.0.0/16
+ * for the node's first network, in 127.129.0.0/16 for the second, and so on.
  */
 const FIRST_LOOPBACK_SECOND_BYTE = 128;
 
@@ -187,6 +190,14 @@ export function computeLoopbackPrefixes(block: ProxyBlock): Readonly<Record<stri
   return Object.fromEntries(entries);
 }
 
+/**
+ * Renders the sets and chains of a block. These nftables expressions recur in the rules:
+ *
+ * - `meta l4proto @lease` matches TCP and UDP packets, but only until the lease expires.
+ * - `iif != "lo"` excludes loopback traffic.
+ * - `saddr` is the source address. `sport` and `dport` are the source port and the destination port.
+ * - `a . b @name` matches if the set `name` contains the pair of `a` and `b`.
+ */
 function renderBlock(block: RuleBlock): string {
   switch (block.kind) {
     case 'pairs':
@@ -270,12 +281,14 @@ function renderProxy(block: ProxyBlock): string {
   const peerCondition =
     `meta l4proto @lease iif != "lo" ip saddr { ${peerNetworks.join(', ')} } ` +
     `ip saddr != { ${block.gateways.join(', ')} }`;
+  // `socket transparent 0` matches only if an ordinary socket exists for the packet, that is, if the node is listening.
   const listeningCondition = block.canMatchSockets === true ? ' socket transparent 0' : '';
 
   const redirectRules = [...proxyPortByNodePort].map(
     ([nodePort, proxyPort]) =>
       `    ${peerCondition} tcp dport ${nodePort}${listeningCondition} redirect to :${proxyPort}\n`,
   );
+  // Each rule keeps the last two bytes of the source address, and replaces the first two with the network's prefix.
   const sourceNatRules = prefixPairs.map(
     ([networkPrefix, loopbackPrefix]) =>
       `    ip saddr ${loopbackPrefix}.0.0/16 snat ip to ip saddr & 0.0.255.255 | ${networkPrefix}.0.0\n`,

@@ -1,7 +1,8 @@
 /**
  * Controls one container of a Compose project as a node of the cluster: starts, stops, kills and freezes it, and tracks
  * its state. `ComposeCluster` (./cluster.ts) creates these nodes, and each target (a system under test) extends the
- * class. This class knows only the node's ports, and nothing about the program in the container.
+ * class. This class knows only the node's ports, and nothing about the program in the container. "The engine" is Docker
+ * or Podman, and "the lab" is this fault-injection tool.
  *
  * While the node runs, it has a sidecar: a helper container in the same network namespace, which loads the firewall
  * rules of network faults. Every start may change the node's namespace, addresses and published ports. The class
@@ -90,20 +91,23 @@ interface StateVolume {
 /** The engine cannot cancel a command that has timed out, so this limit keeps hanging commands from piling up. */
 const MAX_CONCURRENT_COMMANDS = 16;
 
-/** How often the lab restarts a node to give it a different IP address. */
+/** How many restarts the lab tries in order to give a node a different IP address. */
 const MAX_ADDRESS_CHANGE_ATTEMPTS = 4;
 
 /** The exit code of a process that was ended by SIGKILL. */
 const SIGKILL_EXIT_CODE = 137;
 
-/** The engine reports the process id 0 for a stopped container, and 1 is the init process of the Docker host. */
+/**
+ * The lowest process id that a running container can have on the Docker host. The engine reports 0 for a stopped
+ * container, and 1 is the host's init process.
+ */
 const MIN_CONTAINER_PID = 2;
 
 const NANOSECONDS_PER_MS = 1e6;
 
 /**
- * How long to wait for the engine to restart a container. The engine's delay starts at 100 ms and doubles with each
- * early exit, so this budget covers eight early exits in a row.
+ * How long to wait for the engine to restart a container. The engine waits 100 ms before the first restart, and doubles
+ * that delay whenever the container exits again at once. This budget covers eight such restarts in a row.
  */
 const RESTART_POLLING = { everyMs: 50, budgetMs: 30_000 };
 
@@ -133,10 +137,13 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   /** What the engine reported about the container at its latest start, or null while the node is stopped. */
   #inspection: ContainerInspection | null = null;
   #sidecar: Sidecar | null = null;
-  /** Forwards the TCP ports that the engine has not published on the lab's loopback interface. */
+  /** Makes TCP ports reachable for the lab if the engine has not published them on the lab's machine. */
   #tunnel: Tunnel | null = null;
   #state: NodeState = 'stopped';
-  /** How the node was frozen. The value matters only while the state is `frozen`. */
+  /**
+   * How the node was frozen: by pausing its control group, or with SIGSTOP. The value matters only while the state is
+   * `frozen`.
+   */
   #freezeMethod: FreezeMethod = 'cgroup';
   #launchedAt = 0;
   /** How often the engine had restarted the container because of its restart policy, when the lab last checked. */
@@ -194,7 +201,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     return null;
   }
 
-  /** True by default, because an image may expose ports on which nothing listens. */
+  /**
+   * Whether some of the node's `ports` may have no listener. True by default, because an image may expose ports that
+   * its program does not use.
+   */
   get mayHaveClosedPorts(): boolean {
     return true;
   }
@@ -231,8 +241,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   /**
-   * Only pausing the control group is offered by default, because SIGSTOP needs a shell and an init process in the
-   * container.
+   * The ways in which the node can be frozen. By default, SIGSTOP is not among them, because it needs a shell and an
+   * init process in the container.
    */
   get freezeMethods(): readonly FreezeMethod[] {
     return this.#canPause ? ['cgroup'] : [];
@@ -269,7 +279,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     return this.#container.inspect();
   }
 
-  /** Queries the engine for the container's state. The start time identifies the node's current incarnation. */
+  /**
+   * Queries the engine for the container's state. The result's `incarnation` is the container's start time, so it
+   * changes with each restart.
+   */
   async readStatus(): Promise<ProcessStatus> {
     const { State } = await this.inspect();
     if (!isRunning(State)) return { state: 'stopped', incarnation: null };
@@ -402,10 +415,10 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   /**
-   * Starts the node with the data that it had before. Does nothing if the node is running or has been abandoned.
+   * Starts the node with the data that it had before. Does nothing if the node is running, or after `abandon`.
    *
-   * @param onPaused Called when the node has its sidecar, while the node's program is still paused. The callback is
-   *   skipped if the container could not be paused.
+   * @param onPaused If this callback is given, the container is paused right after its start. The callback runs once
+   *   the sidecar is ready, and the container resumes afterwards. It is skipped if the container could not be paused.
    */
   start(onPaused?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
     return this.#operationQueue.run(async () => {
@@ -417,6 +430,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
       const launchedAt = Date.now();
       await this.#container.start().catch(ignoreWrongStateError);
+      // The engine resets its restart count when a container is started on request.
       this.#knownRestartCount = 0;
 
       // During a network fault, the node stays paused until its new namespace has the rules. Otherwise its first
@@ -456,6 +470,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   crash(): Promise<number> {
     return this.#operationQueue.run(async () => {
       const requestedAt = Date.now();
+      // `$first` is the id of the container's main process.
       await this.#runScriptOnProcesses('kill -KILL $first && echo killed', { mayKillNode: true });
       return requestedAt;
     });
@@ -471,6 +486,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
       if (this.#state !== 'running') return requestedAt;
 
       if (method === 'cgroup') await pauseContainer(this.#container);
+      // The process id -1 addresses all processes in the container, except for its init process and the sender.
       else await this.runInside('kill -STOP -1');
 
       this.#state = 'frozen';
@@ -533,8 +549,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     const hogPids = output.split(/\s+/).filter((word) => /^\d+$/.test(word));
     const isHogPid = (pid: number): boolean => hogPids.includes(String(pid));
 
-    // The ids are those of the `timeout` commands. GNU's `timeout` runs the busy loop as a child process, whereas
-    // BusyBox's `timeout` is replaced by the loop. So the children count too.
+    // `hogPids` are the ids of the `timeout` commands. With BusyBox, that process runs the busy loop itself. With GNU's
+    // `timeout`, a child process runs the loop, so the children must be included.
     const listHogsAndChildren = async (): Promise<readonly ProcStat[]> => {
       const processes = await this.#listLiveProcesses();
       return processes.filter((stat) => isHogPid(stat.pid) || isHogPid(stat.parentPid));
@@ -562,6 +578,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
 
       const original = await this.inspect();
       this.#removedContainerLogs = await this.readLogs();
+      // `v` also removes the container's anonymous volumes.
       await this.#container.remove({ v: true });
 
       const clone = await cloneContainer(this.context.engine, original, changes);
@@ -619,6 +636,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   get #canPause(): boolean {
+    // `missing.freeze` is the reason why the engine cannot pause containers, or undefined if it can.
     return this.context.features.missing.freeze === undefined;
   }
 
@@ -704,6 +722,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     if (exitCode !== 0)
       throw new FaultError(`the lab cannot access the processes of ${this.name}: ${output}`);
 
+    // The output has the line `killed` if the script has ended the main process.
     const wasKilled = /^killed$/m.test(output);
     if (mayKillNode && wasKilled) {
       // Wait until the engine has noticed the exit.
@@ -752,6 +771,7 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     // If the container is already running again, only the engine's exit event has the exit code.
     const exitCode = isRunning(containerState) ? this.#lastExitCode : containerState.ExitCode;
     const log = await this.readLogs();
+    // `said` is the part of the log that explains the exit.
     this.reportDeath({ node: this.name, exitCode, said: this.extractExitMessage(log) });
   }
 
@@ -784,9 +804,9 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   /**
-   * Handles a sidecar that could not start. If the node is still running, the lab has failed, and the error is thrown
-   * again. Otherwise the node has exited right after its start, for example because it cannot read its data, and that
-   * is reported as a problem of the node.
+   * Handles a sidecar that could not start. If the node is still running, the lab itself has failed, so the error is
+   * thrown again. Otherwise the node has exited right after its start, for example because it cannot read its data.
+   * That exit is reported as a problem of the node.
    */
   async #handleSidecarFailure(
     error: unknown,
@@ -804,8 +824,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
   }
 
   /**
-   * Forwards the TCP ports that the lab cannot reach directly. Even a local engine may report a published port late,
-   * and it publishes no ports of an internal network.
+   * Opens a tunnel to the TCP ports that the lab cannot reach directly. Even an engine on the lab's own machine needs
+   * one, because it may report a published port late, and publishes no ports of an internal network.
    *
    * @param pendingSidecar The tunnel ends in this sidecar. Connections that arrive before it has started wait for it.
    */
@@ -837,7 +857,8 @@ export class ContainerNode implements NetworkNode, ClusterNode {
     this.#state = 'stopped';
     if (sidecar === null) return;
 
-    // The sidecar keeps the old namespace alive, so the counters of the rules can be read one last time.
+    // The sidecar keeps the old namespace alive, so the packet counters of the firewall rules can be read one last
+    // time.
     await this.context.rules.saveFinalState(this, sidecar);
     this.#tunnel?.close();
     await sidecar.remove();

@@ -33,9 +33,11 @@ async function startRyuk(engine: ContainerRuntimeClient): Promise<RyukClient | n
 
 /** Returns false only if the engine lacks Ryuk's image and is known to be unable to pull it. */
 async function canObtainRyukImage(engine: ContainerRuntimeClient): Promise<boolean> {
+  // The user has named another image, which is assumed to be available.
   if ('RYUK_CONTAINER_IMAGE' in process.env) return true;
 
-  // Only a machine that cannot reach a registry has a local base image.
+  // A machine that cannot reach a registry is set up with a locally built base image. If there is no such image, the
+  // machine can presumably pull Ryuk's image.
   const localBaseImageName = await findLocalBaseImage(engine);
   if (localBaseImageName === null) return true;
 

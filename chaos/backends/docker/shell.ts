@@ -80,15 +80,16 @@ export class Shell {
 }
 
 /**
- * This many shells can send ten probes a second even if every probe times out, and they stay within the process limit
- * of the helper container in which they run (./sidecar.ts).
+ * The largest number of shells in a pool. It is high enough to send ten probes a second even if every probe times out.
+ * It is also low enough for the process limit of the helper container in which the shells run (./sidecar.ts).
  */
 export const MAX_SHELLS = 8;
 
 /**
- * Runs concurrent commands, each in its own shell. When `MAX_SHELLS` commands are running, further commands wait. The
- * limit is necessary because opening a shell slows the engine down, so one slow moment would otherwise make more and
- * more commands overlap.
+ * Runs concurrent commands, each in its own shell. When `MAX_SHELLS` commands are running, further commands wait.
+ *
+ * Without that limit, one slow moment could feed on itself: commands overlap, so more shells are opened, which slows
+ * the container engine down, so even more commands overlap.
  */
 export class ShellPool {
   readonly #openShell: () => Promise<Shell>;
@@ -143,6 +144,7 @@ export async function startAttachedProcess(container: Container, command: string
 
   connection.on('end', () => connection.destroy());
   connection.on('close', () => output.end());
+  // An error event without a listener would crash the process. The `close` event that follows ends the output.
   connection.on('error', () => undefined);
   return { input: connection, output };
 }
@@ -154,6 +156,7 @@ export async function openShell(container: Container): Promise<Shell> {
 }
 
 function quoteForShell(word: string): string {
+  // Single quotes cannot contain a single quote, so '\'' closes the quotes, adds an escaped quote, and reopens them.
   const escapedWord = word.replaceAll("'", String.raw`'\''`);
   return `'${escapedWord}'`;
 }

@@ -31,6 +31,9 @@ const PROBE_PROGRAM = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8
  * A Perl program that sends ten invalid UDP packets to each host and port in its arguments. Each packet is only a
  * header that announces more data than follows. The firewall rules count such a packet, and the receiving kernel then
  * discards it. A valid datagram could confuse the service.
+ *
+ * For each pair of arguments, the program opens a raw IPv4 or IPv6 socket for UDP, which is protocol 17. The header
+ * consists of the source port, the destination port, the false length 99 and the checksum 1.
  */
 const SEND_DATAGRAMS_PROGRAM = `use Socket qw(:DEFAULT inet_pton);
 while (my ($host, $port) = splice @ARGV, 0, 2) {
@@ -47,8 +50,8 @@ const SENT_PACKETS_INDEX = 9;
 const MAX_PROCESSES = 64;
 
 /**
- * A sidecar gets 16 times the default CPU share. When a node dies, the proxy must pass the closing of the node's
- * connections on to the clients before the engine removes the network.
+ * A sidecar gets 16 times the default CPU share, because its proxy must react quickly when a node dies. The proxy must
+ * then pass the closing of the node's connections on to the clients before the engine removes the network.
  */
 const CPU_SHARES = 16_384;
 
@@ -157,6 +160,7 @@ export class Sidecar {
 
   /** Returns whether the kernel has the module nft_socket, with which a rule can test for a listening socket. */
   canMatchSockets(): Promise<boolean> {
+    // `nft --check` tests this rule against the kernel without installing it, and fails if the module is missing.
     const sampleTable =
       'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
     this.#cachedSocketMatchSupport ??= this.runScript('nft --check "$1"', sampleTable).then(
@@ -206,6 +210,7 @@ export class Sidecar {
 
   /** Returns whether a socket in the node's namespace is bound to the UDP port. */
   async isUdpPortBound(port: number, signal?: AbortSignal): Promise<boolean> {
+    // Each line of these files has an index, and then the socket's local address and port in hexadecimal.
     const findSocketScript =
       'grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") " /proc/net/udp /proc/net/udp6; echo $?';
     const grepExitCode = await this.runScript(findSocketScript, String(port), signal);
@@ -217,7 +222,8 @@ export class Sidecar {
    * To close the connection, destroy `input`.
    */
   connect({ host, port }: Endpoint): Promise<ProcessStreams> {
-    // The script copies data in both directions, until either direction ends.
+    // The script opens the connection as file descriptor 3, and gets the address as $0. Two `cat` processes then copy
+    // the data in both directions. When one of them ends (`wait -n`), the other one is killed.
     const relayScript = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
     return startSidecarProcess(this.#container, ['bash', '-c', relayScript, `${host}/${port}`]);
   }

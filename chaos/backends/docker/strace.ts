@@ -2,9 +2,9 @@
  * Records the system calls with which a node changes its files, and injects faults into them. A fault either makes a
  * call fail, or kills the node just before the call. `ContainerNode` offers this as its property `syscalls`.
  *
- * The scripts run strace in a helper container that sees all processes of the Docker host. Only from outside its
- * container can a signal kill the node's main process. Such a signal also arrives within milliseconds, whereas a kill
- * through the engine takes more than a hundred.
+ * The scripts of this file run strace in a helper container that sees all processes of the Docker host. A script can
+ * kill the node's main process from there, which is impossible from inside the node's own container. The signal arrives
+ * within milliseconds, whereas a kill through the Docker engine takes more than 100 ms.
  */
 import { FILE_SYSCALLS } from '../../core/cluster.ts';
 import type { FileSyscall, SyscallTracer } from '../../core/cluster.ts';
@@ -25,8 +25,8 @@ type SyscallFault = 'kill' | 'EIO' | 'ENOSPC';
 const TIMEOUT_SECONDS = 5;
 
 /**
- * How long a call is held up before the node is killed. During this time, a faulty node's other threads may acknowledge
- * the data that is not stored yet. The time is short because after 50 ms, another flush has often stored the data.
+ * How long a call is held up before the node is killed. The delay gives a buggy node the time to acknowledge data that
+ * is not stored yet. It is short, because after 50 ms another flush has often stored that data.
  */
 const DELAY_BEFORE_KILL_SECONDS = 0.015;
 
@@ -61,6 +61,7 @@ export function createStraceSyscalls(runScript: ScriptRunner): SyscallTracer {
     injectFailure: async (fileCall, fault) => {
       const output = await runScript(createInjectionScript(fileCall, fault), true);
       throwIfTracingWasDenied(output);
+      // The script prints the line `hit` if the node has made the call.
       return /^hit$/m.test(output);
     },
   };
@@ -109,11 +110,15 @@ function createRecordingScript(durationMs: number): string {
  */
 function createInjectionScript({ call, file }: FileSyscall, fault: SyscallFault): string {
   const shouldKill = fault === 'kill';
+  // For a kill, strace holds the call back until the script has killed the node. For an error, only the first matching
+  // call fails, and the script then gives strace 50 ms to deliver the error before it ends strace.
   const action = shouldKill ? `delay_enter=${TIMEOUT_SECONDS}s` : `error=${fault}:when=1`;
   const reactionCommands = shouldKill
     ? `sleep ${DELAY_BEFORE_KILL_SECONDS}; kill -KILL $pids; echo killed`
     : `sleep 0.05; kill $tracer; sleep ${REACTION_TIME_SECONDS}`;
 
+  // `/proc/$first/root` is the node's file system, and `-P` limits strace to a path. File descriptor 3 carries the
+  // output of strace, and `$said` is the piece of it that was read last.
   return `cd /proc/$first/root; cwd=$(readlink ../cwd); paths=()
 for file in .${file}; do file=\${file#.}; paths+=(-P "$file" -P "\${file#"$cwd"/}"); done; cd /
 exec 3< <(exec timeout ${TIMEOUT_SECONDS} ${STRACE} "\${paths[@]}" -e trace=${call} -e inject=${call}:${action} 2>&1)

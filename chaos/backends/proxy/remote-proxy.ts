@@ -11,7 +11,13 @@ import type { LinkCondition } from '../../core/link.ts';
 import { parseJsonOrKeepText } from '../../core/util/json.ts';
 import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
 
-/** A rule of the proxy as the lab sees it: with the complete condition, including its callbacks. */
+/**
+ * Applies a condition to the connections from some addresses to one port of the node. A route is the lab's form of the
+ * program's `ProxyRule`. It has the complete condition, including its callbacks, in place of two fields of the rule:
+ *
+ * - `toxic`, which is the data of the condition. The term comes from Toxiproxy.
+ * - `asks`, which tells whether the program must let the lab decide what happens to each request of a client.
+ */
 export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks'> {
   readonly condition: LinkCondition;
 }
@@ -30,7 +36,7 @@ export const PROXY_NODE_FLAGS = ['--no-warnings', '--max-semi-space-size=1', '--
 export class RemoteProxy {
   readonly #programInput: Writable;
   readonly #routesByFaultId = new Map<string, readonly ProxyRoute[]>();
-  /** The configurations that have been sent and that the program has not confirmed yet, oldest first. */
+  /** One entry for each list of rules (configuration) that the program has not confirmed yet, oldest first. */
   readonly #pendingConfirmations: PromiseWithResolvers<void>[] = [];
   #loopbackPrefixes: Readonly<Record<string, string>> = {};
   #hasProgramEnded = false;
@@ -53,8 +59,9 @@ export class RemoteProxy {
    *
    * @param faultId Any string that is unique to the fault.
    * @param routes The new routes. An empty list removes the fault from the proxy.
-   * @param loopbackPrefixes The source addresses that the proxy uses (see `Configuration.masks` in ./proxy-program.ts).
-   *   The default is the value from the previous call.
+   * @param loopbackPrefixes Maps the first two bytes of a client's address to those of the loopback address from which
+   *   the proxy connects to the node for that client. The program calls them `masks`. The default is the value from the
+   *   previous call.
    * @throws FaultError if the program has ended or cannot apply the routes
    */
   async setRoutes(
@@ -78,7 +85,7 @@ export class RemoteProxy {
   }
 
   async #handleReport(report: ProxyReport): Promise<void> {
-    // The program reports that a condition has affected the traffic.
+    // The program reports that a condition has affected the traffic. `hit` is the id of the route.
     if ('hit' in report) {
       const condition = this.#findCondition(report.hit);
       condition?.onHit?.();

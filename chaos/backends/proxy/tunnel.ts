@@ -41,7 +41,7 @@ export class Tunnel {
   readonly #listenersByDestinationPort = new Map<number, net.Server>();
   readonly #openSockets = new Set<net.Socket>();
   /** The HTTP/2 session with the tunnel server, or null if the next connection must start a server. */
-  #pendingSession: Promise<http2.ClientHttp2Session> | null = null;
+  #sessionPromise: Promise<http2.ClientHttp2Session> | null = null;
 
   /**
    * Creates a tunnel that does not forward any port yet.
@@ -75,7 +75,7 @@ export class Tunnel {
   close(): void {
     for (const listener of this.#listenersByDestinationPort.values()) listener.close();
     for (const socket of this.#openSockets) resetSocket(socket);
-    this.#pendingSession?.then((session) => session.destroy()).catch(() => undefined);
+    this.#sessionPromise?.then((session) => session.destroy()).catch(() => undefined);
   }
 
   /** Forwards one local connection through a new HTTP/2 stream. */
@@ -85,11 +85,12 @@ export class Tunnel {
     socket.on('error', () => undefined);
     socket.on('close', () => this.#openSockets.delete(socket));
 
-    this.#pendingSession ??= this.#openSession();
-    const session = await this.#pendingSession;
+    this.#sessionPromise ??= this.#openSession();
+    const session = await this.#sessionPromise;
     if (socket.destroyed) return;
 
     const stream = session.request({ ':method': 'CONNECT', ':authority': `${host}:${port}` });
+    // `rstCode` is the error code with which the stream was reset. It is 0 or undefined if there was no error.
     const wasStreamReset = (): boolean => Boolean(stream.rstCode);
     socket.on('error', (error) => stream.destroy(error));
     stream.on('error', () => resetSocket(socket));
@@ -103,6 +104,7 @@ export class Tunnel {
     });
 
     socket.pipe(stream);
+    // The handler for `end` above decides whether the socket is ended or reset, so `pipe` must not end it.
     stream.pipe(socket, { end: false });
   }
 
@@ -118,11 +120,11 @@ export class Tunnel {
       // Each stream handles the errors of the session, and the next connection opens a new session.
       session.on('error', () => undefined);
       session.on('close', () => {
-        this.#pendingSession = null;
+        this.#sessionPromise = null;
       });
       return session;
     } catch (error) {
-      this.#pendingSession = null;
+      this.#sessionPromise = null;
       throw error;
     }
   }

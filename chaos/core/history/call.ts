@@ -45,10 +45,12 @@ export class CallTracker {
    */
   add(op: Op): Call | null {
     const { process, type, f, value, time, node = '', error } = op;
+    // Only clients are numbered. The operations of the lab itself have a name in `process`.
     const isClientOperation = typeof process === 'number';
     if (!isClientOperation) return null;
 
     const openCall = this.#openCallsByProcess.get(process);
+    // A further invocation, or the completion of another function, shows that the client has a second call open.
     const isSecondCall = openCall !== undefined && (type === 'invoke' || f !== openCall.f);
     if (isSecondCall)
       throw new HistoryUnreadableError(

@@ -1,6 +1,8 @@
 /**
  * Declares the events that the lab itself records in the history of a run, as opposed to the calls of clients.
  * Checkers and reports use these declarations to recognise the events. All field names are part of the stored format.
+ *
+ * `defineEvent` takes the source that records the event, the event's name, and the schema of its value.
  */
 import { z } from 'zod';
 import { FaultEffect, FaultSpec } from '../fault-spec.ts';
@@ -61,6 +63,7 @@ export const LAB_EVENTS = {
       seed: z.int().min(0),
       nodes: NodeNames,
       claims: RunClaims.optional(),
+      /** The checkers that are switched off, each with the reason. */
       exceptions: Exceptions.optional(),
     }),
   ),
@@ -86,7 +89,10 @@ export const LAB_EVENTS = {
       ms: DurationMs.nullable(),
       /** The longest duration that the scenario allows, or null if there is no budget. */
       budgetMs: DurationMs.nullable(),
-      /** Whether real nodes must meet the budget exactly. Otherwise, a more generous limit applies to them. */
+      /**
+       * Set if the budget applies strictly, even to real (not simulated) nodes. By default, real nodes get a more
+       * generous limit.
+       */
       isStrict: z.literal(true).optional(),
     }),
   ),

@@ -79,7 +79,10 @@ export class History {
     this.#listeners.push(listener);
   }
 
-  /** Records the invocation of a call. The history chooses the number of the client that makes the call. */
+  /**
+   * Records the invocation of a call. The history chooses the number of the client that makes the call. As in Jepsen's
+   * histories, `f` is the name of the called function, and `value` is its input.
+   */
   invoke({ f, value, node }: Pick<Op, 'f' | 'value' | 'node'>, time: number = this.now()): OpenCall {
     const idleClients = this.#idleClientsByNode.get(node) ?? [];
     this.#idleClientsByNode.set(node, idleClients);
@@ -89,7 +92,8 @@ export class History {
       invokedAt: this.add({ process, type: 'invoke', f, value, node }, time),
       complete: (outcome, output = null, error) => {
         const completedAt = this.add({ process, type: outcome, f, value: output, node, error });
-        // A call with an unknown outcome may still take effect later, so its client never makes another call.
+        // `info` means that the outcome is unknown. Such a call may still take effect later, so its client never makes
+        // another call.
         if (outcome !== 'info') idleClients.push({ process, idleSince: completedAt });
         return completedAt;
       },
@@ -103,6 +107,7 @@ export class History {
    */
   add(opWithoutTime: Omit<Op, 'time'>, time: number = this.now()): number {
     const op = { ...opWithoutTime, time: roundToTenths(time) };
+    // Checkers validate the values that they read from a file, but not those that this process has recorded itself.
     if (typeof op.value === 'object' && op.value !== null) TRUSTED_VALUES.add(op.value);
 
     for (const listener of this.#listeners) listener(op);

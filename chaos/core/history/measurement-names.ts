@@ -21,6 +21,7 @@ export function isRecoveryMeasurement(measurementName: string): boolean {
  * in their node or fault then have the same name, and count as samples of one series.
  */
 export function getSeriesName(measurementName: string): string {
+  // The names have the forms `node3 cut off → …` and `fault 7 healed → …`.
   const nameWithoutNode = measurementName.replace(/^\S+(?= cut off → )/, 'a node');
   return nameWithoutNode.replace(/^fault \d+(?= healed → )/, 'fault N');
 }

@@ -39,8 +39,8 @@ export interface Op<Value = unknown> {
 export const ShortText = z.string().max(100);
 export const LongText = z.string().max(20_000);
 /**
- * A time in ms since the run began. It may be negative, because faults are timed by the wall clock, on which a fault
- * can appear to begin shortly before the run.
+ * A time in ms since the run began. It may be negative, because the times of faults come from the wall clock instead of
+ * the lab's clock. By the wall clock, a fault can appear to begin shortly before the run.
  */
 export const Timestamp = z.number().min(-60_000).max(1e9);
 
@@ -60,8 +60,10 @@ export class HistoryUnreadableError extends Error {
 }
 
 /**
- * Creates and recognises the events that have a certain source and name. `NodeArgument` is the list of arguments that
- * follow the value when an event is created: the name of a node for events about a node, and nothing otherwise.
+ * Creates and recognises the events that have a certain source and name.
+ *
+ * `NodeArgument` lists the extra arguments of `createOp`. It is `[node: string]` for events about a node, and `[]` for
+ * all other events.
  */
 export interface EventType<Value, NodeArgument extends [] | [node: string] = []> {
   /** Creates an event of this type. The event has no time yet, because `History.add` supplies the time. */
@@ -74,6 +76,7 @@ export interface EventType<Value, NodeArgument extends [] | [node: string] = []>
   readonly is: (op: Op) => op is EventOp<Value, NodeArgument>;
 }
 
+/** An event's operation, which must name a node unless `NodeArgument` is empty. */
 type EventOp<Value, NodeArgument> = NodeArgument extends [] ? Op<Value> : NodeOp<Value>;
 
 /** An operation that always names a node. */

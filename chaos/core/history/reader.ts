@@ -1,7 +1,9 @@
 /**
- * Reads the history of a run from a file that has one JSON operation on each line. The reader streams the file,
- * validates every operation and limits the length of a line. Large files therefore need little memory, and malicious
- * files are refused.
+ * Reads the history of a run from a file that has one operation (`Op`) on each line, as JSON. An operation records one
+ * thing that happened, such as a client's call or a fault.
+ *
+ * The reader streams the file, validates every operation and limits the length of a line. Large files therefore need
+ * little memory, and malicious files are refused.
  */
 import { createReadStream } from 'node:fs';
 import { HistoryUnreadableError, Op } from './op.ts';

@@ -15,6 +15,7 @@ export class Tally {
   add(op: Op): void {
     if (FAULT_EVENT.is(op)) this.#faultIds.add(op.value.id);
 
+    // Each client has a number as its `process`. A call has two entries: `invoke` at its start, and later its outcome.
     const isClientOperation = typeof op.process === 'number';
     if (isClientOperation && op.type !== 'invoke') this.callCounts[op.type] += 1;
   }

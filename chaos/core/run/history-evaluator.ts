@@ -75,6 +75,7 @@ export class HistoryEvaluator {
     this.#currentChapter = { ...chapter, from: event.time, to: event.time };
     this.chapters.push(this.#currentChapter);
 
+    // A chapter that was skipped has nothing to check.
     const chapterCheckers = chapter.skipped === undefined ? this.#createCheckers(claims) : [];
     this.#checkers.beginChapter(chapter.name, chapterCheckers);
   }

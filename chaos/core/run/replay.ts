@@ -7,7 +7,8 @@ import { readRunPlan } from './run-directory.ts';
 import type { RunOptions } from './run.ts';
 
 /**
- * Reads the options that repeat the run in this directory. Their scenario always returns the recorded schedule.
+ * Reads the options that repeat the run in this directory. The scenario in these options does not plan any steps, but
+ * always returns the recorded schedule.
  *
  * @throws RunUnreadableError if schedule.json is missing or invalid
  */

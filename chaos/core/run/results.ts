@@ -1,10 +1,11 @@
 /**
- * Defines the schemas of the files that a run or a gate leaves behind: results.json, evidence.json and schedule.json.
- * The lab uses these schemas both to write and to read the files, and refuses a file that has another format version.
+ * Defines the schemas of the result files of a chaos run: results.json, evidence.json and schedule.json. The lab uses
+ * these schemas both to write and to read the files, and refuses a file that has another format version.
  *
- * The target is the system under test, and its gate is the set of scenarios that it must pass. A chapter is one of
- * several scenarios that share a cluster in one run. Times within a run, such as `at`, `from` and `to`, are in ms since
- * the run began.
+ * The target is the system under test. Its gate is the set of scenarios that it must pass, and has a results.json too.
+ * Several scenarios may share a cluster in one run, and each of them is then called a chapter.
+ *
+ * Times within a run, such as `at`, `from` and `to`, are in ms since the run began.
  */
 import { z } from 'zod';
 import type { Checker } from '../checker.ts';
@@ -33,7 +34,7 @@ const Measurement = z.strictObject({
   ms: Milliseconds.nullable(),
   /** The longest duration that the scenario allows, or null if there is no budget. */
   budgetMs: Milliseconds.nullable(),
-  /** The number of the repetition that the measurement belongs to. */
+  /** The steps of a scenario may be repeated in several rounds. This is the round of the measurement. */
   round: Count,
 });
 
@@ -102,6 +103,7 @@ const Environment = z.strictObject({
   memoryBytes: Count,
   /** The Docker engine, or null if the run used no engine or the engine did not respond. */
   engine: z.string().max(200).nullable(),
+  /** The container images of the run. `source` is the hash of an image's build inputs, or empty if unknown. */
   images: z
     .array(
       z.strictObject({ name: z.string().max(300), id: z.string().max(100), source: z.string().max(100) }),
@@ -170,6 +172,7 @@ export const RunResults = z.strictObject({
   calls: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
+  /** The checkers that the scenario switches off. */
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
   /** The field is absent if the target switches the diagnosis off, or if the cluster did not start. */
   diagnosis: Diagnosis.optional(),
@@ -202,7 +205,9 @@ export const RunPlan = z.strictObject({
   /** How many nodes serve clients, or null for the target's default. */
   nodes: z.int().min(1).max(MAX_NODES).nullable(),
   rounds: Count,
+  /** How long faults are injected, or null to let the scenario decide. */
   durationMs: Milliseconds.nullable(),
+  /** Whether real nodes must meet their time budgets exactly. Otherwise more generous limits apply to them. */
   strictTiming: z.boolean().default(false),
   seed: Count,
   schedule: Schedule,
@@ -290,7 +295,8 @@ export function listFailedChapters({ checks, chapters = [] }: RunResults): reado
   const violationTimes = violations.map(({ at }) => at).filter((time) => time !== null);
   const executedChapters = chapters.filter(({ skipped }) => skipped === undefined);
 
-  // A fault reports its times in whole ms of another clock, so a time may be 1 ms before the start of its chapter.
+  // Faults report their times from another clock, in whole ms. A violation may therefore seem to happen 1 ms before its
+  // chapter began.
   const findChapterAt = (time: number): RecordedChapter | undefined =>
     executedChapters.findLast(({ from, to }) => from - 1 <= time && time <= to);
   const chaptersWithViolations = new Set(violationTimes.map(findChapterAt));
@@ -344,7 +350,7 @@ export interface CompletedGate {
   readonly attempts: readonly GateAttempt[];
   /** How many scenarios the gate set out to run. It runs fewer if it stops early. */
   readonly plannedCount: number;
-  /** The target's texts, and the `properties` that the report lists: ids of promises, or names of checkers. */
+  /** The target's texts. Its `properties` are the ids of the promises, or the checkers, that the report lists. */
   readonly target: TargetTexts & { readonly properties: readonly string[] };
   /**
    * The checkers of all the gate's scenarios, including the scenarios that did not run. A promise counts as kept only

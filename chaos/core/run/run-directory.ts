@@ -116,7 +116,8 @@ export function readEvidence(directory: string): EvidenceFile {
 }
 
 /**
- * Reads the results of a gate, which is a series of runs.
+ * Reads the results of a gate, which is the series of runs that a system under test must pass.
+ *
  * @throws RunUnreadableError if the gate's results.json is missing or invalid
  */
 export function readGate(directory: string): GateResults {

@@ -8,6 +8,10 @@ import { groupStepsByRound } from '../nemesis/schedule.ts';
 import type { ScheduledAction, ScheduledFault, Schedule, ScheduledStep } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
+/**
+ * The input of `defineScenario`. It may also set the `claims` to check, and the `exceptions`, which name the checkers
+ * that are switched off. `isRandom` marks a scenario of random faults.
+ */
 export interface ScenarioDefinition extends Partial<RunProperties>, Pick<Scenario, 'isRandom'> {
   readonly name: string;
   /** Describes what the scenario does and what result is expected. */
@@ -26,7 +30,10 @@ export interface PlanContext extends ScheduleOptions {
   readonly random: () => number;
 }
 
-/** A step as a scenario plans it, before the step gets its id. */
+/**
+ * A step as a scenario plans it, before the step gets its id. `at` is when the step begins within its round, and
+ * `holdMs` is how long it lasts.
+ */
 export type PlannedStep = Pick<ScheduledStep, 'round' | 'at' | 'holdMs' | 'leader'> & StepBody;
 /** What a step does: it either injects a fault or performs an action. */
 export type StepBody = Pick<ScheduledFault, 'spec'> | Pick<ScheduledAction, 'action' | 'nodes' | 'fields'>;
@@ -60,6 +67,7 @@ function createScheduledSteps(
   options: ScheduleOptions,
 ): readonly ScheduledStep[] {
   const random = createSeededRandom(options.seed);
+  // Despite its name, the option `rounds` counts repetitions.
   const repetitionCount = options.rounds;
   const repetitions = Array.from({ length: repetitionCount }, () => {
     const nodes = toShuffled(options.layout.servers, random);
@@ -75,7 +83,7 @@ function createScheduledSteps(
   return orderedSteps.map((step, id) => ({ ...step, id }));
 }
 
-/** The id is a placeholder until all steps have been sorted. */
+/** Marks the step as a fault or an action. The id 0 is a placeholder until all steps have been sorted. */
 function toScheduledStep(step: PlannedStep): ScheduledStep {
   return 'spec' in step ? { id: 0, do: 'fault', ...step } : { id: 0, do: 'action', ...step };
 }

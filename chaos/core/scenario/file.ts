@@ -151,6 +151,7 @@ export function createExceptSchema(target: Pick<TargetSchema, 'workloads'>) {
 
 /** Creates the JSON Schema of this target's scenario files, with which editors offer completion and validation. */
 export function createScenarioJsonSchema(target: TargetSchema): object {
+  /** x */
   const verbSchemas = Array.from(collectVerbs(target), ([name, verb]) => createVerbStepSchema(name, verb));
   const fileSchema = createFileSchema(target, z.array(z.union(verbSchemas)));
   return z.toJSONSchema(fileSchema, { io: 'input' });
@@ -164,6 +165,7 @@ function createFileSchema<StepListSchema extends z.ZodType>(
     // The cast hides the target's own fields from the compiler, so that the fields below keep their exact types.
     ...(target.settings as Record<never, never>),
     name: Name,
+    /** Describes what the scenario expects to happen. It becomes the scenario's `description`. */
     hypothesis: z.string().min(1).max(1_000).optional(),
     steps: stepListSchema,
     claims: z.strictObject(collectClaimSchemas(target)).default({}),
@@ -207,6 +209,7 @@ function findScheduleProblem(
     description: '',
     planSteps: (context) => planFileSteps(fileSteps, context),
   });
+  // The seed and the other options are placeholders, because this schedule is only inspected and never run.
   try {
     const schedule = draft.createSchedule({
       layout,

@@ -1,6 +1,7 @@
 /**
  * Resolves the selector with which a step of a scenario file names its nodes, such as `leader` in `freeze: leader`. A
- * selector is a role, the name of a service, the name of a node, or a list of these.
+ * selector is a role, the name of a service, the name of a node, or a list of these. "Servers" are the nodes that
+ * clients connect to.
  */
 import { z } from 'zod';
 import { toShuffled } from '../util/random.ts';
@@ -9,8 +10,8 @@ import type { PlanContext } from './definition.ts';
 import type { Layout } from './scenario.ts';
 
 /**
- * The roles that select nodes by their position, with the arguments for `slice`. The seed determines the order of the
- * nodes, so such a role means the same nodes in all steps.
+ * The roles that select servers by their position, with the arguments for `slice`. The run's random seed determines the
+ * order of the servers, so such a role means the same nodes in all steps.
  */
 const POSITION_ROLES: ReadonlyMap<string, readonly [start: number, end?: number]> = new Map([
   ['first', [0, 1]],
@@ -36,8 +37,8 @@ export type NodeSelector = z.infer<typeof NodeSelector>;
 export interface NodeSelection {
   readonly nodes: readonly string[];
   /**
-   * The node that stands in for the leader, if the selection depends on the leader. When the step begins, this node and
-   * the actual leader swap places.
+   * Steps are planned before the leader is known. If the selection depends on the leader, it is planned as if this node
+   * were the leader. When the step begins, the names of this node and of the actual leader are swapped in the step.
    */
   readonly leader?: string;
 }
@@ -72,6 +73,7 @@ export function resolveSelector(selector: NodeSelector, context: PlanContext): r
   const names = toNameList(selector);
   const roles = names.filter(isRole);
   const dependsOnLeader = roles.some((role) => LEADER_DEPENDENT_ROLES.includes(role));
+  // `one` and the leader-dependent roles select from a new random order in each step.
   const needsShuffle = dependsOnLeader || roles.includes('one');
   const reshuffledServers = needsShuffle ? toShuffled(servers, random) : servers;
   const nodesByRole = assignRoles(context, reshuffledServers);

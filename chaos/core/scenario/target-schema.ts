@@ -22,9 +22,11 @@ export interface TargetSchema {
   /** The schemas of additional fields in a scenario file. The workloads read the values from `Schedule.settings`. */
   readonly settings?: z.ZodRawShape;
   /**
-   * Returns whether this operation only monitors the nodes, so that a workload may record it before the first step. If
-   * a stored run reports that its scenario was unsupported, the `verify` command refuses the run unless its workloads
-   * have recorded only such operations. Default: no operation counts as monitoring.
+   * Returns whether this operation only monitors the nodes, so that a workload may record it before the first step.
+   * Default: no operation counts as monitoring.
+   *
+   * The command `verify` uses this to check a stored run which claims that its scenario was unsupported. Such a run has
+   * executed no step, so its workloads must have recorded nothing but monitoring.
    */
   isMonitoring?(op: Op): boolean;
   /** Returns why the target cannot run these steps together in one round, or null if it can. */

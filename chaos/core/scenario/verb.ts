@@ -15,7 +15,11 @@ export interface Verb {
   readonly isClusterWide?: boolean;
   /** Whether the step ends at once, so that its duration (`for`) is ignored. */
   readonly isInstant?: boolean;
-  /** Checks the parsed options in combination. Returns what is wrong with them, or null if they are valid. */
+  /**
+   * Checks the parsed options in combination. Returns what is wrong with them, or null if they are valid.
+   *
+   * @param layout the names of the cluster's nodes, services and ports
+   */
   findProblem?(fields: Readonly<Record<string, unknown>>, layout: Layout): string | null;
   /**
    * Returns the fault or the action for the selected nodes.

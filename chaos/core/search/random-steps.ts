@@ -17,8 +17,8 @@ import type { GeneratedFault, FaultChoice } from './generator.ts';
 const DEFAULT_DURATION_MS = 60_000;
 const MIN_FAULT_DURATION_MS = 1_000;
 /**
- * The fewest nodes for a partition with a special shape. A "bridge" splits the nodes into two groups that share one
- * node. With fewer nodes, it would cut only a single link, which the nodes may never use.
+ * The fewest nodes for a partition with a special shape, such as a ring or a bridge. A bridge splits the nodes into two
+ * groups that share one node. With three nodes, a bridge would cut only a single link, which the nodes may never use.
  */
 const MIN_NODES_FOR_SHAPES = 4;
 
@@ -37,6 +37,8 @@ export function generateRandomSteps(
 ): readonly PlannedStep[] {
   const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
   const stepSchema = createFileStepSchema(collectVerbs({ faults: kinds, workloads: [] }), context.layout);
+  // Turns generated faults into steps by way of the scenario file format. Leaves out the first step that the cluster
+  // does not support, and all later steps.
   const planSupportedSteps = (faults: readonly GeneratedFault[]): readonly PlannedStep[] => {
     try {
       const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
@@ -47,20 +49,24 @@ export function generateRandomSteps(
     }
   };
 
-  // Without the shuffling, every short run would have the same faults.
+  // A choice is a kind of fault (`kind`) together with the nodes that it hits (`who`). The generator prefers earlier
+  // choices, so without the shuffling every short run would have the same faults.
   let choices = toShuffled(listProvableChoices(generator, context.layout, peerPorts), context.random);
   let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
   const generatedFaults: GeneratedFault[] = [];
   const steps: PlannedStep[] = [];
 
+  // The loop normally ends with the `return` below, when the time is used up. It runs out of choices only if the
+  // cluster supports none of them.
   while (choices.length > 0) {
     const batch = generator.generateRounds(choices, generatedFaults, context.random);
     generatedFaults.push(...batch);
 
-    // The first fault of each round is the one that begins while the system is calm.
+    // Each round has exactly one fault that begins while no other fault is active (`calm`).
     const firstFaults = batch.filter(({ moment }) => moment === 'calm');
     for (const fault of firstFaults) {
-      // The last fault of the run is shortened to fit, so that even a short run has a fault.
+      // `at` is the fault's start within its round, and `holdMs` is its duration. The last fault of the run is
+      // shortened to fit, so that even a short run has a fault.
       const firstFault = { ...fault, holdMs: Math.min(fault.holdMs, remainingMs - fault.at) };
       if (firstFault.holdMs < MIN_FAULT_DURATION_MS) return steps;
 
@@ -86,9 +92,11 @@ export function generateRandomSteps(
 }
 
 /**
- * Leaves out partitions with a shape, such as a ring, unless the replicas are likely to talk to each other. A partition
- * is proven only if it drops packets that the nodes send. A shape cuts only the links between replicas, and stateless
- * replicas in front of a database never use those links.
+ * Lists the choices whose effect the lab can prove. Partitions with a shape, such as a ring, are left out unless the
+ * replicas are likely to talk to each other.
+ *
+ * A partition is proven only if it drops packets that the nodes send. A shape cuts only the links between replicas, and
+ * stateless replicas in front of a database never use those links.
  */
 function listProvableChoices(
   generator: FaultGenerator,
@@ -96,6 +104,7 @@ function listProvableChoices(
   peerPorts: readonly string[],
 ): readonly FaultChoice[] {
   const { nodes, servers } = layout;
+  // The servers are the nodes that serve clients. If there are no other nodes, there is no separate database.
   const hasOnlyReplicas = servers.length === nodes.length;
   const areShapesProvable = peerPorts.length > 0 || (hasOnlyReplicas && nodes.length >= MIN_NODES_FOR_SHAPES);
   return generator
@@ -104,8 +113,9 @@ function listProvableChoices(
 }
 
 /**
- * Returns whether `secondFault` lies within `firstFault`, and both can still be proven. That is true only for a signal
- * to a single node's process in the middle of a partition, because the partition has already dropped packets by then.
+ * Returns whether `secondFault` begins and ends during `firstFault`, and both can still be proven. Only one combination
+ * qualifies: the first fault is a partition, and the second sends a signal to a process. The partition is already
+ * proven when the signal arrives, because it has dropped packets by then.
  */
 function isProvableOverlap(
   firstFault: GeneratedFault,

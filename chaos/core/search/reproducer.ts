@@ -39,8 +39,8 @@ export interface ShrinkOptions<Step> {
   /** Each of these steps is first tried alone, because most failures need only one fault. */
   readonly stepsToTryAlone?: readonly Step[];
   /**
-   * Returns a shorter version of a step, or null if the step is short enough. By default, steps keep their durations,
-   * because the shortest fault that can cause a failure causes it only occasionally.
+   * Returns a version of a step with a shorter duration, or null if the step is short enough. By default, no step is
+   * shortened, because a fault that is barely long enough makes the failure hard to repeat.
    */
   readonly shorten?: (step: Step) => Step | null;
   /** How many runs the shrinking may use. Default: no limit. */
@@ -82,6 +82,7 @@ export class FailureReproducer<Step, Attempt extends AttemptOutcome> {
 
     /** Removes as many steps as possible, by delta debugging. */
     const removeSteps = async (): Promise<void> => {
+      // The generator yields shorter lists of steps, and must be told after each list whether that list still fails.
       const candidates = generateShrinkCandidates(() => smallestFailure.steps);
       let candidate = candidates.next();
       while (candidate.done !== true) {

@@ -26,8 +26,8 @@ interface Variant {
 export interface ExploreVariant extends Variant {
   /**
    * The roles, such as `leader`, that the variant hits in a system with three or more replicas. In addition, the
-   * variant hits each node that is not such a replica, one at a time. The value `dependencies` restricts the variant to
-   * the nodes that other nodes connect to, such as a database.
+   * variant hits each node that is not such a replica, one at a time. If the value is `dependencies` instead of a list,
+   * the variant hits only the nodes that other nodes connect to, such as a database.
    */
   readonly victims: readonly string[] | 'dependencies';
   /**
@@ -64,7 +64,7 @@ export interface SweepVariant extends Variant {
   readonly contrast?: string;
 }
 
-/** A variant with its name, its verb and the kind of fault that declares it. */
+/** A declared variant, completed with its name, its verb and the kind of fault that declares it. */
 export type ListedVariant<DeclaredVariant, Kind> = DeclaredVariant & {
   readonly name: string;
   readonly verb: string;

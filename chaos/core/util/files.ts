@@ -134,6 +134,7 @@ function describeIssue({ path, message }: z.core.$ZodIssue): string {
  * issue, it returns undefined, so that zod uses its default message.
  */
 export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
+  // `issue.inst` is the schema that has reported the issue.
   if (issue.code !== 'unrecognized_keys' || !(issue.inst instanceof z.ZodObject)) return undefined;
 
   const unknownKeys = issue.keys.map((key) => JSON.stringify(key)).join(', ');
@@ -150,7 +151,8 @@ export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefi
  */
 export function findSettingLocation(files: readonly string[], keyPath: readonly PropertyKey[]): string {
   let bestLocation = files[0] ?? '';
-  // A file counts only if it contains at least the first key of the path.
+  // The file that contains the longest part of the path wins, and the later file wins a tie. A file counts only if it
+  // contains at least the first key of the path.
   let requiredDepth = 1;
 
   for (const file of files.filter((candidate) => existsSync(candidate))) {

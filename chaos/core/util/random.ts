@@ -18,7 +18,7 @@ export function createSeededRandom(seed: number): () => number {
   };
 }
 
-/** Returns a copy of the items in a random order, using the Fisher–Yates shuffle. */
+/** Returns a copy of the items in a random order. Each step moves a random remaining item to the result. */
 export function toShuffled<T>(items: readonly T[], random: () => number): readonly T[] {
   const remainingItems = [...items];
   const shuffledItems: T[] = [];

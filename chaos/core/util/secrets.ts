@@ -15,7 +15,10 @@ const SECRET_SETTING_NAME = new RegExp(
   `(${SECRET_WORDS}|authorization|cookie|credentials|(^|[_.-])(pass|pwd|auth)|[_.-]key)$`,
   'i',
 );
-/** Each pattern finds a secret by the text around it, and captures the secret in its first group. */
+/**
+ * Each pattern finds a secret by the text around it, and captures the secret in its first group. The flag `d` makes a
+ * match report the position of that group.
+ */
 const SECRET_CONTEXT_PATTERNS = [
   // Example: scheme://user:SECRET@host
   /:\/\/[^\s:/@]*:([^\s/"]+)@/dg,
@@ -35,8 +38,8 @@ const AUTH_SCHEME_PREFIX = /^(Bearer|Basic) +/i;
  */
 const TRIVIAL_VALUE = /^(.{0,3}|true|false|none)$/i;
 /**
- * The lab truncates long responses, possibly in the middle of a secret. It therefore hides every fragment (substring)
- * of a secret that has this length. A shorter secret is its own only fragment.
+ * The lab truncates long responses, possibly in the middle of a secret. It therefore hides every substring of this
+ * length that occurs in a secret. These substrings are called fragments. A shorter secret is hidden only as a whole.
  */
 const FRAGMENT_LENGTH = 8;
 /** Matches the keys and values that the lab's own clients write, which are never secret. */
@@ -46,7 +49,10 @@ const LAB_GENERATED_VALUE = /^(v|key-)\d+$/;
 interface Span {
   readonly start: number;
   end: number;
-  /** False if the range matches a secret but is also part of a public name, so that it alone is not hidden. */
+  /**
+   * False if the range matches a secret, but is also part of a public name such as a node's name. Such a range is
+   * hidden only if it is merged with a range that must be hidden.
+   */
   mustHide: boolean;
 }
 
@@ -178,6 +184,7 @@ export class Secrets {
     const plainBytes = Buffer.from(secret.replaceAll('$$', '$'));
     const plainText = plainBytes.toString();
     const urlEncoded = encodeURIComponent(plainText);
+    // The slice removes the enclosing quotes.
     const jsonEscaped = JSON.stringify(plainText).slice(1, -1);
     const base64Encoded = plainBytes.toString('base64');
 

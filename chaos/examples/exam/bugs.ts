@@ -7,6 +7,7 @@ import { condaFile } from '../../test/support/conda.ts';
 
 /** The environment variables with which the compose files in this folder install and start one version. */
 export type ComposeVariables = Readonly<Record<string, string>>;
+/** The version that has the bug, the version that has fixed it, or the latest release. */
 export type BugVersion = 'buggy' | 'fixed' | 'newest';
 
 export interface Bug {
@@ -18,6 +19,7 @@ export interface Bug {
   readonly getVariables: (version: BugVersion) => ComposeVariables;
 }
 
+/** The bugs by name. In `versions`, the buggy version of a package comes first, and the fixed version second. */
 export const BUGS: Readonly<Record<string, Bug>> = {
   ioredis: defineLibraryBug({
     app: 'ioredis',

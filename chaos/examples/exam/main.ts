@@ -19,7 +19,7 @@ const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const TEST_RUN_COUNT = 5;
 const MIN_FAILED_TEST_RUNS = 4;
 const EXIT_CODE_INTERRUPTED = 130;
-/** An error of the lab also makes a test fail. These messages show that the test failed because of the bug. */
+/** Matches the output of a test that has failed because of the bug, and not because of an error in the lab. */
 const VIOLATION_MESSAGE = / is violated: |the run has ended: fail/;
 
 /** The result for one bug. */
@@ -134,7 +134,8 @@ async function runNpmScript(
   args: readonly string[],
   variables: ComposeVariables,
 ): Promise<{ exitCode: unknown; stdout: string }> {
-  // On Windows, npm is a batch file, which `spawn` cannot start. So Node.js runs npm's script if its path is known.
+  // On Windows, npm is a batch file, which `spawn` cannot start. So npm's JavaScript file is run with Node.js instead,
+  // if the path of that file is known.
   const npmScriptPath = process.env['npm_execpath'];
   const executable = npmScriptPath === undefined ? 'npm' : process.execPath;
   const leadingArgs = npmScriptPath === undefined ? [] : [npmScriptPath];

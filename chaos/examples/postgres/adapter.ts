@@ -45,6 +45,7 @@ export const adapter = {
 
   /** Moves one unit from one account to another. */
   transfer: async (call, fromAccount, toAccount) => {
+    // The variables come from ./target.yml, and the user can override them.
     const isAtomic = call.variables['transactions'] === 'true';
     if (isAtomic) return addToBalances(call, '($1, -1), ($2, 1)', [fromAccount, toAccount]);
 
@@ -88,7 +89,8 @@ async function query({ node, signal }: AdapterCall, sql: string, values: string[
 
   const cancellation = Promise.withResolvers<never>();
   signal.addEventListener('abort', () => cancellation.reject(signal.reason));
-  // The signal may be aborted when nothing waits for this promise, which must not cause an unhandled rejection.
+  // The signal may be aborted after this function has returned. This handler prevents an unhandled rejection in that
+  // case.
   cancellation.promise.catch(() => undefined);
 
   let hasStatementEnded = false;

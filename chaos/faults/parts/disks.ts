@@ -4,7 +4,7 @@
  */
 import type { ClusterNode, NodeDisk } from '../../core/cluster.ts';
 
-/** The members of a node that the disk faults need. */
+/** The properties of a node that the disk faults need. */
 export type DiskUser = Pick<ClusterNode, 'name' | 'disk' | 'tryWrite'>;
 
 /** A disk, together with all nodes that store their state on it. */

@@ -19,6 +19,7 @@ export interface FaultExtension {
 /** Returns a fault that injects the base fault and then applies the extension. Healing affects only the base fault. */
 export function extendFault(base: Fault, extension: FaultExtension): Fault {
   const { name, means, prepare, applyChange } = extension;
+  /** `inject` stores the checks here, and `collectEvidence` reports them later. */
   let extensionChecks: readonly EvidenceCheck[] = [];
 
   return {
@@ -34,6 +35,7 @@ export function extendFault(base: Fault, extension: FaultExtension): Fault {
       const baseEvidence = await base.collectEvidence(options);
       return addEvidenceChecks(baseEvidence, extensionChecks);
     },
+    // `lift` only removes the fault. `heal` also collects evidence that the fault is gone.
     lift: () => base.lift(),
     heal: (options) => base.heal(options),
   };

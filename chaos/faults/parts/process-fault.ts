@@ -65,9 +65,11 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
   const { name } = node;
   // `inject` replaces this placeholder with the real status.
   let statusBefore: ProcessStatus = { state: 'stopped', incarnation: null };
-  // This is null until the fault is lifted, and ensures that the node is healed only once per injection.
+  // The time since which the node has been running again, or null until `lift` has succeeded. Keeping it ensures that
+  // the node is healed only once per injection.
   let runningSince: number | null = null;
 
+  // `lift` only makes the node run again. `heal`, below, also waits until the node is back, and returns the evidence.
   const lift = async (): Promise<number> => {
     runningSince ??= await steps.heal(node);
     return runningSince;
@@ -77,6 +79,7 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
     name: steps.kind,
     mechanism: `${steps.descriptionPrefix} ${name}`,
     inject: async () => {
+      // If the node's restart policy is restarting the node right now, that must finish first.
       await node.waitForRestart?.();
       statusBefore = await node.readStatus();
       if (statusBefore.state !== 'running')
@@ -112,6 +115,7 @@ function createSingleNodeFault(node: ClusterNode, steps: ProcessSteps, time: Tim
       await node.waitForRestart?.();
 
       // The node may not respond at once. After a freeze, it first has to process the data that arrived meanwhile.
+      // `poll` repeats the probe while it returns null, and returns null itself if the time runs out.
       const recovery = await poll(() => probeRecovery(node), RECOVERY_POLL_OPTIONS);
       const claim = recovery === 'unasked' ? `${name} is running again` : `${name} responds again`;
       return createEvidence([{ claim, holds: recovery !== null }], NO_DROPPED_PACKETS);

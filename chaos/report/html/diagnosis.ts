@@ -33,6 +33,7 @@ const MAX_NAME_LENGTH = 18;
 const MAX_LAYOUT_PASSES = 6;
 
 export function renderDiagnosis(diagnosis: Diagnosis): Markup {
+  // `links` are the connections between the nodes. `renderBilingual` takes each text in English and in Portuguese.
   const { nodes, links, failedCalls } = diagnosis;
   const nodeRows = nodes.map(renderNodeRow);
   const failedCallsRow = html`<tr>

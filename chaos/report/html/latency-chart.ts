@@ -73,6 +73,7 @@ export function renderLatencyChart(timeline: Timeline, budgetMs: number): Markup
 
 function convertLatencyToY(latencyMs: number): number {
   const clampedMs = clamp(latencyMs, MIN_LATENCY_MS, MAX_LATENCY_MS);
+  // The bottom of the axis is 1 ms, whose logarithm is 0.
   const heightFraction = Math.log10(clampedMs) / Math.log10(MAX_LATENCY_MS);
   return roundCoordinate(PLOT_BOTTOM - heightFraction * PLOT_HEIGHT);
 }

@@ -12,6 +12,7 @@ import { REPORT_STYLE_SHEET } from './style.ts';
 
 /** The content security policy allows only the script with this hash, so an injected script cannot run. */
 const SCRIPT_HASH = createHash('sha256').update(REPORT_SCRIPT).digest('base64');
+// `new Markup` marks a text as trusted HTML, which the tag `html` inserts without escaping it.
 const SCRIPT_ELEMENT = new Markup(`<script>${REPORT_SCRIPT}</script>`);
 const STYLE_ELEMENT = new Markup(`<style>${REPORT_STYLE_SHEET}</style>`);
 const CONTENT_SECURITY_POLICY = [

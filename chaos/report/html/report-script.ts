@@ -4,9 +4,12 @@
  * - It selects the language of the page. The initial language comes from the query parameter `lang` or from the
  *   browser, and each button with the attribute `data-language` switches to the language in that attribute.
  * - It shows a cursor with the time under the pointer in each timeline chart (`svg.lanes`). A chart's data attributes
- *   give its time range in ms (`from`, `to`) and the corresponding x coordinates (`left`, `right`).
- * - When the user clicks a button with the class `jump`, such as a violation, it moves the cursor to the time in the
- *   button's `data-at` and scrolls to the chart. Scrolling is not animated if the user prefers reduced motion.
+ *   give its time range in ms (`from`, `to`) and the corresponding x coordinates (`left`, `right`). `showCursor` clamps
+ *   a time to that range, and maps it linearly to an x coordinate. The `pointermove` listener does the reverse, after
+ *   it has converted the pointer's position from screen pixels to the chart's coordinates.
+ * - It handles the buttons with the class `jump`, each of which stands for a moment of the run. A click moves the
+ *   cursor to the time in the button's `data-at`, and scrolls to the chart. Scrolling is not animated if the user
+ *   prefers reduced motion.
  *
  * The script only reads numbers and sets attributes. It never handles text from a run, so a run cannot inject code
  * through it.

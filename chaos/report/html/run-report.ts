@@ -134,9 +134,11 @@ function renderKeyFigures({ results, evidence, timeline }: RunReportData): Marku
 
 /** Renders how long writes took to become readable on all nodes. Returns null if the run has not measured that. */
 function renderLatencyFigures(timeline: Timeline): readonly Markup[] | null {
+  // The timeline has a budget (a limit for the write latency) only if a workload has measured that latency.
   const isLatencyMeasured = timeline.budgetMs !== null;
   if (!isLatencyMeasured) return null;
 
+  // `tookMs` is null for a write that was not seen on all nodes in time.
   const latenciesMs = timeline.writes.map((write) => write.tookMs).filter((tookMs) => tookMs !== null);
   const formatQuantile = (fraction: number): string =>
     formatMilliseconds(latenciesMs.length === 0 ? null : computeQuantile(latenciesMs, fraction));

@@ -33,7 +33,7 @@ export interface Adapter {
    * @returns `mismatch` if the key had another value, and false if the write was refused for any other reason.
    */
   cas?(call: AdapterCall, from: string, value: string): Promise<boolean | 'mismatch'>;
-  /** Returns all keys that have a value. If there are thousands, the lab then reads only a sample of their values. */
+  /** Returns all keys that have a value. If there are thousands of keys, the lab reads the values of only a sample. */
   list?(call: AdapterCall): Promise<readonly string[]>;
   /**
    * Atomically subtracts 1 from the account `from`, and adds 1 to the account `to`. Accounts start at 0, and may become

@@ -17,6 +17,10 @@ import type { LinearizationResult, TimedOperation } from './linearizability.ts';
 /** A pass needs at least this many reads that show a non-zero balance, because fewer would prove little. */
 const MIN_NON_ZERO_READS = 10;
 
+/**
+ * The field `f` is the kind of operation. A `transfer` moves one unit into the account `key`. The kind `balances` is a
+ * read, whose result is in the field `balances`.
+ */
 export type BankOperation = TimedOperation & Pick<AdapterOperation, 'f' | 'key' | 'balances'>;
 
 /** Checks that no money is created or destroyed, which means that the balances of every read add up to 0. */
@@ -61,9 +65,10 @@ export function checkLinearizableBank(observations: Observations): Finding {
  * Searches for a sequential order of the bank's operations that explains all reads. The search's state is the
  * comma-separated list of the nodes' balances.
  *
- * Two rules keep the search small. Transfers commute, and transfers to the same account are interchangeable, so the
- * search tries only the earliest-ending transfer of each account. And the nodes' balances never fall, so it skips a
- * transfer that would raise a balance above the value in a read that has yet to be ordered.
+ * Two rules keep the search small:
+ * - Transfers to the same account are interchangeable, so the search tries only the one that ends first.
+ * - The nodes' balances never fall. The search therefore skips a transfer that would raise a balance above the value in
+ *   a read that has yet to be ordered.
  */
 export function searchBankLinearization<T extends BankOperation>(
   history: readonly T[],
@@ -77,6 +82,8 @@ export function searchBankLinearization<T extends BankOperation>(
     accounts.map((account) => read.balances?.[account] ?? 0);
   const initialState = accounts.map(() => 0).join();
 
+  // The callback gets the operations that may come next, sorted by their end times. It returns the transitions to try.
+  // A transition is a pair of an operation and the state after that operation.
   return searchLinearization(operations, initialState, (state, candidates) => {
     // A read that matches the state changes nothing, so it can be ordered right away.
     const reads = candidates.filter((operation) => operation.f === 'balances');

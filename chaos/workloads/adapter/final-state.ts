@@ -68,12 +68,16 @@ export function checkNoLostWrites(observations: Observations): Finding {
     { acknowledged: acknowledgedCount, lost: lostKeys.length + lostRegisters.length },
   );
 
+  // A write is unconfirmed if no node has returned it. If it is lost, the finding has already failed. Otherwise some
+  // node did not respond, and it is unknown whether the write has survived.
   const unconfirmedKeys = acknowledgedWrites.filter(({ presentNodeCount }) => presentNodeCount === 0);
   const unconfirmedCount = unconfirmedKeys.length + unconfirmedRegisterWrites.length;
   const lastHealedAt = observations.lastHealedAt ?? Infinity;
   const hasUpdateBeforeLastHeal = acknowledgedWrites.some(
+    // The field `f` of an operation is its kind.
     ({ write }) => write.f === 'update' && write.endedAt < lastHealedAt,
   );
+  // `requireCoverage` turns a pass into `unknown` if one of the conditions is false, and then reports its message.
   return requireCoverage(
     finding,
     [unconfirmedCount === 0, `${unconfirmedCount} keys could not be read at the end of the run`],
@@ -166,6 +170,7 @@ function findKeyDivergence(
   readbacks: readonly Readback[],
 ): Violation | null {
   const { key, endedAt } = write;
+  // The nodes agree if none of them lacks the written value.
   const [node] = missingNodes;
   if (node === undefined) return null;
   if (presentNodeCount > 0)

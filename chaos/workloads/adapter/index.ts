@@ -18,8 +18,8 @@ import type { Observations } from './observations.ts';
 import { checkLinearizableRegisters, checkMonotonicReads, checkNoStaleReads } from './registers.ts';
 
 /**
- * The strips in the report's timeline that show the outcomes of each node's calls. The other kinds of call have no
- * strip, because some of them fail by design, such as a compare-and-swap that expects an outdated value.
+ * The lanes (strips in the report's timeline) that show the outcomes of each node's calls. The other kinds of call have
+ * no lane, because some of them fail by design, such as a compare-and-swap that expects an outdated value.
  */
 export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(createOutcomeLane);
 
@@ -39,7 +39,10 @@ export const BANK_CHECKERS: readonly Checker[] = [
   }),
 ];
 
-/** All checkers that need an adapter. */
+/**
+ * All checkers that need an adapter. `deferCheck` makes a checker run its check once, on the observations of the whole
+ * run.
+ */
 export const DATA_CHECKERS: readonly Checker[] = [
   { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: deferCheck(checkNoLostWrites) },
   createReadChecker({
@@ -68,7 +71,10 @@ interface ReadCheckerDefinition {
   readonly name: string;
   readonly claim: string;
   readonly check: (observations: Observations) => Finding;
-  /** If the clients have tried one of these kinds of operation, a pass requires its success after the last fault. */
+  /**
+   * If the clients have tried one of these kinds of operation, a pass requires its success after the last fault. An
+   * operation stores its kind in the field `f`.
+   */
   readonly requiredKinds: readonly AdapterOperation['f'][];
 }
 
@@ -76,6 +82,7 @@ interface ReadCheckerDefinition {
 function createReadChecker({ name, claim, check, requiredKinds }: ReadCheckerDefinition): Checker {
   const checkWithCoverage = (observations: Observations): Finding => {
     const finding = check(observations);
+    // `requireCoverage` changes a pass to `unknown` if one of the conditions is not met.
     return requireCoverage(finding, ...createSuccessAfterFaultConditions(observations, requiredKinds));
   };
   return { name, claim, begin: deferCheck(checkWithCoverage) };

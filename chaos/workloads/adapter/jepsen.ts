@@ -4,7 +4,7 @@
  *
  * - `registers` has :read, :write and :cas operations with [key value] tuples, for jepsen.independent.
  * - A workload such as `register-a` has the same operations for that key alone and without tuples, for the model
- *   cas-register of Knossos.
+ *   cas-register of Knossos, which is Jepsen's checker for linearizability.
  * - `set` has :add operations with integers and one final :read, for jepsen.checker/set.
  * - `bank` has :transfer operations and :read operations of all balances, for jepsen.tests.bank.
  *
@@ -85,7 +85,8 @@ function createSetCalls(
   history: readonly Op[],
   readerProcess: number,
 ): readonly Call[] {
-  // An update is also the last write of its key, and the checker `no-lost-writes` treats it like a new key.
+  // An `add` writes a new key, and an `update` overwrites a key for the last time. In both cases, the value must still
+  // exist at the end of the run, so both count as additions to the set.
   const additions = operations.filter(({ f: kind }) => kind === 'add' || kind === 'update');
   const calls = additions.map((addition) => toJepsenCall(addition, 'add', parseKeyNumber(addition.key)));
 
@@ -94,8 +95,9 @@ function createSetCalls(
 }
 
 /**
- * Creates the set's final read, which returns every key that any node has at the end, as `no-lost-writes` does. The
- * read fails if an acknowledged key might be on a node that did not respond. Returns null if no node was read.
+ * Creates the set's final read from the readbacks, which are the data that each node returned at the end of the run.
+ * The read returns every key that any node has. It fails if an acknowledged key might be on a node that did not
+ * respond. Returns null if there are no readbacks.
  */
 function createFinalRead(
   additions: readonly AdapterOperation[],
@@ -105,6 +107,7 @@ function createFinalRead(
   const readbacks = history.filter(READBACK_EVENT.is);
   if (readbacks.length === 0) return null;
 
+  // A readback lists a key in `shown` if the node has it, in `missing` if not, and nowhere if the node did not respond.
   const presentKeys = new Set(readbacks.flatMap((readback) => readback.value.shown));
   const missingKeysPerNode = readbacks.map((readback) => new Set(readback.value.missing));
   const isKeyAccountedFor = (key: string): boolean =>
@@ -126,6 +129,7 @@ function createBankCalls(operations: readonly OperationWithCall[]): readonly Cal
   const zeroBalances = Object.fromEntries(accounts.map((account) => [account, 0]));
 
   return bankOperations.map((operation) => {
+    // Every transfer of the built-in clients moves 1 from the same account to the account that `key` names.
     if (operation.f === 'transfer')
       return toJepsenCall(operation, operation.f, { from: COMMON_ACCOUNT, to: operation.key, amount: 1 });
 

@@ -70,11 +70,12 @@ interface SearchState {
 }
 
 /**
- * Searches for a linearization of the operations on one register.
+ * Searches for a linearization of the operations on one register. Two rules keep the search small:
  *
- * Two rules keep the search small. First, a read or a failed compare-and-swap that is consistent with the current value
- * is ordered immediately, because it changes nothing. Second, a write with an unknown outcome whose value nobody has
- * observed may as well not have happened, so it is tried only where it could explain a failed compare-and-swap.
+ * - A read or a failed compare-and-swap that is consistent with the current value is ordered immediately, because it
+ *   changes nothing.
+ * - A write is *unobserved* if its outcome is unknown and nobody has seen its value. Such a write may as well not have
+ *   happened, so it is tried only where it could explain a failed compare-and-swap.
  */
 export function searchRegisterLinearization<Operation extends RegisterOperation>(
   history: readonly Operation[],
@@ -84,6 +85,7 @@ export function searchRegisterLinearization<Operation extends RegisterOperation>
   // The only failed operations that remain are compare-and-swaps that found an unexpected value.
   const isFailedCas = (operation: Operation): boolean => operation.outcome === 'fail';
 
+  // A read observes the value that it returns. A compare-and-swap may observe the value that it expects (`from`).
   const observedValues = new Set(
     operations.map(({ f: kind, value, from }) => (kind === 'read' ? value : from)),
   );
@@ -147,7 +149,8 @@ export function searchLinearization<Operation extends TimedOperation>(
     const state = stack.pop() as SearchState;
     const { value } = state;
 
-    // An operation may come next only if it began before every pending operation ended.
+    // Collect the candidates for the next place in the order. An operation is a candidate only if it began before the
+    // earliest end among the operations that are not in the prefix yet.
     const candidateIndexes = [...state.pendingIndexes];
     let { nextIndex } = state;
     let earliestEndTime = Math.min(...candidateIndexes.map(getEndTime));

@@ -1,6 +1,6 @@
 /**
- * Collects the operations of the lab's built-in clients from a run's history. The checkers of their data compare
- * operations with each other, so they cannot work incrementally. They share one collector instead, and evaluate its
+ * Collects the operations of the lab's built-in clients from a run's history. The checkers for these clients compare
+ * operations with each other, so they cannot work incrementally. Instead, they share one collector, and evaluate its
  * observations at the end of the run.
  */
 import type { AdapterOperation, Readback } from './operations.ts';
@@ -52,6 +52,7 @@ class ObservationCollector implements Observations {
     if (READBACK_EVENT.is(op)) this.readbacks.push({ ...op.value, node: op.node, at: op.time });
     if (LAB_EVENTS.measured.is(op)) this.measurements.push(op.value);
 
+    // `lifted` is the history's name for the moment at which a fault has been healed.
     const isFaultHealed = FAULT_EVENT.is(op) && op.value.phase === 'lifted';
     if (isFaultHealed) this.lastHealedAt = Math.max(this.lastHealedAt ?? 0, op.time);
   }

@@ -103,7 +103,8 @@ export function toAdapterOperation(call: Call | null): AdapterOperation | null {
     if (!callType.is(call)) continue;
 
     const { input, output, node, invokedAt, endedAt, outcome, error: reason } = call;
-    // A read has its value in the output, and a write has it in the input. Null is a valid result of a read.
+    // A read has its value in the output, and a write has it in the input. `??` would be wrong here, because null is a
+    // valid result of a read.
     const value = output?.value === undefined ? input.value : output.value;
     const balances = output?.balances;
     const operation = { ...input, f: kind, node, value, balances, invokedAt, endedAt, outcome, reason };

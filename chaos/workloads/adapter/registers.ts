@@ -62,7 +62,9 @@ export function checkLinearizableRegisters(observations: Observations): Finding 
 
   const operationCount = registers.reduce((sum, register) => sum + register.operations.length, 0);
   const hasOverlap = registers.some((register) => hasOverlappingWrite(register.operations));
+  // The field `f` of an operation is its kind, such as `read`, `write` or `cas`.
   const usesCas = registers.some((register) => register.writes.some((write) => write.f === 'cas'));
+  // `requireCoverage` turns a pass into `unknown` if one of the conditions is false, and then reports its message.
   return requireCoverage(
     createFinding(violations, `checked ${operationCount} operations on ${registers.length} keys`),
     createEnoughReadsCondition(registers),
@@ -97,8 +99,9 @@ function createOrderViolation(
 }
 
 /**
- * Checks the reads at the end of the run, which cover the keys that were added or updated. These reads begin after all
- * writes have ended, so every node must return every acknowledged write.
+ * Checks the readbacks, which are the reads on each node at the end of the run. They cover the keys of the operations
+ * `add` and `update`, which are not registers. These reads begin after all writes have ended, so every node must return
+ * every acknowledged write.
  */
 function listStaleFinalReads({ operations, readbacks }: Observations): readonly Violation[] {
   const acknowledgedWrites = operations.filter(
@@ -154,7 +157,8 @@ function listStaleReads({ key, reads, writes, sourceByValue }: RegisterHistory):
 
     // The source is null for the register's initial state, and undefined for a value that no client has written.
     const source = read.value === null ? null : sourceByValue.get(read.value);
-    if (source === undefined || (source !== null && !canBeSourceOfRead(source, read))) {
+    const hasPossibleSource = source === null || (source !== undefined && canBeSourceOfRead(source, read));
+    if (!hasPossibleSource) {
       violations.push(
         createViolation(
           `${readDescription}, but no client had written that value, or its write was refused`,
@@ -227,10 +231,15 @@ function listRegressions(
   const findUniqueSource = ({ value }: AdapterOperation): AdapterOperation | undefined =>
     writesByValue.get(value)?.length === 1 ? sourceByValue.get(value) : undefined;
 
-  // These variables summarise the reads that ended before the current read began.
+  // The loop at the end of this function visits the reads by start time. Before it checks a read with `findRegression`,
+  // it passes each read that had ended by then to `addEndedRead`, which summarises those reads in these four variables.
+  /** For each value, the time at which the first read of that value ended. */
   const firstReadEndByValue = new Map<string | null, number>();
+  /** Among the sources of the ended reads, the write that began last. */
   let newestSource: AdapterOperation | undefined;
+  /** The read that ended last. */
   let lastRead: AdapterOperation | undefined;
+  /** The last read that returned another value than `lastRead`. */
   let lastReadOfPreviousValue: AdapterOperation | undefined;
   const addEndedRead = (endedRead: AdapterOperation): void => {
     const source = findUniqueSource(endedRead);
@@ -258,11 +267,11 @@ function listRegressions(
         isCertain: false,
       };
 
-    // This is case 1.
+    // Case 1: the node has already returned the value of a later write.
     if (newestSource !== undefined && isCertainlyBefore(source, newestSource))
       return createCertainRegression(newestSource.value);
 
-    // Case 2 needs a read of another value that began after this value had first been read.
+    // Case 2: the sequence A, B, A needs a read of another value that began after this value had first been read.
     const readOfOtherValue = lastRead?.value === read.value ? lastReadOfPreviousValue : lastRead;
     const firstReadEnd = firstReadEndByValue.get(read.value) ?? Infinity;
     if (readOfOtherValue === undefined || readOfOtherValue.invokedAt <= firstReadEnd) return null;
@@ -282,7 +291,8 @@ function listRegressions(
   };
 
   const regressions: ReadRegression[] = [];
-  // The read that ends first is on top of this stack.
+  // The reads that have not been passed to `addEndedRead` yet. They are sorted in reverse, so that `pop` yields the
+  // read that ends first.
   const unendedReads = reads.toSorted((a, b) => b.endedAt - a.endedAt);
   const getNextEndTime = (): number => unendedReads.at(-1)?.endedAt ?? Infinity;
   for (const read of reads) {

@@ -65,7 +65,7 @@ export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
   },
 };
 
-/** The schemas of the values that a scenario may give for these claims. */
+/** The schemas of the values that a scenario may give for these claims. A `Budget` is a time limit, or `false`. */
 export const ITEM_CLAIM_SCHEMAS = {
   'no-lost-items': z.boolean().optional(),
   'no-duplicates': z.boolean().optional(),
@@ -77,8 +77,9 @@ export const ITEM_CLAIM_SCHEMAS = {
 const NO_COUNT_CAVEAT =
   'list() returns no count in `processed`, so an item that was processed twice would go unnoticed';
 /**
- * A pass proves less if the user's list has only ids, or only boolean flags instead of counts. These caveats are added
- * to the report. Their keys consist of the claim's name and the list's format.
+ * The caveats that the report adds to a pass. A pass proves less if the final list does not say how often each item was
+ * processed. Such a list has the format `ids` (only the items' ids) or `flags` (a boolean for each item). Each key
+ * consists of a claim's name, a space and the list's format.
  */
 const PASS_CAVEATS: Readonly<Record<string, string>> = {
   'no-duplicates ids': NO_COUNT_CAVEAT,
@@ -95,10 +96,11 @@ export function createItemCheckers(claims: RunClaims): readonly Checker[] {
   return claimedRules.map(([name, rule]) => ({
     name,
     claim: rule.claim,
-    // A busy machine can delay the processing, so a failure of `all-processed` is not ranked as a safety violation.
+    // The category `safety` means that one failure proves a bug. `all-processed` gets the weaker category `calls`,
+    // because a busy machine can delay the processing.
     category: name === 'all-processed' ? 'calls' : 'safety',
     begin: (_nodes, getSharedState) => {
-      // The item checkers share one log, which receives the history's operations in their place.
+      // The item checkers share one log. The lab passes the history directly to that log, so `add` has nothing to do.
       const itemLog = getSharedState(ItemLog);
       return { add: () => undefined, evaluate: () => itemLog.evaluateRule(name, rule) };
     },
@@ -122,6 +124,7 @@ export function createUserCheckChecker(name: string): Checker {
         const detail = hasPassed
           ? `passed on attempt ${attemptCount}`
           : `the check failed in all ${attemptCount} attempts`;
+        // `createFinding` derives the verdict from the violations. Its own detail text is replaced.
         finding = { ...createFinding(violations, ''), detail };
       };
       return { add, evaluate: () => finding };
@@ -143,7 +146,7 @@ class ItemLog {
 
   add(op: Op): void {
     const call = this.#tracker.add(op);
-    // No checker here reads the output, so it is not kept.
+    // The field `f` is the call's name. No checker here reads the call's output, so the output is not kept.
     if (isCustomCall(call) && call.f.endsWith('.submit')) this.#submitCalls.push({ ...call, output: null });
     if (!ITEMS_LISTED_EVENT.is(op)) return;
 
@@ -183,6 +186,7 @@ class ItemLog {
 
     // A failed list already explains a low number of items, so only one of the two problems is reported.
     const hasTooFewItems = !hasListFailed && acceptedCount < MIN_ACCEPTED_ITEMS;
+    // `requireCoverage` turns a pass into `unknown` if one of these conditions is false, and reports its message.
     return requireCoverage(
       finding,
       [!hasListFailed, `the workload's list() failed at the end of the run: ${this.#listError}`],

@@ -37,10 +37,14 @@ function createFault(
   nodes: readonly string[],
   { invoke, runSignal }: FaultDependencies,
 ): Fault {
-  /** Calls one of the fault's functions. Throws a FaultError if that function throws or times out. */
+  /**
+   * Calls one of the user's functions for one node, the `victim`. Throws a FaultError if that function throws or times
+   * out.
+   */
   const callForNode = async (functionName: string, victim: string): Promise<unknown> => {
     const invocation = { path: ['faults', name, functionName], context: { victim } };
     const { outcome, value, error } = await invoke(invocation, createTimeoutSignal(runSignal));
+    // The outcome `info` means that the effect of the call is unknown, as after an exception or a timeout.
     if (outcome === 'info') throw new FaultError(`${name}.${functionName} on ${victim}: ${error}`);
 
     // A function that returns false has the outcome `fail`, and no value.
@@ -68,6 +72,7 @@ function createFault(
   let healPromise: Promise<unknown> | undefined;
   return new StepFault({
     name,
+    // `means` describes for the report how the fault is injected.
     means: `your inject() function, called for ${nodes.join(', ')}`,
     inject: async () => {
       await callForAllNodes('inject');
@@ -75,7 +80,8 @@ function createFault(
     },
     checkActive: () => verifyIsActive(true),
     lift: async () => {
-      // The lab may lift a fault several times, but the user's `heal` is called only once.
+      // `lift` is the lab's name for undoing a fault. The lab may call it several times, but `heal` is called only
+      // once.
       healPromise ??= callForAllNodes('heal');
 
       // After a failed `inject`, there may be nothing to undo, so an error of `heal` is ignored.

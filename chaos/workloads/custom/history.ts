@@ -17,10 +17,16 @@ export function isCustomCall(call: Call | null): call is CustomCall {
   return CustomCallInput.safeParse(call?.input).success;
 }
 
-/** The items that a workload has listed, each with the number of times that the system has processed it. */
+/**
+ * The items that a user's workload has found in the system under test, each with the number of times that the system
+ * has processed it.
+ */
 export type ListedItems = readonly (readonly [id: string, processedCount: number])[];
 
-/** Records which of its submitted items a workload has listed at the end of the run. */
+/**
+ * At the end of a run, a workload lists the items that the system has. This event records which of the submitted items
+ * were in that list.
+ */
 export const ITEMS_LISTED_EVENT = defineEvent(
   'checks',
   'listed',
@@ -29,8 +35,8 @@ export const ITEMS_LISTED_EVENT = defineEvent(
     /** Pairs of an item's id and how often the item was processed. A long list is split over several events. */
     items: z.array(z.tuple([ShortText, z.number()]).readonly()).readonly(),
     /**
-     * Set if the user's list had no real counts. `ids` means that it had only ids, and `flags` means that it had a
-     * boolean for whether an item was processed.
+     * Set if the user's list did not state how often each item was processed. `ids` means that the list had only ids.
+     * `flags` means that it had a boolean for whether each item was processed.
      */
     shows: z.enum(['ids', 'flags']).optional(),
     /** Set if the listing has failed, in which case `items` is empty. */

@@ -1,6 +1,12 @@
 /**
- * Runs a cluster of our key-value nodes in Docker containers. It starts the repository's own docker-compose.yml under a
- * project name that belongs to the chaos lab, and scales the service `node` to the requested number of replicas.
+ * Runs a cluster of our key-value nodes (the "lattice") in Docker containers. It starts the repository's own
+ * docker-compose.yml under a project name that belongs to the chaos lab, and scales the service `node` to the requested
+ * number of replicas.
+ *
+ * Three terms recur:
+ * - The `bank` is the hardened set-up with an operator, tokens and TLS (../bank.ts).
+ * - A guest is an added node with a different program or different settings.
+ * - The `preparation` lists what the planned faults need from the start, such as adjustable clocks or virtual disks.
  *
  * This is the main file of the folder. Read ./node.ts next for a single container, and ./image.ts for the images.
  */
@@ -76,6 +82,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
   const engine = await connectEngine();
   await ensureFaultsImage(engine, reportProgress, signal);
   const nodeImageId = await ensureNodeImage(engine, reportProgress, signal, checkout);
+  // An upgrade test starts with `firstImage`, and would be meaningless if that were the image under test.
   if (preparation?.firstImage !== undefined)
     await requireDifferentImage(engine, preparation.firstImage, nodeImageId);
   if (preparation?.needsGuests === true) await ensureGuestImage(engine, reportProgress, signal, checkout);
@@ -83,6 +90,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
 
   const apiToken = randomBytes(24).toString('base64url');
   const cluster = new ContainerCluster(engine, options, apiToken);
+  // An abandoned node creates and starts no further containers, which would escape the clean-up.
   const abandonNodes = (): void => {
     for (const node of cluster.nodes) void node.abandon();
   };
@@ -105,8 +113,10 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
 }
 
 export class ContainerCluster extends ComposeCluster<LatticeContainer> implements LatticeCluster {
+  /** The hardened set-up, or null if the cluster uses the default set-up. */
   readonly bank: BankSetup | null;
   readonly apiToken: string | null;
+  /** The names by which network faults select the nodes' ports. */
   readonly portRoles = Object.keys(LATTICE_PORTS);
   /** Whether the user, and not the lab, has started the containers (see ./adopted-cluster.ts). */
   readonly isAdopted: boolean = false;
@@ -147,6 +157,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
         'a scenario, so that the lab prepares the clocks before it starts the nodes'
       );
 
+    // These capabilities start processes that compete with a node for the CPU, and restart a node at another address.
     const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
     if (needsOwnNodes && this.isAdopted)
       return (
@@ -300,6 +311,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const singleToken = this.bank === null ? this.apiToken : null;
     return {
       AETHEL_TAG: imageTag,
+      // Port 0 lets the engine choose a free port of the host for each node.
       AETHEL_PORTS: '0',
       AETHEL_API_TOKEN: singleToken ?? '',
       AETHEL_API_READS: '',

@@ -34,6 +34,7 @@ async function measureDelay(
   source: ContainerNode,
   target: ContainerNode,
 ): Promise<EvidenceCheck> {
+  // A lung is one of a node's two transports. If the fault delays both, only HTTP is measured.
   const port = getAffectedLungs(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
 
   // A libp2p listener sends first, so its first byte needs one trip. An HTTP server waits for the request, so its first
@@ -55,7 +56,11 @@ async function measureDelay(
 
 /**
  * Returns a bash script that prints the shortest time to the first byte out of three attempts, in milliseconds. Each
- * attempt opens a TCP connection as file descriptor 3, sends a request, reads one byte, and closes the connection.
+ * attempt does the following:
+ *
+ * 1. It stores the start time in `s`. The date format `%s%3N` gives milliseconds since the epoch.
+ * 2. It opens a TCP connection as file descriptor 3, and sends a request.
+ * 3. It waits up to 20 s for one byte, stores the elapsed time in `t`, and closes the connection.
  */
 function createMeasurementScript(host: string, port: number): string {
   return `best=999999; for i in 1 2 3; do

@@ -51,21 +51,26 @@ const UNREACHABLE_URL = 'http://127.0.0.1:1';
 const ABANDONED_REASON = 'the lab stopped waiting for the node';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
+  /** The roles of the ports on which a fault may find no traffic to affect. */
   readonly idlePorts = IDLE_PORT_ROLES;
   /** Lets faults shift the node's wall clock, and read the clock back to verify the shift. */
   readonly clock = createFakedClock(this, () =>
     fetchNodeTime({ url: this.url, apiToken: this.#cluster.apiToken }),
   );
-  /** A fault sets this when it makes the node kill itself at a failpoint. An exit by SIGKILL is then not reported. */
+  /**
+   * A fault sets this when it makes the node kill itself at a failpoint (a named place in the node's code). An exit by
+   * SIGKILL is then not reported.
+   */
   expectsSigkill = false;
   readonly #cluster: LatticeContainerDependencies;
   #stateDirectory: string | null = null;
-  /** Whether the node has a fixed state directory instead of a slot. */
+  /** Whether the node is pinned, which means that it has a fixed state directory instead of a slot. */
   #isPinned = false;
   /** Whether the node's state has been deleted since its last start. */
   #isWiped = false;
   /** The progress of the latest start. `failed` means that the node exited before it served its API. */
   #startPhase: 'starting' | 'failed' | 'served' = 'starting';
+  /** The time 0 is a placeholder until the node has served for the first time. */
   #lastStartReport: StartReport = { launchedAt: 0 };
   /** The URL that the node had when it was last seen running. */
   #lastUrl = '';
@@ -119,8 +124,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     await this.waitForRestart();
     if (this.state !== 'stopped') return this.#lastStartReport;
 
-    // A wiped node would prefer any unlocked slot with data to its own empty slot. The slots of stopped nodes and of
-    // pinned nodes are unlocked.
+    // At its start, a wiped node would prefer any unlocked slot with data to its own empty slot. Other slots are
+    // unlocked if their nodes are stopped or pinned. Pinning keeps the wiped node in its own directory.
     const isOtherSlotUnlocked = this.#cluster.nodes.some(
       (node) => node !== this && (!node.isUp || node.#isPinned),
     );
@@ -161,7 +166,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
       return hasExited ? "its container exited during startup. Check the node's log for the cause" : null;
     };
 
-    // The outcome is an object if the node serves, a string if there was a reason to stop, and null on a timeout.
+    // The outcome is the node's details if the node serves, a string if there was a reason to stop, and null on a
+    // timeout.
     const earlyReason = await findReasonToStop();
     const outcome =
       earlyReason ??
@@ -196,6 +202,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
 
     if (wasServing && isCrash(report.exitCode, null)) {
       const logTail = getLogTail(await this.readLogs());
+      // `said` holds the last output of the node.
       this.reportDeath({ node: this.name, exitCode: report.exitCode, said: logTail });
     }
     return report;
@@ -271,6 +278,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     else this.#startPhase = 'failed';
   }
 
+  /** The URL to probe. For a stopped node, this is its last URL instead of `UNREACHABLE_URL`. */
   get #currentOrLastUrl(): string {
     return this.isUp ? this.url : this.#lastUrl;
   }

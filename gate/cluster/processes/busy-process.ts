@@ -6,8 +6,8 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 
 /**
- * The program spins for 50 ms at a time. In between, it returns to the event loop, so that it notices when the IPC
- * channel to its parent closes.
+ * The program gets its duration in ms as its only argument, and spins for 50 ms at a time. In between, it returns to
+ * the event loop, so that it notices when the IPC channel to its parent closes.
  */
 const BUSY_LOOP_PROGRAM = `
 process.on('disconnect', () => process.exit());

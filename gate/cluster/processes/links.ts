@@ -99,6 +99,7 @@ export class LinkManager {
       return { isExpected: actual === expected, description: mismatchText };
     };
 
+    // `checkProbeMatrix` repeats the probes a few times if some result is unexpected. The text is for the report.
     return checkProbeMatrix(async () => {
       const links = this.#listLinks().filter((link) => this.areBothEndsRunning(link));
       return Promise.all(links.map(checkLink));
@@ -128,6 +129,7 @@ export class LinkManager {
 /** Returns what a probe should find on a link with these conditions. */
 function predictProbeResult(conditions: readonly LinkCondition[]): ProbeReach {
   if (conditions.some(({ reset }) => reset)) return 'refused';
+  // `silence` is set if the proxy drops the data instead of resetting the connection.
   return conditions.some(({ silence }) => silence !== undefined) ? 'silent' : 'open';
 }
 

@@ -29,7 +29,7 @@ export function createProxyNetwork(links: LinkManager): Network {
   return {
     cut: (spec) => new PartitionFault(spec, links),
     findUnsupportedReason: (spec) => {
-      // `grudges` lists, for each node, the nodes whose packets it must not receive.
+      // `how` is `drop` or `reset`. `grudges` lists, for each node, the nodes whose packets it must not receive.
       const isSupported = spec['how'] === 'drop' || isMutual(spec.grudges ?? {});
       return isSupported
         ? null
@@ -60,6 +60,7 @@ class PartitionFault implements Fault {
     this.name = spec.kind;
     this.mechanism = `userspace proxies: links (${getAffectedLungs(spec)}) ${effect}`;
     this.#method = spec.how;
+    // A link's `lung` is its transport, P2P or HTTP. A partition may be limited to one of them.
     this.#rule = (link) => (coversPort(spec, link.lung) ? selectCondition(spec, link) : null);
     this.#links = links;
   }
@@ -92,6 +93,8 @@ class PartitionFault implements Fault {
     // Nodes may send nothing over an idle transport for ten seconds, so the lab creates some traffic itself.
     if (!hadBlockedTraffic) await this.#links.generateTraffic(this.#affectedLinks);
 
+    // If the nodes' own traffic was blocked, the counts leave out this call's probes. Otherwise, the lab's traffic is
+    // the only evidence, so the counters are read again.
     const counts = this.#hasBlockedNodeTraffic ? countsBeforeProbes : this.#sumCountsSinceInjection();
     const checks = [...this.#checksBeforeInjection, ...this.#checkProxies(counts), ...probeChecks];
     return createEvidence(checks, toBlockedTotals(counts));
@@ -189,7 +192,7 @@ function selectCondition(spec: CutSpec, { from, to }: Link): LinkCondition | nul
   return { silence: diallerDropsPackets ? 'dialler' : 'target' };
 }
 
-/** Checks that the counters show at least one effect of the fault. */
+/** Checks that the counters show at least one effect of the fault. `dials` counts connection attempts. */
 function checkCounts(method: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): EvidenceCheck {
   if (method === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
   return { claim: `${chunks} chunks and ${dials} connection attempts dropped`, holds: chunks + dials > 0 };

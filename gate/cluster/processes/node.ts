@@ -70,8 +70,12 @@ interface ProcessNodeOptions {
 
 export class ProcessNode implements LatticeNode {
   readonly name: string;
+  /** The ways in which the process can be suspended. Windows has no SIGSTOP. */
   readonly freezeMethods = process.platform === 'win32' ? [] : (['sigstop'] as const);
-  /** A fault sets this when it makes the node kill itself at a failpoint. An exit by SIGKILL is then not reported. */
+  /**
+   * A fault sets this when it makes the node kill itself at a chosen place in its code (a failpoint). An exit by
+   * SIGKILL is then not reported.
+   */
   expectsSigkill = false;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
@@ -122,6 +126,7 @@ export class ProcessNode implements LatticeNode {
     return { state: this.#state, incarnation: incarnationId };
   }
 
+  /** Sends one request to the node's health endpoint, and returns how the port reacts. */
   probe(limitMs: number): Promise<PortReaction> {
     return probeHealthEndpoint(this.url, limitMs);
   }
@@ -262,6 +267,7 @@ export class ProcessNode implements LatticeNode {
     return stdout;
   }
 
+  /** Wipes, backs up or restores the node's state directory. */
   changeState(change: StateChange): Promise<StateChecksums> {
     return changeFiles(this, change);
   }
@@ -315,7 +321,7 @@ export class ProcessNode implements LatticeNode {
       child.kill(signal);
     }
 
-    // `#handleExit` resets `#child` when the process has exited.
+    // `#handleExit` resets `#child` when the process has exited. Until then, null makes `poll` try again.
     const checkExit = async (): Promise<true | null> => (this.#child === child ? null : true);
     const result = await poll(checkExit, { everyMs: EXIT_POLL_INTERVAL_MS, budgetMs: limitMs });
     return result !== null;

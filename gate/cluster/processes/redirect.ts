@@ -55,6 +55,7 @@ socketPrototype.connect = function (this: net.Socket, ...args: unknown[]): unkno
   return originalConnect.apply(this, args);
 };
 
+// `process.channel` is the IPC channel to the lab. It disconnects when the lab's process ends.
 if (process.channel !== undefined) {
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
   process.on('message', (message) => {

@@ -297,7 +297,7 @@ export class SimulatedClient implements NodeClient {
       if (response !== undefined) return response.value;
       waitedMs += CONNECTION_CHECK_INTERVAL_MS;
     }
-    throw new NodeUnreachableError(`${this.#name} does not answer`);
+    throw new NodeUnreachableError(`${this.#name} does not respond`);
   }
 }
 

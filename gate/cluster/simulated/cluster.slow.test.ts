@@ -58,7 +58,7 @@ describe('a bug inside a node', () => {
     const { verdict, checks, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(listFailedCheckers({ checks })).toEqual(['stays-up']);
-    expect(reasons.join()).toMatch(/the oracle saw P8 broken/);
+    expect(reasons.join()).toMatch(/the simulator detected a violation of guarantee P8/);
   });
 
   it('fails the run if it breaks an invariant', async () => {
@@ -66,7 +66,7 @@ describe('a bug inside a node', () => {
     const { verdict, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(reasons.join()).toMatch(
-      /node\d exited unexpectedly with code 1\. Its log ends with: InvariantError: invariant broken: the top of the trie/,
+      /node\d exited unexpectedly with code 1\..* InvariantError: invariant broken: the top of the trie/,
     );
   });
 });

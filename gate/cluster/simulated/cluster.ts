@@ -60,6 +60,7 @@ export class SimulatedCluster implements LatticeCluster {
   readonly networkFaults: NetworkFaults;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network = createSimulatedNetwork(this);
+  /** Runs the simulator's own checks, which see the hosts' disks and messages. */
   readonly #oracle: Oracle;
   /** Resolves when the simulation has stopped, with the error that stopped it or with null after a normal end. */
   readonly #simulationEnded: Promise<Error | null>;
@@ -79,6 +80,7 @@ export class SimulatedCluster implements LatticeCluster {
     };
     this.time = new VirtualTime(this.simulation);
 
+    // The core is the protocol code of a node. With `limitsSeed`, it gets unusually small page sizes and other limits.
     const coreOptions =
       limitsSeed === undefined
         ? CORE_DEFAULTS
@@ -88,7 +90,9 @@ export class SimulatedCluster implements LatticeCluster {
     const hosts: readonly Host[] = createHosts(this.simulation, {
       seed,
       hosts: Array.from({ length: nodeCount }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
+      // With null, every host is connected to every other host.
       topology: createTopology(seed, nodeCount, null),
+      // Messages are really encoded, decoded and verified, instead of being passed as objects.
       wire: true,
       core: coreOptions,
       plantedBugs: {},
@@ -117,7 +121,10 @@ export class SimulatedCluster implements LatticeCluster {
     return this.#droppedPacketCount;
   }
 
-  /** Stops the simulation and checks its final state. A failure of the simulator itself is listed in `leftovers`. */
+  /**
+   * Stops the simulation and checks its final state. A simulation has no resources to remove. The report's list of
+   * `leftovers` is used only to report a failure of the simulator itself.
+   */
   async close(): Promise<CloseReport> {
     this.time.stop();
     const failure = await this.#simulationEnded;
@@ -177,6 +184,7 @@ class SimulatedNode implements LatticeNode {
   }
 
   async readStatus(): Promise<ProcessStatus> {
+    // The incarnation identifies one process of the node, and changes with each restart.
     const incarnation = this.host.isUp ? String(this.host.incarnation) : null;
     return { state: this.state, incarnation };
   }

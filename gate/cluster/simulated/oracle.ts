@@ -53,7 +53,7 @@ export class Oracle extends SimulationChecks implements HostObserver {
       formatNodeName(Number(hostNumber)),
     );
     const firstMentionedNode = /\bnode\d+/.exec(textWithNodeNames)?.[0];
-    const message = `the oracle saw ${promiseId} broken: ${textWithNodeNames}`;
+    const message = `the simulator detected a violation of guarantee ${promiseId}: ${textWithNodeNames}`;
     this.#onDeath({ node: firstMentionedNode ?? formatNodeName(0), exitCode: 1, said: message });
   }
 

@@ -71,7 +71,7 @@ class BudgetsCheckerState implements CheckerState {
     const metBudgetCount = measurements.filter((measurement) => !isOverBudget(measurement)).length;
     const finding = createFinding(
       failures.map(toViolation),
-      `${metBudgetCount} of ${measurements.length} budgets met`,
+      `${metBudgetCount} of ${measurements.length} measured times were within their budgets`,
     );
 
     // Each skipped measurement is an unmet condition, which makes a pass inconclusive.
@@ -80,7 +80,10 @@ class BudgetsCheckerState implements CheckerState {
     );
     const findingWithCoverage = requireCoverage(
       finding,
-      [measurements.length > 0, 'nothing with a budget was measured'],
+      [
+        measurements.length > 0,
+        'the run measured no failover or recovery time, so there was nothing to compare with a time budget',
+      ],
       ...skippedConditions,
       ...strictSeries.map(createSampleCountCondition),
     );
@@ -140,7 +143,8 @@ function createSampleCountCondition(series: readonly BudgetedMeasurement[]): Cov
   const hasEnoughSamples = series.length >= MIN_STRICT_SAMPLES;
   return [
     hasEnoughSamples,
-    `${name}: ${series.length} samples, and strict timing needs ${MIN_STRICT_SAMPLES}`,
+    `${name}: only ${series.length} samples were measured, but strict timing needs ` +
+      `${MIN_STRICT_SAMPLES}; run more rounds`,
   ];
 }
 
@@ -148,7 +152,7 @@ function toViolation(measurement: BudgetedMeasurement): Violation {
   const { what: name, ms: durationMs, budgetMs } = measurement;
   const description =
     durationMs === null
-      ? `${name}: never, budget ${budgetMs} ms`
-      : `${name}: ${Math.round(durationMs)} ms, budget ${budgetMs} ms`;
+      ? `${name}: did not happen before the wait ended, although the time budget is ${budgetMs} ms`
+      : `${name}: took ${Math.round(durationMs)} ms, but the time budget is ${budgetMs} ms`;
   return { what: description, at: measurement.from, node: null };
 }

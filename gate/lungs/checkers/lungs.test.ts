@@ -44,7 +44,7 @@ describe('mode-honesty', () => {
     ['NONE', { kind: 'p2p-port-taken', nodes: ['a'] }, { 2_000: 'NONE', 26_000: 'P2P' }],
   ])('fails a node that wrongly reports %s: %j %j', (said, spec, modes) => {
     const [violation] = judge(modeHonestyChecker, run(spec, says(modes))).violations;
-    expect(violation?.text).toContain(`a reported ${said} for`);
+    expect(violation?.text).toContain(`a reported sync_mode ${said} for`);
   });
 
   it('allows a moment of another mode on real nodes, but not in the simulator', () => {
@@ -136,7 +136,13 @@ describe('carried', () => {
     });
     expect(
       judge(writeDeliveryChecker, run(spec, fact(2_000, { b: 2_100, c: HEALED_AT + 100 }))).violations,
-    ).toMatchObject([{ text: 'fact/a/2000 had not reached c after 19095 ms' }]);
+    ).toMatchObject([
+      {
+        text:
+          'the acknowledged write of fact/a/2000 had not reached c after 19095 ms (limit: 6000 ms), ' +
+          'although a network path from a existed. Check the logs of both nodes.',
+      },
+    ]);
   });
 
   it('gives a relayed write more time than a direct one, and does not count starved time', () => {

@@ -70,6 +70,10 @@ interface HttpPeerHistory {
 class ModeHonestyCheckerState implements CheckerState {
   readonly #nodeNames: readonly string[];
   readonly #reachability: Reachability;
+  /**
+   * Measures time without the periods in which the machine lacked CPU time. Its methods take the kind of activity,
+   * because such a period delays `work` more than it delays a `timer`, and so excuses more of it.
+   */
   readonly #clock = new UnstarvedClock();
   /** The events in which a node's status has changed, or in which the status could not be read. */
   readonly #observations: Op[] = [];
@@ -91,7 +95,11 @@ class ModeHonestyCheckerState implements CheckerState {
   }
 
   evaluate(): Finding {
-    if (this.#steadyAt === null) return createUnknownFinding('the cluster never reached a steady state');
+    if (this.#steadyAt === null)
+      return createUnknownFinding(
+        'the cluster never reached a steady state, so sync_mode was not checked; look for startup errors ' +
+          'in the logs of the nodes',
+      );
 
     const periods = this.#reachability.listPeriods(this.#steadyAt, this.#historyEndedAt);
     const reportsByNode = new Map(this.#nodeNames.map((node) => [node, this.#listReportedSpans(node)]));
@@ -105,6 +113,7 @@ class ModeHonestyCheckerState implements CheckerState {
     const violations = [
       ...statuses.flatMap(checkModeHasLivePeer),
       ...comparisons.flatMap(({ expected, reports }) => this.#checkSpan(expected, reports)),
+      // `slice` drops the first incidents, which are tolerated.
       ...this.#findFalseHttpFailures(statuses, periods).slice(this.#toleratedIncidentCount),
     ];
 
@@ -120,13 +129,21 @@ class ModeHonestyCheckerState implements CheckerState {
 
     const statusCount = statuses.length;
     const spanCount = confirmedSpans.length;
+    // A pass becomes `unknown` unless both conditions hold. Each condition is paired with the message for its failure.
     const finding = requireCoverage(
       createFinding(
         violations,
-        `${statusCount} status changes, ${spanCount} periods judged, ${confirmedNonP2pCount} of them outside P2P`,
+        `${statusCount} status changes, ${spanCount} periods checked, ${confirmedNonP2pCount} of them outside P2P`,
       ),
-      [silentNodes.length === 0, `${silentNodes.join(', ')} never reported a mode`],
-      [!hadToLeaveP2p || confirmedNonP2pCount > 0, 'no node was seen to leave P2P when it had to'],
+      [
+        silentNodes.length === 0,
+        `${silentNodes.join(', ')} never reported a sync_mode; look for startup errors in the logs`,
+      ],
+      [
+        !hadToLeaveP2p || confirmedNonP2pCount > 0,
+        'a fault blocked P2P, but no node was seen to report the expected sync_mode (HTTP or NONE); repeat ' +
+          'the run with a longer fault',
+      ],
     );
     return this.#clock.annotateFinding(finding);
   }
@@ -156,9 +173,15 @@ class ModeHonestyCheckerState implements CheckerState {
     const overdueReport = this.#findOverdueReport(expected, reports);
     if (overdueReport !== undefined) {
       const durationMs = Math.round(overdueReport.to - overdueReport.from);
-      const description = `${node} reported ${overdueReport.mode} for ${durationMs} ms`;
+      const description = `${node} reported sync_mode ${overdueReport.mode} for ${durationMs} ms`;
       return [
-        { what: `${description}, while ${expected.mode} carried the data`, at: overdueReport.from, node },
+        {
+          what:
+            `${description}, but the state of the network required ${expected.mode}. Check in its log why the ` +
+            'node did not switch in time.',
+          at: overdueReport.from,
+          node,
+        },
       ];
     }
 
@@ -166,7 +189,9 @@ class ModeHonestyCheckerState implements CheckerState {
     if (relapse === undefined) return [];
 
     const relapsedAt = Math.round(relapse.from);
-    const description = `${node} reported ${relapse.mode} at ${relapsedAt} ms, while ${expected.mode} carried the data`;
+    const description =
+      `${node} switched to sync_mode ${relapse.mode} at ${relapsedAt} ms, but the state of the network ` +
+      `still required ${expected.mode}. Check in its log why the node switched.`;
     return [{ what: description, at: relapsedAt, node }];
   }
 
@@ -205,8 +230,9 @@ class ModeHonestyCheckerState implements CheckerState {
     statuses: readonly StatusEvent[],
     periods: readonly ConnectivityPeriod[],
   ): readonly Violation[] {
-    // A scenario with longer time limits overloads the machine, but the nodes' own timeouts stay the same. A peer that
-    // lacks CPU time then really responds too late, so all of that time is excused, as it is for work.
+    // Losing a peer normally depends only on a timer. But a scenario with longer time limits overloads the machine,
+    // while the nodes' own timeouts stay the same. A peer that lacks CPU time then really responds too late, so all of
+    // that time is excused, as it is for work.
     const activity = this.#clock.hasLongerLimits ? 'work' : 'timer';
     const allPeerCount = this.#nodeNames.length - 1;
     const historyByNode = new Map<string, HttpPeerHistory>();
@@ -215,6 +241,7 @@ class ModeHonestyCheckerState implements CheckerState {
     for (const { node, time, value } of statuses) {
       const livePeerCount = value.httpUp;
       const previous = historyByNode.get(node) ?? { livePeerCount: 0, hadAllPeersAt: -Infinity };
+      // The previous status was valid until now, so a node that had all peers in that status had them until `time`.
       const hadAllPeersAt = previous.livePeerCount >= allPeerCount ? time : previous.hadAllPeersAt;
       historyByNode.set(node, { livePeerCount, hadAllPeersAt });
 
@@ -229,7 +256,9 @@ class ModeHonestyCheckerState implements CheckerState {
 
       const reachableCount = this.#countPeersReachableOverHttp(node, recentPeriods);
       if (livePeerCount < reachableCount) {
-        const description = `${node} counted ${livePeerCount} peers on HTTP, although it could reach ${reachableCount}`;
+        const description =
+          `${node} reported only ${livePeerCount} live peers over HTTP, although it could reach ` +
+          `${reachableCount}. Check in its log why the node considered a reachable peer to be down.`;
         violations.push({ what: description, at: time, node });
       }
     }
@@ -260,7 +289,13 @@ function checkModeHasLivePeer({ time, node, value }: StatusEvent): readonly Viol
   if (!lacksPeer) return [];
 
   return [
-    { what: `${node} reported ${mode} at ${Math.round(time)} ms, but had no ${mode} peer`, at: time, node },
+    {
+      what:
+        `${node} reported sync_mode ${mode} at ${Math.round(time)} ms, but the same status shows no live ` +
+        `peer over ${mode}`,
+      at: time,
+      node,
+    },
   ];
 }
 

@@ -18,7 +18,15 @@ describe.each(PROBE_CHECKERS)('$name', (checker) => {
   it('fails on one wrong answer, whatever the control says', () => {
     expect(judge(checker, [probe('401'), probe('200'), probe('500', true)])).toMatchObject({
       verdict: 'fail',
-      violations: [{ text: 'b, a request: 200 instead of 401', at: 5, node: 'b' }],
+      violations: [
+        {
+          text:
+            'b gave a wrong result in a test (a request): expected 401, but got 200. ' +
+            'Check the log of b at that time.',
+          at: 5,
+          node: 'b',
+        },
+      ],
     });
   });
 

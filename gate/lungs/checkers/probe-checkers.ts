@@ -62,21 +62,26 @@ function evaluateProbes(probes: readonly ProbeEvent[]): Finding {
     node: probe.node,
   }));
 
-  // If no probe has failed, each unexpected result is an unmet condition that makes the finding inconclusive.
+  // `requireCoverage` makes a passing finding inconclusive if any condition is false. A condition is a pair of a
+  // boolean and the message for the case that it is false. Each unexpected result becomes one false condition.
   const unmetConditions = unexpectedProbes
     .slice(0, MAX_REPORTED_PROBES)
     .map((probe): CoverageCondition => [false, describeUnexpectedResult(probe)]);
-  const hasRealProbe = probes.some((probe) => !isControlProbe(probe));
+  const hasNonControlProbe = probes.some((probe) => !isControlProbe(probe));
 
   return requireCoverage(
     createFinding(violations, `${probes.length} probes`),
-    [hasRealProbe, 'no probe was made'],
+    [
+      hasNonControlProbe,
+      'the run sent no test request for this claim; use a scenario with a fault that exercises the claim',
+    ],
     ...unmetConditions,
   );
 }
 
 function hasResponse(probe: ProbeEvent): boolean {
-  return probe.value.found !== null;
+  const { found: actualResult } = probe.value;
+  return actualResult !== null;
 }
 
 function hasExpectedResult(probe: ProbeEvent): boolean {
@@ -90,6 +95,14 @@ function isControlProbe(probe: ProbeEvent): boolean {
 
 function describeUnexpectedResult(probe: ProbeEvent): string {
   const { what: requestDescription, wanted: expectedResults, found: actualResult } = probe.value;
-  if (actualResult === null) return `${probe.node}, ${requestDescription}: no answer`;
-  return `${probe.node}, ${requestDescription}: ${actualResult} instead of ${expectedResults.join(' / ')}`;
+  if (actualResult === null)
+    return (
+      `${probe.node} did not respond to a test request (${requestDescription}), so the result is ` +
+      'unknown. Check in its log whether the node was running, and repeat the run.'
+    );
+  return (
+    `${probe.node} gave a wrong result in a test (${requestDescription}): expected ` +
+    `${expectedResults.join(' or ')}, but got ${actualResult}. Check the log of ${probe.node} at that ` +
+    'time.'
+  );
 }

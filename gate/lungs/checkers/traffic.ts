@@ -12,7 +12,10 @@ import type { Checker, CheckerState, CoverageCondition, Finding, Violation } fro
 import type { TrafficCapture } from '../../observations.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
 
-/** A capture from the history, with its node and its time. The field `captured` is null for an incomplete capture. */
+/**
+ * A capture from the history, with its node and its time. The field `captured` has the results, such as the bytes sent
+ * over each lung. It is null if the capture is incomplete.
+ */
 type RecordedCapture = TrafficCapture & { readonly node: string; readonly time: number };
 
 /** Checks that a large value leaves a node over the lung that the node's mode names. */
@@ -46,8 +49,8 @@ function findWrongLungViolations(capture: RecordedCapture): readonly Violation[]
   if (captured === null || isSentOverReportedLung(capture)) return [];
 
   const description =
-    `${node} reported ${mode}, but sent ${captured.p2p} bytes over P2P and ` +
-    `${captured.http} over HTTP for ${valueBytes}`;
+    `${node} reported sync_mode ${mode}, but a packet capture shows ${captured.p2p} bytes over P2P and ` +
+    `${captured.http} over HTTP for ${valueBytes} bytes of written values`;
   return [{ what: description, at: time, node }];
 }
 
@@ -55,10 +58,14 @@ function findPrivacyViolations({ node, time, captured }: RecordedCapture): reado
   if (captured === null) return [];
 
   const descriptions = captured.readable.map(
-    ({ text, lung }) => `${node} sent ${text} in clear text over ${lung}`,
+    ({ text, lung }) =>
+      `${node} sent ${text} in clear text over ${lung}, although all traffic between nodes must be encrypted`,
   );
   if (captured.repeatsKeystream === true)
-    descriptions.push(`${node} encrypted two HTTP messages with the same keystream`);
+    descriptions.push(
+      `${node} encrypted two HTTP messages with the same keystream, which can reveal their content; look ` +
+        'for a reused nonce',
+    );
 
   return descriptions.map((description) => ({ what: description, at: time, node }));
 }
@@ -76,7 +83,10 @@ function createCheckerState(
   };
 }
 
-/** A pass needs a complete capture in the mode P2P, and in every other mode in which a capture was attempted. */
+/**
+ * Creates a checker's result. Without violations, the result is a pass only if each required mode has a complete
+ * capture, and is otherwise `unknown`. The required modes are P2P and every mode in which a capture was attempted.
+ */
 function createTrafficFinding(
   captures: readonly RecordedCapture[],
   violations: readonly Violation[],
@@ -87,9 +97,11 @@ function createTrafficFinding(
   const requiredModes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
   const conditions = [...requiredModes].map((mode): CoverageCondition => [
     countCompleteCaptures(mode) > 0,
-    `no complete capture in mode ${mode}`,
+    `no packet capture was completed while a node was in sync_mode ${mode}, so that traffic was not checked`,
   ]);
 
-  const detail = `${countCompleteCaptures('P2P')} captures in mode P2P, ${countCompleteCaptures('HTTP')} in mode HTTP`;
+  const detail =
+    `${countCompleteCaptures('P2P')} packet captures in mode P2P, ${countCompleteCaptures('HTTP')} in ` +
+    'mode HTTP';
   return requireCoverage(createFinding(violations, detail), ...conditions);
 }

@@ -98,7 +98,8 @@ class WriteDeliveryCheckerState implements CheckerState {
     const acrossCutCount = timelyArrivals.filter(({ wasAlwaysCut }) => wasAlwaysCut).length;
     const finding = createFinding(
       violations,
-      `${timelyArrivals.length} arrivals, ${acrossCutCount} of them across a cut`,
+      `${timelyArrivals.length} writes arrived at other nodes in time, ${acrossCutCount} of them while a ` +
+        'link was cut',
     );
 
     // The run has tested P4 only if a write has crossed a cut, or if a write was late during a cut.
@@ -108,8 +109,15 @@ class WriteDeliveryCheckerState implements CheckerState {
     const hasTestedCuts = acrossCutCount > 0 || !periods.some((period) => this.#mustWritesCrossCut(period));
     const findingWithCoverage = requireCoverage(
       { ...finding, promises },
-      [timelyArrivals.length > 0, 'no write reached another node'],
-      [hasTestedCuts, 'no write crossed a cut'],
+      [
+        timelyArrivals.length > 0,
+        'no write was seen to reach another node in time; check that the clients wrote and that the nodes ' +
+          'were connected',
+      ],
+      [
+        hasTestedCuts,
+        'no write was seen to reach another node while a link was cut; repeat the run with a longer fault',
+      ],
     );
     return this.#clock.annotateFinding(findingWithCoverage);
   }
@@ -162,7 +170,9 @@ class WriteDeliveryCheckerState implements CheckerState {
     if (this.#clock.exceedsLimit(acknowledgedAt, waitEndedAt, limitMs)) {
       const waitedMs = Math.round(waitEndedAt - acknowledgedAt);
       violation = {
-        what: `${key} had not reached ${reader} after ${waitedMs} ms`,
+        what:
+          `the acknowledged write of ${key} had not reached ${reader} after ${waitedMs} ms (limit: ` +
+          `${limitMs} ms), although a network path from ${writer} existed. Check the logs of both nodes.`,
         at: acknowledgedAt,
         node: reader,
       };

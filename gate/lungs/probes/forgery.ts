@@ -40,7 +40,7 @@ export async function startForgeryProbe(context: GateContext, member: Member): P
       });
       const hasGenuineRecords = result !== null;
       recordProbe({
-        what: 'has the genuine records of the forger',
+        what: 'whether the node has the correctly signed records of the malicious member',
         wanted: ['true'],
         found: String(hasGenuineRecords),
         isControl: true,
@@ -49,7 +49,7 @@ export async function startForgeryProbe(context: GateContext, member: Member): P
     onRecovered: async () => {
       const forgedCount = await countRecords(context, member, 'forged');
       recordProbe({
-        what: 'forged records',
+        what: 'the number of forged records that the node has stored',
         wanted: ['0'],
         found: forgedCount === null ? null : String(forgedCount),
       });

@@ -8,7 +8,8 @@ import type { ProbeHooks } from './probe.ts';
 import type { GateContext } from '../../context.ts';
 import type { Member } from '../../member.ts';
 
-// Together, these writes are twice as large as the files of a small store, so they cannot all fit into those files.
+// A node reserves space in its database file in advance, so it can accept some writes even on a full disk. These writes
+// add up to about 8 MB, which is meant to be well beyond that reserve.
 const MAX_WRITE_COUNT = 128;
 const VALUE_BYTES = 65_000;
 
@@ -20,7 +21,7 @@ export async function startFullDiskProbe(context: GateContext, member: Member): 
     onActive: async () => {
       const lastStatus = await writeUntilRefused(context, member);
       recordProbe({
-        what: `the last of up to ${MAX_WRITE_COUNT} writes of ${VALUE_BYTES} bytes`,
+        what: `HTTP status of the last of up to ${MAX_WRITE_COUNT} writes of ${VALUE_BYTES} bytes to a full disk`,
         wanted: [INSUFFICIENT_STORAGE_STATUS],
         found: lastStatus,
       });
@@ -32,6 +33,7 @@ export async function startFullDiskProbe(context: GateContext, member: Member): 
 async function writeUntilRefused(context: GateContext, member: Member): Promise<string | null> {
   let lastStatus: string | null = null;
   for (let i = 0; i < MAX_WRITE_COUNT; i += 1) {
+    // The other clients of the run ignore the keys with this prefix.
     const path = formatKeyPath(`${TRIAL_KEY_PREFIX}full/${member.node.name}/${i}`);
     const response = await sendProbeRequest(context, member, path, createPutOptions('x'.repeat(VALUE_BYTES)));
     lastStatus = response.status;

@@ -1,7 +1,9 @@
 /**
- * Tests that a node rejects an intruder on both of its transports, encrypted HTTP and libp2p (guarantee P6 in
- * docs/DESIGN.md). The intruder reaches every port, but does not have the cluster key, which is the secret that all
- * members share.
+ * Tests that a node rejects an intruder on both of its transports ("lungs"), encrypted HTTP and libp2p. This is
+ * guarantee P6 in docs/DESIGN.md. The intruder reaches every port, but does not have the cluster key, which is the
+ * secret that all members share.
+ *
+ * Each attempt is recorded as a probe, with the results that are `wanted` and the result that was `found`.
  *
  * On each transport, a last attempt uses the correct key. That attempt is the control, because the rejections would
  * prove nothing if the node rejected everybody.
@@ -48,10 +50,13 @@ const REQUEST_KINDS = { handshakeStart: 1, handshakeEnd: 2, sessionRequest: 3 };
 const FORGED_HANDSHAKE_END_BYTES = 256;
 const FORGED_SESSION_REQUEST_BYTES = 96;
 
-/** The length of the first message of a libp2p connection, which is a nonce followed by the greeting. */
+/**
+ * The length of the first message of a libp2p connection. It is a nonce followed by the greeting, a fixed text that
+ * both ends send.
+ */
 const P2P_OPENING_BYTES = NONCE_BYTES + GREETING.length;
 
-/** Attacks one node, and records each attempt as a probe. It does nothing unless another real node is running. */
+/** Attacks one node, and records each attempt. Does nothing in the simulator, or if no other node is running. */
 export async function probeAsIntruder(context: GateContext, victim: Member): Promise<void> {
   const { cluster, members } = context;
   // The intruder uses the network address of another node.
@@ -69,6 +74,7 @@ export async function probeAsIntruder(context: GateContext, victim: Member): Pro
     ],
   };
 
+  // `members-only` is the name of the checker that evaluates these probes.
   const recordProbe = createProbeRecorder(context, victim, 'members-only');
   await probeHttp(context, victim, intruderKeys, recordProbe);
 
@@ -96,7 +102,8 @@ export async function greetOverP2p(
   const hasUnencryptedGreeting = response.includes(GREETING);
   if (hasUnencryptedGreeting) return 'greeted';
 
-  // `Buffer.concat` cuts the response to the length of a nonce, or pads a shorter response with zeros.
+  // The node's response starts with its nonce. If encrypting the greeting with our key and that nonce reproduces the
+  // response, the node uses the same key. `Buffer.concat` cuts the response to the given length, or pads it with zeros.
   const nodeNonce = Buffer.concat([response], NONCE_BYTES);
   const isEncryptedWithSameKey = response.equals(createP2pGreeting(networkKey, nodeNonce));
   return isEncryptedWithSameKey ? 'greeted' : 'refused';
@@ -128,6 +135,7 @@ async function probeHttp(
     recordProbe({ what: `encrypted HTTP ${description}`, wanted: REJECTION_STATUSES, found: status });
   };
 
+  // A handshake follows the Noise protocol, and its first message depends on the key.
   for (const { description, keys } of wrongKeySets)
     await expectRejection(description, REQUEST_KINDS.handshakeStart, createFirstNoiseMessage(keys.http));
   await expectRejection(

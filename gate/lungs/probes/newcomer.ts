@@ -48,7 +48,7 @@ export async function startNewcomerProbe(context: GateContext, member: Member): 
       if (isIsolated) {
         const readyStatus = await fetchStatusCode('/ready');
         recordProbe({
-          what: '/ready while it is empty and cut off',
+          what: 'GET /ready while the node is empty and cut off',
           wanted: ['503'],
           found: readyStatus,
           isControl: true,

@@ -32,6 +32,7 @@ export async function startP2pFailureProbe(context: GateContext, member: Member)
       await poll(checkResults, {
         everyMs: POLL_INTERVAL_MS,
         budgetMs: context.reachability.recoveryLimitMs,
+        // This clock slows down while the machine is short of CPU time, so that an overload does not use up the limit.
         time: context.clock.createStopwatch(context),
         signal: context.signal,
       });
@@ -43,7 +44,8 @@ export async function startP2pFailureProbe(context: GateContext, member: Member)
 }
 
 /**
- * Reads the node's readiness, its status and its log.
+ * Reads the node's readiness, its status and its log. Each result lists the correct values (`wanted`) beside the actual
+ * value (`found`).
  *
  * @param logOffset The number of characters at the start of the log that are ignored.
  */
@@ -58,15 +60,17 @@ async function inspectNode(
   const newLog = fullLog.slice(logOffset);
 
   const logResults = EXPECTED_LOG_LINES.map((line) => ({
-    what: `its log has "${line}"`,
+    what: `whether its log contains "${line}"`,
     wanted: ['true'],
     found: String(newLog.includes(line)),
   }));
+  // The two fields are compared as one text, in which a space separates them.
+  const expectedStatusFields = { started: false, error: 'p2p_listen_failed' };
   return [
-    { what: 'GET /ready', wanted: ['200'], found: readyResponse.status ?? 'no answer' },
+    { what: 'GET /ready', wanted: ['200'], found: readyResponse.status ?? 'no response' },
     {
-      what: '`started` and `error` of its status',
-      wanted: ['false p2p_listen_failed'],
+      what: 'the fields `started` and `error` of its P2P status',
+      wanted: [`${expectedStatusFields.started} ${expectedStatusFields.error}`],
       found: `${status?.started} ${status?.error}`,
     },
     ...logResults,

@@ -52,6 +52,7 @@ export function createProbeRecorder(
   checkerName: Probe['check'],
 ): ProbeRecorder {
   return (result) => {
+    // `LATTICE_EVENTS` defines the kinds of event that the gate records, and an op is one entry of the history.
     history.add(LATTICE_EVENTS.probe.createOp({ check: checkerName, ...result }, node.name));
   };
 }

@@ -25,7 +25,7 @@ export const availabilityChecker: Checker = {
 
 /** For how long a node may respond to the retries of one call with 5xx errors. */
 const MAX_REFUSAL_MS = 500;
-/** A gap of at most this length that ends with a success is not stored. */
+/** A gap of at most this length that ends with a success is normal latency, and is not stored. */
 const MAX_IGNORED_GAP_MS = 100;
 
 type OperationKind = 'reads' | 'writes';
@@ -53,6 +53,7 @@ class AvailabilityCheck implements CheckerState {
   readonly #closedGaps: Gap[] = [];
   readonly #nodesWithoutSuccessfulWrite: Set<string>;
   #hasSuccessfulRead = false;
+  /** Where the nodes run, such as in containers or as processes. The time limit depends on it. */
   #backend = '';
 
   constructor(nodes: readonly string[]) {
@@ -65,14 +66,17 @@ class AvailabilityCheck implements CheckerState {
     this.#clock.add(op);
     if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
 
+    // The tracker pairs each completion in the history with its invocation, and returns the completed call.
     const call = this.#calls.add(op);
     if (!STORE_CALLS.read.is(call) && !STORE_CALLS.write.is(call)) return;
+    // The option `w` says how many nodes must have stored the write before the response.
     const waitsForOtherNodes = STORE_CALLS.write.is(call) && call.input.w !== undefined;
     if (waitsForOtherNodes || !call.input.key.startsWith(FACT_PREFIX)) return;
 
     const { node, invokedAt } = call;
     const kind = STORE_CALLS.read.is(call) ? 'reads' : 'writes';
     const gapKey = `${kind} ${node}`;
+    // Every call extends the open gap, or else forms a gap of its own from its invocation to its completion.
     const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
     const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: op.time };
 
@@ -125,6 +129,7 @@ class AvailabilityCheck implements CheckerState {
       `${readGapMs} ms for reads and ${writeGapMs} ms for writes`;
     const measurements = { unavailable_reads_ms_max: readGapMs, unavailable_writes_ms_max: writeGapMs };
     const hasEnoughCalls = this.#nodesWithoutSuccessfulWrite.size === 0 && this.#hasSuccessfulRead;
+    // A pass becomes `unknown` if there were too few calls.
     const finding = requireCoverage(createFinding(violations, summary, measurements), [
       hasEnoughCalls,
       'the check needs a successful write on every node and at least one successful read ' +

@@ -31,8 +31,8 @@ class ConvergenceCheck implements CheckerState {
   /** The milestones that the run has reached, such as `recovered` and `converged`. */
   readonly #milestones = new Set<string>();
   /**
-   * The record ids of each key, joined into one string per key. The history has the final state of one node after the
-   * other, and this list belongs to the current node.
+   * The record ids of each key, joined into one string per key. The history lists the nodes' final states one after the
+   * other: first a node's `entries` events, and then its `final` event. This list belongs to the current node.
    */
   #currentRecordIds: string[] = [];
 
@@ -68,6 +68,7 @@ class ConvergenceCheck implements CheckerState {
     }
 
     const unreadNodes = this.#nodes.filter((node) => !this.#finalStatesByNode.has(node));
+    // `requireCoverage` turns a pass into `unknown` if a condition is false, and reports that condition's message.
     return requireCoverage(
       createFinding(violations, `compared the final states of ${finalStates.length} nodes`),
       [
@@ -83,6 +84,7 @@ class ConvergenceCheck implements CheckerState {
   }
 
   #addEntry({ key, records }: FinalEntry): void {
+    // A tombstone has the value null, and `expiry` marks a value with a time-to-live.
     const permanentValues = records.filter(({ value, expiry }) => value !== null && expiry !== true);
     // Reserved keys hold the nodes' internal data.
     if (permanentValues.length === 0 || isReserved(key)) return;

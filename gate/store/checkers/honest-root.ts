@@ -32,7 +32,8 @@ class HonestRootCheck implements CheckerState {
   readonly #violations: Violation[] = [];
   #maxLeafCount = 0;
 
-  // The history has the final state of one node after the other. The following fields describe the current node.
+  // The history lists the nodes' final states one after the other: first a node's `entries` events, and then its
+  // `final` event. The following fields describe the current node.
 
   /** The leaves of the node's Merkle trie, in hexadecimal. */
   #leaves: string[] = [];
@@ -56,6 +57,7 @@ class HonestRootCheck implements CheckerState {
   }
 
   evaluate(): Finding {
+    // `requireCoverage` turns a pass into `unknown` if a condition is false, and reports that condition's message.
     return requireCoverage(
       createFinding(
         this.#violations,
@@ -78,7 +80,8 @@ class HonestRootCheck implements CheckerState {
     const recordIds = records.map(({ id }) => id);
     if (recordIds.length > 0) this.#leaves.push(encodeLeaf(key, recordIds));
 
-    // The tombstone of an expired value takes no part in a conflict. The first of the other records is the winner.
+    // Concurrent writes leave several records, with the winner of that conflict first. The tombstone of an expired
+    // value takes no part in a conflict.
     const visibleRecords = records.filter((record) => !isExpiryTombstone(record));
     const isWinnerAValue = typeof visibleRecords[0]?.value === 'string';
     // Reserved keys hold the nodes' internal data, and are neither counted nor listed.
@@ -107,8 +110,9 @@ class HonestRootCheck implements CheckerState {
       this.#violations.push({ what, at: time, node });
     };
 
-    // The records and the signed figures come from one backup. The node's other responses are comparable with that
-    // backup only if the state was steady, which means that it did not change while it was being read.
+    // The records, the signed root and the signed key count all come from one backup of the node. The other roots and
+    // counts come from separate requests. They are comparable with the backup only if the state was steady, which means
+    // that it did not change while it was being read.
     const reportedRoots = isSteady ? [signedRoot, ...otherRoots] : [signedRoot];
     const reportedKeyCounts = isSteady ? [signedKeyCount, ...otherKeyCounts] : [signedKeyCount];
 

@@ -27,6 +27,7 @@ class ProofCheck implements CheckerState {
   #absenceProofCount = 0;
 
   add(op: Op): void {
+    // An op is one entry of the history. The tracker returns a call once its start and its end have both been added.
     const call = this.#calls.add(op);
     if (!STORE_CALLS.prove.is(call) || call.outcome !== 'ok') return;
 
@@ -60,6 +61,7 @@ class ProofCheck implements CheckerState {
       return;
     }
 
+    // The first label is the winner's. It is null for a delete, and undefined if the key has no records.
     const hasValue = typeof provenLabels[0] === 'string';
     if (hasValue) this.#presenceProofCount += 1;
     else this.#absenceProofCount += 1;
@@ -69,6 +71,7 @@ class ProofCheck implements CheckerState {
     const detail =
       `verified ${this.#presenceProofCount} proofs that a key exists and ` +
       `${this.#absenceProofCount} proofs that a key is absent`;
+    // A pass counts only if both kinds of proof have occurred. Each text explains the case that its kind is missing.
     return requireCoverage(
       createFinding(this.#violations, detail),
       [

@@ -13,8 +13,9 @@ const PROPERTY_NAMES = Object.keys(PROPERTIES) as StoreProperty[];
 export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => ({
   name,
   claim: PROPERTIES[name].claim,
+  // These are the ids of the guarantees in docs/DESIGN.md for which a pass is evidence.
   promises: PROPERTIES[name].promises,
-  // Simulated nodes cannot be watched.
+  // The property `watch` is about the stream of changes in the HTTP API, which simulated nodes do not have.
   needsRealNodes: name === 'watch',
   begin: (_nodes, getSharedState) => {
     const model = getSharedState(StoreModel);
@@ -24,7 +25,8 @@ export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => (
 }));
 
 function evaluateProperty(property: StoreProperty, model: StoreModel): Finding {
-  const faults = model.checkCallsOnce();
+  // This call fills in the model's violations and counts. It returns the model of the run's faults.
+  const faultModel = model.checkCallsOnce();
   const isAboutLostWrites = property === 'no-lost-writes';
 
   // A property passes only if the run has tested it in each of its required situations.
@@ -51,8 +53,8 @@ function evaluateProperty(property: StoreProperty, model: StoreModel): Finding {
     ],
   );
 
-  // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If any node has
-  // restarted during the run, it is also evidence for P9 ("stored data stays").
-  const coversRestarts = isAboutLostWrites && faults.mayHaveRestarted(null, -Infinity, Infinity);
+  // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If a node may have
+  // restarted, it is also evidence for P9 ("stored data stays"). The arguments mean "any node, at any time".
+  const coversRestarts = isAboutLostWrites && faultModel.mayHaveRestarted(null, -Infinity, Infinity);
   return coversRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
 }

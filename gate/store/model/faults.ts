@@ -20,7 +20,10 @@ const DEFAULT_MEMBERSHIP_TIMEOUTS: MembershipTimeouts = { stoppedMs: 30_000, abs
 
 /** After an offline node has returned, the other nodes may need this long to notice it and count it again. */
 const REJOIN_DELAY_MS = 15_000;
-/** A recovery shows only that a new member accepts writes. The other nodes may admit that member this much later. */
+/**
+ * The lab declares a recovery as soon as a new member accepts writes. The other nodes may admit that member up to this
+ * much later.
+ */
 const ADMISSION_DELAY_MS = 1_000;
 /** A wrong clock may still have effects for this long after it is corrected, as nodes remember each other's clocks. */
 const CLOCK_AFTERMATH_MS = 10_000;
@@ -35,7 +38,10 @@ export interface Recovery {
 
 export class FaultModel {
   readonly #nodes: readonly string[];
-  /** All faults, in the order in which they began. */
+  /**
+   * All faults, in the order in which they began. A fault's window has the times of its phases: it may have an effect
+   * from `begunAt` to `goneAt`, and is fully active from `completeAt` to `liftingAt`.
+   */
   readonly #windows: readonly FaultWindow[];
   readonly #recoveries: readonly Recovery[];
   /** The faults that destroyed the state of a node, such as a wiped disk or the restore of an old backup. */
@@ -43,7 +49,8 @@ export class FaultModel {
   readonly #membershipTimeouts: MembershipTimeouts;
   readonly #clockFaults: readonly FaultWindow[];
   /**
-   * The last time from which all nodes lost their state without a recovery in between, or -Infinity if there is none.
+   * When the last total loss began, or -Infinity if there was none. In a total loss, all nodes lose their state before
+   * the cluster has recovered from the first of those losses.
    */
   readonly #lastTotalLossAt: number;
 
@@ -67,7 +74,10 @@ export class FaultModel {
     this.#lastTotalLossAt = lastTotalLoss?.begunAt ?? -Infinity;
   }
 
-  /** Returns whether the cluster may have lost for good the data that one node had at some moment in the interval. */
+  /**
+   * Returns whether the cluster may have permanently lost data that one node had at some moment between `invokedAt` and
+   * `endedAt`. That is possible if the node lost its state before all nodes had the data.
+   */
   mayClusterHaveLost({
     node,
     invokedAt,
@@ -76,7 +86,10 @@ export class FaultModel {
     return this.mayNodeHaveLost(node, invokedAt, endedAt, this.#computeSafeTime(endedAt));
   }
 
-  /** Returns whether faults may have destroyed all the copies that the write's option `w` has guaranteed. */
+  /**
+   * Returns whether faults may have destroyed all the guaranteed copies of a write. The write's option `w` states how
+   * many nodes must store it before it is acknowledged.
+   */
   mayHaveLostAllCopies(write: KeyWrite): boolean {
     const safeAt = this.#computeSafeTime(write.endedAt);
     return this.#countNodesWithStateLoss(write.invokedAt, safeAt) >= this.computeRequiredCopies(write);
@@ -103,6 +116,8 @@ export class FaultModel {
 
   /** Adds up the time in the interval during which no fault was active. A loss of the node's state resets the sum. */
   computeFaultFreeMs(node: string, from: number, to: number): number {
+    // The loop visits the faults in order, and adds the gap before each. `faultFreeSince` is when all earlier faults
+    // were gone.
     let faultFreeMs = 0;
     let faultFreeSince = from;
     for (const { begunAt, goneAt, destroysState, nodes } of filterOverlapping(this.#windows, from, to)) {
@@ -140,6 +155,8 @@ export class FaultModel {
   /** Returns the largest possible combined error of two readings of the nodes' clocks in the interval. */
   computeClockErrorMs(from: number, to: number): number {
     let errorMs = 0;
+    // The errors of all clock faults add up. Each fault makes a clock jump, and then drift for as long as the fault
+    // lasts.
     for (const { spec, begunAt, goneAt } of filterOverlapping(
       this.#clockFaults,
       from - CLOCK_AFTERMATH_MS,
@@ -226,7 +243,10 @@ export class FaultModel {
     return hasWrongClock ? Infinity : this.#findNextRecoveryTime(presentAt);
   }
 
-  /** Returns when all nodes have the data that one node had at this time, unless that node has lost the data before. */
+  /**
+   * Returns the end of the first recovery that begins at or after this time, or Infinity if there is none. By then, the
+   * data that any node had at `time` has reached all nodes, unless it was lost first.
+   */
   #findNextRecoveryTime(time: number): number {
     return this.#recoveries.find(({ healedAt }) => healedAt >= time)?.recoveredAt ?? Infinity;
   }
@@ -250,6 +270,7 @@ function hasLasted({ begunAt, goneAt }: FaultWindow, durationMs: number, time: n
 
 /** Returns whether the fault is a partition that drops the sender's packets to the receiver on both transports. */
 function blocksAllTraffic(fault: FaultWindow, sender: string, receiver: string): boolean {
+  // `grudges` lists, for each node, the nodes whose packets it drops. Only partitions have this field.
   const dropRules = fault.spec.grudges;
   if (dropRules === undefined || !dropsPacketsFrom(dropRules, receiver, sender)) return false;
 

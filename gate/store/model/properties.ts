@@ -74,6 +74,7 @@ export type CoverageSituation = keyof typeof SITUATIONS;
 
 /**
  * Describes each situation for reports. A "swap" is a write on the condition that the key still has a given version.
+ * The parameter `w=` of a write states how many members must store it before the client gets its response.
  */
 export const SITUATIONS = {
   write: 'an acknowledged write that no fault was allowed to lose',

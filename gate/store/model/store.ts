@@ -3,12 +3,19 @@
  * checkers in ./checkers.ts report the results.
  *
  * The model splits each response into reads of single keys, and passes each read to the model of that key. If a
- * response is wrong, the model records a violation of the most specific property that applies. The checking starts only
- * when the history reaches the nodes' final states, because a fault appears in the history only after the fault has
- * begun.
+ * response is wrong, the model records a violation of the most specific property that applies.
+ *
+ * A fault can excuse a response, but may appear in the history later than that response. The checking therefore starts
+ * only when the history reaches the nodes' final states, by which time all faults are known.
  *
  * This is the main file of the folder. Read ./key.ts next for the rules for one key, ./faults.ts for what faults
- * excuse, and ./properties.ts for the properties. Each written value is identified by a unique label.
+ * excuse, and ./properties.ts for the properties.
+ *
+ * This file uses these terms:
+ * - A label is the unique name of a written value. A delete has the value null.
+ * - Evidence is an observation which shows that a node had a certain write.
+ * - A situation is a kind of case that the model has checked. The counts show what a run has covered.
+ * - A watch is a stream of changes. In one round, the watch client writes a marker key, and waits for its event.
  */
 import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';
@@ -83,6 +90,8 @@ export class StoreModel {
     this.#addWrites(listKeyWrites(endedCall));
     if (endedCall !== null) this.#addReadingCall(endedCall);
 
+    // `is` tests whether the entry is an event of that type. `limits` reports the nodes' timeouts, and `mark` reports
+    // that the run has reached a new phase.
     if (LATTICE_EVENTS.limits.is(op)) this.#membershipTimeouts = op.value;
     if (LAB_EVENTS.mark.is(op)) {
       if (op.value === 'healed') this.#lastHealedAt = op.time;
@@ -91,6 +100,7 @@ export class StoreModel {
     }
     if (LATTICE_EVENTS.seen.is(op)) this.#addSighting(op);
 
+    // A node's final state arrives as pages of `entries`, followed by one event `final`.
     if (LATTICE_EVENTS.entries.is(op)) {
       for (const entry of op.value) this.#addFinalEntry(entry, { node: op.node, at: op.time });
     }
@@ -124,7 +134,7 @@ export class StoreModel {
     return faults;
   }
 
-  /** @param writes Several writes are registered as one batch if they are all puts. */
+  /** Adds writes to the models of their keys. Several writes are also registered as one batch if they are all puts. */
   #addWrites(writes: readonly KeyWrite[]): void {
     for (const write of writes) this.#getOrCreateKeyModel(write.key).addWrite(write);
 
@@ -132,7 +142,10 @@ export class StoreModel {
     if (isPutBatch) this.#putBatchesByFirstKey.set(writes[0]?.key ?? '', writes);
   }
 
-  /** Notes that a node has a key. Only keys that are written once have this event, so it shows which write is there. */
+  /**
+   * Notes that a key has become readable on a node. The event `seen` names no value, but it exists only for keys that
+   * are written once, so the key identifies the write.
+   */
   #addSighting({ node, time, value: key }: InferOp<typeof LATTICE_EVENTS.seen>): void {
     const keyModel = this.#keyModels.get(key);
     if (keyModel === undefined) return;
@@ -339,6 +352,7 @@ export class StoreModel {
     const keyState = new KeyStateAtWrite(write, keyModel, faults);
 
     if (outcome === 'ok') {
+      // The option `w` says how many nodes must have stored the write before the response.
       if (call.w !== undefined) this.#checkAcks(write, call.w, faults);
       this.#checkAcceptedWrite(write, keyState);
     } else if (call.status === HTTP_NOT_FOUND && outcome === 'fail') {
@@ -409,6 +423,7 @@ export class StoreModel {
     }
 
     const [winner = null, ...losers] = records.map(({ value }) => value);
+    // Both lists begin with the winner. The listing is wrong if it has swapped the winner with a loser.
     const listsLoserAsWinner = listedEntries.some(({ values }) => {
       const [listedWinner = null, ...listedLosers] = values;
       return losers.includes(listedWinner) && listedLosers.includes(winner);
@@ -422,8 +437,9 @@ export class StoreModel {
       );
     }
 
-    // `slice` makes a copy without spare capacity, which saves memory when there are many keys.
+    // Deletes have no label, and are left out.
     const labels = records.flatMap(({ value }) => value ?? []);
+    // `slice` makes a copy without spare capacity, which saves memory when there are many keys.
     this.#finalValuesByKey.set(key, labels.slice());
   }
 
@@ -545,7 +561,9 @@ class KeyStateAtWrite {
 
       const firstStart = Math.min(other.invokedAt, invokedAt);
       const lastEnd = Math.max(other.endedAt, endedAt);
-      return !this.#faults.mayNodeHaveLost(node, firstStart, Infinity, lastEnd);
+      // With Infinity, no backup counts as recent enough to have kept the data, so every restore counts as a loss.
+      const presentUntil = Infinity;
+      return !this.#faults.mayNodeHaveLost(node, firstStart, presentUntil, lastEnd);
     });
     return !hasAcceptedRival;
   }
@@ -555,6 +573,7 @@ class KeyStateAtWrite {
     const expectedLabel = this.#write.call.expects;
     const isExpectedValueCertain = this.#isCertainlyOnlyValue(expectedLabel);
 
+    // Undefined means that the write has no condition, and null that it requires the key to have no value.
     if (expectedLabel === undefined) return false;
     if (expectedLabel === null) return this.mayHaveValue();
     return !isExpectedValueCertain;
@@ -610,6 +629,7 @@ function mustCauseOwnEvent(
 ): boolean {
   if (write.value === null || !isAppliedExactlyOnce(write)) return false;
 
+  // The second argument is the time of interest, which here is the time of the write itself.
   const mayExpireAtOnce = mayHaveExpired(write, write, faults);
   const hasRecentClockFault =
     faults.computeClockErrorMs(write.invokedAt - MAX_TIMESTAMP_LEAD_MS, write.endedAt) !== 0;

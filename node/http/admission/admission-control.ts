@@ -95,6 +95,7 @@ export class AdmissionControl {
       return;
     }
 
+    // The connection releases the lease if it closes before the request's turn comes.
     connection.leases.add(lease);
     previousResponse.once('finish', () => {
       connection.leases.delete(lease);
@@ -156,6 +157,7 @@ export class AdmissionControl {
 
     const page = await buildPage();
     lease.resize(page.length);
+    // From now on, the lease waits only for the client to read. The pool may take it back from a slow client.
     lease.setEvictable(() => resetConnection(request.socket));
 
     const connectionCount = this.connections.countByAddressGroup(this.#getAddressGroup(request.socket));
@@ -272,6 +274,7 @@ function sendPageAndClose(response: Response, page: Buffer): void {
 function resetConnection(socket: Socket): void {
   // Node.js cannot reset a TLS socket, or a socket that is in the middle of sending its FIN.
   const isTls = 'encrypted' in socket;
+  // `writableEnded` is set when `end` is called, and `writableFinished` when the ending is complete.
   const isSendingFin = socket.writableEnded !== socket.writableFinished;
   const canReset = !isTls && !isSendingFin && !socket.destroyed;
   if (canReset) socket.resetAndDestroy();

@@ -139,6 +139,7 @@ export function toAddressGroup(address: string): string {
   if (isIpv4) return address.slice(address.lastIndexOf(':') + 1);
 
   // In an IPv6 address, `::` abbreviates a run of groups that are zero. Expand it before taking the first groups.
+  // The groups after `::` are only counted, and are not added to the list.
   const [beforeZeros = '', afterZeros] = address.split('::');
   const groups = beforeZeros === '' ? [] : beforeZeros.split(':');
   if (afterZeros !== undefined) {
@@ -150,7 +151,7 @@ export function toAddressGroup(address: string): string {
 
 /**
  * Returns whether a connection has no request in progress. As an exception, the connection of a member whose latest
- * request succeeded never counts as idle.
+ * request succeeded never counts as idle, so that idle connections of clients are closed before it.
  */
 function isIdle({ latestResponse, claimsToBeMember }: Connection): boolean {
   if (latestResponse === null) return true;

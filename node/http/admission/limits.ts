@@ -18,11 +18,19 @@ const MAX_CONNECTIONS = 4_224;
 const SPARE_CONNECTION_SHARE = 1 / 33;
 const MIN_SPARE_CONNECTIONS = 4;
 /**
- * One client address may use half of the streams. An eighth is reserved, so that other clients cannot lock out an
- * operator. Both shares are guesses.
+ * The shares for the pools of event streams and watchers. One client address may use half of such a pool. An eighth is
+ * reserved for operators, so that other clients cannot lock them out. Both shares are guesses.
  */
 const STREAM_SHARES = { ownerShare: 1 / 2, reservedShare: 1 / 8 };
 
+/**
+ * The options of each pool. Besides the capacity, they are:
+ *
+ * - `ownerShare`: the fraction of the capacity that one client (an "owner") may hold.
+ * - `maxQueueLength` and `maxWaitMs`: how many requests may wait for room, and for how long. By default, none may wait.
+ * - `maxStallMs`: how long a request may hold its part without making progress while other requests are waiting.
+ * - `isPaced`: after work that blocks the event loop, the pool admits nothing for as long as that work took.
+ */
 const POOLS = {
   // The capacities of these pools are numbers of requests.
 

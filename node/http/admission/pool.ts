@@ -26,8 +26,8 @@ export interface PoolOptions {
   /** How long an evictable lease holder may stall while other callers are waiting. Default: no limit. */
   readonly maxStallMs?: number;
   /**
-   * Set this option for work that blocks the event loop. After granting a lease, the pool then grants no other lease
-   * for as long as the work took.
+   * Set this option for work that blocks the event loop. The pool then pauses after each lease holder's work, for as
+   * long as that work took. It grants no lease during the pause.
    */
   readonly isPaced?: boolean;
 }
@@ -69,7 +69,7 @@ interface Waiter {
   readonly finishWaiting: (lease: Lease | null) => void;
 }
 
-/** The longest pause of a paced pool. A turn of the event loop takes longer only if unrelated work ran in that turn. */
+/** The longest pause of a paced pool. If a holder's work seems to take longer, unrelated work was measured too. */
 const MAX_PAUSE_MS = 50;
 /** A pool that is over capacity evicts down to this fraction of its capacity, so that it is not full again at once. */
 const EVICTION_TARGET_SHARE = 0.75;
@@ -172,6 +172,7 @@ export class Pool {
       },
       release: () => {
         holder.evict = null;
+        // A weight of 0 returns the holder's share to the pool, and serves the waiters.
         resize(0);
         this.#holders.delete(holder);
       },
@@ -193,7 +194,7 @@ export class Pool {
   }
 
   /**
-   * Stops granting leases for as long as the new holder's work takes.
+   * Stops granting leases until the new holder's work is done, and then for as long again as that work took.
    *
    * The event loop accepts only one connection per turn. The pause gives the loop many short turns, without which new
    * clients would wait for seconds.

@@ -1,7 +1,7 @@
 /**
  * Remembers the access checks that each request in progress has passed, so that the app can repeat them after the
- * settings have been reloaded. A stream, a long poll, a backup or an upload therefore ends as soon as its token or
- * certificate no longer allows it.
+ * settings have been reloaded. A long-running request, such as a stream or an upload, therefore ends as soon as its
+ * token or certificate is no longer accepted.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

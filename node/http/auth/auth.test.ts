@@ -97,8 +97,8 @@ describe('reads', () => {
   it.each([
     ['are open', {}, {}, 200],
     ['are open where only writes need the token', token, {}, 200],
-    ['need the token where they are closed', { ...token, closed: true }, {}, 401],
-    ['are answered with it', { ...token, closed: true }, bearer, 200],
+    ['need the token where they are closed', { ...token, readsNeedToken: true }, {}, 401],
+    ['are answered with it', { ...token, readsNeedToken: true }, bearer, 200],
     ['are refused to a page that points its own name at the node', {}, rebound, 421],
     ['are refused to it with a wrong token', token, { ...rebound, Authorization: 'Bearer x' }, 401],
     ['are answered under any name with the token', token, { ...rebound, ...bearer }, 200],

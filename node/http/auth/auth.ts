@@ -6,15 +6,15 @@
  *
  * - If API tokens are configured, the client needs a token or a TLS client certificate with the necessary rights.
  * - If no token is configured, only clients on the same machine are allowed, unless `AETHEL_API_INSECURE` allows all
- *   clients. A browser may then write only from a page that this node has served, because any other page could make the
- *   browser call the loopback address (CSRF, DNS rebinding). Pages that other programs on this machine serve are
- *   refused too.
+ *   clients.
+ * - If no token is configured, a browser may write only from a page that this node has served. Any other page could
+ *   make the browser call the loopback address (CSRF). This includes the pages of other programs on this machine.
  *
- * The Host header does not prove that a client is local. Under DNS rebinding, both Host and Origin name the attacker's
- * domain.
+ * In DNS rebinding, an attacker points the domain of a web page at this node's address. The Host and Origin headers
+ * then both name the attacker's domain, so the fact that they match proves nothing.
  *
- * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. A read without a token is
- * refused if its Host header has an unknown name.
+ * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. To prevent DNS rebinding, a
+ * read without a token is refused if its Host header has an unknown name.
  *
  * In this folder, tokens.ts verifies tokens, read-rights.ts maps paths to the rights that they need, host-names.ts
  * checks the Host header, and access-recheck.ts repeats the checks after the settings have been reloaded.
@@ -35,7 +35,10 @@ import {
   type ConfiguredTokens,
 } from './tokens.ts';
 
-/** The rights of a client that is allowed to write to a node on which no token is configured. */
+/**
+ * The rights of a client that may write to a node without configured tokens. `holder` is the client's name in the audit
+ * log.
+ */
 const RIGHTS_WITHOUT_TOKENS: Rights = { ...FULL_RIGHTS, holder: 'nobody: there are no tokens' };
 
 /** Matches the names of the headers that proxies and CDNs add to identify the original client. */
@@ -123,9 +126,11 @@ export function createReadAccessChecks(
       // An unknown host name may be a sign of DNS rebinding. Valid credentials rule that out, because a page of another
       // site cannot know a token.
       if (hasTokens(tokens) && authorization !== undefined) {
+        // This call throws if the credentials are invalid.
         authenticate(request, tokens);
         return;
       }
+      // Without an Authorization header, only a valid client certificate can excuse the unknown name.
       if (findClientRights(request, tokens) === null) throw createUnknownHostProblem(host);
     },
 
@@ -234,9 +239,9 @@ function authenticate(request: IncomingMessage, tokens: ConfiguredTokens): Right
  * Returns the rights of the client's token or certificate, or null if the client has no valid credentials. A token
  * takes precedence over a certificate.
  *
- * A browser presents its client certificate on behalf of any web page. The certificate therefore grants no rights to a
- * script unless the script's page came from this node over loopback. As a result, the page `/docs` needs a token to
- * write if it was opened under any other host name.
+ * A browser presents its client certificate on behalf of any web page. The certificate therefore counts only for a page
+ * that came from this node over loopback. Even the node's own page `/docs` needs a token to write if it was opened
+ * under another host name.
  */
 function findClientRights(request: IncomingMessage, tokens: ConfiguredTokens): Rights | null {
   const bearerToken = findBearerToken(request);
@@ -307,6 +312,7 @@ function isForwardedByProxy({ headers, httpVersion }: IncomingMessage): boolean 
 function isFromUntrustedPage({ headers }: IncomingMessage): boolean {
   const { origin, host = '' } = headers;
   const fetchSite = headers['sec-fetch-site'];
+  // The value `none` means that the user has made the request, for example by typing the URL.
   const isCrossOrigin = fetchSite !== undefined && fetchSite !== 'same-origin' && fetchSite !== 'none';
   if (isCrossOrigin) return true;
 

@@ -33,6 +33,7 @@ export function createHostCheck(hostNames: readonly string[]): (hostHeader: stri
 /** Returns whether the address is `::1` or lies in 127.0.0.0/8, which may be mapped into IPv6. */
 export function isLoopbackAddress(address: string | undefined): boolean {
   if (address === undefined) return false;
+  // The first comparison is only a shortcut for the most common case of the pattern.
   return address === '127.0.0.1' || address === '::1' || IPV4_LOOPBACK_PATTERN.test(address);
 }
 

@@ -31,9 +31,11 @@ const NODE_INFO_PATHS: ReadonlySet<string> = new Set([
  */
 export function canReadPath(rights: Rights, request: IncomingMessage, path: string): boolean {
   const readablePrefixes = rights.read;
+  // Every key begins with the empty prefix.
   const canReadAllKeys = readablePrefixes.includes('');
   if (canReadAllKeys) return true;
 
+  // These requests are open to operators, and to every client that may read at least some keys.
   const revealsNoKeys = NODE_INFO_PATHS.has(path) || (path === STATE_PATH && isMerkleRootRequest(request));
   if (revealsNoKeys) return rights.operate || readablePrefixes.length > 0;
 
@@ -56,8 +58,9 @@ export function canReadPath(rights: Rights, request: IncomingMessage, path: stri
 }
 
 /**
- * Returns whether a request to `STATE_PATH` is for the Merkle root rather than for a listing. Every query parameter
- * other than `wait` and `note` belongs to a listing.
+ * Returns whether a request to `STATE_PATH` is for the Merkle root (the hash of the whole state) rather than for a
+ * listing of keys. A request for the root can have only two parameters: `wait` waits for a change of the root, and
+ * `note` adds a signed note of the root.
  */
 function isMerkleRootRequest(request: IncomingMessage): boolean {
   const parameterNames = [...parseQueryParameters(request).keys()];

@@ -19,9 +19,12 @@ import type { Logger } from '../../ports.ts';
 import { setSecurityHeaders } from './security-headers.ts';
 
 const PROBLEM_CONTENT_TYPE = 'application/problem+json; charset=utf-8';
-/** How long a refused upload may pause before its connection is closed. The value is a guess. nginx allows 5 s. */
+/**
+ * After refusing an upload, the server lingers: it reads and discards the rest of the upload before it closes the
+ * connection. It stops lingering if the upload pauses for this long. The value is a guess. nginx allows 5 s.
+ */
 const LINGER_IDLE_TIMEOUT_MS = 1_000;
-/** How long a refused upload may continue in total. The value is a guess. nginx allows 30 s. */
+/** How long the server lingers in total. The value is a guess. nginx allows 30 s. */
 const MAX_LINGER_MS = 10_000;
 
 const MAX_REPORTED_ISSUES = 5;
@@ -91,8 +94,8 @@ export function sendProblem(response: ServerResponse, problem: HttpProblem): voi
   response.setHeader('Content-Type', PROBLEM_CONTENT_TYPE);
   response.setHeader('Content-Length', Buffer.byteLength(body));
 
-  // Node.js also closes the connection if the client expects `100 Continue` and has not received it. Such a client may
-  // have begun to send its body anyway.
+  // Node.js closes the connection in three cases. In the third case, the client expects `100 Continue` and has not
+  // received it. Such a client may have begun to send its body anyway.
   const willCloseConnection =
     !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || isWaitingForContinue(request);
   const isUploadUnfinished = !request.complete && !request.readableEnded;
@@ -128,7 +131,10 @@ export function formatRawProblemResponse(problem: HttpProblem): string {
   ].join('\r\n');
 }
 
-/** Creates the response of a node that is stopping. It has `accepted: false` only if certainly nothing was written. */
+/**
+ * Creates the response of a node that is stopping. If it is certain that nothing was written, the response includes
+ * `accepted: false`.
+ */
 export function createStoppingProblem({
   mayBeWritten,
 }: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
@@ -181,6 +187,7 @@ function toHttpProblem(error: unknown): HttpProblem {
     );
   }
   if (error instanceof NodeStoppingError) return createStoppingProblem(error);
+  // In both cases, the node lacks records that it still has to fetch from the other members.
   if (error instanceof NodeHealingError || error instanceof NodeCatchingUpError) {
     return new HttpProblem(error.code, `${error.message}. Use another node.`, {
       headers: { 'Retry-After': '1' },

@@ -497,6 +497,7 @@ export function listPossibleProblems(call: ApiCall): readonly ProblemSlug[] {
   const isProtectedRead = method === 'get' && !PUBLIC_PATHS.has(path);
   if (isProtectedRead) pathProblems.push('unauthorized', 'forbidden', 'unknown-host');
   if (!PATHS_SERVED_DURING_START.has(path)) pathProblems.push('starting');
+  // Admission control refuses calls with `unavailable` under overload, but exempts the paths of health probes.
   if (!PROBE_PATHS.has(path)) pathProblems.push('unavailable');
 
   const uniqueProblems = new Set([...COMMON_PROBLEMS, ...pathProblems, ...call.problems]);

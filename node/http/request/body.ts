@@ -1,6 +1,6 @@
 /**
  * Reads and validates the JSON body of a request for the routes of the HTTP API. A body must be uncompressed
- * `application/json` in UTF-8 and must fit a size limit. json.ts parses it without loss.
+ * `application/json` in UTF-8 and must fit a size limit. json.ts parses the body without loss.
  *
  * A request with unsuitable headers is refused before any of its body is read, and before `100 Continue` is sent.
  *
@@ -13,10 +13,16 @@ import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../../errors.ts';
 import { isWaitingForContinue, describeValidationIssues } from '../middleware/problems.ts';
 
-/** In this pattern, no two `*` can match the same spaces. Otherwise backtracking would take quadratic time. */
+/**
+ * Matches `application/json` with an optional charset of UTF-8. The two runs of spaces are separated by the semicolon
+ * on purpose. If both could match the same spaces, backtracking would take quadratic time.
+ */
 const JSON_CONTENT_TYPE_PATTERN = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
-/** This much of a body is read before memory is reserved for it. That is at most 16 MiB over all connections. */
+/**
+ * This much of a body is read before memory is reserved for it. The server allows about 4,000 connections, so the
+ * unreserved bytes add up to about 16 MiB at most.
+ */
 const MAX_UNRESERVED_BYTES = 4_096;
 
 /** Receives the size of each chunk of the body that arrives after memory has been reserved. */
@@ -136,7 +142,10 @@ function readBytes(
       .then(() => request.resume());
   };
 
-  /** Delays the outcome of the read, so that the caller has its reservation in hand when it cleans up. */
+  /**
+   * Runs `finish` once no reservation is pending. The caller releases the reserved memory when the read ends, and would
+   * miss a reservation that is granted after that.
+   */
   const runAfterReservation = (finish: () => void): void => {
     if (reservation === null) finish();
     else void reservation.then(finish);
@@ -158,7 +167,8 @@ function readBytes(
   };
 
   const onEnd = (): void => {
-    // An idle connection keeps a reference to its last request. Through the listeners, it would also keep a large body.
+    // An idle connection keeps a reference to its last request. The listeners of a large body are therefore removed,
+    // because they would keep that body in memory.
     if (receivedBytes > MAX_UNRESERVED_BYTES) {
       request.off('data', onData).off('end', onEnd).off('error', onError);
     }

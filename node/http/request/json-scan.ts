@@ -11,12 +11,13 @@ export interface JsonScanResult {
   readonly memberCount: number;
   /**
    * Whether the text must be parsed with `readExactJson` instead of JSON.parse. That is the case if the text contains a
-   * number that a double cannot hold, a negative zero, or a member name with an escape sequence.
+   * number that a double cannot hold, a negative zero, or a member name with an escape sequence. This file calls these
+   * "risky tokens".
    */
   readonly needsExactReader: boolean;
 }
 
-/** Longer numbers are refused. No double needs more than 770 digits to be written exactly. */
+/** A longer number never counts as exact. No double needs more than 770 digits to be written exactly. */
 const MAX_NUMBER_LENGTH = 800;
 /** A double preserves every decimal number that has at most this many significant digits. */
 const ALWAYS_EXACT_DIGITS = 15;
@@ -154,6 +155,8 @@ function normalizeNumberText(numberText: string): string {
   while (end > start && digits[end - 1] === '0') end -= 1;
   if (start === end) return '0';
 
+  // Joining the digits has multiplied the value by 10 for each fraction digit, and dropping the trailing zeros has
+  // divided it by 10 for each zero. The exponent makes up for both.
   const trailingZeroCount = digits.length - end;
   const exponent = Number(exponentText) - fractionDigits.length + trailingZeroCount;
   return `${sign}${digits.slice(start, end)}e${exponent}`;

@@ -34,6 +34,7 @@ export function createBackupRouter(context: RouteContext, logger: Pick<Logger, '
       const query = parseQuery(request, BackupQuery);
       const downloadedSequences = parseDownloadedSequences(query.held);
 
+      // A node that has just started must first fetch the records that it has missed.
       await api.waitUntilCaughtUp('all');
       if (response.destroyed) return;
       if (closingSignal.aborted) throw createStoppingProblem({ mayBeWritten: false });
@@ -92,14 +93,17 @@ async function streamBackup(
   const chunks = api.streamBackup(downloadedSequences);
 
   response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
-  // The value `full` is the reason why the backup is incomplete: the node has no room for the missing records.
-  if (isMissingRecords(api)) response.set('Aethel-Incomplete', 'full');
+  // This header reports that the backup is incomplete, and its value gives the reason.
+  const reasonNodeIsFull = 'full';
+  if (isMissingRecords(api)) response.set('Aethel-Incomplete', reasonNodeIsFull);
+  // A recovering node has lost records from its store, and may not have all of them back yet.
   if (hasHealthCondition(api, 'recovering')) response.set('Aethel-Recovering', 'true');
   if (response.req.method === 'HEAD') {
     response.end();
     return;
   }
 
+  // A backup sends no heartbeats, but its client may stall for as long as the client of an event stream.
   const stallTimeoutMs = MAX_STALLED_HEARTBEATS * limits.streamHeartbeatMs;
   const download = new AbortController();
   response.once('close', () => download.abort());

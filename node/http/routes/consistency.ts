@@ -16,11 +16,12 @@ import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi, WriteSpan } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 
-/** How long a request waits for the client's earlier writes. This is five times as long as gossip may take. */
+/** How long a request waits for the client's earlier writes. Replication normally needs a fifth of this at most. */
 const SESSION_WAIT_MS = 500;
 /**
- * Matches up to 64 comma-separated session tokens of the form `<author>.<run>.<from>.<to>`. See `WriteSpan` in
- * ports.ts.
+ * Matches 1 to 64 comma-separated session tokens, with no comma at the end. A token has the form
+ * `<author>.<runStart>.<from>.<to>`, and names the author's sequence numbers from `from` to `to`. The client uses
+ * `runStart` to merge tokens (see `WriteSpan` in ports.ts).
  */
 const SESSION_HEADER_PATTERN = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
 /** A response contains at most this many tokens, because nginx accepts only 4 KiB of response headers. */
@@ -115,8 +116,8 @@ export function parseSessionHeader({ headers }: IncomingMessage): readonly Write
 }
 
 function parseSessionToken(token: string): WriteSpan {
-  const [author, run, from, to] = token.trim().split('.');
-  return { author: author as NodeId, runStart: Number(run), from: Number(from), to: Number(to) };
+  const [author, runStart, from, to] = token.trim().split('.');
+  return { author: author as NodeId, runStart: Number(runStart), from: Number(from), to: Number(to) };
 }
 
 /** Polls with exponential backoff until the node has all spans. Rejects with an HttpProblem after `SESSION_WAIT_MS`. */

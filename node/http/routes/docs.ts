@@ -79,7 +79,7 @@ function chooseLanguage(request: Request): Language {
   return prefersPortuguese ? 'pt-BR' : 'en';
 }
 
-/** Builds the page with a table of all types of problem. */
+/** Builds the page with a table of all types of problem. A slug is the short name of a type, such as `not-found`. */
 function buildProblemListPage(language: Language): HtmlPage {
   const rows = PROBLEM_SLUGS.map((slug) => [
     `\`${slug}\``,
@@ -101,6 +101,7 @@ function buildProblemPage(slug: ProblemSlug, language: Language): HtmlPage {
 }
 
 function getHelpText(slug: ProblemSlug, language: Language): string {
+  // The translations are in the same order as `LANGUAGES`.
   const translations = PROBLEM_HELP[slug];
   return translations[LANGUAGES.indexOf(language)] ?? '';
 }

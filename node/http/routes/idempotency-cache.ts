@@ -103,6 +103,7 @@ export class IdempotencyCache {
     write: () => Promise<SerializedResponse>,
   ): Promise<SerializedResponse> {
     const cache = this.#getOrCreateCache(credential);
+    // Unlike `get`, `peek` does not count as a use, so a repetition does not delay the entry's eviction.
     const earlierEntry = cache.peek(idempotencyKey);
     if (earlierEntry !== undefined) return replayResponse(earlierEntry, fingerprint);
 

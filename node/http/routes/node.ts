@@ -1,7 +1,11 @@
 /**
  * The routes that show the node's identity and peers, and the routes with which an operator manages the node. An
- * operator can force a lung (one of the node's two transports, P2P or HTTP), admit and revoke members (the nodes of the
- * cluster), take this node out of the cluster, and acknowledge a gap in the audit log.
+ * operator can:
+ *
+ * - force the use of a lung (one of the node's two transports, P2P or HTTP),
+ * - admit and revoke members (the nodes of the cluster),
+ * - take this node out of the cluster,
+ * - acknowledge a gap in the audit log, which means giving a reason why lines are missing or changed.
  */
 import type { Request, Response, Router } from 'express';
 import type { z } from 'zod';
@@ -38,6 +42,8 @@ export function createNodeRouter(context: RouteContext): Router {
         success: true,
         peer_id: status.peerId,
         listen_addrs: [...status.p2p.listenMultiaddrs],
+        // The incarnation is a random id that changes whenever the store loses records. It is null if that has never
+        // happened.
         ...(incarnation === null ? {} : { incarnation }),
         time: Date.now(),
       });
@@ -76,7 +82,8 @@ export function createNodeRouter(context: RouteContext): Router {
       const outcome = await changeMembership(api, body);
       if (!outcome.ok) throw new HttpProblem('bad-request', outcome.reason);
 
-      // A body with `word` (an action and a list of nodes) is logged in full. Certificates are only counted.
+      // The body is either an action (`word`) with a list of nodes, or a list of signed certificates. The audit log
+      // gets the first form in full, but only the number of certificates.
       const auditDetail = 'word' in body ? body : { certificates: body.certificates.length };
       recordOperatorAction(request, operatorName, 'members', auditDetail);
       response.json({ success: true, admitted: api.getStatus().members.admitted ?? 0 });

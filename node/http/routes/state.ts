@@ -20,7 +20,7 @@ import type { StateSummary } from '../../ports.ts';
 /** Creates the handler of `GET /api/lattice/state`. */
 export function createStateHandler(context: RouteContext): RequestHandler {
   const { api, admission, limits } = context;
-  /** This node's id. It is cached because `api.status()` builds a complete status report. */
+  /** This node's id. It is cached because `api.getStatus()` builds a complete status report. */
   let cachedPeerId: NodeId | undefined;
 
   /**
@@ -48,10 +48,10 @@ export function createStateHandler(context: RouteContext): RequestHandler {
   }
 
   /**
-   * Sends the signed root, or 304 if If-None-Match lists the root.
+   * Sends the signed root, or the status 304 if the header If-None-Match lists the root.
    *
-   * @param requestedWaitMs How long to wait for the root to change first. The request does not wait if it has
-   *   If-None-Match and the root already differs from the roots in that header.
+   * @param requestedWaitMs How long to wait for a change of the root before responding. There is no wait if
+   *   If-None-Match shows that the client's root is already outdated.
    */
   async function sendRoot(
     request: Request,
@@ -60,11 +60,13 @@ export function createStateHandler(context: RouteContext): RequestHandler {
     includesNote: boolean,
   ): Promise<void> {
     const knownRoots = parseIfNoneMatch(request);
-    // Only members (the other nodes of the cluster) receive this node's version vector.
+    // Only members (the other nodes of the cluster) receive this node's version vector, which lists the records that
+    // the node has seen.
     const includesVersionVector = context.isForMember(response);
     let state = await api.readStateSummary(includesVersionVector);
 
     const waitMs = Math.min(requestedWaitMs, limits.maxLongPollMs);
+    // A client without If-None-Match counts as up to date, so it waits for the next change.
     const isClientUpToDate = knownRoots === null || matchesEtag(knownRoots, state.root);
     const wantsToWait = waitMs > 0 && isClientUpToDate;
     // If too many long polls are open, the client gets its response at once.
@@ -82,6 +84,7 @@ export function createStateHandler(context: RouteContext): RequestHandler {
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
     if (query.entries === '1') {
+      // A client can demand in its headers that the node has the client's earlier writes. The listing waits for them.
       await runWhenConsistent(api, response, () => sendListingPage(context, response, query));
       return;
     }
@@ -119,8 +122,8 @@ async function waitForRootChange(
 /**
  * Returns an object with the field `vector`, or an empty object if the summary has no version vector.
  *
- * The version vector lists the records that this node has seen. From it, a polling member can tell that the records
- * that it lacks are already on their way.
+ * A polling member compares the vector with its own. It can then tell whether the records that it lacks are already on
+ * their way.
  */
 function buildVersionVectorField({ vector }: StateSummary): { readonly vector?: string } {
   if (vector === undefined || vector === null) return {};

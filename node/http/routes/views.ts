@@ -32,6 +32,7 @@ export function toStatusResponse(
     ...(status.zone === null ? {} : { zone: status.zone }),
     enabled: status.p2p.enabled,
     started: status.p2p.started,
+    // This field and `http_sync_enabled` are always true. Every build contains libp2p, and HTTP cannot be switched off.
     libp2p_available: true,
     error: status.p2p.error,
     http_sync_enabled: true,
@@ -71,7 +72,7 @@ export function toWarningMessages(conditions: NodeStatus['conditions']): string[
 
 /**
  * Describes a record without its value. A refused write reports the key's current record in this form. Returns null if
- * there is no record.
+ * there is no record. In this file, a record whose `value` is null stands for a delete.
  */
 export function toRecordSummaryResponse(summary: RecordSummary | null): RecordSummaryResponse | null {
   if (summary === null) return null;

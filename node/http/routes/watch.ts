@@ -1,9 +1,10 @@
 /**
  * The route `GET /api/lattice/watch`, which streams the changes of keys as server-sent events (see ADR 48 in docs/adr).
- * Event ids are cursors, with which a client can resume the stream after it has lost its connection.
+ * Event ids are cursors, with which a client can resume the stream after it has lost its connection. A stream without a
+ * cursor begins with a snapshot, which has one event for each existing key.
  *
- * The next chunk of a stream is built only after the kernel has accepted the previous chunk. Each client therefore
- * needs the same amount of memory, however slowly it reads and however many writes there are.
+ * Events are sent in chunks. The next chunk of a stream is built only after the kernel has accepted the previous chunk.
+ * Each client therefore needs the same amount of memory, however slowly it reads and however many writes there are.
  */
 import { encode, encodeComment } from 'eventsource-encoder';
 import type { NextFunction, Request, Response, Router } from 'express';
@@ -22,15 +23,15 @@ import { WatchQuery } from '../schemas.ts';
  */
 const CHUNK_BYTES = 16_384;
 /**
- * The number of chunks that are built in one turn of the event loop, which takes about 2 ms. The limit lets other
- * requests run, however many clients are watching.
+ * The maximum number of chunks that are built in one turn of the event loop. That many take about 2 ms. The limit lets
+ * other requests run, however many clients are watching.
  */
 const MAX_CHUNKS_PER_TURN = 16;
-/** A turn also ends after this time. While batches are being written, one chunk of a snapshot takes about as long. */
+/** A turn also ends after this time, because a single chunk can take this long under a heavy write load. */
 const MAX_TURN_MS = 8;
 /**
- * How often a stream reports that this node is cut off from the other nodes. The failure detector needs about as long
- * to notice that state.
+ * How often a stream reports that this node is cut off, which means that it reaches no other node. The node itself
+ * needs about as long to notice that state.
  */
 const CUT_OFF_REPORT_INTERVAL_MS = 1_000;
 
@@ -46,6 +47,7 @@ export function createWatchRouter(context: RouteContext): Router {
     .get(async (request, response, next) => {
       const query = parseQuery(request, WatchQuery);
       checkClusterContact(api, response);
+      // A node that has just started must first fetch all records from the other nodes.
       await api.waitUntilCaughtUp('all');
       if (response.destroyed) return;
 
@@ -106,11 +108,14 @@ interface WatchStreamDependencies {
 class WatchStream {
   readonly #dependencies: WatchStreamDependencies;
   readonly #watch: KeyWatch;
-  /** True from the start, and after each chunk, until an attempt to build the next chunk finds no events. */
+  /** False while the stream is idle, which means that the last attempt to build a chunk has found no events. */
   #isSending = true;
   /** Whether a change has already scheduled the next chunk of an idle stream. */
   #isChunkScheduled = false;
-  /** The number of heartbeat intervals since the kernel last accepted a chunk. Idle time does not count. */
+  /**
+   * The number of heartbeat intervals since the kernel last accepted a chunk. Idle time does not count. A heartbeat is
+   * a periodic comment that keeps the connection open.
+   */
   #stalledHeartbeatCount = 0;
   #wasCutOff = false;
 
@@ -121,7 +126,9 @@ class WatchStream {
   constructor(dependencies: WatchStreamDependencies, prefix: string, cursor: string | null) {
     const { api, request } = dependencies;
     this.#dependencies = dependencies;
-    this.#watch = api.watch(prefix, cursor, () => this.#onKeysChanged(), isLenientHandlingPreferred(request));
+    // In a lenient watch, a damaged value becomes an `unreadable` event instead of an error.
+    const isLenient = isLenientHandlingPreferred(request);
+    this.#watch = api.watch(prefix, cursor, () => this.#onKeysChanged(), isLenient);
   }
 
   start(): void {
@@ -129,6 +136,7 @@ class WatchStream {
     const onHeartbeat = (): void => this.#onHeartbeat();
     const onClose = (): void => this.#watch.close();
     const isStreaming = streams.startStream(request, response, onHeartbeat, onClose);
+    // A HEAD request gets only the headers.
     if (!isStreaming) return;
 
     this.#wasCutOff = api.isCutOff();
@@ -161,7 +169,8 @@ class WatchStream {
       this.#isSending = events.length > 0;
       if (!this.#isSending) return;
 
-      // For a string, Node.js would reserve three times as much memory as for a buffer until the kernel accepts it.
+      // Node.js holds the chunk in memory until the kernel accepts it. A string would take three times as much memory
+      // there as a buffer does.
       const chunk = Buffer.from(events.map(encodeWatchEvent).join(''));
       response.write(chunk, this.#onChunkAccepted);
     } catch (error) {
@@ -178,6 +187,7 @@ class WatchStream {
   /** Sends `cut-off` while this node reaches no other node, and sends `contact` once when that state has ended. */
   #reportCutOffState(): void {
     const { api, response } = this.#dependencies;
+    // `writableNeedDrain` means that the client has not yet read what was written earlier.
     if (this.#hasEnded() || response.writableNeedDrain) return;
 
     const isCutOff = api.isCutOff();

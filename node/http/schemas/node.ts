@@ -68,7 +68,10 @@ const PeerStatusResponse = z.object({
   merkle_root: Digest.nullable().describe('The root that the peer last reported. Null if unknown.'),
 });
 
-/** A member that was seen earlier but is unreachable now. */
+/**
+ * A member that was seen earlier but is unreachable now. A member "counts" while it is included in the total from which
+ * `w=majority` and `w=all` are computed.
+ */
 const AbsentMember = z.object({
   peer_id: PeerId,
   last_heard_at: EpochMs.nullable().describe('Milliseconds since the Unix epoch. Null if unknown.'),

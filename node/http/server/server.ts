@@ -117,6 +117,7 @@ export class HttpServer {
         requestTimeout: requestTimeoutMs,
         headersTimeout: requestTimeoutMs / 3,
         keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
+        // This is how often Node.js checks the request and header timeouts.
         connectionsCheckingInterval: requestTimeoutMs / 6,
         noDelay: true,
         // By default Node.js keeps only the first of two Host headers. Joining them makes the duplicate detectable.
@@ -139,7 +140,8 @@ export class HttpServer {
 
     allowHalfClosedConnections(this.#server);
     this.#server.on('clientError', (error, socket) => this.#handleClientError(error, socket));
-    // Without this listener, Node.js would send "100 Continue" at once. A route sends it when it reads the body.
+    // Without this listener, Node.js would send "100 Continue" at once. Instead, a route sends it when the route is
+    // ready to read the body.
     this.#server.on('checkContinue', (request, response) => this.#handleRequest(request, response, null));
     this.#server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
       const problem = new HttpProblem('expectation-failed', 'Only "Expect: 100-continue" is supported.');
@@ -186,6 +188,7 @@ export class HttpServer {
     const latestResponse = this.admission.connections.getBySocket(socket).latestResponse;
 
     // If an upload has been refused and the client has then stopped sending, no second response is needed.
+    // `headersSent` means that the response has begun, and `req.complete` that the whole request has arrived.
     const wasUploadRefused = latestResponse?.headersSent === true && !latestResponse.req.complete;
     if (wasUploadRefused) {
       socket.end(() => socket.destroy());
@@ -304,6 +307,7 @@ export class HttpServer {
       await waitForNextTurn();
       await waitForNextTurn();
 
+      // Each new write postpones `drainedAt`, so the loop checks it again after sleeping.
       const remainingMs = Math.min(this.#drainTimer.drainedAt, deadlineMs) - performance.now();
       if (remainingMs <= 0) return;
       await sleep(remainingMs);
@@ -375,7 +379,8 @@ function refuseUnreadableRequest(error: NodeJS.ErrnoException, socket: Duplex): 
     return;
   }
 
-  // The rest of the request may arrive before the socket is closed, and a refused request must not be applied.
+  // Reading stops, because the rest of the request may arrive before the socket is closed, and a refused request must
+  // not be applied.
   socket.pause();
   const problem = createUnreadableRequestProblem(error.code);
   socket.end(formatRawProblemResponse(problem), () => socket.destroy());

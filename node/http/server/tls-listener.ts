@@ -73,6 +73,7 @@ export class TlsListener {
       const connectionKey = getConnectionKey(tlsSocket);
       const rawSocket = this.#pendingSockets.get(connectionKey);
       this.#pendingSockets.delete(connectionKey);
+      // The connection was closed during its handshake.
       if (rawSocket === undefined) {
         tlsSocket.destroy();
         return;
@@ -95,8 +96,8 @@ export class TlsListener {
    * TLS connections are therefore closed, including connections that are in the middle of a handshake.
    */
   renewCertificates(options: TlsOptions): void {
-    // `setSecureContext` is no alternative, because it resets the minimum TLS version and cannot start to request
-    // client certificates.
+    // A new TLS server is created, because `setSecureContext` on the existing server would reset the minimum TLS
+    // version, and could not start to request client certificates.
     this.#tlsServer = this.#createTlsServer(options);
     if (isDeepStrictEqual(options.clientCa, this.#clientCa)) return;
 
@@ -152,6 +153,7 @@ export class TlsListener {
     rawSocket.on('error', ignoreError);
 
     rawSocket.once('data', (firstChunk) => {
+      // The first byte has arrived in time, so the timeout is turned off.
       rawSocket.setTimeout(0);
       rawSocket.removeAllListeners('timeout');
 

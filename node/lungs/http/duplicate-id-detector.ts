@@ -84,8 +84,8 @@ interface KnownInstance {
 type InstanceMap = Map<string, KnownInstance>;
 
 /**
- * An instance that has not been seen for this long is no longer mentioned to other nodes. The value is an estimate, and
- * covers at least two and a half of the intervals at which members poll each other over HTTP while libp2p works.
+ * An instance that has not been seen for this long is no longer mentioned to other nodes. The value is an estimate. A
+ * running instance is seen at least twice in this time, because members poll each other regularly.
  */
 const RECENTLY_SEEN_MS = 30_000;
 
@@ -108,7 +108,7 @@ export class DuplicateIdDetector {
   /** The announcement of this process, without statements. */
   readonly #ownAnnouncement: Announcement;
   readonly #instancesByPeer = new Map<NodeId, InstanceMap>();
-  /** The monotonic time at which a duplicate among the instances of a peer was last reported. */
+  /** For each peer's map of instances, the monotonic time of the last report of a duplicate. */
   readonly #lastReportTimes = new WeakMap<InstanceMap, number>();
   /**
    * The other instances that are claimed to have this node's identity. Here, `signatures` caches the statement that
@@ -159,6 +159,7 @@ export class DuplicateIdDetector {
     };
     if (receiver === null || receiver === this.#dependencies.self) return headers;
 
+    // Announcements are forwarded only if two or more instances of the receiver's identity have been seen recently.
     const receiverInstances = this.#instancesByPeer.get(receiver);
     if (receiverInstances === undefined || receiverInstances.size < 2) return headers;
 
@@ -225,7 +226,7 @@ export class DuplicateIdDetector {
       hasNewInformation = true;
 
       // Mutual statements prove that each instance was alive after the other had started. A single statement proves
-      // nothing here, because a restarted process may have been notified of its own previous run.
+      // nothing here: after a restart, the new process may sign a statement about its own previous run.
       const areStatementsMutual = observedInstance.signatures.has(announcement.instanceId);
       const isPairKnown = instance.isKnownDuplicate && observedInstance.isKnownDuplicate;
       if (!areStatementsMutual || isPairKnown) continue;
@@ -309,7 +310,8 @@ export class DuplicateIdDetector {
     const [leastRecentId] = instances.keys();
     if (instances.size >= MAX_INSTANCES_PER_IDENTITY && leastRecentId !== undefined) {
       instances.delete(leastRecentId);
-      // The statements about the evicted instance go too, because receivers ignore announcements with too many.
+      // The statements about the evicted instance are deleted too. Receivers ignore an announcement that has too many
+      // statements.
       instance.signatures.delete(leastRecentId);
       for (const otherInstance of instances.values()) otherInstance.signatures.delete(leastRecentId);
     }

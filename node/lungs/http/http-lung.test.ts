@@ -472,7 +472,7 @@ describe('HttpLung', () => {
     it.each<[string, (answer: Forwarded) => Forwarded, RegExp]>([
       ['its body', (a) => ({ ...a, body: flipped(a.body) }), /did not encrypt for this request/],
       ['its end', (a) => ({ ...a, body: a.body.subarray(0, -1) }), /did not encrypt for this request/],
-      ['its status', (a) => ({ ...a, status: 203 }), /not encrypted \(203\)/],
+      ['its status', (a) => ({ ...a, status: 203 }), /not encrypted \(status 203\)/],
     ])('ends when a proxy changed %s', async (_what, tamper, reason) => {
       let isTampering = false;
       const { lung, events } = await linked((answer) => (isTampering ? tamper(answer) : answer));

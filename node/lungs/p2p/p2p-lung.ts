@@ -110,7 +110,10 @@ interface Components {
   readonly dialer: Dialer;
 }
 
-/** Performs all effects except `poll`. An instance can be started only once, even if its start has failed. */
+/**
+ * Performs all effects except `poll`, which only the HTTP lung supports. An instance can be started only once, even if
+ * its start has failed.
+ */
 export class P2pLung implements Lung {
   readonly name = 'p2p';
 
@@ -228,13 +231,14 @@ export class P2pLung implements Lung {
         this.#sendRequest(effect);
         return;
       case 'poll':
+        // The event `silent` reports a failed poll.
         this.#emitLater({ type: 'silent', peer: effect.peer, reason: 'the p2p lung does not poll' });
         return;
       case 'view':
         this.#activeView.set(effect.peers);
         return;
       case 'reset':
-        // The reset is deferred, because aborting a connection emits an event synchronously.
+        // Aborting a connection emits an event at once, but a lung must not emit before `perform` has returned.
         this.#runLater(() => this.#resetConnection(effect.peer));
         return;
     }
@@ -244,7 +248,8 @@ export class P2pLung implements Lung {
    * Adds an address at which a member may be found.
    *
    * @param address A libp2p address (multiaddr).
-   * @param isReportedByPeer Whether the address comes from a third member. Such an address is tried only a few times.
+   * @param isReportedByPeer Whether the address comes from a member other than the one that listens there. Such an
+   *   address is tried only a few times.
    * @param source The member that supplied the address. Omit it for an address from the settings or from DNS.
    */
   addAddress(address: string, isReportedByPeer = false, source?: NodeId): void {
@@ -343,6 +348,7 @@ export class P2pLung implements Lung {
 
     const links = this.#createLinks(stack);
     this.#links = links;
+    // The callback may refer to `gossip`, which is created below, because no heartbeat arrives before libp2p starts.
     const heartbeats = this.#createHeartbeats(stack, links, (peer, isLazy) => gossip.setLazy(peer, isLazy));
     const exchanges = this.#createExchanges(stack, links);
     const peerExchange = this.#createPeerExchange(stack, links);
@@ -355,6 +361,7 @@ export class P2pLung implements Lung {
     await heartbeats.start();
     await exchanges.start();
     await peerExchange.start();
+    // An MTU probe is the message with which a peer checks that large packets pass over its connection.
     await serveMtuProbes(stack);
     links.start();
 
@@ -449,9 +456,9 @@ export class P2pLung implements Lung {
         stack,
         clock: this.#dependencies.clock,
         findConnection: (peer) => links.findConnection(peer),
-        onRequest: (peer, bytes, respond, isAwaited) => {
+        onRequest: (peer, bytes, respond, isRequesterWaiting) => {
           this.#recordInboundMessage(peer, 'exchange', bytes);
-          this.#emitRequest(peer, bytes, respond, isAwaited);
+          this.#emitRequest(peer, bytes, respond, isRequesterWaiting);
         },
         onResponse: (peer, exchangeId, bytes, rttMs) => {
           this.#recordInboundMessage(peer, 'exchange', bytes);
@@ -512,7 +519,7 @@ export class P2pLung implements Lung {
           this.#emit({ type: 'gossip', peer, bytes });
         },
         canForward: () => this.#dependencies.hasMemberList?.() ?? true,
-        // Null stands for an unknown node, which is in the view only if the view is unbounded.
+        // A view is bounded if it is limited to some members. `has(null)` tests whether it includes even unknown nodes.
         hasBoundedView: () => !this.#activeView.has(null),
         onSent: (byteCount) => this.#countBytes('out', 'gossip', byteCount),
       },

@@ -25,6 +25,7 @@ export class BackupContent {
   readonly #trie = new MerkleTrie();
   /** The signature that was verified last. Records that were signed together share it, so it is verified only once. */
   #lastVerifiedSignature: SignedStatement | null = null;
+  /** The node's signed statement about the final state, or null until the `end` part has been added. */
   #note: StateNote | null = null;
   /** The keys for which a record is missing from the backup, because the node could not read that record. */
   readonly omittedKeys: string[] = [];
@@ -43,6 +44,7 @@ export class BackupContent {
         for (const key of part.keys) this.omittedKeys.push(key);
         return;
       case 'held':
+        // This part names records that the reader has already received, so it occurs only when a backup is resumed.
         throw new CodecError('this is only the rest of an interrupted backup');
       case 'end': {
         this.#note = part.note;
@@ -80,8 +82,9 @@ export class BackupContent {
   }
 
   /**
-   * Removes the record, and returns whether it was one of the current records. The result is true at most once for each
-   * record, so the caller can skip the duplicates that a backup file may contain.
+   * Removes the record, and returns whether it was one of the current records. A caller that reads the backup a second
+   * time can use this to select the records of the final state. The result is true at most once for each record, so
+   * duplicates in the file are skipped too.
    */
   remove({ key, id }: SignedRecord): boolean {
     const path = computeKeyPath(key);

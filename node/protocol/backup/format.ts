@@ -21,6 +21,7 @@ import { readStateNote, type StateNote } from '../state/proof/state-note.ts';
 import type { SignedRecord } from '../state/record.ts';
 
 const FORMAT = 'aethel/backup/v2';
+/** The first line of the file, which identifies the format. */
 const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
 
 /** The value of the first byte of each kind of part. The comment at the top of this file describes the kinds. */
@@ -35,7 +36,10 @@ const DIGEST_BYTES = 32;
 /** The size limit of a part's body (8 MiB). A reader holds one part in memory. Writers stay far below the limit. */
 export const MAX_PART_BYTES = 8_388_608;
 
-/** For each author, the sequence number up to which a reader already has the records from an interrupted backup. */
+/**
+ * The position at which an interrupted backup resumes. It maps each author (a node that has written records) to the
+ * sequence number up to which the reader already has that author's records.
+ */
 export type ResumePosition = ReadonlyMap<NodeId, number>;
 
 /** The number of authors in a `ResumePosition` is limited because they are sent in a URL, at 70 bytes each. */

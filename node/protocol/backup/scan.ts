@@ -1,5 +1,10 @@
 /**
- * Salvages the intact parts of a damaged backup file. format.ts describes the file and its kinds of parts.
+ * Salvages the intact parts of a damaged backup file. A backup is a sequence of parts (format.ts), and the scan looks
+ * for three kinds:
+ *
+ * - A `records` part holds groups of records.
+ * - An `anew` part supersedes the earlier records of some keys, because those keys changed during the backup.
+ * - The `end` part holds the note, which is the node's signed summary of its final state.
  *
  * The scan trusts neither the header of the file nor the length of any part. Instead, it checks at every offset whether
  * a group of records with a valid signature begins there (see record-list.ts). It therefore finds the next group even
@@ -55,7 +60,7 @@ export function* scanBackup(
     const part = findAnewPart(bytes, offset) ?? findNote(bytes, offset);
     if (part !== null) yield part;
 
-    // No signature protects the length of a part, so the scan never skips the body of a part.
+    // The scan advances by one byte even if it has found a part, because no signature protects the part's length.
     offset += 1;
   }
   return offset;
@@ -81,6 +86,7 @@ function findAnewPart(bytes: Buffer, offset: number): BackupPart | null {
   if (body === null) return null;
 
   const nextOffset = offset + PART_HEADER_BYTES + body.length;
+  // An `anew` part is followed either by records or by the end of the backup.
   const nextKind = bytes[nextOffset] === PART_KIND.end ? PART_KIND.end : PART_KIND.records;
   const nextBody = findPartBody(bytes, nextOffset, nextKind);
   if (nextBody === null) return null;
@@ -117,8 +123,9 @@ function findPartBody(bytes: Buffer, offset: number, kind: number): Buffer | nul
 }
 
 function hasOnlyValidSignatures(records: readonly SignedRecord[]): boolean {
-  const distinctSignatures = new Set(records.map(getSignedStatement));
-  return [...distinctSignatures].every(verifySignedStatement);
+  // The records of a group share one signed statement, which therefore needs only one check.
+  const distinctStatements = new Set(records.map(getSignedStatement));
+  return [...distinctStatements].every(verifySignedStatement);
 }
 
 /** Returns the result of `decode`, or null if it throws a `CodecError`. */

@@ -2,9 +2,9 @@
  * Selects the neighbours (the closely monitored peers) of a node that is in a zone, which is a site or rack that may
  * fail as a whole. Most neighbours are in the node's own zone, and a few are in other zones (ADR 58).
  *
- * Within a zone, the hash rings of neighbours.ts select the neighbours. The same rings, applied to the names of the
- * zones, decide which zones are adjacent. Two adjacent zones are connected by two bridges. A bridge is a pair of
- * neighbours with one member in each zone.
+ * Within a zone, each member has a position on three hash rings, and its neighbours are the members next to it on each
+ * ring (neighbours.ts). The same rings, applied to the names of the zones, decide which zones are adjacent. Two
+ * adjacent zones are connected by two bridges. A bridge is a pair of neighbours with one member in each zone.
  *
  * As a result, the members of each zone are connected, and so are the zones. All nodes that know the same members
  * select the same bridges. The members that have no zone are treated as one additional zone.
@@ -48,6 +48,7 @@ export function selectZoneAwareNeighbours(
     const localEnds = selectBridgeEnds([self, ...sameZoneCandidates], pairHash);
     const remoteEnds = selectBridgeEnds(candidatesByZone.get(adjacentZone) ?? [], pairHash);
 
+    // The two ends of a bridge have the same index. This node gains a neighbour for each bridge that ends at it.
     for (const [bridgeIndex, localEnd] of localEnds.entries()) {
       const remoteEnd = remoteEnds[bridgeIndex];
       if (localEnd === self.id && remoteEnd !== undefined) neighbours.add(remoteEnd);
@@ -59,6 +60,7 @@ export function selectZoneAwareNeighbours(
 /** Computes a 32-bit hash of two zone names that does not depend on their order. */
 function hashZonePair(firstZone: string, secondZone: string): number {
   const pairName = [firstZone, secondZone].sort().join(' ');
+  // A ring position is a hash of the name, so the first position serves as the hash.
   return computeRingPositions(pairName)[0] ?? 0;
 }
 
@@ -75,6 +77,7 @@ function selectBridgeEnds(
 ): readonly (NodeId | undefined)[] {
   const computeDistance = (member: RingParticipant): number => {
     const position = member.ringPositions[0] ?? 0;
+    // `>>> 0` turns the signed result of XOR into an unsigned number.
     return (position ^ pairHash) >>> 0;
   };
   const nearestFirst = zoneMembers.toSorted((a, b) => {

@@ -45,9 +45,11 @@ export interface ContactListeners {
 }
 
 export interface ContactDependencies extends Pick<PartialViewDependencies, 'isNonMember' | 'isSuspected'> {
+  /** The current step of the core, in which it handles one input. It has the time, and collects the effects. */
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
+  /** Returns the mode, which is the lung that carries data now, or `NONE` if the node reaches no peer. */
   readonly getModeState: ReachabilityDependencies['getModeState'];
   /** Returns the Merkle root of this node's state. */
   readonly getRoot: () => Digest;
@@ -151,7 +153,7 @@ export class ContactManager {
     return this.#detector.isNeighbour(id);
   }
 
-  /** Counts the peers from which messages have recently arrived over each lung. The counts may be capped at 2. */
+  /** Counts the peers from which messages have recently arrived over each lung. The counting may stop at 2 peers. */
   countReachedPeers(): { readonly p2pReachedCount: number; readonly httpReachedCount: number } {
     // mutation point: p2p-evidence
     const p2pReachedCount = this.#detector.countReachedPeers('p2p');
@@ -161,6 +163,7 @@ export class ContactManager {
 
   /** Advances the clocks that measure silence. This must be called once at the start of every step of the core. */
   beginStep(): void {
+    // `health` measures how overloaded this node is, so it needs to know when the timer should have fired.
     const { now, health } = this.#dependencies.step;
     health.advance(now, this.timerScheduler.nextTimerDueAt);
     this.members.advanceRunningTime(now);
@@ -206,6 +209,7 @@ export class ContactManager {
   handleLinkUp({ peer: id, lung }: TaggedInput<'link'>): void {
     const { self, step } = this.#dependencies;
     if (id === self) return;
+    // If the cluster has just become large, the view is chosen first, so that the code below knows who is passive.
     if (this.view.hasOutgrownFullMesh) this.#applyActiveView();
 
     // Learning the URL of a passive member does not start a contact with that member.
@@ -213,6 +217,7 @@ export class ContactManager {
     if (isUrlOfPassiveMember) this.members.markSeen(id, step.wallMs);
     else this.registerPeer(id);
 
+    // Both calls make the view choose its members again at its next update.
     if (lung === 'http') this.view.setUrlKnown(id, true);
     else this.view.invalidate();
 
@@ -239,6 +244,7 @@ export class ContactManager {
     this.#markLinkDead(id, lung, reason);
   }
 
+  /** Handles the input `silent`, which reports that a poll of the peer has failed. */
   handlePollFailure({ peer: id, lung, reason }: TaggedInput<'silent'>): void {
     if (!this.#peers.has(id)) return;
 
@@ -270,8 +276,10 @@ export class ContactManager {
   /** Handles the beacon (the peer's summary of its state) from a heartbeat or from the response to a poll. */
   handleBeacon(id: NodeId, lung: LungName, beacon: Beacon): void {
     this.#neighbourSelector.handleReportedRoot(id, beacon.root);
+    // `isWatching` means that the peer monitors this node closely, and wants each of its heartbeats.
     if (beacon.isWatching) this.#neighbourSelector.monitorInReturn(id);
 
+    // `isResting` means that the peer sends its heartbeats at the longer interval of an idle node.
     if (lung === 'p2p') this.#detector.setIdle(id, beacon.isResting);
     else this.#polls.handlePollEnded(id);
   }
@@ -439,11 +447,15 @@ export class ContactManager {
     return hadHttpLink;
   }
 
+  /** Whether the cluster has more peers than neighbours. That is always so if the node has an active view. */
   get #hasNonNeighbours(): boolean {
     return this.#neighbourSelector.nonNeighbourCount > 0 || this.view.activeMembers !== null;
   }
 
-  /** Long polls may be less frequent while the new records of all peers arrive without polling. */
+  /**
+   * Returns the extra pause between long polls, which are polls that the peer holds open until it has news. There is
+   * such a pause only while the new records of all peers arrive without polling.
+   */
   #getExtraLongPollPauseMs(): number {
     const isPollingNeeded = [...this.#peers.listIds()].some((id) => this.dependsOnPolls(id));
     return isPollingNeeded ? 0 : this.#options.extraLongPollPauseMs;
@@ -466,6 +478,7 @@ export class ContactManager {
       for (const id of view.membersWithUrl) this.#contactIfUnknown(id);
     }
 
+    // The node occasionally compares its state with a random passive member, in case all its neighbours are malicious.
     const spotCheckTarget = view.pickSpotCheckTarget();
     if (spotCheckTarget !== null) this.#contactIfUnknown(spotCheckTarget);
   }
@@ -485,6 +498,7 @@ export class ContactManager {
     listeners.onPeerAdded(id);
     this.#detector.setServedByHttp(id, this.reachability.isServedByHttp(id));
 
+    // The number of peers without a link is limited. If it is exceeded, the least recently seen of them is forgotten.
     const peerToEvict = this.#peers.peerToEvict;
     if (peerToEvict !== null) this.#forgetPeer(peerToEvict);
   }
@@ -508,6 +522,7 @@ export class ContactManager {
     const { peer: id, lung, to } = transition;
     const { step, listeners } = this.#dependencies;
 
+    // The health of a temporary contact is not tracked, so its changes are not reported as events.
     const isTemporaryContact = this.#neighbourSelector.isTemporaryContact(id);
     if (!isTemporaryContact) {
       step.emit({ type: 'peer', ...transition });
@@ -529,7 +544,7 @@ export class ContactManager {
     else listeners.onSessionMayBeDue(id);
   }
 
-  /** Checks whether HTTP must carry this peer's data, and adjusts the peer's polls accordingly. */
+  /** Checks which lung must carry this peer's data ("serve" the peer), and adjusts the peer's polls accordingly. */
   #updateServingLung(id: NodeId): void {
     const { listeners } = this.#dependencies;
     const isServedByHttp = this.reachability.isServedByHttp(id);

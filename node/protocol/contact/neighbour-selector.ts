@@ -2,17 +2,19 @@
  * Decides which peers are this node's neighbours. A neighbour gets every heartbeat and has short timeouts in the
  * failure detector. The other peers get heartbeats in rotation. contact.ts uses this class.
  *
- * The hash rings of neighbours.ts select the regular neighbours twice. They first select from all known peers, so that
- * the start and the end of a network partition are noticed. They then select from the peers that are not dead, so that
- * the remaining nodes stay connected. A node that has a zone (a site or rack) prefers neighbours in that zone
- * (bridges.ts). In a large cluster, the regular neighbours are the active view, which view.ts selects with the same
- * rings. The members outside that view are called passive.
+ * The regular neighbours are the peers next to this node on the hash rings of neighbours.ts. They are the union of two
+ * selections. One selection is among all known peers, so that the start and the end of a network partition are noticed.
+ * The other is among the peers that are not dead, so that the remaining nodes stay connected. A node that has a zone (a
+ * site or rack) prefers neighbours in that zone (bridges.ts).
+ *
+ * In a large cluster, a node links with only a few members, which view.ts selects. These members are called its active
+ * view, and they are then its regular neighbours. All other members are called passive.
  *
  * Three kinds of peers are neighbours temporarily:
- * - A peer that monitors this node. Two nodes may briefly select different neighbours.
+ * - A peer that monitors this node. This happens while two nodes disagree on whether they are neighbours.
  * - A peer that has failed to respond to a request.
- * - A passive member or a member of another zone whose state differs from this node's. These occasional "spot checks"
- *   keep the cluster in sync even if all regular links between its parts fail.
+ * - A peer whose state differs from this node's, if the peer is passive or in another zone. These occasional "spot
+ *   checks" keep the cluster in sync even if all regular links between its parts fail.
  */
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -25,10 +27,12 @@ import type { PartialView } from './view.ts';
 
 export interface NeighbourSelectorDependencies {
   readonly self: NodeId;
+  /** Supplies the current time. */
   readonly step: Step;
   readonly peers: PeerTable;
   /** The detector stores which peers are neighbours, because its timeouts depend on that. */
   readonly detector: FailureDetector;
+  /** `activeMembers` is the active view, or null if the cluster is small. */
   readonly view: Pick<PartialView, 'activeMembers' | 'isPassive'>;
   /** Returns the zone of a node, or null if none is known. */
   readonly findZone: (id: NodeId) => string | null;
@@ -76,8 +80,8 @@ export class NeighbourSelector {
     const peer = peers.get(id);
     if (peer === undefined) return;
 
-    const { temporaryMonitoringHeartbeats, beatMs } = this.#options;
-    peer.monitoredUntil = step.now + temporaryMonitoringHeartbeats * beatMs;
+    const { temporaryMonitoringHeartbeats, beatMs: heartbeatIntervalMs } = this.#options;
+    peer.monitoredUntil = step.now + temporaryMonitoringHeartbeats * heartbeatIntervalMs;
   }
 
   /** Makes the peer a neighbour for a while, because the peer has reported that it monitors this node. */

@@ -5,9 +5,13 @@
  *
  * A member that is not in contact has no entry here. It is still listed in members.ts, whose table survives restarts.
  *
- * A lung is one of the node's two transports, P2P or HTTP. A neighbour is a peer that gets every heartbeat
- * (neighbour-selector.ts). The scaled clock runs slower while this node is overloaded (local-health.ts). All other
- * points in time are in ms on the monotonic clock.
+ * - A lung is one of the node's two transports, P2P or HTTP. A node regularly sends heartbeats over P2P, and polls over
+ *   HTTP.
+ * - A neighbour is a peer that gets every heartbeat (neighbour-selector.ts). The other peers get heartbeats in
+ *   rotation.
+ * - A spot check makes a peer a neighbour for a short time, so that the two nodes synchronise.
+ * - The scaled clock runs slower while this node is overloaded (local-health.ts). Fields that end in `ScaledMs` use it.
+ *   All other points in time are in ms on the monotonic clock.
  */
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -58,24 +62,24 @@ export interface Peer extends RingParticipant {
   isIdle: boolean;
 
   // These fields are changed by the neighbour selector.
-  /** Whether the hash rings have selected the peer as a neighbour. */
+  /** Whether the peer is a lasting neighbour. neighbours.ts selects these by their positions on hash rings. */
   isRegularNeighbour: boolean;
   /** The peer is a temporary neighbour until this time, because it failed to respond or is being spot-checked. */
   monitoredUntil: number;
   /** The peer is a temporary neighbour until this time, because it has reported that it monitors this node. */
   monitorsThisNodeUntil: number;
   /**
-   * Whether the peer is in another zone or outside the active view, and last reported a state that differed from this
-   * node's.
+   * Whether the peer is a candidate for a spot check. This is the case if its last reported state differed from this
+   * node's, and it is in another zone (site or rack) or not among the few members that this node stays linked with.
    */
   needsSpotCheck: boolean;
-  /** When the peer last became a temporary neighbour for that reason. */
+  /** When the last spot check of the peer began, or -Infinity if there has been none. */
   lastSpotCheckAt: number;
 
   // These fields are changed by the poll scheduler.
   /** When the poll that is in flight was sent, or null if no poll is in flight. */
   pollSentAt: number | null;
-  /** When the next keep-alive poll is due, or null if none is scheduled. */
+  /** When the next poll is due that merely keeps the HTTP link alive, or null if none is scheduled. */
   keepAlivePollDueAt: number | null;
 }
 

@@ -21,7 +21,10 @@ export interface TimerSchedulerDependencies {
   readonly getModeState: () => ModeState;
   /** Returns the time until the next peer becomes suspect or dead if no more messages arrive. */
   readonly getTimeUntilNextTimeoutMs: () => number;
-  /** In a large cluster, every event wakes many nodes, so heartbeats always use the longer interval. */
+  /**
+   * Returns whether the cluster is large. Heartbeats then always use the longer interval, because every event in a
+   * large cluster wakes many nodes.
+   */
   readonly isLargeCluster: () => boolean;
 }
 
@@ -43,6 +46,7 @@ export class TimerScheduler {
   constructor(dependencies: TimerSchedulerDependencies, options: ContactOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
+    // `beatMs` is the normal interval between two heartbeats.
     this.#heartbeatIntervalMs = options.beatMs;
   }
 
@@ -118,9 +122,11 @@ export class TimerScheduler {
   /**
    * Returns whether this node should send its heartbeat early, because a peer's heartbeat has just arrived.
    *
-   * An idle node does so if its own heartbeat is due soon. After a while, the heartbeats of all nodes coincide, and
-   * each node wakes up only once per interval. Distant peers are excluded, because their response would arrive so late
-   * that it would trigger the next heartbeat.
+   * An idle node sends early if its own heartbeat is due soon anyway. After a while, the heartbeats of all nodes
+   * coincide, and each node wakes up only once per interval.
+   *
+   * A node does not align with a distant peer. A heartbeat with which that peer follows ours would arrive so late that
+   * it would trigger our next heartbeat.
    *
    * @param rttMs The round-trip time to the peer, or null if none was measured.
    */
@@ -166,6 +172,7 @@ export class TimerScheduler {
   }
 
   get #mustUseLongInterval(): boolean {
+    // The health multiplier is the factor by which a node lengthens its timeouts. It grows with the node's overload.
     const isOverloaded = this.#dependencies.step.health.multiplier >= OVERLOADED_MULTIPLIER;
     return isOverloaded || this.#dependencies.isLargeCluster();
   }
@@ -197,6 +204,7 @@ export class TimerScheduler {
     if (step.now + delayMs < this.#nextHeartbeatAt) {
       this.#setTickTimer(delayMs);
     } else if (this.#nextTickAt !== null) {
+      // The next heartbeat comes first, so the tick timer is cancelled.
       this.#nextTickAt = null;
       step.setTimer('tick', null);
     }

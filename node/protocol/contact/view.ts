@@ -4,7 +4,8 @@
  * timers for them. A small cluster has no active view, because every node is in contact with all others. contact.ts
  * uses this class.
  *
- * The active view combines the neighbours that the hash rings of neighbours.ts select from up to three sets:
+ * Hashes of the ids arrange the nodes on several rings, and a node's neighbours are the nodes next to it on those rings
+ * (neighbours.ts). The active view combines the neighbours that are selected in this way from up to three sets:
  * - All members, so that a dead neighbour is noticed when it returns.
  * - The members that are not down, so that the live members stay connected.
  * - The live members with a known address. This set is used only while the address of a live neighbour is missing.
@@ -26,6 +27,7 @@ import type { Reachability } from './reachability.ts';
 
 export interface PartialViewDependencies {
   readonly self: NodeId;
+  /** Provides the current time, and scales timeouts by this node's load. */
   readonly step: Step;
   readonly rng: () => number;
   readonly members: MemberTable;
@@ -51,7 +53,7 @@ export class PartialView {
   #gossipSources: readonly NodeId[] = [];
   /** Whether the view must be selected again. */
   #isStale = true;
-  /** The version of the member table from which the view was selected. */
+  /** The version of the member table from which the view was selected, or -1 before the first selection. */
   #memberTableVersion = -1;
   /** Since when the address of some live neighbour has been missing, or null if all their addresses are known. */
   #addressMissingSince: number | null = null;
@@ -85,7 +87,10 @@ export class PartialView {
     this.#isStale = true;
   }
 
-  /** Whether so many members have responded that the cluster is large, although this node has no active view yet. */
+  /**
+   * Whether so many members have responded that the cluster is large, although this node has no active view yet. A full
+   * mesh is a cluster in which every member links with every other member.
+   */
   get hasOutgrownFullMesh(): boolean {
     return this.#activeMembers === null && this.#membersWithUrl.size >= this.#options.fullMeshMax;
   }

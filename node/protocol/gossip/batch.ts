@@ -14,7 +14,8 @@
  *   varint     batch number
  *   64 bytes   signature (state/acknowledgement.ts)
  *
- * A relay message forwards the acknowledgements of several members. It is always longer than a single acknowledgement:
+ * A relay message forwards the acknowledgements of several members. It is always longer than a single acknowledgement,
+ * so the length distinguishes the two:
  *
  *   32 bytes   public key of the waiting node
  *   varint     batch number

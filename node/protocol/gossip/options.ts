@@ -61,8 +61,9 @@ export interface SendPauseOptions {
   /** Each further record in the window lengthens the pause by this much. */
   readonly pausePerRecordMs: number;
   /**
-   * The minimum pause for each point by which the local health multiplier (local-health.ts) exceeds 1. Raising it
-   * delays records after a garbage collection pause.
+   * The minimum pause for each point by which the local health multiplier exceeds 1. That multiplier (local-health.ts)
+   * is 1 on a healthy node, and rises up to 9 with overload. Raising this option delays records after the JavaScript
+   * garbage collector has paused the node.
    */
   readonly pausePerOverloadPointMs: number;
   /** The upper limit of the pause. Raising it saves processor time, but delays writes. */
@@ -91,9 +92,9 @@ export const GOSSIP_BATCHER_DEFAULTS: GossipBatcherOptions = {
   maxRecordsWithoutPause: 11,
   // The pause is about 20 ms at 250 writes per second.
   pausePerRecordMs: 1.5,
-  // The pause is twice as long as the delay of this node's timers.
+  // One point means that this node's timers fire 200 ms late, so the pause is twice their delay, up to `maxPauseMs`.
   pausePerOverloadPointMs: 400,
-  // This is half of the latency that 99 % of gossiped records must meet.
+  // 99 % of gossiped records must arrive within 100 ms, and the pause may take half of that time.
   maxPauseMs: 50,
   pauseAfterFullBatchMs: 1,
   maxBatchBytes: 262_144,
@@ -141,8 +142,9 @@ export interface AnnouncementQueueOptions {
   /** The maximum size of the queued records. The default is 1 MiB. */
   readonly maxQueuedBytes: number;
   /**
-   * The upper limit of the random delay before an announcement. The mean delay is half as long. The default is 60 ms.
-   * Gossip takes only a few ms, so one or two out of twenty members send the announcement.
+   * The upper limit of the random delay before an announcement. The mean delay is half as long. The default is 60 ms. A
+   * member omits the records that another member has announced during its delay. Gossip takes only a few ms, so only
+   * one or two out of twenty members send the announcement.
    */
   readonly maxDelayMs: number;
 }
@@ -209,7 +211,8 @@ export const GOSSIP_ACK_WAIT_MS = 400;
 // ── relays.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The maximum number of batches whose return path is remembered. The value is an estimate, given that each author has
- * one or two batches in flight.
+ * The maximum number of gossiped batches for which this node remembers the member from which they came. Their
+ * acknowledgements travel back along that path. The value is an estimate, given that each author has one or two batches
+ * in flight.
  */
 export const MAX_RETURN_PATHS = 1_024;

@@ -30,8 +30,10 @@ type DuePush = readonly [peer: NodeId, records: readonly SignedRecord[]];
 
 /** Holds a bounded queue of records for each member that gets pushes. */
 export class PushQueues {
+  /** Provides the current time, and the health multiplier that lengthens pauses while this node is overloaded. */
   readonly #step: Step;
   readonly #options: PushQueueOptions;
+  /** Counts the recent new records, to estimate the cluster's write rate. */
   readonly #recentRecords = new SlidingWindowCounter(PUSH_RATE_WINDOW_MS);
   readonly #queuesByPeer = new Map<NodeId, MemberQueue>();
 
@@ -95,6 +97,7 @@ export class PushQueues {
   #startPush(queue: MemberQueue, maxBytes: number): readonly SignedRecord[] {
     const { now, health } = this.#step;
     const records = queue.records.dequeue(maxBytes);
+    // If records remain in the queue, they did not fit into this push.
     const isPushFull = queue.records.length > 0;
     always(records.length > 0, 'a push carries a record');
     sometimes(isPushFull, 'a push is full');

@@ -19,7 +19,9 @@ export interface OutgoingRelayMessage extends RelayedAcks {
   readonly previousHop: NodeId;
 }
 
-/** The state of the forwarding for one batch. */
+/**
+ * The state of the forwarding for one batch. The inherited fields `by` (the author) and `number` identify the batch.
+ */
 interface ReturnPath extends AwaitedBatch {
   /** The member from which this node received the batch, or null while this node is still verifying the batch. */
   previousHop: NodeId | null;
@@ -37,6 +39,7 @@ export class AckRelay {
   readonly #returnPaths = new Map<string, ReturnPath>();
   /** The paths that have queued acknowledgements and a known previous hop. */
   readonly #readyPaths = new Set<ReturnPath>();
+  /** When the ready paths must be forwarded, or Infinity if no path is ready. */
   #dueAt = Infinity;
   readonly #batchingMs: number;
 
@@ -82,6 +85,7 @@ export class AckRelay {
     const messages: OutgoingRelayMessage[] = [];
     for (const path of this.#readyPaths) {
       const { previousHop, queuedAcks } = path;
+      // A ready path always has a previous hop. This check only narrows the type.
       if (previousHop === null) continue;
 
       while (queuedAcks.length > 0) {

@@ -4,8 +4,11 @@
  * notices (shutdown.ts).
  *
  * A cluster may have an operator, who holds a key that admits and revokes members. Then only the operator's
- * certificates count. Without an operator, every member may admit nodes, but no member can remove a node on behalf of
- * the others: each node applies only the removals that it has signed itself, at an administrator's request (ADR 28).
+ * certificates count.
+ *
+ * Without an operator, every member may admit nodes. A node then trusts the nodes that it has admitted, the nodes that
+ * those have admitted, and so on. No member can remove a node on behalf of the others: each node applies only the
+ * removals that it has signed itself, at an administrator's request (ADR 28).
  *
  * A node can be removed in two ways. A revoked node may not return by itself. A forgotten node is admitted again when
  * it reappears.
@@ -57,7 +60,7 @@ export class CertificateIndex {
     this.#options = options;
   }
 
-  /** Updates the index after the records of this reserved key have changed. */
+  /** Updates the index after the records of this key have changed. The key is one of the cluster's internal keys. */
   indexKey(key: string): void {
     const liveRecords = this.#dependencies.replica.getLiveRecords(key);
     this.#indexShutdownNotice(key, liveRecords);
@@ -128,7 +131,8 @@ export class CertificateIndex {
     if (admitter === this.#dependencies.self || !memberList.has(member)) return false;
 
     const isAdmission = this.#admissions.get(admitter)?.has(member) === true;
-    // If the list is full, a new certificate can shorten the chain to one member, and so displace another member.
+    // A full list keeps the nodes with the shortest chains of admissions from this node. A new certificate can shorten
+    // a chain, and so change which nodes fit on the list.
     const listHasRoom = memberList.size < this.#options.maxMembers;
     return isAdmission && this.#options.operator === null && listHasRoom;
   }
@@ -188,6 +192,7 @@ export class CertificateIndex {
     const trustedEntries = [...this.#admissions].filter(([admitter]) => removals.get(admitter) !== 'revoke');
     const trustedAdmissions = new Map(trustedEntries);
 
+    // The closure consists of all nodes that a chain of admissions leads to, starting at this node.
     const closure = computeTrustClosure(
       self,
       trustedAdmissions,
@@ -231,7 +236,7 @@ export class CertificateIndex {
     return this.#admissions.get(admitter) ?? [];
   }
 
-  /** Creates the deletes for those of this node's certificates that no longer affect the member list. */
+  /** Creates the deletes (null values) for those of this node's certificates that no longer affect the member list. */
   createCleanupEntries(): readonly WriteEntry[] {
     const { self } = this.#dependencies;
     const formerMembers = [...this.#listUnadmittedForgottenNodes(), ...this.#listUnneededDepartedMembers()];

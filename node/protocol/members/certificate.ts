@@ -107,7 +107,8 @@ export function signCertificate(
   wallMs: number,
   indexInMillisecond = 0,
 ): VerifiedRecord {
-  // The operator stores no counter, so the sequence number is derived from the clock.
+  // The operator stores no counter, so the sequence number is derived from the clock. The 1 stands in for the last
+  // sequence number that was used. The `dot` below is the record's author and sequence number.
   const sequence = computeStartSequence(1, wallMs) + indexInMillisecond;
   const fields = {
     key: toCertificateKey(operator.id, member),

@@ -15,7 +15,8 @@
  * - suspicions.ts finds the members that are down in a large cluster, in which a node monitors only a few neighbours.
  * - zones.ts tracks each member's zone, which is a site or rack that may fail as a whole.
  *
- * In this folder, a member is *seen* when this node receives a message from it.
+ * In this folder, a member is *seen* when this node receives a message from it. A member is removed by being *revoked*
+ * or *forgotten*. Without an operator, the difference is that a forgotten member may be admitted again.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
@@ -73,6 +74,10 @@ interface PresenceTracker {
   listAbsentMembers(isPresent: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
 }
 
+/**
+ * The inherited fields are `step` (the current step of the protocol core, which provides the time and takes events),
+ * `contact` (the links to peers) and `hasMemberList` (false while this node is recovering a lost member list).
+ */
 export interface RosterDependencies extends NonMembersDependencies {
   readonly self: NodeId;
   readonly replica: Pick<Replica, 'getLiveRecords' | 'reservedKeys' | 'write'>;
@@ -130,6 +135,7 @@ export class Roster {
   constructor(dependencies: RosterDependencies, options: MembershipOptions) {
     this.#dependencies = dependencies;
     this.#options = options;
+    // Without an operator, a node starts as the only member. With an operator, it first needs a certificate.
     this.#memberList = new Set(options.operator === null ? [dependencies.self] : []);
     this.#nonMembers = new NonMembers(dependencies);
     this.#admissionLimiter = new AdmissionLimiter(options);
@@ -161,11 +167,13 @@ export class Roster {
   /** The number of nodes that were revoked or forgotten, as far as this node knows. */
   get removedCount(): number {
     if (this.#options.operator === null) return [...this.#certificateIndex.removedIds].length;
+    // Every node about which the operator has decided is either on the member list or removed.
     return this.#certificateIndex.decisionCount - this.#memberList.size;
   }
 
   /** Returns whether a former member was revoked or forgotten, or has left. */
   isRemoved(id: NodeId): boolean {
+    // An empty list means that the operator's certificates have not arrived, and not that everybody was removed.
     if (this.#options.operator !== null) return this.#memberList.size > 0 && !this.#memberList.has(id);
     return this.#certificateIndex.isRemoved(id) || this.#certificateIndex.hasLeft(id);
   }
@@ -289,17 +297,20 @@ export class Roster {
    * end of its audit log, certificates, or a shutdown notice.
    */
   createWriteEntries(request: WriteRequest): readonly WriteEntry[] {
-    const { entries, shutdown, verdict, auditEnd } = request;
+    const { entries, shutdown, verdict: membershipDecision, auditEnd } = request;
     const { self } = this.#dependencies;
 
     if (auditEnd !== undefined) return [createAuditEndEntry(self, auditEnd)];
 
-    if (verdict !== undefined) {
+    if (membershipDecision !== undefined) {
       const everSeenMembers = this.#collectEverSeenMembers();
-      return this.#certificateIndex.createDecisionEntries(verdict, (id) => everSeenMembers.has(id));
+      return this.#certificateIndex.createDecisionEntries(membershipDecision, (id) =>
+        everSeenMembers.has(id),
+      );
     }
 
     if (shutdown !== undefined) {
+      // The notice 'leaving' only states an intention, and the node keeps running.
       if (shutdown !== 'leaving') this.#isShuttingDown = true;
       return [createShutdownEntry(self, shutdown)];
     }
@@ -334,7 +345,8 @@ export class Roster {
   /** Returns the new records, or no records if the replica refuses the write. */
   #writeEntries(entries: readonly WriteEntry[]): readonly SignedRecord[] {
     const { replica, step } = this.#dependencies;
-    const result = replica.write(entries, null, step.wallMs);
+    const noPrecondition = null;
+    const result = replica.write(entries, noPrecondition, step.wallMs);
     return result.ok ? result.records : NO_RECORDS;
   }
 
@@ -384,6 +396,7 @@ export class Roster {
     // An input of the type 'twin' reports that another process runs with this node's identity. It is never rejected.
     if (input.type === 'twin' || !this.isNonMember(input.peer)) return false;
 
+    // `sometimes` only marks a rare case that the tests should reach.
     sometimes(true, 'a node that is no member is turned away');
     this.#nonMembers.reject(input);
     return true;
@@ -398,6 +411,7 @@ export class Roster {
    */
   admitIfEligible(id: NodeId, lung: LungName): readonly SignedRecord[] {
     const { self, step, mayWrite, isClockInSync, hasMemberList } = this.#dependencies;
+    // With open admission, every node that makes contact is a member, and nobody signs certificates.
     if (this.#options.admission === 'open' || this.#memberList.has(id)) return NO_RECORDS;
     if (this.#certificateIndex.hasLeft(id) || this.#certificateIndex.isRevoked(id)) return NO_RECORDS;
     // While the member list is being recovered, an admission could overrule a revocation that this node has lost.
@@ -425,6 +439,7 @@ export class Roster {
 
     const membershipKeys: string[] = [];
     for (const key of changedKeys) {
+      // `indexKey` accepts only the keys under which members report the members that they suspect to be down.
       const isSuspectsKey = suspicions.indexKey(key);
       if (!isSuspectsKey) membershipKeys.push(key);
     }
@@ -435,7 +450,8 @@ export class Roster {
     this.#isCleanupDone = false;
 
     // Computing the list reads all certificates, so it is skipped if possible. In a large cluster, most new
-    // certificates admit a node that is already a member.
+    // certificates admit a node that is already a member. The shortcut applies only until `NonMembers` has a rule,
+    // which is the function that decides which nodes may take part.
     const isRedundant = (key: string): boolean =>
       this.#certificateIndex.isRedundantAdmission(key, this.#memberList);
     if (!this.#nonMembers.hasRule && membershipKeys.every(isRedundant)) return;

@@ -9,9 +9,8 @@
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      The member has stopped, and will return.
  *              {"version":1,"returns":false}     The member has left.
- *              {"version":1}                     The member wants to leave, but still runs
- *              (runtime/cluster-departure.ts). no value                          The member is running, or has stopped
- *              without a notice.
+ *              {"version":1}                     The member wants to leave, but still runs.
+ *              no value                          The member is running, or has stopped without a notice.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';

@@ -46,6 +46,7 @@ export function parseSuspects(value: string | null): Suspects {
   const suspects = new Map<NodeId, number>();
   if (value === null || value.length > MAX_VALUE_CHARS) return suspects;
 
+  // The entries are extracted leniently. The comparison with `formatSuspects` below then validates the whole text.
   const suspectsText = value.slice(VALUE_PREFIX.length);
   for (const match of suspectsText.matchAll(/"(\w{1,64})":(\d{1,16})/g)) {
     const [, id = '', incarnation] = match;

@@ -25,6 +25,7 @@ export function computeTrustClosure(
   maxMembers: number,
   hasLeft: (id: NodeId) => boolean = () => false,
 ): ReadonlySet<NodeId> {
+  // Members that have left do not count towards `maxMembers`, so a second limit bounds the search.
   const maxVisitedNodes = VISITED_NODES_FACTOR * maxMembers;
   const closure = new Set([self]);
   let currentMemberCount = 1;
@@ -32,6 +33,7 @@ export function computeTrustClosure(
   // Iterating over a set also visits the elements that are added meanwhile, in order, so the search is breadth first.
   for (const admitter of closure) {
     const admittedNodes = [...(admissions.get(admitter) ?? [])];
+    // Sorting makes the result independent of the order in which the admissions arrived, even if a limit is reached.
     for (const member of admittedNodes.toSorted()) {
       if (currentMemberCount >= maxMembers || closure.size >= maxVisitedNodes) return closure;
       if (!closure.has(member) && !hasLeft(member)) currentMemberCount += 1;

@@ -10,8 +10,8 @@ export interface ModeOptions {
    */
   readonly failbackDelayMs: number;
   /**
-   * The upper limit of the failback delay, which doubles each time P2P fails again soon. The default is 5000 ms.
-   * Waiting loses no data, because HTTP carries the data in the meantime.
+   * The upper limit of the failback delay. The delay doubles each time P2P fails within `stableAfterMs` of a failback.
+   * Waiting loses no data, because HTTP carries the data in the meantime. The default is 5000 ms.
    */
   readonly maxFailbackDelayMs: number;
   /** If P2P fails after it was in use for this long, the failback delay is reset. The default is 5000 ms. */

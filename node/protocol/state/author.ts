@@ -18,8 +18,8 @@ export class Author {
 
   /**
    * @param seenDots The dots of all records that this node has ever merged.
-   * @param hasAllOwnWrites Returns true once it is certain that no member holds a write of this node that this node has
-   *   lost, for example by being restored from a backup.
+   * @param hasAllOwnWrites Returns true once it is certain that this node has every write of its own that any member
+   *   has. A node may lack some of its own writes, for example after it was restored from a backup.
    */
   constructor(self: NodeId, seenDots: Pick<VersionVector, 'hasAll'>, hasAllOwnWrites = (): boolean => false) {
     this.#self = self;
@@ -28,8 +28,12 @@ export class Author {
   }
 
   /**
-   * Computes the context of a write that replaces the given records, and limits how many ranges of this node's own
-   * sequence numbers the context contains.
+   * Computes the context of a write that replaces the given records. A context stores its dots as ranges of sequence
+   * numbers.
+   *
+   * If this node's own dots take too many ranges, the oldest ranges are joined. A joined range also covers the gaps
+   * between them, so it could replace a write that this node has lost. The limit is therefore high (`unconfirmed`)
+   * until the node is sure to have all its own writes, and low (`confirmed`) from then on.
    *
    * @param replacedRecords The known records of the key. The list must include all of the key's current records.
    */
@@ -37,6 +41,7 @@ export class Author {
     const context = computeContext(replacedRecords, (author, from, to) =>
       this.#seenDots.hasAll(author, from, to),
     );
+    // A context within the lower limit satisfies both limits.
     if (context.length <= MAX_OWN_RANGES.confirmed) return context;
 
     const maxOwnRanges = this.#hasAllOwnWrites() ? MAX_OWN_RANGES.confirmed : MAX_OWN_RANGES.unconfirmed;
@@ -52,8 +57,9 @@ export class Author {
     const { key, value, expiresAt, stamp } = content;
     const self = this.#self;
 
-    // A record can replace only earlier writes of its own author. Ranges that go further are cut short, and are dropped
-    // if nothing remains of them.
+    // A range holds the sequence numbers above `range.after`, up to and including `range.sequence`. Of this node's own
+    // writes, the record can replace only the earlier ones. Ranges that go further are cut short, and are dropped if
+    // nothing remains of them.
     const cappedRanges = proposedContext.map((range) => {
       const includesFutureWrites = range.author === self && range.sequence >= sequence;
       return includesFutureWrites ? { ...range, sequence: sequence - 1 } : range;

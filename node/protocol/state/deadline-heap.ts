@@ -7,8 +7,8 @@ import { always } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 
 /**
- * The expiry time of one record. The record's key is not included, because a key could take 1 KiB, and the memory quota
- * charges a fixed size for each deadline (`DEADLINE_BYTES`).
+ * The expiry time of one record. The record's key is left out to keep the size of a deadline fixed. The node's memory
+ * quota counts `DEADLINE_BYTES` for each deadline, whereas a key could take 1 KiB.
  */
 export interface Deadline {
   readonly id: RecordId;
@@ -16,7 +16,10 @@ export interface Deadline {
   readonly expiresAtMs: number;
 }
 
-/** A binary min-heap of expiry times that supports removal by record id. */
+/**
+ * A binary min-heap of expiry times that supports removal by record id. The earliest deadline is at index 0, and the
+ * children of index i are at 2i + 1 and 2i + 2.
+ */
 export class DeadlineHeap {
   readonly #heap: Deadline[] = [];
   readonly #indexById = new Map<RecordId, number>();
@@ -70,11 +73,15 @@ export class DeadlineHeap {
   #removeAt(index: number): Deadline | null {
     const deadline = this.#heap[index] ?? null;
     if (deadline !== null) this.remove(deadline.id);
+    // `always` asserts an invariant, and throws if it is violated.
     always(this.#heap.length === this.#indexById.size, 'the heap of deadlines has each record once');
     return deadline;
   }
 
-  /** Puts the deadline into the heap. It starts at the free index, and moves up or down until the heap is in order. */
+  /**
+   * Puts the deadline into the heap, starting at a free index. While the parent expires later or a child expires
+   * earlier, that entry moves into the free place, and its old place becomes the free one.
+   */
   #sift(deadline: Deadline, freeIndex: number): void {
     let index = freeIndex;
     for (;;) {

@@ -1,6 +1,7 @@
 /**
- * Defines how the tombstone (the record of a delete) of an expired value differs from the tombstone of a client's
- * delete (ADR 59). The counter in its timestamp is 65535, a value that the clock never produces (clock.ts).
+ * A tombstone is the record of a delete. This file defines how to recognise the tombstone of an expired value (ADR 59).
+ * A timestamp consists of a wall time and a counter. In the tombstone of an expired value, the counter is 65535, which
+ * the clock never produces (clock.ts).
  */
 import { MAX_CLOCK_COUNTER, type Timestamp } from './clock.ts';
 import type { LatticeRecord } from './record.ts';
@@ -12,6 +13,7 @@ const EXPIRY_COUNTER = MAX_CLOCK_COUNTER + 1;
  * given timestamp, and does not depend on which node writes the tombstone, or when.
  */
 export function computeExpiryTimestamp({ wallMs, counter }: Timestamp): Timestamp {
+  // If the record already has this counter, only a later wall time makes the result later.
   const hasHighestCounter = counter === EXPIRY_COUNTER;
   return { wallMs: hasHighestCounter ? wallMs + 1 : wallMs, counter: EXPIRY_COUNTER };
 }

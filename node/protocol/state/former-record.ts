@@ -13,11 +13,12 @@ import type { RecordBodies } from './memory/record-bodies.ts';
 import { copyRecordWithBody } from './memory/packed-record.ts';
 import { computeBodyLength, type SignedRecord } from './record.ts';
 
-/** A record that may be a stub. */
+/** A record that may be a stub. Despite the type's name, it may be a current record as well as a former one. */
 export interface FormerRecord extends SignedRecord {
   /**
    * Reads the body from the store, and returns null if the store no longer has it. Only a stub has this function. Until
-   * its body is restored, a stub looks like a record whose bytes were lost (see `isWhole`).
+   * its body is restored, a stub has empty `bytes`, like a record whose bytes were lost (see `isBodyAvailable` in
+   * memory/record-bodies.ts).
    */
   readonly readBody?: () => Uint8Array | null;
   /** The length of the body in bytes. Only the stub of a current record has this field. */
@@ -27,15 +28,19 @@ export interface FormerRecord extends SignedRecord {
 /** Selects whether a large record is returned with its body or as a stub. Small records always have their body. */
 export type RecordForm = 'whole' | 'stub';
 
-/** @param serial The number under which the store keeps the record. */
+/**
+ * Creates the stub of a large record that is about to be replaced.
+ *
+ * @param serial The number under which the store keeps the record.
+ */
 export function createRecordStub(record: SignedRecord, serial: number, bodies: RecordBodies): FormerRecord {
   const recordWithoutBody = copyRecordWithBody(record, null);
   return { ...recordWithoutBody, readBody: bodies.createDeferredReader(serial, record.id) };
 }
 
 /**
- * Returns the complete record, and reads its body from the store if it is a stub. The result still lacks its body if
- * the store has just flushed the change that removed the record.
+ * Returns the complete record, and reads its body from the store if it is a stub. Once the change that removed the
+ * record is on disk, the store no longer has the body, and the result still lacks it.
  */
 export function restoreRecordBody(record: FormerRecord): SignedRecord {
   if (record.readBody === undefined) return record;

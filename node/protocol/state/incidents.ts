@@ -1,10 +1,10 @@
 /**
  * Detects two kinds of incident that an operator should know about, while the replica (replica.ts) merges records:
  *
- * - An equivocation, in which an author has signed two different records with the same dot (its author and sequence
- *   number).
- * - A crowded key, which had so many siblings (concurrent, conflicting records) that some were replaced although the
- *   writer may never have seen them.
+ * - An equivocation, in which an author has signed two different records with the same dot. A dot is a record's author
+ *   and sequence number.
+ * - A crowded key, which had too many siblings (concurrent, conflicting records). A write has therefore replaced some
+ *   of them although the writer may never have seen them.
  *
  * This file also limits how many records the replica keeps for one dot, and for one of the cluster's reserved keys.
  */
@@ -51,8 +51,9 @@ export class IncidentCollector {
   }
 
   /**
-   * Reports an equivocation if the record's commit (the group of records that were signed together) overlaps another
-   * recent commit of its author. Only records that arrived in a message are checked.
+   * Reports an equivocation if the record's commit overlaps another recent commit of its author. A commit is a group of
+   * records that were signed together. Only records that arrived in a message are checked, because only they have a
+   * `signedStatement`.
    */
   checkCommit(record: VerifiedRecord): void {
     if (record.signedStatement === undefined) return;
@@ -114,8 +115,9 @@ const NO_RECORDS: readonly SignedRecord[] = [];
  * include the new record. The choice does not depend on the order of arrival, so all nodes keep the same records:
  *
  * - Among the records with one dot, those with the smallest ids are kept.
- * - Among the records of one reserved key, those that rank highest in a conflict are kept. Only the owner of a reserved
- *   key may write it, so no other node could resolve the conflict with a write.
+ * - Among the records of one reserved key, those that rank highest in a conflict are kept. For an ordinary key, any
+ *   node can end a large conflict by writing the key. A reserved key needs this limit, because only its owner may write
+ *   it.
  *
  * @param recordsWithSameDot The replica's current records that have the new record's dot.
  * @param recordsWithSameKey The replica's current records that have the new record's key.

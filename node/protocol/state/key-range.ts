@@ -34,6 +34,7 @@ export function createPrefixRange(prefix: string): KeyRange {
 
   const from = Buffer.from(prefix);
   // The upper bound is the prefix with its last byte incremented. That cannot overflow, because UTF-8 never uses 0xff.
+  // `Buffer.from` copies the bytes, so the lower bound stays unchanged.
   const to = Buffer.from(from);
   to[to.length - 1] = (to.at(-1) ?? 0) + 1;
   return { from, to };

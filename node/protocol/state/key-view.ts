@@ -27,6 +27,7 @@ export function toKeyView(key: string, liveRecords: readonly SignedRecord[]): Ke
   const [winner] = liveRecords;
   if (winner === undefined) return null;
 
+  // Most keys have no siblings, and the shared empty list saves an allocation for them.
   const siblings = liveRecords.length === 1 ? NO_RECORDS : liveRecords.slice(1);
   return { key, winner, siblings };
 }
@@ -45,6 +46,7 @@ export function listCompetingRecords(liveRecords: readonly SignedRecord[]): read
  * a conflict, it is a hash of the ids of all conflicting records, so that the version changes when a sibling arrives.
  */
 export function computeKeyVersion(liveRecords: readonly SignedRecord[]): string | null {
+  // A tombstone has the value null.
   const [winner] = liveRecords;
   if (winner === undefined || winner.value === null) return null;
 
@@ -61,7 +63,10 @@ export function hasValue(liveRecords: readonly SignedRecord[]): boolean {
   return winner !== undefined && winner.value !== null;
 }
 
-/** Summarises a record for the response to a write. */
+/**
+ * Summarises a record for the response to a write. A record's `dot` is its author and sequence number, and its `stamp`
+ * is its timestamp.
+ */
 export function toRecordSummary(record: SignedRecord): RecordSummary {
   return {
     version: record.id,

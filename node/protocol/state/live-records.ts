@@ -1,11 +1,16 @@
 /**
- * Holds the live records of the replica, which are the records that nothing has replaced, and keeps all indexes over
- * them consistent. These are the Merkle trie, the number of keys, the tombstones (records of deletes), the expiry
- * times, and the changes that are not yet on disk. The replica (replica.ts) decides which records are live.
+ * Holds the live records of the replica, which are the records that nothing has replaced. The replica (replica.ts)
+ * decides which records are live. This file keeps the indexes over them consistent: the Merkle trie, the number of
+ * keys, the tombstones (records of deletes), the expiry times, and the changes that are not yet on disk.
  *
- * Each record has a serial number, under which the store on disk keeps it. A key that was written concurrently has
- * several live records, which are called siblings. Old tombstones are *collected*: they stop being live, but are kept
- * as proof of the delete (collected-tombstones.ts).
+ * The file uses these terms:
+ *
+ * - A record's *serial number* is the number under which the store on disk keeps it. Serial numbers start at 1.
+ * - A record's *dot* is its author and the author's sequence number.
+ * - *Siblings* are the live records of a key that was written concurrently.
+ * - An old tombstone is *collected*: it stops being live, but is kept as proof of the delete (collected-tombstones.ts).
+ * - *Reserved keys* hold the cluster's own data. Each of them is owned by one node, which alone may write it.
+ * - A *stub* stands in for a large record without holding its body in memory.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
@@ -157,6 +162,7 @@ export class LiveRecords {
   #assertIndexesAgree(): void {
     const recordCount = this.#store.count;
     const storedKeyCount = this.#store.keyCount;
+    // `always` asserts an invariant.
     always(
       this.#trie.size === storedKeyCount,
       'the Merkle trie has one entry for each key with live records',
@@ -179,8 +185,9 @@ export class LiveRecords {
   }
 
   /**
-   * Returns whether the record's key certainly has no live record yet. The check needs the hash of the key, which only
-   * records that arrived in a message carry. For other records the result is always false.
+   * Returns true only if it is certain that the record's key has no live record yet. The check needs the hash of the
+   * key, which is part of `storedForm`. Only records that arrived in a message have that field, so the result is false
+   * for all other records.
    */
   isFirstOfKey(record: SignedRecord): record is ReceivedRecord {
     return (
@@ -199,6 +206,7 @@ export class LiveRecords {
     this.#dropCollectedTombstonesReplacedBy(record);
     this.#store.putFirstOfKey(serial, record);
 
+    // The stored form begins with the key's path in the trie, which is the hash of the key.
     this.#trie.setFromBytes(storedForm, STORED_PATH_OFFSET);
     if (value === null) this.#tombstones.add(serial, record);
     else this.#trackDeadline(record);
@@ -208,7 +216,7 @@ export class LiveRecords {
     this.#changes.put({ serial, record });
   }
 
-  /** Works like `add` for a draft, which is a local record that is signed only at the end of the current step. */
+  /** Works like `add` for a draft, which is a record that this node has just written and has not signed yet. */
   addDraft(record: DraftRecord, replacedRecords: readonly SignedRecord[]): void {
     const draft: StoredDraft = { serial: this.#lastSerial + 1, record };
     this.#insertAndPersist(draft, replacedRecords, draft);
@@ -234,10 +242,10 @@ export class LiveRecords {
   }
 
   /**
-   * Removes the live records that this record replaces, without adding the record itself. This node then agrees with
-   * the nodes on which the record was live for a while.
+   * Removes the live records that this record replaces, without adding the record itself. On other nodes, the record
+   * may have been live for a while, and has removed the same records there.
    *
-   * @returns The outcome of merging a record that does not become live, for the caller to pass on.
+   * @returns Always `covered`, which is the outcome of a merge for a record that has itself been replaced.
    */
   removeRecordsReplacedBy(record: SignedRecord): 'covered' {
     for (const liveRecord of this.#store.getLiveRecordsOrStubs(record.key)) {
@@ -268,9 +276,11 @@ export class LiveRecords {
 
   /** Makes a collected tombstone live again, because a member still has the value that the tombstone deleted. */
   restoreTombstone(tombstone: SignedRecord): void {
+    // `sometimes` marks a rare case for the coverage report of the tests, and has no other effect.
     sometimes(true, 'a collected tombstone is revived');
     this.#dropCollectedTombstone(tombstone);
 
+    // Only a limited number of records may share one dot. If the tombstone exceeds that limit, other records make room.
     const surplusRecords = findSurplusRecords(
       tombstone,
       this.#store.getRecordsByDot(tombstone.dot),
@@ -325,8 +335,8 @@ export class LiveRecords {
     const liveRecords = tombstone === null ? [] : this.#store.getLiveRecordsOrStubs(tombstone.key);
     const isStable = ({ id }: SignedRecord): boolean =>
       (this.#store.findSerial(id) ?? Infinity) <= stableSerial;
-    // The tombstone of an expired value may be collected while its siblings stay, unless it hides a sibling's value. In
-    // that case `ReplacementChecker` would only make the tombstone live again.
+    // Normally a key's tombstones are collected only all together. The exception is the tombstone of an expired value,
+    // which may be collected alone. But it must stay if it hides a sibling's value, which would otherwise reappear.
     const canCollectAlone = (record: SignedRecord): boolean =>
       isExpiryTombstone(record) && !hidesValue(record, liveRecords);
 
@@ -343,7 +353,7 @@ export class LiveRecords {
 
     for (const record of tombstonesToCollect) this.markCollected(record);
 
-    // A tombstone that conflicts with a value is not examined again until its key changes.
+    // A tombstone that conflicts with a value is put on hold. It is not examined again until its key changes.
     const isBlockedByValue = tombstone !== null && !canCollectAlone(tombstone) && hasLiveValue;
     if (isBlockedByValue) this.#tombstones.hold(this.#store.findSerial(tombstoneId) ?? 0);
     return tombstonesToCollect.length;

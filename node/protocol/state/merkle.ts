@@ -28,6 +28,7 @@ export const TRIE_FAN_OUT = 16;
 const PATH_DOMAIN = 'aethel/path/v1\0';
 const HASH_BYTES = 32;
 const LEAF_TAG = 0x00;
+const INNER_NODE_TAG_HEX = '01';
 const LEAF_TAG_BYTES = 1;
 const ID_COUNT_BYTES = 2;
 
@@ -61,7 +62,8 @@ export function computeKeyPath(key: string): string {
 
 /** Writes the path of a key into the target as 32 bytes. */
 export function writeKeyPath(key: string, target: Buffer, offset: number): void {
-  // The digest is requested as a string with one character for each byte, which avoids allocating a buffer.
+  // 'binary' and 'latin1' name the same encoding, with one character for each byte. Requesting the digest as such a
+  // string avoids allocating a buffer.
   const digest = hash('sha256', `${PATH_DOMAIN}${key}`, 'binary');
   target.write(digest, offset, HASH_BYTES, 'latin1');
 }
@@ -92,6 +94,6 @@ export function hashLeaf(entries: readonly TrieEntry[]): Digest {
  * @param childDigests The digests of the 16 prefixes that are one digit longer.
  */
 export function hashInnerNode(childDigests: readonly Digest[]): Digest {
-  const innerNode = Buffer.from(`01${childDigests.join('')}`, 'hex');
+  const innerNode = Buffer.from(`${INNER_NODE_TAG_HEX}${childDigests.join('')}`, 'hex');
   return hash('sha256', innerNode, 'hex') as Digest;
 }

@@ -4,7 +4,7 @@
  *
  *     u8          the format version, 5
  *     32 bytes    the hash of this node's last commit (a group of records that were signed together)
- *     u48         the timestamp of the newest forgotten tombstone (collected-tombstones.ts)
+ *     u48         the timestamp of the newest tombstone (record of a delete) that this node has forgotten
  *     variable    the version vector, which is the set of all writes that this node has seen (version-vector.ts)
  *     u16         the number of members, and then for each member:
  *                   32 bytes    its public key
@@ -115,7 +115,7 @@ export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
   const members = readMembers(reader);
 
   while (reader.remainingBytes > 0) {
-    // The number of the addendum is not needed, so it is skipped.
+    // The number of the addendum is stored only for compatibility with version 1.0, so it is skipped.
     reader.readU48();
     lastCommitHash = Uint8Array.from(reader.readBytes(HASH_BYTES));
     vector.join(VersionVector.read(reader));
@@ -143,11 +143,11 @@ export function clearVersionVector(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Selects the part of the version vector that must be stored. If there are very many authors, an author is left out if
- * all of its records are still in the store, because its dots are then recovered from the records at startup.
+ * Selects the part of the version vector that must be stored. A vector with few authors is stored whole.
  *
- * That applies to most of the authors that a malicious member can invent. Including them would make the version vector
- * 150 KB large, and the store rewrites the vector often.
+ * A malicious member can invent very many authors, which would make every write of the metadata large. A vector with
+ * many authors is therefore pruned. An author is left out if all of its records are still in the store, because the
+ * node can recover that author's dots from the records at startup.
  *
  * @param countLiveDots Returns how many of the author's dots belong to a record that has not been replaced.
  */

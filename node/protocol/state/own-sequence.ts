@@ -3,9 +3,13 @@
  * used twice, not even after the node was restored from a backup and has forgotten writes that its peers have seen.
  *
  * After each start, the sequence therefore continues from the wall clock in microseconds. That skips all forgotten
- * sequence numbers, because a node would have to write a million records a second to get ahead of its clock. If the
- * clock is behind the stored sequence number, the sequence instead jumps ahead by an amount that depends on the clock,
- * so that two starts from the same backup use different numbers.
+ * sequence numbers, because a node would have to write a million records a second to get ahead of its clock.
+ *
+ * If the clock is behind the stored sequence number, the sequence instead jumps ahead from the stored number. The size
+ * of the jump depends on the clock, so that two starts from the same backup use different numbers.
+ *
+ * A peer may also claim that it has seen a later write of this node. Such a claim raises the sequence only within
+ * limits, because the peer may be malicious.
  */
 import { sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
@@ -14,8 +18,8 @@ import type { Dot, SignedRecord } from './record.ts';
 const MICROSECONDS_PER_MS = 1_000;
 
 /**
- * If the clock is behind the stored sequence number, a start skips between once and twice this many numbers. The value
- * is an estimate.
+ * If the clock is behind the stored sequence number, a start skips at least this many numbers, and fewer than twice as
+ * many. The value is an estimate of what is enough to skip all forgotten writes.
  */
 const MIN_SKIPPED_SEQUENCES = 2 ** 27;
 
@@ -29,6 +33,7 @@ export function computeStartSequence(lastSequence: number, wallMs: number): numb
   if (clockSequence === 0) return lastSequence;
 
   const isClockBehind = clockSequence < lastSequence;
+  // `sometimes` marks a rare case for the tests' coverage report, and does not affect the node.
   sometimes(isClockBehind, 'a node starts with a clock that is behind its store');
   const skippedSequences = MIN_SKIPPED_SEQUENCES + (clockSequence % MIN_SKIPPED_SEQUENCES);
   // mutation point: first-sequence
@@ -40,13 +45,18 @@ export class OwnSequence {
   readonly #maxClaimLeadMs: number;
   #lastSequence = 0;
   /**
-   * The sequence number at the start, or a greater number from a received record that this node has signed. This node's
-   * new writes do not raise it. Otherwise a malicious member could use false claims to push the sequence further ahead
-   * of the clock after each write.
+   * The number that the sequence had when the node started. It rises only when this node receives a record with its own
+   * signature and a greater number. A peer's claim is measured against it.
+   *
+   * This node's new writes do not raise it. Otherwise a malicious member could use false claims to push the sequence
+   * further ahead of the clock after each write.
    */
   #provenSequence = 0;
 
-  /** @param maxClaimLeadMs How far a peer's claim may be ahead of a proven sequence number, expressed as clock time. */
+  /**
+   * @param maxClaimLeadMs How far a peer's claim may be ahead of `#provenSequence`. A millisecond stands for 1,000
+   *   sequence numbers.
+   */
   constructor(self: NodeId, maxClaimLeadMs: number) {
     this.#self = self;
     this.#maxClaimLeadMs = maxClaimLeadMs;
@@ -69,7 +79,8 @@ export class OwnSequence {
 
   /**
    * Raises the sequence number if the record reveals a later write of this node. The record may itself be that write,
-   * or its context (the list of writes that it replaces) may claim that the write exists.
+   * which its `dot` (its author and sequence number) shows. Or its `context`, which lists the writes that it replaces,
+   * may claim that the write exists.
    *
    * @param wallMs This node's wall clock.
    */
@@ -91,13 +102,14 @@ export class OwnSequence {
    * Handles a peer's claim that it has seen this node's writes up to the given sequence number. A number beyond this
    * node's last write means that this node was restored from a backup.
    *
-   * The claim is not proved by a signature of this node. It may therefore not move the sequence ahead of the clock,
-   * which the next start relies on. However, the clock may have been ahead in the past, so a claim that is only
-   * slightly beyond a proven sequence number is accepted too.
+   * No signature of this node proves the claim. The claim must therefore not move the sequence ahead of the clock,
+   * because the next start relies on the clock being ahead. There is one exception, for a clock that ran fast in the
+   * past: a claim that is only slightly beyond `#provenSequence` is accepted too.
    *
    * @returns Whether the sequence number was raised.
    */
   observeClaim(claimedSequence: number, wallMs: number): boolean {
+    // With 0 as its first argument, `computeStartSequence` only converts milliseconds to sequence numbers.
     const clockLimit = computeStartSequence(0, wallMs);
     const proofLimit = this.#provenSequence + computeStartSequence(0, this.#maxClaimLeadMs);
     const maxCredibleSequence = Math.max(clockLimit, proofLimit);

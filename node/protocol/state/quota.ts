@@ -48,7 +48,8 @@ export class Quota {
     if (this.canGrow(usedBytes, this.#estimateTotalBytes(records), NO_ALLOWANCE)) return true;
     if (this.#fitsInReservedSpace(records)) return true;
 
-    // The write may still fit if the records that it replaces are deducted. Its smallest allowance applies.
+    // The write may still fit if the records that it replaces are deducted. Each record has its own allowance, and the
+    // smallest of these applies to the whole write.
     let growthBytes = 0;
     let allowance = Infinity;
     for (const record of records) {
@@ -62,8 +63,9 @@ export class Quota {
   /**
    * Returns whether a record from another member fits.
    *
-   * The space that tombstones take is added to the allowance, up to `TOMBSTONE_ALLOWANCE`. A node does not
-   * garbage-collect tombstones while it refuses records, so tombstones could otherwise keep it full forever.
+   * The space that tombstones take is added to the record's allowance, up to `TOMBSTONE_ALLOWANCE`. Without this,
+   * tombstones could keep a node full forever: a full node refuses records, and a node that refuses records does not
+   * garbage-collect its tombstones.
    *
    * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */
@@ -86,7 +88,8 @@ export class Quota {
   }
 
   /**
-   * Returns whether enough space is free to request the refused records again.
+   * Returns whether at least `HEADROOM_FRACTION` of the limit is free. As in `canMerge`, the space that tombstones take
+   * extends the limit. A node that has refused records for lack of space requests them again once it has this headroom.
    *
    * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */

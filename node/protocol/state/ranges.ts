@@ -44,11 +44,13 @@ export function insertRange(ranges: Ranges, from: number, to: number): number {
   }
   ranges.splice(startIndex, endIndex - startIndex, mergedFrom, mergedTo);
 
+  // The missing neighbour of the first or the last range counts as infinitely far away.
   const hasGapBefore = (ranges[startIndex - 1] ?? -Infinity) < mergedFrom - 1;
   const hasGapAfter = mergedTo + 1 < (ranges[startIndex + 2] ?? Infinity);
   always(hasGapBefore && hasGapAfter, 'ranges are sorted, with a hole between any two');
 
   const replacedRangeCount = (endIndex - startIndex) / 2;
+  // `sometimes` only marks a rare case that the tests should reach.
   sometimes(replacedRangeCount > 1, 'a hole in a version vector closes');
   return 1 - replacedRangeCount;
 }
@@ -65,6 +67,7 @@ export function selectLongestRanges(ranges: Ranges, maxCount: number): Ranges {
 
   // Every range that is longer than the cutoff is selected, but only some of the ranges that are exactly as long.
   const cutoffSpan = longestSpans[0] ?? Infinity;
+  // The spans that equal the cutoff come first in `longestSpans`, so this counts them.
   let remainingTies = longestSpans.lastIndexOf(cutoffSpan) + 1;
 
   const selectedRanges: Ranges = [];
@@ -79,7 +82,8 @@ export function selectLongestRanges(ranges: Ranges, maxCount: number): Ranges {
 
 /** Returns whether the set contains all numbers from `from` to `to`. */
 export function containsRange(ranges: Ranges, from: number, to: number): boolean {
-  // Only the first range that ends at `to` or later can contain all of the numbers.
+  // Only the first range that ends at `to` or later can contain all of the numbers. The search also accepts a range
+  // that ends one before its argument, so the argument is `to + 1`.
   const index = findFirstTouchingIndex(ranges, to + 1);
   return index < ranges.length && (ranges[index] ?? 0) <= from;
 }

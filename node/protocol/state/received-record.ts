@@ -1,8 +1,10 @@
 /**
- * Decodes a record from a member's message directly into its stored form, which is the record's canonical encoding
- * (record.ts) with the hash of its key and its id in front (stored-form.ts). Both hashes are therefore computed only
- * once, and the record is not copied again before it is stored. The decoder for lists of records (../record-list.ts)
- * calls this file.
+ * Decodes a record from a member's message directly into its stored form (stored-form.ts). That form has three parts:
+ * the hash of the record's key (its path), the record's id, which is a hash too, and the record's canonical encoding
+ * (record.ts).
+ *
+ * Both hashes are therefore computed only once, and the record is not copied again before it is stored. The decoder for
+ * lists of records (../record-list.ts) calls this file.
  */
 import { CodecError, type ByteReader } from '../codec.ts';
 import { DIGEST_BYTES, STORED_ID_OFFSET, STORED_PATH_OFFSET, STORED_RECORD_OFFSET } from './stored-form.ts';
@@ -28,7 +30,7 @@ const MAX_POOLED_BYTES = 1_024;
 /** The sequence number is a u64 that directly precedes the timestamp in the canonical encoding. */
 const SEQUENCE_OFFSET = RECORD_TIMESTAMP_OFFSET - 8;
 
-/** The fields of a record that a message does not repeat in each record, and that the caller has already read. */
+/** The fields of a record that the caller has already read or derived from the message. */
 export interface ReceivedRecordHeader {
   /** The author's public key, as 32 bytes. */
   readonly author: Uint8Array;
@@ -37,7 +39,7 @@ export interface ReceivedRecordHeader {
   readonly flags: number;
   /** The space to leave for the seal (the signature and its proof), which the caller writes later. */
   readonly sealBytes: number;
-  /** The statement that the author must have signed. The caller may fill in its `message` later. */
+  /** The statement that the author must have signed. The caller may fill in the statement's bytes later. */
   readonly signedStatement: SignedStatement;
 }
 
@@ -63,6 +65,7 @@ export function readReceivedRecord(
 
   // The bytes are first copied into the stored form, without advancing the reader.
   const { dot, flags, sealBytes, signedStatement } = header;
+  // The body is the canonical encoding without the seal. The message holds only the part from the timestamp onwards.
   const bodyBytes = RECORD_TIMESTAMP_OFFSET + length;
   const storedForm = allocateBuffer(STORED_RECORD_OFFSET + bodyBytes + sealBytes);
   writeHeader(header, storedForm);
@@ -82,6 +85,7 @@ export function readReceivedRecord(
     STORED_ID_OFFSET,
     STORED_ID_OFFSET + DIGEST_BYTES,
   ) as SignedRecord['id'];
+  // `bytes` is a view of the canonical encoding within the stored form, and not a copy.
   const bytes = new Uint8Array(
     storedForm.buffer,
     storedForm.byteOffset + STORED_RECORD_OFFSET,

@@ -1,14 +1,19 @@
 /**
- * Decides, for the replica (replica.ts) and for the synchronisation with other members, whether there is proof that a
- * record was replaced. A member's unsigned claim is never a reason to refuse or drop a value (ADR 36). Only two kinds
- * of signed record count as proof:
+ * Decides whether there is proof that a record was replaced. The replica (replica.ts) and the synchronisation with
+ * other members use this check. A member's unsigned claim is never a reason to refuse or drop a value (ADR 36). Only
+ * two kinds of signed record count as proof:
  *
  * - A live record, which is a record that nothing has replaced yet.
- * - A collected tombstone, which is the record of a delete that was garbage-collected from the replicated state but is
- *   still kept (collected-tombstones.ts).
+ * - A collected tombstone. A tombstone is the record of a delete, and has the value null. A collected tombstone was
+ *   removed from the replicated state, but this node keeps it until it is old enough to be forgotten
+ *   (collected-tombstones.ts).
  *
- * A record is identified by its dot (its author and sequence number), and its context lists the dots that it claims to
- * replace. A tombstone *hides* a live value if the key would have that value without the tombstone.
+ * A record is identified by its dot (its author and sequence number). This file uses these terms:
+ *
+ * - A record *claims to replace* the dots that are listed in its context.
+ * - A record is *covered* by a record that claims to replace it and has a greater timestamp.
+ * - A record is *superseded* under a weaker condition, which needs no greater timestamp (see `isSuperseded`).
+ * - A tombstone *hides* a live value if the key would have that value without the tombstone.
  */
 import type { RecordId } from '../ids.ts';
 import { MAX_TOMBSTONE_CONTEXT_RANGES } from './options.ts';
@@ -31,12 +36,12 @@ export class ReplacementChecker {
 
   /**
    * Returns whether a received record, which is not live on this node, was replaced. This method handles the cases that
-   * `mergeKey` cannot detect from the key's live records alone.
+   * `mergeKey` (merge.ts) cannot detect from the key's live records alone.
    *
    * The check can make a collected tombstone live again (see `drainRevived`), in two cases:
    *
-   * - The tombstone replaces the record, so the record's sender needs the tombstone.
-   * - The record is that very tombstone, and it hides a live value, so it was collected too early.
+   * - The tombstone replaces the record. The record's sender evidently lacks the tombstone, and must receive it.
+   * - The received record is the collected tombstone itself, and it hides a live value. It was collected too early.
    *
    * @param hasDuplicateDot Whether another live record has the same dot. If so, having seen the dot does not mean that
    *   this node has seen this record.
@@ -46,13 +51,14 @@ export class ReplacementChecker {
     const wasSeenBefore = !hasDuplicateDot && this.#seenDots.has(record.dot);
     if (!wasSeenBefore && collectedTombstones.count === 0) return false;
 
-    // For a record that was seen before, a claim to replace it suffices even without a greater timestamp, because the
-    // record may date from a time when the clocks were wrong.
+    // If the record was seen before, its successor needs no greater timestamp, because the record may date from a time
+    // when the clocks were wrong. (A stub is a large record whose body has not been loaded.)
     if (wasSeenBefore && isSuperseded(record, records.getLiveRecordsOrStubs(record.key))) return true;
 
     const tombstone = this.#findCollectedProof(record, wasSeenBefore);
     if (tombstone === undefined) {
-      // The proof may have existed and been forgotten since.
+      // There is no proof now, but a tombstone that this node has since forgotten may have been the proof. That is
+      // assumed for a record that was seen before and is old enough, unless the record is needed to hide a value.
       return wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
     }
 
@@ -75,6 +81,7 @@ export class ReplacementChecker {
   /** Returns whether this node has forgotten a collected tombstone that is at least as new as the record. */
   #predatesForgottenTombstone(record: SignedRecord): boolean {
     const { newestForgottenWallMs } = this.#live.collectedTombstones;
+    // The time is 0 if no tombstone has been forgotten yet.
     return newestForgottenWallMs > 0 && record.stamp.wallMs <= newestForgottenWallMs;
   }
 
@@ -92,12 +99,12 @@ export class ReplacementChecker {
   }
 
   /**
-   * Handles a received record that does not become live because it was already replaced ("covered"), and returns that
-   * outcome.
+   * Handles a received record that does not become live because it is already covered. Always returns `covered`, which
+   * the caller passes on as the outcome of the merge.
    *
-   * A tombstone that a live record replaces must still delete the values that it names. A malicious member could sign a
-   * record that names the tombstone but not the deleted value. The value would then stay on this node, although the
-   * members that have collected the tombstone refuse it.
+   * A covered tombstone must still delete the values that it claims to replace. Otherwise a malicious member could sign
+   * a record that replaces the tombstone but not the deleted value. The value would then stay on this node, while the
+   * members that have collected the tombstone refuse the value.
    */
   handleCoveredRecord(record: SignedRecord): 'covered' {
     const isTombstone = record.value === null;
@@ -163,11 +170,13 @@ export class ReplacementChecker {
 }
 
 /**
- * Returns whether one of the live records replaces this record, even if it lacks a greater timestamp.
+ * Returns whether one of the live records (the successor) replaces this record. A successor that covers the record
+ * always does.
  *
- * A successor without a greater timestamp must also claim to replace every live record that this record claims to
- * replace, as an honest author's record always does. Otherwise a malicious member could sign records that exclude each
- * other in a cycle, and members that hold different ones of these records would never agree.
+ * A successor without a greater timestamp must meet a further condition: it must also claim to replace every live
+ * record that this record claims to replace. An honest author's record always does so. Without the condition, a
+ * malicious member could sign records that replace each other in a cycle. Members that hold different records of the
+ * cycle would then never agree.
  */
 function isSuperseded(record: SignedRecord, liveRecords: readonly SignedRecord[]): boolean {
   return liveRecords.some((successor) => {

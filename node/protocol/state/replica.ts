@@ -153,13 +153,20 @@ interface MergeDecision {
   readonly removed: readonly SignedRecord[];
 }
 
-/** The text that this node signs to derive the secret for its hash tables. */
+/**
+ * The text that this node signs to derive a secret. The secret keeps others from predicting its hash tables' hashes.
+ */
 const HASH_SECRET_INPUT = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
+
+/** Passed to `advanceClock` in place of the wall clock, so that only the given timestamp can advance the clock. */
+const IGNORE_WALL_CLOCK = 0;
 
 export class Replica {
   readonly #self: NodeId;
   readonly #options: ReplicaOptions;
+  /** Creates this node's own records. */
   readonly #author: Author;
+  /** Signs this node's records in commits, and keeps the log of those commits. */
   readonly #log: AuthorLog;
   /** The records that this node has written but not yet signed. */
   #drafts: DraftRecord[] = [];
@@ -171,9 +178,11 @@ export class Replica {
   readonly #getLiveStubs = (key: string): readonly SignedRecord[] =>
     this.#live.records.getLiveRecordsOrStubs(key);
   readonly #vector = new VersionVector();
+  /** Decides whether a received record was replaced earlier. */
   readonly replacementChecker: ReplacementChecker;
   /** The state of the hybrid logical clock (clock.ts). */
   #clock: Timestamp = ZERO_TIMESTAMP;
+  /** Collects unusual events to report, such as an author that has signed two records with the same dot. */
   readonly #incidents = new IncidentCollector();
   /** The last sequence number that `drainChanges` has returned. */
   #lastDrainedSequence = 0;
@@ -214,6 +223,7 @@ export class Replica {
     metadata: SavedMetadata | null,
     wallMs: number,
   ): CooperativeTask<void> {
+    // `always` asserts an invariant.
     always(
       this.#live.lastSerial === 0 && this.#sequence.last === 0,
       'a replica loads once, before anything else',
@@ -228,10 +238,11 @@ export class Replica {
     if (metadata !== null) this.#vector.join(metadata.vector);
 
     const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
-      this.#clock = advanceClock(this.#clock, record.stamp, 0);
+      this.#clock = advanceClock(this.#clock, record.stamp, IGNORE_WALL_CLOCK);
       this.#sequence.observeDot(record.dot);
       this.#vector.add(record.dot);
     };
+    // Returns the records that this record replaces, or null if the record does not become live.
     const mergeSibling = (record: SignedRecord): readonly SignedRecord[] | null => {
       const { outcome, removed } = this.#prepareMerge(record, null);
       return outcome === 'fresh' ? removed : null;
@@ -300,6 +311,7 @@ export class Replica {
     }
 
     const exceededQuota = this.quotas.findExceededQuota(records, this.#getLiveStubs);
+    // `sometimes` marks a rare case for the coverage report of the tests, and has no effect on the node.
     sometimes(exceededQuota !== null, 'a write exceeds a quota');
     if (exceededQuota !== null) return { ok: false, reason: 'full', ...exceededQuota };
 
@@ -315,11 +327,13 @@ export class Replica {
 
   /** Merges a record that another member has sent. */
   merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
+    // This reports an incident if the author has signed two commits with overlapping sequence numbers.
     this.#incidents.checkCommit(record);
 
     const isDotKnown = this.#vector.has(record.dot);
     const isFirstOfKey = !isDotKnown && this.#live.isFirstOfKey(record);
     if (isDotKnown && this.#live.records.hasRecord(record)) {
+      // If the stored copy of the record was damaged on disk, the received copy replaces it.
       this.#live.repairIfLost(record);
       return 'known';
     }
@@ -348,6 +362,8 @@ export class Replica {
     // mutation point: refuse-siblings
     if (isExcessSibling(liveRecords, record)) return 'crowded';
 
+    // A node keeps only a limited number of records per dot and per reserved key. The surplus is the records beyond
+    // those limits, and may include the new record.
     // mutation point: surplus-of-dot
     const surplus = findSurplusRecords(record, recordsWithSameDot, liveRecords);
     sometimes(recordsWithSameDot.length > 0, 'two records have the same dot');
@@ -444,7 +460,7 @@ export class Replica {
     let ownFutureRecordCount = 0;
     let clock = ZERO_TIMESTAMP;
     for (const { dot, stamp: timestamp } of this.#live.records.iterateSummaries()) {
-      if (!this.#isTooFarAhead(timestamp, wallMs)) clock = advanceClock(clock, timestamp, 0);
+      if (!this.#isTooFarAhead(timestamp, wallMs)) clock = advanceClock(clock, timestamp, IGNORE_WALL_CLOCK);
       else if (dot.author === this.#self) ownFutureRecordCount += 1;
     }
 
@@ -640,6 +656,7 @@ export class Replica {
    */
   drainChanges(isFlushRequired = false): ReplicaChanges | null {
     this.seal();
+    // This keeps the vector small, by dropping old ranges of dots that have no live record.
     forgetDeadRanges(this.#vector, this.#live.records);
 
     const sequence = this.#sequence.last;
@@ -694,8 +711,9 @@ export class Replica {
       this.#incidents.checkForDuplicateDot(record, this.getRecordsByDot(record.dot));
     this.#vector.add(record.dot);
 
-    // A record that arrived while the clocks were ahead has a greater timestamp than any current write, so `mergeKey`
-    // keeps it. It is still removed if the new record claims to replace it.
+    // `mergeKey` keeps a live record whose timestamp is greater than that of the new record. A record that was accepted
+    // while the clocks were wrongly ahead could then never be replaced. Such a record is therefore removed here if the
+    // new record claims to replace it.
     let removed = mergeResult.removed;
     for (const liveRecord of liveRecords) {
       const isFromFuture = wallMs !== null && this.#isTooFarAhead(liveRecord.stamp, wallMs);
@@ -714,7 +732,7 @@ export class Replica {
   ): SignedRecord {
     const record = this.#author.createDraft(content, context, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);
-    this.#clock = advanceClock(this.#clock, record.stamp, 0);
+    this.#clock = advanceClock(this.#clock, record.stamp, IGNORE_WALL_CLOCK);
     this.#addLocalRecord(record, wallMs);
     return record;
   }

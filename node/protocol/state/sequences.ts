@@ -9,6 +9,12 @@
  */
 import { subtractRanges, findFirstTouchingIndex, containsRange, NO_RANGES, type Ranges } from './ranges.ts';
 
+/**
+ * A plain list of ranges (an array), or a list that has been split in two (an object).
+ *
+ * A list of ranges holds inclusive bounds: `[1, 3, 7, 7]` is the set {1, 2, 3, 7}. The fallback `?? 0` after an index
+ * in this file only satisfies the type checker.
+ */
 export type SequenceSet = Ranges | SplitRanges;
 
 /** Neither part is empty, and there is a gap between the last old range and the first recent range. */
@@ -72,7 +78,9 @@ export function containsSequences(sequences: SequenceSet, from: number, to: numb
 export function findRangeStart(sequences: SequenceSet, sequence: number): number {
   const ranges = touchesOldRanges(sequences, sequence) ? getOldRanges(sequences) : getRecentRanges(sequences);
 
-  // This finds the first range that ends at the number or later. If the number is in a gap, that range starts later.
+  // The search also accepts a range that ends just before its argument. With `sequence + 1`, it therefore finds the
+  // first range that ends at `sequence` or later. If the number is in a gap, that range starts after the number, and
+  // `Math.min` returns the number itself.
   const index = findFirstTouchingIndex(ranges, sequence + 1);
   return Math.min(ranges[index] ?? sequence, sequence);
 }
@@ -108,6 +116,7 @@ export function subtractSequences(sequences: SequenceSet, excluded: SequenceSet)
   if (areOldRangesExcluded && isSpanContained(recentRanges, excluded)) return NO_RANGES;
 
   const ranges = areOldRangesExcluded ? recentRanges : getAllRanges(sequences);
+  // Likewise, the old ranges of `excluded` matter only if the numbers in `ranges` begin early enough to meet them.
   const firstSequence = ranges[0] ?? 0;
   const excludedRanges = touchesOldRanges(excluded, firstSequence)
     ? getAllRanges(excluded)
@@ -121,6 +130,7 @@ export function areSequencesEqual(a: SequenceSet, b: SequenceSet): boolean {
   const areOldRangesShared = getOldRanges(a) === getOldRanges(b);
   const boundsOfA = areOldRangesShared ? getRecentRanges(a) : getAllRanges(a);
   const boundsOfB = areOldRangesShared ? getRecentRanges(b) : getAllRanges(b);
+  // Both lists have the same length, because the numbers of ranges are equal.
   return boundsOfA.every((bound, index) => bound === boundsOfB[index]);
 }
 

@@ -20,8 +20,9 @@ export interface CollectionLimits {
   readonly maxCount: number;
 }
 
-/** Describes a search that collected nothing. */
+/** Describes a search that collected nothing. The index remembers it to avoid repeating the search in vain. */
 interface EmptySearch {
+  /** The serial number of the newest record at the time of the search. */
   readonly lastSerial: number;
   readonly stableSerial: number;
   /** The earliest timestamp among the tombstones that were skipped as too recent, or Infinity if there were none. */
@@ -31,8 +32,8 @@ interface EmptySearch {
 export class TombstoneIndex {
   readonly #list = new TombstoneList();
   /**
-   * The serial numbers of the tombstones that cannot be collected because they conflict with a value. The search skips
-   * them, because examining thousands of them each time would stall the node.
+   * The serial numbers of the tombstones that cannot be collected, because their key also has a value from a concurrent
+   * write. The search skips them, because examining thousands of them each time would stall the node.
    */
   readonly #heldSerials = new Set<number>();
   /** The last search if it collected nothing, and no record has been removed since. Otherwise null. */
@@ -75,16 +76,17 @@ export class TombstoneIndex {
     const { stableSerial, beforeMs, maxCount } = limits;
     let collectedCount = 0;
     let earliestSkippedMs = Infinity;
-    for (const index of this.#list.iterateOffsets()) {
-      const serial = this.#list.getSerial(index);
+    for (const offset of this.#list.iterateOffsets()) {
+      const serial = this.#list.getSerial(offset);
       if (serial > stableSerial || collectedCount >= maxCount) break;
       if (this.#heldSerials.has(serial)) continue;
 
-      const timestampMs = this.#list.getWallMs(index);
+      const timestampMs = this.#list.getWallMs(offset);
       if (timestampMs >= beforeMs) earliestSkippedMs = Math.min(earliestSkippedMs, timestampMs);
-      else collectedCount += tryCollect(this.#list.getId(index));
+      else collectedCount += tryCollect(this.#list.getId(offset));
     }
 
+    // This frees the memory of the collected tombstones if the list has become mostly empty.
     this.#list.trim();
     this.#lastEmptySearch = collectedCount > 0 ? null : { lastSerial, stableSerial, earliestSkippedMs };
     return collectedCount;
@@ -97,6 +99,7 @@ export class TombstoneIndex {
 
     const hasSameRecords =
       lastSearch.lastSerial === lastSerial && lastSearch.stableSerial === limits.stableSerial;
+    // The result can also change if a tombstone that was too recent has become old enough.
     return hasSameRecords && limits.beforeMs <= lastSearch.earliestSkippedMs;
   }
 }

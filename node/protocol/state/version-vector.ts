@@ -6,9 +6,10 @@
  * For each author, the vector stores the sequence numbers as ranges. There are gaps between the ranges, because an
  * author skips numbers when it restarts, and because a record may be replaced before it is sent.
  *
- * A dot enters a node's vector only when the node merges the signed record, even if a newer record has already replaced
- * it. A member's claim alone adds nothing, because a false claim could keep records out. If a dot is in the vector but
- * its record is no longer present, the record was therefore replaced, and it never comes back.
+ * A dot enters a node's vector only when the node merges the signed record. That includes a record that a newer record
+ * has already replaced. A member's claim alone adds no dot, because the node would then never fetch the record.
+ *
+ * So if a dot is in the vector but its record is absent, the record has been replaced. Such a record never comes back.
  *
  * @see Preguiça et al. 2010, dotted version vectors
  * @see Bieniusa et al. 2012, optimized conflict-free replicated set
@@ -57,7 +58,9 @@ interface AuthorRange {
  * Vectors are cloned for every message, and the clones rarely change. Cloning is therefore copy-on-write.
  * The first change after cloning copies the map of authors, and the first change to an author copies its ranges.
  *
- * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts).
+ * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts). An author's `SequenceSet` is such a
+ * list, which is split in two if it is long (sequences.ts). All clones share the old ranges, and copy only the recent
+ * ranges.
  */
 export class VersionVector {
   #sequencesByAuthor: ReadonlyMap<NodeId, SequenceSet> = EMPTY_MAP;
@@ -260,7 +263,8 @@ export class VersionVector {
       const ranges = getAllRanges(this.#getSequences(author));
       const isCursorAuthor = cursor?.author === author;
       const minSequence = isCursorAuthor ? cursor.sequence + 1 : 1;
-      // The ranges that end before `minSequence` are skipped.
+      // The ranges that end before `minSequence` are skipped. The search also accepts a range that ends directly before
+      // the given number, which is why 1 is added.
       const startIndex = isCursorAuthor ? findFirstTouchingIndex(ranges, minSequence + 1) : 0;
 
       for (let index = startIndex; index < ranges.length; index += 2) {
@@ -274,6 +278,7 @@ export class VersionVector {
   /** Returns the vector's last dot that precedes the given dot, or null if there is none. */
   findDotBefore({ author, sequence }: Dot): Dot | null {
     const ranges = getAllRanges(this.#getSequences(author));
+    // Find the first range that ends at `sequence - 1` or later.
     const index = findFirstTouchingIndex(ranges, sequence);
 
     // The preceding dot is in the range that was found, if that range begins before the given dot.
@@ -323,8 +328,8 @@ export class VersionVector {
    * Whatever exceeds the limits of the encoding is left out. That is safe, because a vector may claim fewer dots than
    * the node has seen, but never more.
    *
-   * - If there are too many authors, the preferred authors are kept, followed by those that were added first. Authors
-   *   that an attacker invents therefore displace no existing author.
+   * - If there are too many authors, `preferredAuthors` are kept, followed by the authors that were added first.
+   *   Authors that an attacker invents therefore displace no existing author.
    * - If there are too many ranges, each author's longest ranges are kept, so that the fewest dots are left out.
    *
    * @param isAuthorRequired Returns whether to write an author that is not preferred. With null, all are written.
@@ -422,8 +427,9 @@ export class VersionVector {
     }
 
     const sequences = this.#ensureWritableSequences(writableMap, author, existingSequences);
+    // `insertRange` modifies a list in place, and returns by how much the number of its ranges has changed.
     if (touchesOldRanges(sequences, from)) {
-      // An author's old ranges are always shared (sequences.ts), so changing them requires a new list of all ranges.
+      // The old ranges are shared and must not be modified. They are merged with the recent ranges into a new list.
       const ranges = getAllRanges(sequences);
       writableMap.set(author, ranges);
       this.#rangeCount += insertRange(ranges, from, to);

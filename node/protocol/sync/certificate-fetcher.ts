@@ -21,6 +21,7 @@ import type { Exchanges } from './exchanges.ts';
 import { getMessageRecords, type SyncResponse, type SyncRequest } from './messages.ts';
 
 export interface CertificateFetcherDependencies {
+  /** The current step of the protocol. `step.now` is its time, in milliseconds on the monotonic clock. */
   readonly step: Step;
   readonly self: NodeId;
   /** The author whose certificates decide the member list. */
@@ -60,8 +61,8 @@ interface OutboundOnlyPeer {
 }
 
 /**
- * How long an outbound-only peer gets to push its certificates. After this time, a certificate that is still missing
- * counts as replaced if a completed fetch from another peer included its dot.
+ * How long an outbound-only peer gets to push its certificates. After this time, the fetcher stops waiting for those
+ * that another peer had seen but did not deliver in a completed fetch, because newer certificates have replaced them.
  */
 const PUSH_WAIT_MS = 10_000;
 /** Minimum time between two fetches from one peer. It limits the load while the list stays incomplete. */
@@ -100,15 +101,15 @@ export class CertificateFetcher {
   }
 
   /** Starts a fetch, unless the previous fetch from this peer is recent, is still running, or is still up to date. */
-  refresh(id: NodeId, status: PeerStatus): void {
+  refresh(peerId: NodeId, status: PeerStatus): void {
     const { step, authority } = this.#dependencies;
-    const previousFetch = this.#fetches.get(id);
+    const previousFetch = this.#fetches.get(peerId);
     if (previousFetch !== undefined && !this.#isNewFetchDue(previousFetch, status)) return;
 
     const startDot = { author: authority, sequence: 1 };
     const fetch: CertificateFetch = { ...status, startedAt: step.now, after: startDot, state: 'running' };
-    this.#fetches.set(id, fetch);
-    this.#requestPage(id, fetch);
+    this.#fetches.set(peerId, fetch);
+    this.#requestPage(peerId, fetch);
   }
 
   /**
@@ -116,85 +117,91 @@ export class CertificateFetcher {
    *
    * @param response The response, or null if the request failed.
    */
-  onResponse(id: NodeId, lung: LungName, response: SyncResponse<VerifiedRecord> | null): void {
+  onResponse(peerId: NodeId, lung: LungName, response: SyncResponse<VerifiedRecord> | null): void {
     const { authority } = this.#dependencies;
-    const fetch = this.#fetches.get(id);
+    const fetch = this.#fetches.get(peerId);
     if (fetch?.state !== 'running') return;
 
-    // The fetch counts as failed unless the response passes all of the following checks.
+    // The fetch counts as failed unless the response passes all of the following checks, and either completes the fetch
+    // or advances it.
     fetch.state = 'failed';
+    // `missing` is the type of the response to a `delta` request.
     if (response?.type !== 'missing') return;
-    const refusedCount = this.mergeCertificates(id, lung, getMessageRecords(response));
+    const refusedCount = this.mergeCertificates(peerId, lung, getMessageRecords(response));
     if (refusedCount > 0) return;
 
+    // `after` is the dot at which this page ends, or null if this is the last page.
     const { after } = response;
-    if (after?.author !== authority) {
-      // This is the last page, or the page ends with a record of a later author.
+    const mayHaveMoreCertificates = after?.author === authority;
+    if (!mayHaveMoreCertificates) {
       fetch.state = 'complete';
-      this.#completedPeers.set(id, fetch);
-      this.#fetchedDots.set(id, this.#selectAuthorityDots(response.vector));
+      this.#completedPeers.set(peerId, fetch);
+      this.#fetchedDots.set(peerId, this.#selectAuthorityDots(response.vector));
     } else if (after.sequence > fetch.after.sequence) {
       fetch.state = 'running';
       fetch.after = after;
-      this.#requestPage(id, fetch);
+      this.#requestPage(peerId, fetch);
     }
   }
 
   /** Records a request from a peer that has sent no heartbeat. */
-  onRequest(id: NodeId, request: SyncRequest): void {
-    const peer = this.#outboundOnlyPeers.get(id) ?? {
+  onRequest(peerId: NodeId, request: SyncRequest): void {
+    const peer = this.#outboundOnlyPeers.get(peerId) ?? {
       firstRequestAt: this.#dependencies.step.now,
       dots: null,
     };
     if (request.type === 'delta') peer.dots = this.#selectAuthorityDots(request.vector);
-    this.#outboundOnlyPeers.set(id, peer);
+    this.#outboundOnlyPeers.set(peerId, peer);
   }
 
   /**
    * Marks a peer that sends no heartbeats as completed once it has supplied all of its certificates. The peer does not
    * count as intact, because only a heartbeat could show that.
    */
-  checkOutboundOnlyPeer(id: NodeId, root: Digest): void {
-    if (this.#completedPeers.has(id)) return;
+  checkOutboundOnlyPeer(peerId: NodeId, root: Digest): void {
+    if (this.#completedPeers.has(peerId)) return;
 
     const hasSuppliedAll =
-      root === this.#dependencies.replica.getRoot() || this.#hasPushedAllCertificates(id);
-    if (hasSuppliedAll) this.#completedPeers.set(id, { isIntact: false });
+      root === this.#dependencies.replica.getRoot() || this.#hasPushedAllCertificates(peerId);
+    if (hasSuppliedAll) this.#completedPeers.set(peerId, { isIntact: false });
   }
 
   /** Merges the records that the authority has signed, and ignores all others. Returns how many were refused. */
-  mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
+  mergeCertificates(peerId: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
     const { self, authority, getCertificateKey, replica, mergeRecords } = this.#dependencies;
     const certificates = records.filter(({ dot }) => dot.author === authority);
 
+    // A certificate about this node is new if the replica had not seen its dot before the merge.
     const ownKey = getCertificateKey(self);
     const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
-    const refusedCount = mergeRecords(certificates, id, lung);
+    const refusedCount = mergeRecords(certificates, peerId, lung);
 
+    // The merge may have dropped that certificate. Looking up its 'stub' shows that it is stored, without reading it.
     const isNewlyAdmitted = admission !== undefined && replica.findRecord(admission.id, 'stub') !== null;
     if (isNewlyAdmitted) {
-      this.#admission = { id: admission.id, sender: id };
+      this.#admission = { id: admission.id, sender: peerId };
       // The peer's member list has changed since the last fetch, so the list has to be fetched again.
-      this.#completedPeers.delete(id);
-      if (this.#fetches.get(id)?.state === 'complete') this.#fetches.delete(id);
+      this.#completedPeers.delete(peerId);
+      if (this.#fetches.get(peerId)?.state === 'complete') this.#fetches.delete(peerId);
     }
     return refusedCount;
   }
 
   /** Whether this node first received its admission from this peer, rather than from another peer or the operator. */
-  isFirstSender(id: NodeId, admission: SignedRecord): boolean {
-    return this.#admission?.id === admission.id && this.#admission.sender === id;
+  isFirstSender(peerId: NodeId, admission: SignedRecord): boolean {
+    return this.#admission?.id === admission.id && this.#admission.sender === peerId;
   }
 
-  forget(id: NodeId): void {
-    this.#fetches.delete(id);
-    this.#outboundOnlyPeers.delete(id);
-    this.#fetchedDots.delete(id);
+  /** Forgets the progress with a peer. A peer that has completed a fetch stays in `completedPeers`. */
+  forget(peerId: NodeId): void {
+    this.#fetches.delete(peerId);
+    this.#outboundOnlyPeers.delete(peerId);
+    this.#fetchedDots.delete(peerId);
   }
 
-  #hasPushedAllCertificates(id: NodeId): boolean {
+  #hasPushedAllCertificates(peerId: NodeId): boolean {
     const { step, replica } = this.#dependencies;
-    const peer = this.#outboundOnlyPeers.get(id);
+    const peer = this.#outboundOnlyPeers.get(peerId);
     if (peer === undefined || peer.dots === null) return false;
 
     let missingDots = peer.dots.subtract(replica.vector);
@@ -224,9 +231,9 @@ export class CertificateFetcher {
     return !isUpToDate && elapsedMs >= FETCH_INTERVAL_MS;
   }
 
-  #requestPage(id: NodeId, fetch: CertificateFetch): void {
+  #requestPage(peerId: NodeId, fetch: CertificateFetch): void {
     const { replica, exchanges, chooseLung } = this.#dependencies;
-    const lung = chooseLung(id);
+    const lung = chooseLung(peerId);
     if (lung === null) {
       fetch.state = 'failed';
       return;
@@ -234,8 +241,8 @@ export class CertificateFetcher {
 
     const knownDots = this.#selectAuthorityDots(replica.vector);
     const vector = knownDots.rangeCount <= MAX_VECTOR_RANGES ? knownDots : new VersionVector();
-    const maxBytes = Math.min(MAX_PAGE_BYTES, exchanges.getLimits(id, lung).maxPullBytes);
+    const maxBytes = Math.min(MAX_PAGE_BYTES, exchanges.getLimits(peerId, lung).maxPullBytes);
     const request = { root: replica.getRoot(), vector, after: fetch.after, bytesMax: maxBytes, records: [] };
-    exchanges.sendRequest(id, lung, { type: 'delta', ...request }, { kind: 'certificates' });
+    exchanges.sendRequest(peerId, lung, { type: 'delta', ...request }, { kind: 'certificates' });
   }
 }

@@ -19,19 +19,17 @@ import type { SyncResponse, SyncRequest } from './messages.ts';
 const digest = fc.stringMatching(/^[0-9a-f]{64}$/).map((text) => text as Digest);
 const id = digest.map((text) => text as string as RecordId);
 const prefix = fc.stringMatching(/^[0-9a-f]{0,64}$/);
-const records = fc
-  .array(fc.integer({ min: 1, max: 5 }), { maxLength: 4 })
-  .map((sequences) =>
-    sequences
-      .map((sequence) =>
-        testRecord({ author: testIdentity(1), key: `k${sequence}`, value: String(sequence), sequence }),
-      )
-      .map((record) => ({
-        ...record,
-        signedStatement: getSignedStatement(record),
-        storedForm: Buffer.from(toStoredForm(record)),
-      })),
-  );
+const records = fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 4 }).map((sequences) =>
+  sequences
+    .map((sequence) =>
+      testRecord({ author: testIdentity(1), key: `k${sequence}`, value: String(sequence), sequence }),
+    )
+    .map((record) => ({
+      ...record,
+      signedStatement: getSignedStatement(record),
+      storedForm: Buffer.from(toStoredForm(record)),
+    })),
+);
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const dot = fc.option(

@@ -28,8 +28,9 @@ import { PushRejections } from './push-rejections.ts';
 /**
  * Tracks which dots this node and one peer have exchanged. The information is lost when either of them restarts.
  *
- * The methods subtract the exchanged dots before they subtract a version vector. Only recent dots remain after that, so
- * the many old gaps in a long vector cost no time.
+ * A version vector stores its dots as ranges, so `rangeCount === 0` means that it is empty. A vector with many gaps has
+ * many ranges, and is slow to process. The methods therefore subtract the exchanged dots first, which leaves only the
+ * few recent dots to compare with such a vector.
  */
 export class ExchangedDots {
   #peerVector: VersionVector | null = null;
@@ -85,6 +86,8 @@ export class ExchangedDots {
     this.pushedDots = localVector.clone();
     if (this.#peerVector === null) return;
 
+    // If the peer's vector belongs to this very root, all its dots have certainly been pulled. Otherwise, only the dots
+    // that were certain before remain so. The peer's other dots are assumed, unless this node has seen them.
     const certainDots = this.isPeerVectorCurrent(root)
       ? this.#peerVector
       : this.pulledDots.subtract(this.#assumedDots);
@@ -168,7 +171,7 @@ export function readDeltaPage(
 ): DeltaPage {
   const { canPush = () => true, rejections } = filter;
   const records: SignedRecord[] = [];
-  const sizeCounter = new RecordListSizeEstimator();
+  const sizeEstimator = new RecordListSizeEstimator();
   let totalBytes = 0;
   let lookupCount = 0;
   let hasWithheldRecords = false;
@@ -177,13 +180,14 @@ export function readDeltaPage(
   for (const dot of replica.iterateLiveDots(missingDots, after)) {
     always(missingDots.has(dot), 'a page has only records that the member lacks');
 
-    // A stub is a record without its value, so this check does not read a large value from the disk.
+    // A dot is excluded if the peer has already refused many records of the same category (see push-rejections.ts). The
+    // check uses stubs, which are records without their values, so that it reads no large value from the disk.
     const isExcluded =
       rejections?.isEmpty === false &&
       replica.getRecordsByDot(dot, 'stub').every((stub) => rejections.shouldSkip(stub));
     const candidates = isExcluded ? [] : replica.getRecordsByDot(dot);
     const sendableRecords = candidates.filter((record) => isBodyAvailable(record) && canPush(record));
-    for (const record of sendableRecords) totalBytes += sizeCounter.add(record);
+    for (const record of sendableRecords) totalBytes += sizeEstimator.add(record);
 
     const isPageFull = lookupCount >= maxRecords || (records.length > 0 && totalBytes > maxBytes);
     if (isPageFull) {
@@ -205,6 +209,7 @@ export function readDeltaPage(
   return { records, continueAfter: null, remainingDotCount: 0, hasWithheldRecords };
 }
 
+/** The Merkle root of a node without records. */
 const EMPTY_STATE_ROOT = hashLeaf([]);
 const EMPTY_PAGE: DeltaPage = {
   records: [],
@@ -314,8 +319,10 @@ export class Delta {
    */
   getOutgoingDots(replica: Replica): VersionVector {
     const dots = new VersionVector();
+    // Siblings are the losing records of conflicts. Without them or without tombstones, the lookups can be skipped.
     const canHaveTombstoneConflict = replica.tombstoneCount > 0 && replica.countSiblings() > 0;
     for (const { dot, key } of this.#outgoingRecords) {
+      // A stub is a record that is read without fetching its value from the disk. A tombstone has the value null.
       const liveRecords = canHaveTombstoneConflict ? replica.getLiveRecords(key, 'stub') : [];
       const hasTombstoneConflict = liveRecords.length >= 2 && liveRecords.some(({ value }) => value === null);
       if (!hasTombstoneConflict) dots.add(dot);
@@ -334,7 +341,10 @@ export class Delta {
     return this.#exchangedDots.computeMissingOnPeer(replica.vector).rangeCount === 0;
   }
 
-  /** Whether this node's version vector has too many ranges to be sent in a request. */
+  /**
+   * Whether this node's version vector has too many ranges to be sent in a request. A request carries the unneeded
+   * dots, which may fill the vector's gaps, so those must have too many ranges as well.
+   */
   isVectorTooLong(replica: Replica): boolean {
     const { maxVectorRanges } = this.#options;
     return (
@@ -398,6 +408,7 @@ export class Delta {
    * @returns A code for what is wrong with the response, or null if the response is valid.
    */
   onResponse(response: SyncResponse): string | null {
+    // The response to a delta request has the type `missing`, because it carries the records that this node lacks.
     if (response.type !== 'missing') return 'wrong_reply_type';
     const { vector, records, after, root } = response;
     if (after !== null && !isAfterCursor(after, this.#pullCursor)) return 'no_progress';
@@ -411,8 +422,8 @@ export class Delta {
     this.#recordPushOutcome(peerVector);
     this.countPulledRecords(records.length);
 
-    // A page without a vector may have omitted records, so the vector of the first page no longer shows what was
-    // pulled.
+    // `#peerVectorAtPassStart` will become the pulled dots, and is taken from the first page. A later page without a
+    // vector may have omitted records, so its empty vector replaces the first one, and nothing counts as pulled.
     if (this.#peerVectorAtPassStart === null || isVectorOmitted) this.#peerVectorAtPassStart = vector;
     this.#pullCursor = after;
     this.#isPullFinished = after === null;

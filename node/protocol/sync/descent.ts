@@ -1,7 +1,7 @@
 /**
  * The descent, which is the second strategy of an anti-entropy session (see session.ts). It finds differences that
- * version vectors cannot show, such as those caused by a gap in a vector, a restored backup, a damaged disk, or an
- * author that has signed two records with the same sequence number.
+ * the first strategy, a comparison of version vectors, cannot show. Their cause may be a gap in a vector, a restored
+ * backup, a damaged disk, or an author that has signed two records with the same sequence number.
  *
  * The descent compares the Merkle tries of the two nodes. It starts at the root, continues with the children whose
  * digests differ, and ends with the record ids in the leaves that differ. Its cost is proportional to the size of the
@@ -57,6 +57,7 @@ export class Descent {
     this.#requestedPrefixes = null;
     if (requestedPrefixes === null || response.type !== 'differences') return 'wrong_reply_type';
 
+    // The peer may compare only the first of the requested subtrees. The others stay in the queue for the next request.
     const comparedCount = response.answered;
     if (comparedCount < 1 || comparedCount > requestedPrefixes.length) return 'wrong_answered_count';
     const allowedPrefixes = new Set(requestedPrefixes.slice(0, comparedCount));
@@ -81,6 +82,7 @@ export class Descent {
    * than the limit allows, the next session finds the rest.
    */
   #truncateQueue(): void {
+    // Once too many records are missing, the descent ends. Until then, only the length of the queue is limited.
     const hasTooManyMissingIds = this.#missingIdCount > MAX_DESCENT_LIST_LENGTH;
     const maxQueueLength = hasTooManyMissingIds ? 0 : MAX_DESCENT_LIST_LENGTH;
     const droppedPrefixes = this.#queuedPrefixes.splice(maxQueueLength);
@@ -106,6 +108,7 @@ export class Descent {
     }
   }
 
+  /** Compares the ids in one subtree, and queues the records that only one of the two nodes has for transfer. */
   #compareRecordIds(prefix: string, peerIds: readonly RecordId[], replica: Replica): void {
     // A nearly empty peer lists a whole subtree in a few bytes, but this node may have too many keys in the same
     // subtree to list them without blocking other work.
@@ -131,7 +134,10 @@ export class Descent {
     }
   }
 
-  /** Queues the subtree again, or queues its children if the subtree alone exceeds the limit. */
+  /**
+   * Leaves a subtree to a later request, because the current response has too many surplus keys. If the subtree alone
+   * exceeds that limit, its children are queued instead.
+   */
   #postponeSubtree(prefix: string, surplusKeyCount: number): void {
     if (surplusKeyCount > MAX_DESCENT_KEYS_PER_RESPONSE) {
       for (const digit of HEX_DIGITS) this.#queuedPrefixes.push(prefix + digit);

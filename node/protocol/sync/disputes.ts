@@ -1,10 +1,11 @@
 /**
- * Reports disputes. A dispute arises during anti-entropy when a peer claims that one of this node's values has been
- * replaced, but this node has no signed record that proves the claim. The node keeps such a value.
+ * Reports disputes, which arise when two nodes compare their states in a session of anti-entropy. In a dispute, a peer
+ * claims that one of this node's values has been replaced, but this node has no signed record that proves the claim.
+ * The node keeps such a value.
  *
- * Usually the proof is still in transit, and the dispute ends by itself. If the dispute lasts, either the peer is
- * malicious, or this node's store is a backup that is older than the oldest delete that is still remembered. An
- * operator must then investigate.
+ * Usually the proof is still in transit, and the dispute ends by itself. If the dispute lasts, an operator must
+ * investigate. Either the peer is malicious, or this node was restored from a backup that is so old that the cluster
+ * has forgotten the deletes that followed it.
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -23,6 +24,7 @@ export interface DisputedRecord {
 
 /** Emits a `disputed` event if one peer keeps claiming without proof that a value has been replaced. */
 export class Disputes {
+  /** The current step of the protocol's state machine, which supplies the time and collects the events. */
   readonly #step: Step;
   /**
    * When each record was first disputed. While clients keep overwriting keys, every session disputes some records, so

@@ -1,13 +1,16 @@
 /**
  * Decides which peer sends which records when several peers have the records that this node lacks, for example after a
- * network partition. The reconciler (reconciler.ts) consults this module when it starts an anti-entropy session.
+ * network partition. The reconciler (reconciler.ts) consults this module when it starts an anti-entropy session, in
+ * which two nodes compare their states and exchange the missing records in pages.
  *
- * The node that lacks the records fetches each of them from one peer at a time, called the donor. Its requests to the
- * other peers list the dots (the author and sequence number of each record) that the donor is delivering, so the other
- * peers send only the rest.
+ * A record is identified by its dot, which is its author and sequence number. A version vector is a set of dots. The
+ * vector of a node contains all dots that the node has seen.
  *
- * No donor is trusted to deliver. If another peer has the same records, and the number of those records that this node
- * lacks does not shrink fast enough, this node requests them from that other peer too.
+ * This node fetches each missing record from one peer at a time, called the donor. Its requests to the other peers list
+ * the dots that the donor is delivering, so the other peers send only the rest.
+ *
+ * No donor is trusted to deliver. If a donor is too slow and another peer has the same records, this node requests them
+ * from that other peer too.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -40,7 +43,9 @@ export interface DonorCandidate {
   readonly id: NodeId;
   /** The Merkle root that the peer last reported, or null if it has reported none. */
   readonly root: Digest | null;
+  /** What this node knows about the peer's version vector, and about the records that the two have exchanged. */
   readonly exchangedDots: ExchangedDots;
+  /** Watches whether a peer that lacks many records is receiving them. */
   readonly catchUpMonitor?: CatchUpMonitor | null;
 }
 
@@ -82,6 +87,7 @@ export class DonorSelector {
     const missingOnPeerCount = exchangedDots.computeMissingOnPeer(localVector).dotCount;
     if (missingOnPeerCount > largeDifferenceThreshold) return 'leave';
 
+    // If records are missing here but all of them have a donor, a session with this peer would have nothing to do.
     const hasNothingToExchange = dotsWithoutDonor.dotCount === 0 && missingOnPeerCount === 0;
     return hasNothingToExchange && missingDots.dotCount > 0 ? 'wait' : 'either';
   }
@@ -97,18 +103,19 @@ export class DonorSelector {
 
     const getMaxPageBytes = (requestedPageCount: number): number => {
       if (isOnlyPeer) return Number.POSITIVE_INFINITY;
-      // A limit of 0 yields a single record and the peer's version vector, which shows what remains for this peer to
-      // send.
+      // A limit of 0 yields a single record and the peer's version vector. Such a probe shows which records remain for
+      // this peer to send.
       if (shouldProbeFirst && requestedPageCount === 0) return 0;
       return FIRST_PAGE_BYTES * PAGE_GROWTH_FACTOR ** requestedPageCount;
     };
 
-    // With the task `leave`, the peer has already had its time to fetch the records. The session then pushes all of
-    // them, unless the peer is receiving them from another node. That decision is made on first use, because over HTTP
-    // only the peer's first response shows its progress.
+    // With the task `leave`, a session starts only after the peer has had time to fetch the records itself. The session
+    // then pushes all of them, unless the peer is receiving them from another node. That decision is deferred until
+    // `getMaxPushCount` is first called, because over HTTP only the peer's first response shows its progress.
     let shouldPushAll: boolean | undefined;
     const getMaxPushCount = (): number => {
-      shouldPushAll ??= task === 'leave' && peer.catchUpMonitor?.checkProgress(peer.exchangedDots) !== true;
+      const isPeerCatchingUp = (): boolean => peer.catchUpMonitor?.checkProgress(peer.exchangedDots) === true;
+      shouldPushAll ??= task === 'leave' && !isPeerCatchingUp();
       return shouldPushAll ? Number.POSITIVE_INFINITY : this.#options.largeDifferenceThreshold;
     };
 
@@ -133,6 +140,8 @@ export class DonorSelector {
    */
   #mayOverlapRunningFetch(isVectorCurrent: boolean): boolean {
     for (const session of this.#dependencies.listSessions()) {
+      // `incomingDots` are the dots that the session's peer is expected to deliver, or null if its vector is unknown.
+      // The set is empty if its `rangeCount` is 0.
       const mayOverlap =
         session.incomingDots === null || (!isVectorCurrent && session.incomingDots.rangeCount > 0);
       if (mayOverlap && !this.#isDonorTooSlow(session, null)) return true;
@@ -148,11 +157,12 @@ export class DonorSelector {
     if (exchangedDots.isPeerVectorCurrent(root)) return false;
 
     for (const session of this.#dependencies.listSessions()) {
+      // The root in the donor's last response or, before the first response, the root that it had reported earlier.
       const donorRoot = session.peerRoot ?? session.start.roots.remote;
       if (session.start.peer === id || donorRoot !== root) continue;
       if (this.#isDonorTooSlow(session, null)) continue;
 
-      const mayDeliverMore = session.incomingDots?.rangeCount !== 0;
+      const mayDeliverMore = session.incomingDots === null || session.incomingDots.rangeCount > 0;
       if (mayDeliverMore) return true;
     }
     return false;
@@ -199,6 +209,8 @@ export class DonorSelector {
     if (overdueMs <= 0) return false;
     if (alternativeDots === null) return true;
 
+    // The deadline has passed. The donor is still acceptable if it delivers the other peer's records at a high byte
+    // rate, or if it has earned enough extra time. Each of those records that has arrived earns a fixed amount of time.
     const hasEnoughThroughput =
       loadFactor * throughput.computeBytesPerMs(alternativeDots, now) >= minFetchBytesPerMs;
     if (hasEnoughThroughput) return false;

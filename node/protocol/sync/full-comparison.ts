@@ -1,10 +1,11 @@
 /**
- * Schedules full comparisons with one peer for the reconciler. A full comparison checks all records of the two nodes by
- * comparing their Merkle tries (see descent.ts), even though clients keep writing (ADR 11).
+ * Schedules full comparisons with one peer (ADR 11). A full comparison checks all records of the two nodes by comparing
+ * their Merkle tries (see descent.ts). If the roots of the tries are equal, the nodes have the same records.
  *
- * The cheaper exchange of version vectors misses some differences, such as a deleted value that a restored backup has
- * brought back. A session normally looks for such differences once that exchange transfers no more records. While
- * clients keep writing, that moment never comes, so comparisons also have to run on a schedule.
+ * Two nodes usually synchronise more cheaply, by exchanging version vectors, which summarise the writes that each node
+ * has seen. That exchange misses some differences, such as a deleted value that a restored backup has brought back. A
+ * full comparison normally follows once the exchange transfers no more records. While clients keep writing, that moment
+ * never comes, so comparisons also have to run on a schedule.
  */
 import { RARE_COMPARISON_PAUSE_FACTOR, type SyncOptions } from './options.ts';
 
@@ -39,7 +40,12 @@ export class FullComparisonSchedule {
     this.#requestedAt = now;
   }
 
-  /** Whether a comparison has been requested since the roots began to differ, and since the last comparison. */
+  /**
+   * Whether a request is still open. A request is void if the roots have been equal since then, or if a later
+   * comparison has finished.
+   *
+   * @param rootsDifferSince When the roots of the two nodes began to differ.
+   */
   isRequested(rootsDifferSince: number): boolean {
     return this.#requestedAt >= Math.max(rootsDifferSince, this.#lastComparisonAt);
   }
@@ -57,12 +63,13 @@ export class FullComparisonSchedule {
   /**
    * Whether a comparison has been requested, or the pause since the last comparison is over.
    *
-   * After a peer has reconnected, each pause lasts as long as all earlier pauses together, up to
-   * `maxFullComparisonPauseMs`. From then on, and after equal roots, the peer is compared rarely.
+   * After a peer has reconnected, the pauses start short and then double: each lasts as long as the time since the
+   * reconnection. This phase ends when they reach `maxFullComparisonPauseMs`, or when the roots are equal. Outside this
+   * phase, most peers are compared only rarely.
    *
-   * @param isComparedFrequently Exempts the peer from the rare schedule. The caller sets it at least for this node's
-   *   successor, the next member in the order of ids. The successors form a ring, so every difference in the cluster
-   *   shows between some node and its successor.
+   * @param isComparedFrequently Keeps this peer's pauses within `maxFullComparisonPauseMs`. The caller sets it at least
+   *   for this node's successor, the next member in the order of ids. The successors form a ring, so every difference
+   *   in the cluster shows between some node and its successor.
    */
   isDue(now: number, rootsDifferSince: number, isComparedFrequently: boolean): boolean {
     if (this.isRequested(rootsDifferSince)) return true;

@@ -1,6 +1,6 @@
 /**
- * Decides whether gossip is keeping this node and one peer up to date, so that the reconciler can skip an anti-entropy
- * session with that peer.
+ * Decides whether gossip is keeping this node and one peer up to date. If so, the node can skip an anti-entropy session
+ * with that peer, in which the two would compare and repair their states.
  *
  * While clients write, the Merkle roots in the heartbeats always differ, even though gossip or direct pushes deliver
  * every record. A session would only send those records again. So this module takes a checkpoint of both nodes' version
@@ -72,8 +72,11 @@ export class GossipProgress {
     const checkpoint = this.#findCheckpointSince(rootsDifferSince);
     const hasDeadlinePassed = checkpoint !== null && now - checkpoint.createdAt >= deliveryMs;
 
-    // First check that this node has received the peer's records. A record that was replaced before it arrived leaves a
-    // permanent gap in the local vector, but stops being overdue once a session has dealt with its dot.
+    // First check that this node has received the peer's records. After the deadline, it must have everything that the
+    // peer had at the checkpoint. Before the deadline, only the dots that were already overdue at the checkpoint count.
+    //
+    // A record that was replaced before it arrived leaves a permanent gap in the local vector. `computeUnreceived`
+    // omits such a dot once a session has dealt with it. A vector with a `rangeCount` of 0 is empty.
     const expectedDots = hasDeadlinePassed ? checkpoint.peerVector : checkpoint?.overdueDots;
     let overdueDots = NO_DOTS;
     if (expectedDots && expectedDots.rangeCount > 0)
@@ -93,6 +96,7 @@ export class GossipProgress {
       if (!isKeepingUp) return isWaitingForNewerBeacon(checkpoint, times);
     }
 
+    // There is no current checkpoint, or both nodes have reached it, so a new checkpoint is taken.
     const isAfterLongPause =
       checkpoint !== null && now - checkpoint.createdAt >= STALE_CHECKPOINT_FACTOR * deliveryMs;
     this.#checkpoint = {

@@ -27,6 +27,7 @@ import type { PeerSyncState } from './peer-state.ts';
 export type InitialSyncState = 'running' | 'alone' | 'done';
 
 export interface InitialSyncDependencies {
+  /** The current time, the settings, and the output for effects, which all modules of the protocol core share. */
   readonly step: Step;
   readonly self: NodeId;
   /** Returns the certificates that the operator has signed for this node. */
@@ -39,7 +40,9 @@ export interface InitialSyncDependencies {
     readonly size: number;
     isCounted(id: NodeId): boolean;
   };
+  /** `lacksSpace` is true if this node has refused records because its store had no space for them. */
   readonly refusals: { readonly lacksSpace: boolean };
+  /** `countsForQuorum` is false while this node recovers from a loss of records and may not acknowledge writes. */
   readonly recovery: { readonly hasMemberList: boolean; readonly countsForQuorum: boolean };
   /** Whether a message from the peer has arrived recently. This file calls such a peer online. */
   readonly wasSeenRecently: (id: NodeId) => boolean;
@@ -47,8 +50,9 @@ export interface InitialSyncDependencies {
 }
 
 /**
- * If no peer has caught up, this node counts as caught up once no old record has arrived for a quiet period. The length
- * of that period depends on the situation. All values are estimates.
+ * If no peer has caught up, this node counts as caught up once no old record has arrived for a quiet period. A record
+ * is old if it was written before this node's start. The length of the period depends on the situation. All values are
+ * estimates.
  */
 const QUIET_PERIOD_MS = {
   /** All members are online, but one of them may still be fetching records from a node that this node does not know. */
@@ -95,6 +99,7 @@ export class InitialSync {
   readonly #dependencies: InitialSyncDependencies;
   readonly #sources = new Map<NodeId, SourcePeer>();
   #state: InitialSyncState = 'running';
+  /** These values are placeholders until `start` is called. */
   #startInfo: StartInfo = { monotonicMs: 0, wallMs: 0, isReturningMember: false, isNewNode: false };
   /** What is known about the loss of records, or null if the node is not healing. */
   #loss: RecordLoss | null = null;
@@ -105,8 +110,8 @@ export class InitialSync {
   #isWaitingForOfflineNode = true;
   #hasReceivedBeacon = false;
   /**
-   * True if the damaged store contains records by this node that no member had before the loss. A member that has such
-   * records now need not have known this node before the loss.
+   * True if the damaged store contains records by this node that no member had before the loss. A member can have
+   * received such records after the loss, so they do not prove that the member knew this node before.
    */
   #hasUnsharedRecords = false;
 
@@ -195,6 +200,7 @@ export class InitialSync {
     for (const id of this.#sources.keys()) {
       if (!wasSeenRecently(id) && !members.isCounted(id)) this.#sources.delete(id);
     }
+    // Seed nodes are the other nodes that the settings and DNS point to.
     const expectedPeerCount = Math.max(step.seedNodeCount, members.countedMemberCount);
     this.#isWaitingForOfflineNode = onlinePeers.length < expectedPeerCount;
 
@@ -238,7 +244,10 @@ export class InitialSync {
     });
   }
 
-  /** A node without the member list fetches no records, so it normally cannot catch up with any online peer. */
+  /**
+   * Returns the online peers with which this node can catch up. Without the member list, the node fetches no records,
+   * so there are normally no such peers.
+   */
   #listUsableOnlinePeers(): readonly PeerSyncState[] {
     const { listPeers, wasSeenRecently, recovery, replica } = this.#dependencies;
     const onlinePeers = [...listPeers()].filter(({ id }) => wasSeenRecently(id));
@@ -305,6 +314,7 @@ export class InitialSync {
     // A healing peer shows that the cluster is not new, so a new node must not assume that there is no data.
     if (isNewNode && onlinePeers.some(({ id }) => this.#sources.get(id)?.isHealingSinceFirstContact))
       return false;
+    // A first-time member keeps waiting for a peer that is known to have more records, even while that peer is offline.
     if (!isReturningMember && this.#hasUnfetchedOfflineSource()) return false;
 
     const hasFetchedAllOnlinePeers = fetchedPeers.length === onlinePeers.length;
@@ -334,6 +344,7 @@ export class InitialSync {
    */
   #checkIsFetched(peer: PeerSyncState): boolean {
     const source = this.#sources.get(peer.id);
+    // Without a beacon from the peer, only equal Merkle roots can show that nothing is left to fetch.
     if (source === undefined) return peer.root === this.#dependencies.replica.getRoot();
 
     if (!source.isFetched) source.isFetched = source.progress.findFetchedVector(peer) !== null;

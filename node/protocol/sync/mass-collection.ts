@@ -1,9 +1,10 @@
 /**
  * Detects that this node or one of its peers is garbage-collecting many tombstones (the records of deletes).
  *
- * Each node collects at its own speed, so their Merkle roots differ until both have finished. A comparison of the
- * Merkle tries would list and send tombstones that are about to be removed. The reconciler therefore uses only version
- * vectors while a mass collection is in progress.
+ * Each node collects at its own speed, so the hashes of their states differ until both have finished. Normally the
+ * reconciler (reconciler.ts) would then compare their Merkle tries to repair the difference. That comparison would list
+ * and send tombstones that are about to be removed. During a mass collection, the reconciler therefore compares only
+ * version vectors, which list the writes that a node has seen.
  */
 import type { Replica } from '../state/replica.ts';
 import {
@@ -15,8 +16,8 @@ import {
 type RecordCounts = Pick<Replica, 'countRecords' | 'tombstoneCount'>;
 
 /**
- * A drop in the record count starts a new collection only after this long without drops. The gap leaves enough time for
- * a session between two collections.
+ * A drop in the record count belongs to a new collection only if there was no drop for this long. Only the first third
+ * of this gap still counts as part of the old collection. The rest leaves time to compare the tries.
  */
 const MIN_GAP_BETWEEN_COLLECTIONS_MS = 3 * MASS_COLLECTION_WAIT_MS;
 
@@ -24,6 +25,7 @@ const MIN_GAP_BETWEEN_COLLECTIONS_MS = 3 * MASS_COLLECTION_WAIT_MS;
 export class MassCollectionDetector {
   #localRecordCount = 0;
   #peerRecordCount = 0;
+  // -Infinity means that this has never happened.
   #collectionStartedAt = -Infinity;
   #lastDropAt = -Infinity;
 
@@ -31,8 +33,8 @@ export class MassCollectionDetector {
   onPeerRecordCount(peerRecordCount: number, replica: RecordCounts, now: number): void {
     this.#observeLocalCount(replica, now);
 
-    // If this node has not had many tombstones, the peer has lost records rather than collected them, and needs them
-    // back at once.
+    // A peer that collects many tombstones shares them with this node, which either still has them or has just
+    // collected them too. Without them, a drop means that the peer has lost records, and needs them back at once.
     const hadManyTombstones =
       replica.tombstoneCount >= MIN_MASS_COLLECTION_RECORDS ||
       now - this.#lastDropAt < MASS_COLLECTION_WAIT_MS;
@@ -40,7 +42,7 @@ export class MassCollectionDetector {
     this.#peerRecordCount = peerRecordCount;
   }
 
-  /** Whether either node is collecting. A collection that lasts longer than the limit is ignored. */
+  /** Whether either node is collecting. A collection no longer counts after `MAX_MASS_COLLECTION_WAIT_MS`. */
   isInProgress(replica: RecordCounts, now: number): boolean {
     this.#observeLocalCount(replica, now);
 

@@ -7,6 +7,9 @@
  * not enough, the session compares the two Merkle tries from the root down, which is called a descent (descent.ts).
  * Each heading below names the file that uses and explains the values under it. "An estimate" marks a value that was
  * not derived from a measurement.
+ *
+ * A beacon is the summary of its state that a node sends with each heartbeat and HTTP poll. A page is the portion of
+ * records that one message carries. In the comments, "raising it" and "lowering it" refer to the documented value.
  */
 import { MAX_RECORDS_PER_MESSAGE } from '../record-list.ts';
 import { MAX_PULL_BYTES, MAX_PUSH_BYTES } from './messages.ts';
@@ -135,9 +138,10 @@ export const MAX_BEACON_WRITERS = 64;
  * After the Merkle roots have differed for this long, version vectors are used to determine which records a peer has
  * (see stability.ts).
  *
- * That result must be known half a collection round before a tombstone (the record of a delete) is old enough for
- * garbage collection, which is within 8 s (see `collectAfterMs` and `collectEveryMs`). Otherwise members collect
- * different tombstones. Raising it also delays a node that is recovering lost records or leaving the cluster.
+ * A tombstone (the record of a delete) is garbage-collected when it is 10 s old (`collectAfterMs`). Which peers have it
+ * must be known half a collection round earlier, and a round takes 4 s (`collectEveryMs`). This value must therefore
+ * stay below 8 s, or members collect different tombstones. Raising it also delays a node that is recovering lost
+ * records or leaving the cluster.
  */
 export const EQUAL_ROOTS_WAIT_MS = 6_000;
 /**
@@ -161,8 +165,9 @@ export const MAX_PRUNED_PER_STEP = 500;
 // ── full-comparison.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * With most peers, the pause between full comparisons is `maxFullComparisonPauseMs` times this factor, or up to twice
- * that. These comparisons matter only if the peer that is compared frequently is malicious. An estimate.
+ * A node runs frequent full comparisons only with selected peers. With the other peers, the pause is
+ * `maxFullComparisonPauseMs` times this factor, or up to twice that. These rare comparisons matter only if the selected
+ * peers are malicious. An estimate.
  */
 export const RARE_COMPARISON_PAUSE_FACTOR = 4;
 
@@ -310,8 +315,9 @@ export const CATCH_UP_THRESHOLDS = {
 // ── gossip-progress.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A checkpoint that is this many times `deliveryMs` old is too old to show that gossip is keeping up now. An estimate,
- * based on checks that are 0.5 s apart.
+ * A checkpoint is a copy of two nodes' version vectors, against which the progress of gossip is measured. A checkpoint
+ * that is this many times `deliveryMs` old is too old to show that gossip is keeping up now. An estimate, based on
+ * checks that are 0.5 s apart.
  */
 export const STALE_CHECKPOINT_FACTOR = 4;
 /**
@@ -376,7 +382,10 @@ export const MIN_SINGLE_RECORD_CUTOFF_SPAN_MS = 2_000;
 
 // ── disputes.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A dispute is reported once it has lasted this long. An honest peer's proof arrives by the next session. */
+/**
+ * In a dispute, a peer claims that a value has been replaced, but this node has no record that proves it. A dispute is
+ * reported once it has lasted this long. An honest peer's proof arrives by the next session.
+ */
 export const DISPUTE_REPORT_DELAY_MS = 2_000;
 /** How often a continuing dispute is reported again. */
 export const DISPUTE_REPORT_INTERVAL_MS = 60_000;
@@ -388,8 +397,9 @@ export const MAX_REPORTED_DISPUTE_KEYS = 10;
 // ── push-rejections.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Once a peer has refused this many bytes of one category of records, this node stops sending that category. The value
- * is half a page, an estimate. A peer whose store is full receives and refuses at least this much in each session.
+ * Once a peer has refused this many bytes of one category of records, this node stops sending that category. Each
+ * author has two categories: its new keys and its large overwrites. The value is half a page, an estimate. A peer whose
+ * store is full receives and refuses at least this much in each session.
  */
 export const MAX_REJECTED_BYTES = 262_144;
 /** Overwrites up to this size are always sent, because they are cheap to send. An estimate. */

@@ -1,6 +1,8 @@
 /**
  * Adapts the page size, which is how many bytes of records one message to or from a peer may carry. exchanges.ts keeps
- * one instance for each peer and lung (one of the node's two transports, libp2p or HTTP).
+ * one instance for each peer and lung (one of the node's two transports, libp2p or HTTP). An exchange is a request and
+ * its response. There are two sizes: one for the records that a request pushes, and one for those that a response
+ * returns (a pull).
  *
  * A slow link and a proxy that limits the size of bodies have the same symptom: large messages do not arrive. The page
  * sizes shrink until messages arrive, and then slowly grow again. A size can be frozen, which stops it from growing.
@@ -117,6 +119,8 @@ export class AdaptivePageSize {
     const hadSucceeded = this.#hasSucceededSinceFailure;
     this.#hasSucceededSinceFailure = false;
 
+    // Every link can deliver the safe size in time. If even that size times out while other exchanges succeed, the link
+    // is shared with other sessions.
     const hasTimedOutAtSafeSize = failure === null && this.#maxPullBytes <= MIN_LINK_CAPACITY_BYTES;
     const isLinkCongested =
       hasTimedOutAtSafeSize && hadSucceeded && request.bytes > MIN_SHARED_LINK_CAPACITY_BYTES;
@@ -160,6 +164,7 @@ export class AdaptivePageSize {
       const reducedPushBytes = Math.max(minBytes, Math.floor(request.bytes / divisor));
       this.#maxPushBytes = Math.min(this.#maxPushBytes, reducedPushBytes);
     }
+    // `always` asserts an invariant.
     always(this.#maxPullBytes > 0 && this.#maxPushBytes > 0, 'a page never shrinks to nothing');
   }
 

@@ -26,22 +26,24 @@ export interface PeerSyncState {
   /** When the peer's last beacon arrived. A beacon is the summary of its state in a heartbeat or a poll response. */
   beaconAt: number;
   /**
-   * The local store's last serial number when the two roots were last equal, or 0 if they never were. The peer has
-   * every record that this node had stored up to that serial number.
+   * The local store's last serial number when the two roots were last equal, or 0 if they never were. A serial number
+   * is a record's position in the store. The peer has every record that this node had stored up to that position.
    */
   serialAtEqualRoots: number;
-  /** Tracks a similar serial number, but also uses version vectors and full comparisons as evidence. */
+  /** Also tracks up to which serial number the peer has every record, but works even if the roots are never equal. */
   readonly stability: StabilityTracker;
   /**
    * The highest sequence number among the peer's own writes that this node had when the roots were last equal. This
    * node lacks none of the peer's earlier writes.
    */
   peerSequenceAtEqualRoots: number;
-  /** The peer's version vector, and the writes that sessions have already exchanged with the peer. */
+  /** The set of writes that the peer has seen, and the writes that sessions have already exchanged with the peer. */
   readonly exchangedDots: ExchangedDots;
   /** Determines whether gossip keeps both nodes up to date, so that no session is needed. */
   readonly gossipProgress: GossipProgress;
+  /** Decides when to compare all records with the peer, instead of only the sets of writes that both have seen. */
   readonly fullComparison: FullComparisonSchedule;
+  /** Detects that the roots differ because one of the nodes is garbage-collecting many records of deletes. */
   readonly massCollection: MassCollectionDetector;
   /** The records that the peer claims, without proof, to have replaced. */
   readonly disputes: Disputes;
@@ -49,7 +51,9 @@ export interface PeerSyncState {
   rootsDifferSince: number | null;
   /** Since when this node has been waiting for the peer to start a due session, or null if it is not waiting. */
   waitingForPeerSince: number | null;
-  /** Monitors the peer's progress while this node leaves it to the peer to fetch a large backlog. Otherwise null. */
+  /**
+   * Monitors the peer's progress while this node waits for the peer to fetch a large backlog itself. Otherwise null.
+   */
   catchUpMonitor: CatchUpMonitor | null;
   /** True if a session is due as soon as the roots differ, without the usual delay. */
   isUrgent: boolean;
@@ -69,7 +73,11 @@ export interface PeerSyncState {
   backoffMs: number;
 }
 
-/** Creates the state for a peer that this node has just met. A session is due as soon as the roots differ. */
+/**
+ * Creates the state for a peer that this node has just met. A session is due as soon as the roots differ.
+ *
+ * @param step The current step of the protocol core, which provides the time.
+ */
 export function createPeerSyncState(id: NodeId, step: Step, options: SyncOptions): PeerSyncState {
   return {
     id,
@@ -97,7 +105,10 @@ export function createPeerSyncState(id: NodeId, step: Step, options: SyncOptions
   };
 }
 
-/** Derives a pseudo-random number in [0, 1) from the first byte of the peer's public key. */
+/**
+ * Derives a pseudo-random number in [0, 1) from the first byte of the peer's public key. The number spreads the full
+ * comparisons with different peers over time.
+ */
 function computeStaggerFraction(id: NodeId): number {
   const firstByte = toPublicKey(id)[0] ?? 0;
   return firstByte / 256;

@@ -1,7 +1,7 @@
 /**
- * Stops an anti-entropy session from sending the whole state to a peer that has no space for it. Once the peer has
- * refused many records of one category, the session sends no more records of that category. The next session tries
- * again.
+ * Stops an anti-entropy session (one comparison and repair of two nodes' states) from sending the whole state to a peer
+ * that has no space for it. Once the peer has refused many records of one category, the session sends no more records
+ * of that category. The next session tries again.
  *
  * Each author has two categories: its new keys and its large overwrites. The unacceptable records of a malicious author
  * therefore do not block the records of other authors, and new keys do not block overwrites, which often fit.
@@ -40,17 +40,21 @@ export class PushRejections {
 }
 
 /**
- * Whether a record is subject to the limit. Deletes, the cluster's reserved keys and small overwrites are always sent,
- * because they may free space.
+ * Whether a record may be skipped if the peer lacks space. Deletes and small overwrites are always sent, because they
+ * may free space. So are the records of the reserved keys, which the cluster itself needs.
+ *
+ * @param record Any record, with or without its value loaded.
  */
 export function needsSpace(record: FormerRecord): boolean {
   const { key, value, context } = record;
-  // A record's context lists the records that it replaces.
+  // A record's context lists the records that it replaces. The unsealed length is the length without the signature.
   const isSmallOverwrite = context.length > 0 && getUnsealedLength(record) <= SMALL_OVERWRITE_BYTES;
   return value !== null && !isReserved(key) && !isSmallOverwrite;
 }
 
+/** Returns the key of the record's category. The record's `dot` consists of its author and its sequence number. */
 function getCategory({ dot, context }: SignedRecord): string {
   const isNewKey = context.length === 0;
-  return isNewKey ? dot.author : `${dot.author} again`;
+  const overwriteCategory = `${dot.author} again`;
+  return isNewKey ? dot.author : overwriteCategory;
 }

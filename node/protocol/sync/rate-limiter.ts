@@ -1,6 +1,7 @@
 /**
- * Limits the rate of each peer's anti-entropy requests, because a request costs the requester less than the responder.
- * The protocol core refuses the requests that exceed the limit.
+ * Limits the rate of each peer's anti-entropy requests, with which the peer compares and repairs its state. Responding
+ * to such a request costs more than sending it, so a peer could otherwise overload this node. The caller refuses the
+ * requests that exceed the limit.
  */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -13,6 +14,7 @@ interface TokenBucket {
 
 /** Keeps one token bucket for each peer. */
 export class RateLimiter {
+  /** The protocol's current processing step, which is needed only for its time, `now`. */
   readonly #step: Step;
   readonly #maxRequestsPerSecond: number;
   readonly #buckets = new Map<NodeId, TokenBucket>();
@@ -41,7 +43,7 @@ export class RateLimiter {
     const earnedTokens = (elapsedMs * this.#maxRequestsPerSecond) / 1_000;
     const availableTokens = Math.min(this.#maxRequestsPerSecond, bucket.tokens + earnedTokens);
 
-    // A refused request uses up the fraction of a token that the bucket holds.
+    // A refused request also empties the bucket. A peer that keeps sending too fast is refused until it slows down.
     bucket.tokens = Math.max(0, availableTokens - 1);
     bucket.updatedAt = now;
     return availableTokens >= 1;

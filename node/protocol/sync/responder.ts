@@ -26,7 +26,8 @@ import {
 /**
  * Creates the response to a request. The caller must already have merged the records that came with the request.
  *
- * @param mergeOutcome The result of that merge, and optionally a function that signs the acknowledgement of a push.
+ * @param mergeOutcome The result of that merge. For a push (a direct delivery of new records), it may include the
+ *   function `acknowledge`, which signs that the records are stored.
  * @param dotsInFlight The dots of records that one of this node's own requests is delivering to the requester right
  *   now. The response does not send these records again, and omits their dots from its version vector.
  */
@@ -47,6 +48,7 @@ export function createSyncResponse(
   }
 }
 
+/** Responds with one page of the records that are missing from the requester's version vector. */
 function respondToDelta(
   request: SyncRequest & { type: 'delta' },
   dotsInFlight: VersionVector,
@@ -60,9 +62,10 @@ function respondToDelta(
     maxRecords: options.maxRecords,
   });
 
-  // If the page omits an unreadable record, no version vector would be correct. A vector with the record's dot would
-  // imply that the record has been replaced. A vector without the dot would imply that this node has lost the record
-  // permanently (see stability.ts). So the response contains an empty vector in that case.
+  // The response has an empty vector if the real vector is too long, or if the page withholds a record that this node
+  // cannot read. In the second case, no other vector would be correct. A vector with the record's dot would imply that
+  // the record has been replaced. A vector without the dot would imply that this node has lost the record permanently
+  // (see stability.ts).
   const canSendVector = localVector.rangeCount <= options.maxVectorRanges && !page.hasWithheldRecords;
   return {
     type: 'missing',
@@ -74,6 +77,10 @@ function respondToDelta(
   };
 }
 
+/**
+ * Compares the requester's digests of Merkle subtrees with this node's digests, and describes the subtrees that differ.
+ * The requester then descends into those subtrees with its next request.
+ */
 function respondToCompare(
   request: SyncRequest & { type: 'compare' },
   replica: Replica,
@@ -97,6 +104,7 @@ function respondToCompare(
     comparedCount += 1;
   }
 
+  // `always` asserts an invariant. `sometimes` only marks a rare case for the coverage report of the tests.
   always(comparedCount > 0 || request.subtrees.length === 0, 'every answer advances a descent');
   sometimes(comparedCount < request.subtrees.length, 'an answer in a descent is full');
   return { type: 'differences', root: replica.getRoot(), answered: comparedCount, differences };
@@ -110,6 +118,9 @@ function describeSubtree(prefix: string, replica: Replica, options: ResponderOpt
   return { kind: 'entries', prefix, ids: replica.trie.listRecordIds(prefix, options.maxHashes) };
 }
 
+/**
+ * Responds with the records whose ids the request lists in `want`, and reports the outcome for those that it brought.
+ */
 function respondToTransfer(
   request: SyncRequest & { type: 'transfer' },
   mergeOutcome: OfferedRecordsOutcome & { readonly acknowledge?: AcknowledgementSigner },

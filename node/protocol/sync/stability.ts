@@ -11,8 +11,8 @@
  *    against a tombstone could arrive after the tombstone's collection, and would then win.
  *
  * A vector with many gaps is too long to send. Three consecutive full comparisons of the Merkle tries then serve the
- * same purpose. The first two comparisons are the two steps. The third shows that the records which the peer did not
- * deliver in the second had been replaced, rather than withheld.
+ * same purpose. The first two comparisons are the two steps. In the second, the peer may list a record and then not
+ * send it. The third comparison shows that such a record had been replaced in the meantime, rather than withheld.
  *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
@@ -59,8 +59,9 @@ export class StabilityTracker {
   }
 
   /**
-   * Whether the checkpoint has waited for so long that a session is needed. Heartbeats are not enough if a vector has
-   * gaps, or is too long for a heartbeat.
+   * Whether the checkpoint has waited for so long that an anti-entropy session with the peer is needed. Normally the
+   * version vectors in the heartbeats complete both steps. They cannot do so if a vector has gaps, or is too long for a
+   * heartbeat.
    */
   isOverdue(now: number): boolean {
     return this.#checkpoint !== null && now - this.#checkpoint.waitingSince >= STABILITY_OVERDUE_MS;
@@ -88,6 +89,7 @@ export class StabilityTracker {
     this.#lastComparison = { ...comparison, previousSerial: continuesSeries ? previous.serial : 0 };
   }
 
+  /** Makes everything up to this node's latest serial stable, because the peer has the same Merkle root. */
   onEqualRoots(lastSerial: number): void {
     always(lastSerial >= this.#stableSerial, 'no member is taken to have more than is stored here');
     this.#stableSerial = lastSerial;
@@ -95,7 +97,12 @@ export class StabilityTracker {
     this.#checkpoint = null;
   }
 
-  /** Takes a checkpoint if there is none, and checks whether the version vectors complete both steps. */
+  /**
+   * Takes a checkpoint if there is none, and checks whether the version vectors complete both steps.
+   *
+   * @param exchangedDots What this node knows about the peer's records. A dot is the id of one write, and consists of
+   *   the author and a sequence number.
+   */
   onDifferentRoots(
     replica: Pick<Replica, 'lastSerial' | 'vector' | 'iterateLiveDots'>,
     exchangedDots: ExchangedDots,
@@ -115,8 +122,9 @@ export class StabilityTracker {
     if (peerVector === null || exchangedDots.computeMissingOnPeer(checkpoint.localVector).dotCount > 0)
       return;
 
-    // The check above trusts earlier pushes, but the peer may have restored a backup since then. So every record that
-    // has not been replaced must also be in the peer's own vector.
+    // The check above assumes that the peer still has the records that this node has pushed to it, but the peer may
+    // have restored a backup since then. So every live record (one that has not been replaced) of the checkpoint must
+    // also be in the peer's own vector.
     const [firstUnseenLiveDot] = replica.iterateLiveDots(checkpoint.localVector.subtract(peerVector), null);
     if (firstUnseenLiveDot !== undefined) return;
 

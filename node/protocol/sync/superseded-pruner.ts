@@ -1,10 +1,11 @@
 /**
- * Removes the local records that a peer reports as replaced at the end of an anti-entropy session. A value is removed
- * only if a signed record proves that it was replaced (ADR 36, see ../state/replacement-checker.ts).
+ * Removes the local records that a peer reports as replaced. The peer reports them at the end of an anti-entropy
+ * session, in which two nodes compare their states. A value is removed only if a signed record proves that it was
+ * replaced (ADR 36, see ../state/replacement-checker.ts).
  *
- * After a mass delete, one session may find that the peer has garbage-collected all tombstones (the records of
- * deletes). The pruner removes them in batches, because each removal takes about 4 KiB of memory until it has been
- * written to disk.
+ * A tombstone is the record of a delete. After a mass delete, a peer may garbage-collect very many tombstones and
+ * report all of them in one session. The pruner removes tombstones in batches, because each removal takes about 4 KiB
+ * of memory until it has been written to disk.
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';

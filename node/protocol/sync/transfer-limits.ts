@@ -1,7 +1,9 @@
 /**
- * The limits on what an anti-entropy session may exchange with one peer over one transport. exchanges.ts provides the
- * limits. A session reads them again before each request, because page sizes change and refused records become
- * acceptable while the session runs.
+ * The limits on what an anti-entropy session may exchange with one peer over one transport. Such a session compares the
+ * states of two nodes and repairs the difference. exchanges.ts provides the limits.
+ *
+ * A session reads the limits again before each request, because they can change while it runs. The allowed size of a
+ * message is adjusted, and refused records may become acceptable.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -21,7 +23,10 @@ export interface TransferLimits {
   readonly isUnwanted: (id: RecordId) => boolean;
 }
 
-/** The records that this node refuses for now, so that requesting them would be wasteful. */
+/**
+ * The records that this node refuses for now, so that requesting them would be wasteful. They are the source of
+ * `unwantedDots` and `isUnwanted` above.
+ */
 export interface UnwantedRecords {
   readonly dots: VersionVector;
   has(id: RecordId): boolean;

@@ -27,7 +27,7 @@ interface PendingTransfer {
   readonly pushedRecords: readonly SignedRecord[];
 }
 
-/** A request asks for at most this many times as many records as the previous response covered. */
+/** A request asks for at most this many times as many records as the peer looked up for the previous response. */
 const MAX_PULL_GROWTH_FACTOR = 2;
 
 /** The records that a session still has to pull and to push. */
@@ -45,7 +45,9 @@ export class Transfers {
   /** All ids that have ever been in either queue. */
   readonly #everQueuedIds = new Set<RecordId>();
   #pendingTransfer: PendingTransfer | null = null;
-  /** How many requested ids the last response covered, and the total size of its records. */
+  /**
+   * How many requested ids the peer looked up for the last response, and the total size of the records that it sent.
+   */
   #lastResponse = { idCount: 0, bytes: 0 };
   /** True if either node has withheld or refused a record. */
   hasSkippedRecords = false;
@@ -99,7 +101,8 @@ export class Transfers {
     const selection = selectRecordsThatFit(this.#readPushCandidates(replica), maxBytes);
     const records = selection.records;
 
-    // If none of the queued records may be sent, the queue is cleared, so that no empty request is sent.
+    // If every queued record was skipped, none of them may be sent. Clearing the queue avoids an empty request.
+    // `consumedCount` counts the queued records that were either selected or skipped.
     const hasSkippedWholeQueue = records.length === 0 && selection.consumedCount === this.#pushQueue.length;
     if (this.hasSkippedRecords && hasSkippedWholeQueue) this.#pushQueue = [];
     if (this.#areQueuesEmpty) return null;
@@ -118,15 +121,18 @@ export class Transfers {
     this.#pendingTransfer = null;
     if (transfer === null || response.type !== 'transferred') return 'wrong_reply_type';
 
+    // The peer looks up the requested ids in order, and may stop early. `answered` tells how far it got.
     const lookedUpCount = response.answered;
     if (lookedUpCount > transfer.pullCount || response.records.length > lookedUpCount)
       return 'wrong_answered_count';
     if (transfer.pullCount > 0 && lookedUpCount === 0) return 'no_progress';
 
+    // `covered` lists the positions of the pushed records that the peer has already replaced.
     const replacedPositions = new Set(response.covered);
     const replacedRecords = transfer.pushedRecords.filter((_record, position) =>
       replacedPositions.has(position),
     );
+    // The counts differ if a position is repeated or out of range.
     if (replacedRecords.length !== response.covered.length) return 'wrong_covered_position';
 
     this.#recordPullOutcome(lookedUpCount, response.records);
@@ -154,8 +160,8 @@ export class Transfers {
     this.pushedCount += transfer.pushedRecords.length - replacedRecords.length;
     if (refusedCount > 0) this.hasSkippedRecords = true;
 
-    // The response does not identify the refused records. The records that need space therefore count as refused only
-    // if there are enough refusals for all of them.
+    // `#rejections` stops the pushing of records for which the peer has no space. The response gives only the number of
+    // refusals, so the records that need space count as refused only if there are enough refusals for all of them.
     const recordsNeedingSpace = transfer.pushedRecords.filter(needsSpace);
     if (refusedCount >= recordsNeedingSpace.length) this.#rejections.add(recordsNeedingSpace);
 
@@ -163,19 +169,20 @@ export class Transfers {
   }
 
   /**
-   * Estimates how many records to request so that the response stays within the page size. The sizes of the records are
-   * unknown, so the first request assumes the largest possible size. The count then doubles while the responses have
-   * room.
+   * Estimates how many records to request so that the response stays within the page size (`maxPullBytes`). The sizes
+   * of the records are unknown, so the first request assumes the largest possible size. The count then doubles while
+   * the responses have room.
    */
   #estimateRecordsPerResponse(): number {
     const maxBytes = Math.min(this.#limits.maxPullBytes, this.#initialLimits.maxPullBytes);
-    // The responder applies the default limit itself.
+    // No estimate is needed for the largest page size, because the responder enforces that size itself.
     if (maxBytes >= NO_TRANSFER_LIMITS.maxPullBytes) return Infinity;
 
     const worstCaseCount = Math.max(1, maxBytes / RECORD_LIMITS.maxValueBytes);
     // The page size is this small only after messages have been cut off, so a larger count would be too risky.
     if (maxBytes < MIN_SHARED_LINK_CAPACITY_BYTES) return Math.floor(worstCaseCount);
 
+    // Before the first response, `idCount` is 0, so the worst-case count is used.
     const growthFactor = Math.min(MAX_PULL_GROWTH_FACTOR, maxBytes / this.#lastResponse.bytes);
     const extrapolatedCount = this.#lastResponse.idCount * growthFactor;
     return Math.floor(Math.max(worstCaseCount, extrapolatedCount));
@@ -183,7 +190,7 @@ export class Transfers {
 
   /**
    * Removes the records that gossip or another session has delivered since they were queued. Only the ids that could be
-   * part of the next request are checked.
+   * part of the next request are checked. Looking up a 'stub' avoids reading a large value from the disk.
    */
   #dequeueReceivedRecords(replica: Replica): void {
     const { maxRequestedIds } = this.#options;

@@ -1,11 +1,17 @@
 /**
  * The options and tuning constants of this folder, which contains the node's housekeeping. Each heading below names the
  * file that uses and explains the values under it. "An estimate" marks a value that was not derived from a measurement.
+ *
+ * A tick is one run of the node's periodic checks. An anti-entropy session compares the states of two nodes, and
+ * repairs the difference.
  */
 
 /**
- * The delays and batch sizes of the background work: checking the clock (own-clock.ts), garbage-collecting tombstones,
- * which are the records of deletes (tombstones.ts), and scanning the store for damage (scrub.ts).
+ * The delays and batch sizes of the background work:
+ *
+ * - Checking the clock (own-clock.ts).
+ * - Garbage-collecting tombstones, which are the records of deletes (tombstones.ts).
+ * - Scanning the store for damage, which is called the scrub (scrub.ts).
  */
 export interface UpkeepOptions {
   /** How long a peer's report of its clock remains valid. Default 30000 ms. */
@@ -39,9 +45,9 @@ export interface UpkeepOptions {
    */
   readonly collectEveryMs: number;
   /**
-   * In a large cluster, no node knows the state of all members, so a tombstone is collected once it is this old. That
-   * requires that no member has been down for `minAllOnlineMs`. Otherwise a tombstone is kept for the grace period
-   * (`graceMs`). Default one hour, an estimate.
+   * The age at which a tombstone is collected in a large cluster, where no node knows the state of all members. Default
+   * one hour, an estimate. It applies only if all members have been online for `minAllOnlineMs`. Otherwise a tombstone
+   * is kept for the grace period (`graceMs`), which is how long the cluster waits for an offline member.
    */
   readonly largeClusterCollectAfterMs: number;
   /**
@@ -147,7 +153,7 @@ export const MAX_RESOLUTIONS_PER_TICK = 100;
 
 // ── repair.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** How many records one repair request asks for. They take at most 2 MiB. */
+/** How many records one request fetches from another member to repair this node's store. They take at most 2 MiB. */
 export const REPAIR_BATCH_SIZE = 32;
 /**
  * The pause after no member could supply the records. An estimate. The members that have the records may be offline for
@@ -165,8 +171,8 @@ export const SCRUB_KEY_COST_BYTES = 128;
 // ── expiries.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The length of one member's turn to expire the values of other authors, which is two ticks of an idle node. Raising it
- * keeps the expired values of an offline author for longer.
+ * If an author does not remove its expired values, the other members take turns to do so. This is the length of one
+ * turn, which is two ticks of an idle node. Raising it keeps the expired values of an offline author for longer.
  */
 export const EXPIRY_TURN_MS = 1_000;
 /** No node waits for more turns than this, however many members a malicious member invents. An estimate. */

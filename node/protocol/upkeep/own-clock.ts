@@ -25,7 +25,9 @@ import type { Step } from '../step.ts';
 import { CLOCK_JUMP_THRESHOLD_MS, STALE_CLOCK_REPORT_WINDOW_MS, type UpkeepOptions } from './options.ts';
 
 export interface OwnClockDependencies {
+  /** Provides the current monotonic time (`now`) and wall-clock time (`wallMs`), and emits events. */
   readonly step: Step;
+  /** This node's records, together with the logical clock that issues their timestamps. */
   readonly replica: Replica;
   /** Whether this node has met other members, even if they are offline now. */
   readonly hasMembers: () => boolean;
@@ -97,7 +99,10 @@ export class OwnClock {
     return Math.abs(this.#computeOffsetFromLocalMs(peerClock)) <= this.#maxSkewMs;
   }
 
-  /** Returns the result of the comparison with the peers, unless the only problem is that the timestamps are ahead. */
+  /**
+   * Returns the result of the comparison with the peers. If that result is good, but the timestamps are too far ahead
+   * of the clock, the report describes that problem instead. `against` names what the clock was compared with.
+   */
   getReport(): ClockReport {
     const timestampLeadMs = this.#getTimestampLeadMs();
     if (!this.#verdict.isSane || timestampLeadMs <= this.#maxSkewMs)
@@ -123,7 +128,7 @@ export class OwnClock {
     const clockCountIncludingLocal = peerOffsetsMs.length + 1;
     this.#isTied = 2 * aheadCount === clockCountIncludingLocal;
 
-    // While no peer reports its clock, the last verdict stays in force.
+    // While no peer reports its clock, the last verdict stays in force, but the clock counts as unconfirmed.
     if (peerOffsetsMs.length === 0 && hasMembers()) return this.#repairTimestamps(false);
 
     this.#setVerdict(evaluateClock(peerOffsetsMs, this.#maxSkewMs));
@@ -148,7 +153,12 @@ export class OwnClock {
     return this.#clusterTimeOffsetMs + this.#dependencies.step.now;
   }
 
-  /** Call this before a write. It calls `evaluate` if the local clock may have been set since the last tick. */
+  /**
+   * Call this before a write. It calls `evaluate` at once if there is a tie or the timestamps are too far ahead,
+   * because the local clock may have been set since the last periodic evaluation.
+   *
+   * @returns The records that this node has rewritten.
+   */
   evaluateIfNeeded(): readonly SignedRecord[] {
     const mayHaveChanged = this.#isTied || this.#getTimestampLeadMs() > this.#maxSkewMs;
     return mayHaveChanged ? this.evaluate() : [];

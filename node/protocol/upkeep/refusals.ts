@@ -2,9 +2,12 @@
  * Remembers the records that this node has refused, because their timestamps are too far ahead of its clock, because
  * their author may not write their key, or because there is no space. record-filter.ts adds the records.
  *
- * Anti-entropy does not request these records again until they can be accepted. Otherwise a member with a wrong clock
- * or with more space would send the same megabytes in every session. The records are requested earlier if they block
- * the garbage collection of tombstones (see `REFUSAL_RETRY_INTERVAL_MS`).
+ * Anti-entropy, which compares the states of two nodes and repairs the difference, does not request these records again
+ * until they can be accepted. Otherwise a member with a wrong clock or with more space would send the same megabytes in
+ * every session.
+ *
+ * Refused records can block the garbage collection of tombstones (the records of deletes). In that case,
+ * record-filter.ts periodically forces a retry, by calling `expire` with the time `Number.MAX_SAFE_INTEGER`.
  *
  * A dot is a record's author and sequence number, and a `VersionVector` is a set of dots.
  */
@@ -19,9 +22,9 @@ interface Refusal {
   readonly acceptableAtMs: number;
 }
 
-/** The record never becomes acceptable, but a forced retry requests it again. */
+/** The record never becomes acceptable. Only the time that a forced retry passes to `expire` reaches this value. */
 const ONLY_ON_FORCED_RETRY = Number.MAX_SAFE_INTEGER;
-/** The record becomes acceptable when there is space, and no passage of time expires its refusal. */
+/** The record becomes acceptable when there is space. No time reaches this value, not even that of a forced retry. */
 const WHEN_SPACE_IS_FREE = Infinity;
 
 /** A bounded set of refused records, each with the condition on which it is requested again. */
@@ -29,7 +32,7 @@ export class Refusals {
   readonly #maxSkewMs: number;
   readonly #refusalsById = new Map<RecordId, Refusal>();
   #refusedDots = new VersionVector();
-  /** The dots that were refused for lack of space, including those of records that did not fit into the map. */
+  /** The dots that were refused for lack of space, including those of records that did not fit into `#refusalsById`. */
   #noSpaceDots = new VersionVector();
   /** The peers that are known to have none of the records that were refused for lack of space. */
   readonly #peersWithoutRefusedRecords = new Set<NodeId>();
@@ -62,10 +65,12 @@ export class Refusals {
 
   /** Adds a record for which there is no space. Returns whether the refusal is new. */
   addRecordWithoutSpace(record: SignedRecord): boolean {
+    // Any peer may have this record, so no peer is known to be free of refused records any longer.
     this.#peersWithoutRefusedRecords.clear();
     const isNewRefusal = !this.#noSpaceDots.has(record.dot);
 
     const { authorCount, rangeCount } = this.#noSpaceDots;
+    // Once the limit is reached, only authors that already have a dot in the vector (a sequence above 0) are tracked.
     const canTrackAuthor =
       authorCount < MAX_REFUSED_AUTHORS || this.#noSpaceDots.getLastSequence(record.dot.author) > 0;
     if (canTrackAuthor && rangeCount < MAX_REFUSED_RECORDS) {
@@ -103,7 +108,9 @@ export class Refusals {
     this.#forgetMatching((acceptableAtMs) => acceptableAtMs === WHEN_SPACE_IS_FREE, releasedDots);
   }
 
-  /** Remembers a refusal unless the map is full. Returns false if the record was already remembered. */
+  /**
+   * Remembers a refusal unless `#refusalsById` is full. Returns whether the refusal is new, even if it does not fit.
+   */
   #remember({ id, dot }: SignedRecord, acceptableAtMs: number): boolean {
     if (this.#refusalsById.has(id)) return false;
     if (this.#refusalsById.size >= MAX_REFUSED_RECORDS) return true;
@@ -123,8 +130,9 @@ export class Refusals {
   }
 
   /**
-   * Forgets the matching refusals. Their dots are subtracted from the vector, which is not rebuilt, because building a
-   * vector of `MAX_REFUSED_RECORDS` scattered dots takes seconds. A malicious member could cause that in every tick.
+   * Forgets the matching refusals. Their dots are subtracted from `#refusedDots`. Rebuilding that vector would be
+   * simpler, but takes seconds for `MAX_REFUSED_RECORDS` scattered dots, and a malicious member could cause that in
+   * every tick.
    *
    * @param releasedDots Further dots to release. This method adds the dots of the matching refusals to that vector.
    */
@@ -139,6 +147,7 @@ export class Refusals {
     // Adding dots to a vector is fastest in ascending order.
     forgottenDots.sort((a, b) => a.sequence - b.sequence);
     for (const dot of forgottenDots) releasedDots.add(dot);
+    // A dot that is still refused for lack of space stays refused.
     const removableDots = releasedDots.subtract(this.#noSpaceDots);
     this.#refusedDots = this.#refusedDots.subtract(removableDots);
 

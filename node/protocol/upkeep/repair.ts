@@ -2,8 +2,8 @@
  * Requests records from other members if the local store has lost their bytes while the node was running. Readers and
  * the background scan in scrub.ts find such damage.
  *
- * Anti-entropy would not repair these records. The node still knows their ids, so its state looks the same as the state
- * of its peers.
+ * The regular comparison of states between nodes (anti-entropy) would not repair these records. The node still knows
+ * their ids, so its state looks the same as the state of its peers.
  */
 import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
@@ -17,6 +17,7 @@ export interface RepairDependencies {
   readonly step: Step;
   /** Tracks the large records whose bytes are kept on disk, and which of them are lost. */
   readonly bodies: Pick<RecordBodies, 'listLostIds' | 'lostCount' | 'unreachableCount'>;
+  /** The background scan for damage. `advance` runs its next portion. */
   readonly scrub: { advance(): void };
   /** Sends the requests. When a request has succeeded or failed, the core calls `Repair.onRequestFinished`. */
   readonly exchanges: { requestRecords(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void };
@@ -30,6 +31,7 @@ export class Repair {
   readonly #dependencies: RepairDependencies;
   /** The peers from which the current batch has been requested without success. */
   readonly #triedPeers = new Set<NodeId>();
+  /** The number of lost records when the last request was sent. A lower number later shows that the request helped. */
   #lostCountBeforeRequest = 0;
   /**
    * Where the current batch starts in the list of lost records. No peer could supply the earlier records, and they must
@@ -74,6 +76,7 @@ export class Repair {
 
       this.#triedPeers.add(id);
       this.#hasPendingRequest = true;
+      // This marks a rare case for the coverage report of the tests, and has no effect on the node.
       sometimes(true, 'a damaged value is requested from a member');
       this.#lostCountBeforeRequest = lostCount;
       exchanges.requestRecords(id, lung, bodies.listLostIds(this.#batchStartIndex, REPAIR_BATCH_SIZE));
@@ -90,6 +93,7 @@ export class Repair {
   onRequestFinished(): void {
     this.#hasPendingRequest = false;
 
+    // After a repair, other records move up into the batch, so every peer is worth trying again.
     const hasRepairedRecords = this.#dependencies.bodies.lostCount < this.#lostCountBeforeRequest;
     if (hasRepairedRecords) this.#triedPeers.clear();
   }

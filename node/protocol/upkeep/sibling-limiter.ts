@@ -16,6 +16,7 @@ import type { Step } from '../step.ts';
 import { MAX_RESOLUTION_DELAY_MS, MAX_PENDING_RESOLUTIONS, MAX_RESOLUTIONS_PER_TICK } from './options.ts';
 
 export interface SiblingLimiterDependencies {
+  /** Provides the current time: `now` on the monotonic clock, and `wallMs` since the epoch. */
   readonly step: Step;
   readonly replica: Pick<Replica, 'resolveConflict'>;
   readonly rng: () => number;
@@ -44,7 +45,7 @@ export class SiblingLimiter {
   }
 
   /**
-   * Resolves a limited number of the conflicts whose delay has passed. Call this in every tick.
+   * Resolves a limited number of the conflicts whose delay has passed. Call this in every tick of the node's timer.
    *
    * @returns The new records, which the caller must replicate like other writes.
    */
@@ -58,6 +59,7 @@ export class SiblingLimiter {
       if (step.now < dueAt) continue;
 
       this.#dueTimeByKey.delete(key);
+      // The result is null if nothing is written, for example because another node has resolved the conflict meanwhile.
       const record = replica.resolveConflict(key, step.wallMs);
       if (record !== null) newRecords.push(record);
     }

@@ -31,7 +31,7 @@ it('the alerts and the dashboard read metrics that nodes or the ledger have', as
   const ledgerSource = readFileSync(`${ROOT}/ledger/metrics.ts`, 'utf8');
   const has = (name: string): boolean =>
     name.startsWith('aethel_ledger_')
-      ? ledgerSource.includes(`about('${name.replace('aethel_ledger_', '')}'`)
+      ? new RegExp(`about\\(\\s*'${name.replace('aethel_ledger_', '')}'`).test(ledgerSource)
       : text.includes(`# TYPE ${name.replace(/_bucket$/, '')} `);
   const names = new Set(
     (read('alerts.yml') + read('dashboard.json')).match(/\b(aethel|process)_[a-z0-9_]+/g),

@@ -14,8 +14,10 @@ export function createDnsPlan(spec: NodesSpec): RulePlan {
   return {
     kind: 'dns',
     mechanism: `drop every DNS response at ${nodeNames.join(', ')}`,
+    // Returns what the node's firewall must block, or null if the node is not affected.
     findBlock: (node) => (nodeNames.includes(node.name) ? { kind: 'dns' } : null),
-    // The lab's probes connect to IP addresses, so this fault does not affect them.
+    // The lab also tests which nodes can connect to each other. Those tests use IP addresses, so this fault expects no
+    // change in their results.
     findExpectedReach: () => null,
     measureEffect: (rules) => checkLookups(rules, nodeNames, { shouldResolve: false }),
     checkRecovery: (rules) => checkLookups(rules, nodeNames, { shouldResolve: true }),
@@ -33,7 +35,9 @@ async function checkLookups(
   return checks.filter((check) => check !== null);
 }
 
-/** Returns null if the node stops during the lookup. */
+/**
+ * Looks up a name from the node's sidecar, a helper container in the node's network. Returns null if the node stops.
+ */
 function checkLookup(node: NetworkNode, shouldResolve: boolean): Promise<EvidenceCheck | null> {
   return runInNamespace(node, async (sidecar) => {
     // Without a fault, every node can resolve the name of its own service, but not always the name of another service.

@@ -2,9 +2,10 @@
  * Describes the network faults that a TCP proxy performs: delays, and other conditions on a link, such as a bandwidth
  * limit or a reset. A link is the TCP traffic from one node, or from the user's test, to a port of another node.
  *
- * For a link between nodes, the proxy runs in the network namespace of the node that accepts the connections. No
- * address changes as a result, and a dead node is just as unreachable as it would be without the proxy. For a link from
- * the user's test, the proxy runs in the lab's own process.
+ * For a link between nodes, the proxy runs in the network namespace of the node that accepts the connections. A block
+ * of firewall rules redirects the node's ports to the proxy. The node therefore keeps its address, and a dead node is
+ * just as unreachable as it would be without the proxy. For a link from the user's test, the proxy runs in the lab's
+ * own process.
  */
 import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, describePorts } from '../../../core/fault-spec.ts';
@@ -44,14 +45,16 @@ type ClientRoute = Pick<ProxyRoute, 'id' | 'sources' | 'condition'>;
 const FIRST_PROXY_PORT = 31_000;
 
 /**
- * Creates the rules that keep an idle proxy in front of the selected nodes. Their connections then already pass through
- * the proxy when a fault begins, and need not be reset.
+ * Requires an idle proxy in front of the selected nodes. Their connections then already pass through the proxy when a
+ * fault begins, and need not be reset.
  */
 export function createIdleProxyRequirement(needsProxy: (node: NetworkNode) => boolean): RuleRequirement {
+  // A port is redirected only if it has a route. This placeholder route matches no client and has no effect.
   const listIdleRoutes = (): readonly ClientRoute[] => [{ id: '', sources: [], condition: {} }];
 
   return {
     findBlock: (node) => (needsProxy(node) ? createProxyBlock(node, listIdleRoutes) : null),
+    // The proxy does not change whether a connection attempt succeeds, so there is no outcome to expect.
     findExpectedReach: () => null,
   };
 }
@@ -94,7 +97,7 @@ export function createLinkPlan(
       // Fewer hits than the minimum do not prove the fault, so they are reported as none.
       getHitCount: () => (hitCount < minHitCount ? 0 : hitCount),
     },
-    // The firewall blocks nothing, so the nodes' counters never show a hit.
+    // `countHits` counts the packets that firewall rules have affected. Here only the proxy affects the traffic.
     traffic: { isExpectedBetween: () => true, countHits: () => 0 },
   };
 }
@@ -209,7 +212,7 @@ function createProxyBlock(
     );
     if (index !== firstIndexWithRoutes) continue;
 
-    // The proxy's port must not depend on the role, so that all faults use the same proxy port for a node's port.
+    // A port of the node must get the same proxy port in every fault, whichever of its roles the fault selects.
     const firstIndexOfPort = rolesAndPorts.findIndex(([, otherPort]) => otherPort === port);
     const proxyPort = FIRST_PROXY_PORT + firstIndexOfPort;
     for (const clientRoute of listRoutesToRole(role)) {

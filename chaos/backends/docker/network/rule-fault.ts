@@ -1,10 +1,14 @@
 /**
  * Injects, verifies and heals a network fault that a `RulePlan` describes as nftables rules in the nodes' network
- * namespaces. The file also has helpers for the code that creates the plans.
+ * namespaces. For some faults, the lab's TCP proxies do a part or all of the work, for example by delaying data. The
+ * file also has helpers for the code that creates the plans.
  *
- * The lab must prove that a fault took effect. This class collects three kinds of evidence: the rules as read back from
- * the kernel, the counters of blocked packets, and probes (connection attempts between all nodes) before, during and
- * after the fault. The evidence distinguishes the traffic of the target (the system under test) from the lab's probes.
+ * The lab must prove that a fault took effect. This class collects three kinds of evidence:
+ * - the rules, as read back from the kernel;
+ * - counter checks, which examine the counts of the traffic that the fault has affected;
+ * - probes, which are connection attempts between all nodes before, during and after the fault.
+ *
+ * The evidence distinguishes the traffic of the target (the system under test) from the lab's probes.
  */
 import type { PortSelection } from '../../../core/fault-spec.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
@@ -19,7 +23,10 @@ import type { Port } from '../../../core/util/port.ts';
 import { TARGET_TRAFFIC_POLLING } from '../../probe-matrix.ts';
 import type { CounterCheck, RulePlan, TrafficExpectation } from './rule-plan.ts';
 
-/** The hits of a proxy are counted in the lab's own memory, so they can be polled more often than kernel counters. */
+/**
+ * A proxy counts its hits (how often it has affected the traffic) in the lab's own memory. That count can be polled
+ * more often than the kernel's counters.
+ */
 const PROXY_HIT_POLLING = { ...TARGET_TRAFFIC_POLLING, everyMs: 20 };
 
 export class RuleFault implements Fault {
@@ -37,7 +44,10 @@ export class RuleFault implements Fault {
   #targetTrafficChecks: readonly EvidenceCheck[] | null = null;
   /** The nodes that were running, and not frozen, when the fault was injected. */
   #nodesAtInjection = new IncarnationSnapshot([]);
-  /** Lifts the fault from the connections of the user's test. Null if the fault does not affect these connections. */
+  /**
+   * Removes the fault from the endpoints, which are the local proxies through which a user's test connects to the
+   * nodes. Null if the fault affects no endpoint.
+   */
   #liftFromEndpoints: (() => void) | null = null;
   /** The dropped packets and bytes at the last check. They are kept because deleting a table deletes its counters. */
   #lastDroppedTotals = { count: 0, bytes: 0 };
@@ -56,11 +66,12 @@ export class RuleFault implements Fault {
     await this.#rules.waitForRestarts();
     this.#checksBeforeInjection = await this.#checkProbes('before', options);
 
+    // `runningNodes` includes frozen nodes, whose state is not `running`.
     const unfrozenNodes = this.#rules.runningNodes.filter((node) => node.state === 'running');
     this.#nodesAtInjection = new IncarnationSnapshot(unfrozenNodes);
 
     this.#liftFromEndpoints = this.#plan.proxyPart?.imposeOnEndpoints() ?? null;
-    // A fault that affects the connections of the user's test has an effect even if no node needs rules.
+    // A fault that affects an endpoint has an effect even if no node needs rules.
     const mayAffectNoNode = this.#liftFromEndpoints !== null;
     return this.#rules.enforce(this.#plan, mayAffectNoNode);
   }
@@ -73,9 +84,9 @@ export class RuleFault implements Fault {
 
   /** Collects the evidence that the fault is in effect now. */
   async collectEvidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    // The target's traffic is counted before any probe is sent, and the result is cached. Otherwise the lab's own
-    // packets would count as the target's traffic. A fault that only proxies perform and that has no counter checks
-    // never causes probes, so its traffic is counted again each time.
+    // The target's traffic is counted before this method sends any probe, and the result is cached. Otherwise the lab's
+    // own packets would count as the target's traffic. A proxy-only fault without counter checks never causes probes,
+    // so its traffic can be counted again each time.
     const canRecountTraffic = this.#isProxyOnly && this.#plan.checkCounters === undefined;
     if (canRecountTraffic) this.#targetTrafficChecks = null;
     this.#targetTrafficChecks ??= await this.#checkTargetTraffic();
@@ -163,8 +174,8 @@ export class RuleFault implements Fault {
   /**
    * Counts how often the fault has affected the target's own traffic so far.
    *
-   * @returns the count if it is positive. Otherwise the result is null if the caller should keep waiting, or `excused`
-   *   if no traffic can be expected and counter checks can prove the fault instead.
+   * @returns the count if it is positive. The result is `excused` if the target need not show any traffic, because none
+   *   can be expected and counter checks can prove the fault instead. Null means that the caller should keep waiting.
    */
   async #countTargetTrafficHits(traffic: TrafficExpectation): Promise<number | 'excused' | null> {
     const proxyHitCount = this.#plan.proxyPart?.getHitCount() ?? 0;
@@ -225,6 +236,7 @@ export class RuleFault implements Fault {
 export function listAffectedPorts(spec: PortSelection, ...nodes: readonly NetworkNode[]): readonly Port[] {
   const ports = new Set<Port>();
   for (const [role, port] of nodes.flatMap(listNamespacePorts)) {
+    // A port's role is the name by which a fault selects that port, such as `http`.
     if (coversPort(spec, role)) ports.add(port);
   }
   return [...ports];
@@ -274,13 +286,15 @@ function checkRulesOnNode(nodeState: NodeRuleState): EvidenceCheck {
 }
 
 /**
- * Returns whether the kernel has exactly the rules that were loaded, and they cover every peer that they must cover
- * now.
+ * Returns whether the kernel still has exactly the rules that the lab loaded, and whether these rules cover every peer
+ * that they must cover now. A block is the lab's description of the rules for one node, and the listing is what the
+ * kernel reports.
  */
 function areRulesIntact(nodeState: NodeRuleState): boolean {
   const { requiredBlock, loadedBlock, listing } = nodeState;
   if (listing === null || loadedBlock === null) return false;
 
+  // The rules expire when their lease runs out.
   const isLeaseValid = listing.leaseSeconds > 0;
   const kernelPairsText = formatPairs(listing.pairs);
   if (!isLeaseValid || kernelPairsText !== formatBlockPairs(loadedBlock)) return false;
@@ -289,6 +303,7 @@ function areRulesIntact(nodeState: NodeRuleState): boolean {
   const requiredPairs = formatBlockPairs(requiredBlock ?? loadedBlock).split(' ');
   if (!requiredPairs.every((pair) => kernelPairs.has(pair))) return false;
 
+  // Finally, the kernel's chain for incoming packets must have the expected number of rules.
   return listing.chains.get('input')?.length === countInputRules(loadedBlock);
 }
 

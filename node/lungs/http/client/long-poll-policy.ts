@@ -63,6 +63,7 @@ export class LongPollPolicy {
   recordCutoff(nowMs: number): boolean {
     this.#consecutiveCutoffs += 1;
     const wasInShortPollMode = this.#isInShortPollMode;
+    // In short-poll mode, the long poll was only a trial, so a single cutoff is enough to continue with short polls.
     if (!wasInShortPollMode && this.#consecutiveCutoffs < this.#options.maxConsecutiveCutoffs) return false;
 
     this.#isInShortPollMode = true;
@@ -83,7 +84,7 @@ export class LongPollPolicy {
   /**
    * Records that a short poll has received its response, and adjusts the delay before the next short poll.
    *
-   * @param isStateDifferent Whether the member's state differs from the state that the poll named.
+   * @param isStateDifferent Whether the member's state differs from the state that this node sent in the poll.
    * @param longPollMs The longest time for which a long poll would have waited.
    */
   recordShortPollSuccess(isStateDifferent: boolean, longPollMs: number): void {

@@ -65,7 +65,9 @@ export interface MemberRequest {
   readonly ifNoneMatch: string;
   readonly body: Uint8Array;
   readonly maxResponseBytes: number;
-  /** How long the member may delay its response. It is 0 unless the request is a long poll. */
+  /**
+   * How long the member may delay its response while it waits for news. It is 0 unless the request is such a long poll.
+   */
   readonly longPollMs: number;
   /** The time limit of the whole request, including connecting, sending and receiving. */
   readonly timeoutMs: number;
@@ -123,8 +125,8 @@ interface OuterResponse {
 const TIMEOUT_ABORT_REASON = Symbol('time is up');
 
 /**
- * A socket that the other side had already closed fails within one round trip. If a long poll fails after more than
- * this time, it was cut off instead.
+ * A socket is stale if the other side had already closed it before the request. Such a request fails within one round
+ * trip. If a long poll fails later than this, its socket was not stale, but was closed during the poll.
  */
 const MAX_STALE_SOCKET_FAILURE_MS = 250;
 
@@ -142,7 +144,10 @@ const MAX_HANDSHAKE_RESPONSE_BYTES = 1024;
 const MAX_SESSION_PREFIX_BYTES = 1024;
 const MAX_ERROR_MESSAGE_LENGTH = 200;
 
-/** Sends requests to members with axios. The sessions and the sockets are stored in the endpoint of each URL. */
+/**
+ * Sends requests to members with axios. An `Endpoint` holds the session, the sockets and the timing of one member's
+ * URL.
+ */
 export class MemberClient {
   readonly #dependencies: MemberClientDependencies;
   readonly #byteCounter: SocketByteCounter;
@@ -158,16 +163,20 @@ export class MemberClient {
    * Sends a request and returns its outcome. The promise never rejects.
    *
    * A member is stalled if its machine accepts connections but its process does not respond in time. A stalled member
-   * gets only one request at a time, and the timeout doubles with each request. Other requests fail at once.
+   * gets only one request at a time, and the timeout doubles with each request. While that request waits, further
+   * requests fail at once.
    */
   async send(endpoint: Endpoint, request: MemberRequest): Promise<RequestOutcome> {
     const { clock, getHealthMultiplier } = this.#dependencies;
+    // A waiting socket is a connection that the machine has accepted, but on which the member has sent nothing yet.
     if (endpoint.isStalled && hasWaitingSocket(endpoint)) {
       return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', wasCutOff: false };
     }
 
     const startedAtMs = clock.getMonotonicMs();
+    // `backoffMs` is the minimum time for the response. It grows while the member is slow.
     const timeoutMs = Math.max(request.timeoutMs, request.longPollMs + endpoint.backoffMs);
+    // The timeout's callback sets this flag. It must look at the sockets before the abort closes them.
     let isStalled = false;
     const cancelTimeout = startScaledTimeout(clock, timeoutMs, getHealthMultiplier, () => {
       isStalled = hasWaitingSocket(endpoint);
@@ -218,6 +227,7 @@ export class MemberClient {
   /** Opens a session if necessary, sends the encrypted request, and decrypts the response. */
   async #sendOnce(endpoint: Endpoint, request: MemberRequest): Promise<AttemptOutcome> {
     const { clock, getKeys } = this.#dependencies;
+    // `own.psk` is the pre-shared key, a secret of the cluster, that this node currently uses for its handshakes.
     const hasUsableSession = endpoint.session?.isUsable(getKeys().own.psk, clock.getMonotonicMs()) ?? false;
     if (!hasUsableSession) {
       const handshakeFailure = await this.#openSession(endpoint, request);
@@ -262,6 +272,7 @@ export class MemberClient {
     const handshake = new ClientHandshake(this.#credentials, getKeys().own.psk);
     const handshakeRequest: MemberRequest = {
       ...request,
+      // The metrics count a handshake together with the probes that test whether a member is reachable.
       trafficKind: 'probe',
       longPollMs: 0,
       maxResponseBytes: MAX_HANDSHAKE_RESPONSE_BYTES,
@@ -306,8 +317,9 @@ export class MemberClient {
     const { clock } = this.#dependencies;
     const startedAtMs = clock.getMonotonicMs();
 
-    // `proxy: false` stops axios from applying the proxy variables of the environment. It must be left out for a
-    // proxied http:// URL, because there it would also bypass the proxy that is configured in the endpoint's agent.
+    // Normally, `proxy: false` is passed, so that axios ignores the proxy variables of the environment. For an http://
+    // URL, however, that option would also bypass the proxy that is configured in the endpoint's agent. The option is
+    // therefore omitted if such a URL needs a proxy.
     const usesPlainHttpProxy = endpoint.isProxied && endpoint.url.startsWith('http:');
     const proxyOption = usesPlainHttpProxy ? {} : { proxy: false as const };
 

@@ -37,6 +37,7 @@ export async function pollState(
 ): Promise<PollResult> {
   const { client, clock } = dependencies;
   const { shortPollRequest, longPollMs } = options;
+  // The endpoint is the member's address. Its policy remembers whether long polls get through to that address.
   const policy = endpoint.longPollPolicy;
 
   const isLongPollWanted = longPollMs > 0;
@@ -50,7 +51,7 @@ export async function pollState(
 
   const outcome = await client.send(endpoint, shortPollRequest);
   if (isLongPollWanted && outcome.kind === 'authenticated') {
-    // A member whose root matches the request responds with status 304 instead.
+    // Status 200 means that the member's root differs from the root in the request. A match gives status 304.
     const isStateDifferent = outcome.status === 200;
     policy.recordShortPollSuccess(isStateDifferent, longPollMs);
   }
@@ -67,6 +68,7 @@ async function sendLongPoll(
   const policy = endpoint.longPollPolicy;
 
   const longPollOutcome = await client.send(endpoint, createLongPollRequest(options));
+  // `authenticated` means that a response has arrived, and that it really came from the member.
   if (longPollOutcome.kind === 'authenticated') {
     const hasLeftShortPollMode = policy.recordLongPollSuccess();
     if (hasLeftShortPollMode) onPollModeChange(false);
@@ -76,6 +78,7 @@ async function sendLongPoll(
   if (!wasLongPollCutOff) return { outcome: longPollOutcome, wasLongPoll: true };
 
   const shortPollOutcome = await client.send(endpoint, options.shortPollRequest);
+  // The member responds to a short poll, so the cutoff was caused by a proxy and not by a failure of the member.
   if (shortPollOutcome.kind === 'authenticated') {
     const hasEnteredShortPollMode = policy.recordCutoff(clock.getMonotonicMs());
     if (hasEnteredShortPollMode) onPollModeChange(true);

@@ -251,9 +251,9 @@ async function heardByChild(url: string, env: Readonly<Record<string, string>>):
     const ignore = () => undefined;
     const say = (line) => { console.log(line); process.exit(0); };
     const logger = { error: ignore, warn: ignore, info: ignore, debug: (_, { reason }) => reason && say(reason) };
-    const keys = () => ({ own: CLUSTER_KEY, accepted: null });
+    const getKeys = () => ({ own: CLUSTER_KEY, accepted: null });
     const self = nodeId(1);
-    const modules = { self, sign: signerOf(self), keys, clock: clockOff(), logger };
+    const modules = { self, sign: signerOf(self), getKeys, clock: clockOff(), logger };
     const lung = new HttpLung(modules, { urls: ['${url}'], responseTimeoutMs: 10000 });
     await lung.start((event) => event.type === 'peer-seen' && say('heard ' + event.peer));
   `;

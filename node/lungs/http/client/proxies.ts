@@ -4,8 +4,9 @@
  * address or is listed in NO_PROXY. An http:// request is sent to the proxy with an absolute URL, and an https://
  * request goes through a tunnel (see tunnel-agent.ts).
  *
- * The proxy support of axios is not used, because axios keeps its tunnels in a pool that is inaccessible. With one
- * agent for each URL, giving up on a member also closes the proxied sockets to that member.
+ * The transport sends its requests with axios, but does not use the proxy support of axios, which keeps its tunnels in
+ * an inaccessible pool. Here, each URL has its own agent, so destroying that agent also closes the proxied sockets to
+ * the member.
  *
  * The package `proxy-from-env` is not used for NO_PROXY either, because it reads only `process.env`, and supports
  * neither address ranges nor CIDR blocks.

@@ -15,6 +15,10 @@ export const TAG_BYTES = 16;
 
 const NONCE_BYTES = 12;
 
+// libsodium's functions have two optional arguments that this file does not use.
+const NO_ASSOCIATED_DATA = null;
+const NO_SECRET_NONCE = null;
+
 /**
  * Returns the ciphertext, followed by its authentication tag.
  *
@@ -25,8 +29,8 @@ export function encryptPart(key: CipherKey, nonce: number, plaintext: Uint8Array
   sodium.crypto_aead_chacha20poly1305_ietf_encrypt(
     ciphertext,
     plaintext,
-    null,
-    null,
+    NO_ASSOCIATED_DATA,
+    NO_SECRET_NONCE,
     encodeNonce(nonce),
     key,
   );
@@ -41,9 +45,9 @@ export function decryptPart(key: CipherKey, nonce: number, ciphertext: Uint8Arra
   try {
     sodium.crypto_aead_chacha20poly1305_ietf_decrypt(
       plaintext,
-      null,
+      NO_SECRET_NONCE,
       ciphertext,
-      null,
+      NO_ASSOCIATED_DATA,
       encodeNonce(nonce),
       key,
     );

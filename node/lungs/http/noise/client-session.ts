@@ -2,9 +2,11 @@
  * The client side of an encrypted session with another member of the cluster. ../client/member-client.ts uses this file
  * to build the bodies of its HTTP requests.
  *
- * The Noise handshake consists of three messages (see handshake.ts). It costs only one round trip, because message 3 is
- * sent together with the requests until the first response has arrived. The bodies have these formats, where `+` means
- * concatenation and the request number is a 32-bit big-endian integer:
+ * A session begins with a handshake of the Noise protocol, which consists of three messages (see handshake.ts). It
+ * costs only one round trip, because message 3 is sent together with every request until the first response has
+ * arrived. All those requests have the format "first request".
+ *
+ * In this table, `+` means concatenation, and the request number is a 32-bit big-endian integer:
  *
  *   purpose         first byte   rest of the request body                                response body
  *   handshake       1            message 1                                               session id + message 2
@@ -32,7 +34,7 @@ export const REQUEST_NUMBER_BYTES = 4;
  */
 export const SESSION_LIFETIME_MS = 600_000;
 
-/** The server adds one to each request number and stores the result in 32 bits, which limits the number. */
+/** The server must be able to store the request number plus one in 32 bits. */
 const MAX_REQUEST_NUMBER = 2 ** 32 - 2;
 
 /** The body of one HTTP request, together with the function that decrypts its response. */

@@ -34,7 +34,8 @@ const SIGNATURE_PREFIX = Buffer.from('aethel/noise-static-key/v1\0');
 const X25519_KEY_BYTES = 32;
 const IDENTITY_PROOF_BYTES = PUBLIC_KEY_BYTES + SIGNATURE_BYTES;
 
-// Each handshake message has a fixed size. Every static key and every payload is encrypted, and so has its own tag.
+// Each handshake message has a fixed size. An ephemeral key (`e`) is sent unencrypted. Every static key and every
+// payload is encrypted, and so has its own authentication tag. Even the empty payload of message 1 has a tag.
 export const MESSAGE_1_BYTES = X25519_KEY_BYTES + TAG_BYTES;
 export const MESSAGE_2_BYTES = 2 * X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 * TAG_BYTES;
 export const MESSAGE_3_BYTES = X25519_KEY_BYTES + IDENTITY_PROOF_BYTES + 2 * TAG_BYTES;
@@ -110,6 +111,7 @@ export function initiateHandshake(credentials: HandshakeCredentials, psk: Uint8A
       if (peer === null) return null;
 
       const message3 = noise.send(credentials.identityProof);
+      // `tx` is the key for sending, and `rx` is the key for receiving.
       assert(noise.tx !== null && noise.rx !== null, 'Message 3 ends the handshake.');
       return { keys: { peer, requestKey: noise.tx, responseKey: noise.rx }, message3 };
     },
@@ -170,6 +172,7 @@ function respondWithKey(
     }
   };
 
+  // The first call of `finish` uses up this state. Each later call builds a new state.
   let unusedState = processMessage1();
   if (unusedState === null) return null;
 

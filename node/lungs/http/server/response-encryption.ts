@@ -48,7 +48,10 @@ const UNENCRYPTED_HEADERS: ReadonlySet<string> = new Set([
   'x-content-type-options',
 ]);
 
-/** Matches the names of the headers that this project defines. Only these headers are sent in encrypted form. */
+/**
+ * Matches the names of the headers that this project defines. These headers move into the encrypted message. A header
+ * that neither matches nor is in `UNENCRYPTED_HEADERS` is dropped.
+ */
 const CUSTOM_HEADER_PATTERN = /^aethel-/;
 
 const EMPTY_BODY = new Uint8Array(0);
@@ -81,13 +84,15 @@ export function enableResponseEncryption(
 
     setOuterStatusAndHeaders(response, ciphertext.length);
 
-    // The middleware has replaced the method and the URL with those of the decrypted request. They are restored here,
-    // because the server later inspects them to see whether the connection belongs to a member.
+    // The middleware has replaced the method and the URL with those of the decrypted request. The outer values, which
+    // are the same for every encrypted request, are restored here. The server later inspects them to see whether the
+    // connection belongs to a member.
     request.method = 'POST';
     request.url = SYNC_PATH;
     return originalEnd(ciphertext);
   };
 
+  // A route that calls `write` is streaming, which would send plaintext.
   response.write = () => {
     response.destroy();
     return false;

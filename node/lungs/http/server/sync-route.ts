@@ -25,6 +25,7 @@ export function createSyncRoute(
   dependencies: Pick<MemberRoutesDependencies, 'clock' | 'sink'>,
   options: Partial<SyncRouteOptions> = {},
 ): RequestHandler {
+  // `sink` delivers events to the protocol logic.
   const { clock, sink } = dependencies;
   const { maxExchanges, maxExchangesPerMember, timeLimitMs } = { ...SYNC_ROUTE_DEFAULTS, ...options };
   const exchangeCountByMember = new Map<NodeId, number>();
@@ -63,6 +64,7 @@ export function createSyncRoute(
       // The wait also ends if the member disconnects.
       response.once('close', () => finish('no-answer'));
 
+      // The protocol logic calls this function with its response, or with null if it does not understand the request.
       const respond = (bytes: Uint8Array | null, onSent = (): void => undefined): void => {
         if (bytes === null) finish('not-understood');
         else finish({ bytes, onSent });
@@ -88,6 +90,7 @@ export function createSyncRoute(
 
     try {
       const bodyOrRefusal = await requester.readBody(timeLimitMs);
+      // A refusal is a string that names the reason.
       if (typeof bodyOrRefusal === 'string') return sendRefusal(response, bodyOrRefusal);
 
       const resultOrRefusal = await dispatchRequest(bodyOrRefusal, member, response);

@@ -108,6 +108,7 @@ function limitSendBacklog(connection: SecuredConnection): void {
     if (isOverLimit) return false;
 
     const waitingBytes = connection.writeBufferLength;
+    // The buffer reports only bytes, so this counts the frames that were sent since the buffer was last empty.
     waitingFrames = waitingBytes === 0 ? 1 : waitingFrames + 1;
     isOverLimit = waitingFrames > MAX_WAITING_FRAMES || waitingBytes + frame.byteLength > MAX_WAITING_BYTES;
     if (!isOverLimit) return send(frame);
@@ -155,6 +156,7 @@ function guardStreams(muxer: YamuxMuxer, listProtocols: () => readonly string[])
 
   muxer.onCreateStream = (options) => {
     const stream = withFewerWindowUpdates(createOutboundStream(options));
+    // The list holds the protocols that the peer may choose. On an outbound stream, this node chooses.
     return guardNegotiation(stream, []);
   };
   muxer.onRemoteStream = (stream) => {

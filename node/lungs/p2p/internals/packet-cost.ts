@@ -24,8 +24,9 @@ const ESTABLISHED_STATE = 3;
 const MIN_FREE_WINDOW_FRACTION = 0.75;
 
 /**
- * Patches a stream so that it sends a window update only after a quarter of its window has been used. By default, yamux
- * sends an update for every data frame, however small, which doubles the number of packets.
+ * Patches a stream so that it sends a window update, which permits the other side to send more bytes, only after a
+ * quarter of its receive window has been used. By default, yamux sends an update for every data frame, however small,
+ * which doubles the number of packets.
  *
  * @see @chainsafe/libp2p-yamux, `stream.ts`: `handleData`
  */

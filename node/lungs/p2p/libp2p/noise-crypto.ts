@@ -15,6 +15,10 @@ const KEY_BYTES = 32;
 /** The size of the authentication tag at the end of each encrypted packet. */
 const TAG_BYTES = 16;
 
+/**
+ * An argument may be a list of buffers (`Uint8ArrayList`), which `subarray()` joins into one buffer. The `null`
+ * arguments for libsodium stand for its parameter `nsec`, which this cipher does not use.
+ */
 export const noiseCrypto: ICryptoInterface = {
   hashSHA256: (data) => hash('sha256', data.subarray(), 'buffer'),
 

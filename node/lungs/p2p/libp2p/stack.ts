@@ -55,12 +55,12 @@ const MESSAGE_ID_BYTES = 32;
  */
 const PRUNE_BACKOFF_MS = 1000;
 
-/** The factor by which an overloaded node may take longer than the usual timeouts. */
+/** An overloaded node lengthens its own timeouts. libp2p's fixed timeouts leave room for that with this factor. */
 const OVERLOAD_TIMEOUT_FACTOR = 5;
 
 /**
- * libp2p's timeout for a dial. It covers the node's longest timeout (see overload.ts) twice, once for the first
- * response and once for the handshake, plus a margin.
+ * libp2p's timeout for a dial. A dial waits first for the peer's response, and then for the handshake. The value allows
+ * the node's longest timeout (see overload.ts) for each of the two waits, plus a margin.
  */
 const LIBP2P_DIAL_TIMEOUT_MS = 40_000;
 
@@ -135,8 +135,8 @@ export async function assembleStack(
   }
 
   const { seed } = dependencies.identity;
-  // libp2p would take 40 ms to derive the public key from the seed, because it computes with big integers.
-  // `createIdentityFromSeed` takes microseconds.
+  // libp2p's raw private key is the seed followed by the public key. libp2p could derive the public key itself, but
+  // would take 40 ms, whereas `createIdentityFromSeed` takes microseconds.
   const privateKey = privateKeyFromRaw(Buffer.concat([seed, createIdentityFromSeed(seed).publicKey]));
   const peerId = peerIdFromPrivateKey(privateKey).toString();
   if (peerId !== dependencies.identity.id) {
@@ -238,6 +238,7 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
     // The author of a message sends it to every connected member. streams/gossip.ts decides whether a receiver
     // forwards the message.
     floodPublish: true,
+    // With this option, gossipsub forwards a received message only when it is told to.
     asyncValidation: true,
     // This option encodes a message once for all recipients.
     batchPublish: true,
@@ -247,6 +248,7 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
     fallbackToFloodsub: false,
     heartbeatInterval: options.gossipHeartbeatMs,
     pruneBackoff: PRUNE_BACKOFF_MS,
+    // The library misspells the name of this option.
     unsubcribeBackoff: PRUNE_BACKOFF_MS,
     graftFloodThreshold: 0,
     // These two options stop gossipsub from announcing messages (IHAVE), so that peers never request them (IWANT). The
@@ -257,8 +259,8 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
     // These two cache lengths are counted in gossipsub heartbeats. Without IWANT, no messages need to be kept.
     mcacheLength: 1,
     mcacheGossip: 1,
-    // Only members have the cluster key, so these penalties would only mute members that share an IP address or that
-    // were recently cut off from the network.
+    // These two penalties are switched off. Non-members cannot connect without the cluster key, so the penalties would
+    // only mute members that share an IP address or that were recently cut off from the network.
     scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
     tagMeshPeers: false,
     maxInboundDataLength: MAX_RPC_BYTES,
@@ -276,6 +278,7 @@ function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
   };
 }
 
+/** The protector encrypts a socket with the cluster key. It is the first component to see a new connection. */
 type Protector = ReturnType<ProtectorProvider>;
 
 /** libp2p passes the dial's progress callback to the protector, although its own type for the options omits it. */
@@ -284,8 +287,7 @@ type ProtectOptions = Parameters<Protector['protect']>[1] & {
 };
 
 /**
- * Adds three steps to the protector, which encrypts a socket with the cluster key and is the first component to see a
- * new connection:
+ * Adds three steps to the protector:
  *
  * - It reports that the TCP connection is established, which libp2p does not report.
  * - It checks the peer's greeting (see private-network/greeting.ts).
@@ -343,7 +345,10 @@ function describeStartError(error: unknown): string {
   return summary.slice(0, MAX_START_ERROR_LENGTH);
 }
 
-/** Makes the encrypter require a muxer in every Noise handshake, and optimise every connection that it secures. */
+/**
+ * Adds two steps after each Noise handshake. The first step refuses a peer that has not chosen a stream multiplexer
+ * during the handshake. The second step makes the connection read its packets with less CPU time.
+ */
 function withHandshakeHooks(createEncrypter: EncrypterProvider): EncrypterProvider {
   return (components) => {
     const encrypter = createEncrypter(components);

@@ -75,6 +75,10 @@ export class ConnectionGate {
     this.#options = options;
   }
 
+  /**
+   * Creates the hooks that libp2p calls. A hook returns true to refuse the connection. `denyInboundConnection` runs
+   * before the handshake, and the hooks for "upgraded" connections run after it.
+   */
   createHooks(): ConnectionGater {
     return {
       denyInboundConnection: (connection) => {
@@ -139,6 +143,7 @@ export class ConnectionGate {
     const isSimultaneousDial =
       !hasCarriedTraffic && now - existing.admittedAtMs < scaleDuration(simultaneousDialWindowMs);
     if (isSimultaneousDial) {
+      // If the same side has dialled both connections, the ids cannot decide, and the existing connection stays.
       if (existing.direction === newDirection) return false;
 
       const hasSmallerId = this.#dependencies.ownId < peer;
@@ -146,7 +151,9 @@ export class ConnectionGate {
       return newDirection === winningDirection;
     }
 
+    // This node has only found another address of a connected peer.
     if (newDirection === 'outbound') return false;
+    // The peer has dialled. If no data has ever arrived from it, nothing shows that the existing connection is alive.
     if (lastSeenAtMs === null) return true;
 
     // A connected peer may dial merely to verify an address. It then repeats a heartbeat on the existing connection as

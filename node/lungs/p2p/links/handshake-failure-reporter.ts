@@ -58,6 +58,7 @@ export class HandshakeFailureReporter {
     if (this.#lastReportTimes.size >= MAX_TRACKED_HOSTS) this.#lastReportTimes.clear();
     this.#lastReportTimes.set(host, now);
 
+    // `what` states that a peer was refused rather than a message. Without a handshake, the peer's id is unknown.
     this.#emit({
       type: 'refused',
       peer: null,

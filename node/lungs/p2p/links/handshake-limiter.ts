@@ -2,13 +2,13 @@
  * Limits how many inbound libp2p connections run their handshake at the same time. Twenty handshakes in one turn of the
  * event loop would delay heartbeats and HTTP requests, and all twenty would finish too late.
  *
- * A connection waits until one of a limited number of slots is free. By then this node has already sent its first bytes
- * (the nonce of the outer encryption), so the dialling peer knows that this node is alive and keeps waiting.
+ * A connection waits until one of a limited number of slots is free. This node sends its first bytes (a nonce for the
+ * encryption) before that wait, so the dialling peer knows that this node is alive and keeps waiting.
  *
- * A slot is released when the handshake ends or after a timeout, so an unauthenticated client cannot block others for
- * long. The dialling side always sends first, so a connection gets no slot until it has sent its greeting (see
- * private-network/greeting.ts). A connection that has sent nothing yet is called silent. When there are too many silent
- * connections, old ones are closed.
+ * An unauthenticated client must not be able to block the slots. A slot is therefore released after a timeout, even if
+ * its handshake has not ended. In addition, a connection gets no slot until it has sent its greeting (see
+ * private-network/greeting.ts), which a real peer does at once. A connection that has sent nothing yet is called
+ * silent. When there are too many silent connections, old ones are closed.
  */
 import type { Clock } from '../../../ports.ts';
 
@@ -115,6 +115,7 @@ export class HandshakeLimiter {
     }
 
     const [oldestConnection] = largestGroup;
+    // Aborting the connection triggers its `close` listener, which removes it from the silent connections.
     oldestConnection?.abort(new Error('too many silent connections'));
   }
 

@@ -16,8 +16,8 @@ import { sendProtocolRequest, serveProtocol } from '../streams/request-response.
 import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
 /**
- * The probe is larger than a jumbo frame (9,000 bytes), and smaller than what TCP sends before it waits for the first
- * acknowledgement (ten segments of 1,460 bytes).
+ * The probe is larger than a jumbo frame (9,000 bytes), so it fills at least one packet of any usual size. It is also
+ * small enough for a single round trip: TCP sends ten segments of 1,460 bytes before it waits for an acknowledgement.
  */
 const PROBE_BYTES = 10_240;
 
@@ -36,6 +36,7 @@ export function serveMtuProbes(stack: Libp2pStack): Promise<void> {
 
 /** Resolves when a large message has passed in each direction. Rejects if the connection closes first. */
 export async function probeMtu(connection: Connection): Promise<void> {
+  // The probe needs no timeout of its own, because links.ts closes the connection if the probe takes too long.
   const neverAbortedSignal = new AbortController().signal;
   await sendProtocolRequest(connection, PROTOCOL, new Uint8Array(PROBE_BYTES), neverAbortedSignal);
 }

@@ -43,8 +43,8 @@ const CHECK_INTERVAL_MS = 2_500;
 const MIN_LINKS = 3;
 
 /**
- * A node with enough links dials an unidentified address only once in this many checks. The value is an estimate, and
- * amounts to once a minute.
+ * A node with enough links dials an unidentified address (one whose member is unknown) only once in this many checks.
+ * The value is an estimate, and amounts to once a minute.
  */
 const CHECKS_PER_EXPLORATION = 24;
 
@@ -84,6 +84,7 @@ export class ActiveView {
    * @param peers the members of the new view, or null for all members
    */
   set(peers: readonly NodeId[] | null): void {
+    // If the old view was unlimited (null), every member of the new view counts as added.
     const addedPeers = (peers ?? []).filter((peer) => !this.#view?.has(peer));
     this.#view = peers === null ? null : new Set(peers);
 

@@ -35,8 +35,9 @@ export interface DialOptions {
 }
 
 /**
- * libp2p reports this progress event when it starts the handshake. At that point the two sides have exchanged the
- * nonces of the outer encryption, so the remote process has responded.
+ * libp2p reports this progress event when it starts the handshake. Before that, each side has sent its greeting, which
+ * is the fixed sequence of bytes with which every member of the cluster begins a connection. So the remote process has
+ * responded.
  */
 const HANDSHAKE_STARTED_EVENT = 'upgrader:encrypt-outbound-connection';
 
@@ -58,11 +59,12 @@ export async function dialOnce(
   const controller = new AbortController();
   const abortDial = (): void => controller.abort(new Error('dial timed out'));
 
+  // The two callbacks below record the progress of the dial in these variables, from which the outcome is built.
   const startedAt = clock.getMonotonicMs();
   let acceptedAt: number | null = null;
   let responseTimeMs: number | null = null;
+  // This stays null unless the dial times out.
   let timeout: DialTimeout | null = null;
-  // The greeting consists of the fixed bytes with which every member of the cluster begins a connection.
   let greetingError: unknown = null;
 
   let cancelTimeout = (): void => undefined;
@@ -78,10 +80,12 @@ export async function dialOnce(
     switch (event.type) {
       case TCP_ACCEPTED_EVENT:
         acceptedAt = clock.getMonotonicMs();
+        // `backoffMs` is the part of the timeout that grows with each earlier failure.
         restartTimeout(Math.max(address.timeoutMs, address.backoffMs));
         onAccepted();
         break;
       case GREETING_FAILED_EVENT:
+        // An error after an abort is only a consequence of that abort.
         if (!controller.signal.aborted) greetingError = event.detail;
         break;
       case HANDSHAKE_STARTED_EVENT:
@@ -110,6 +114,8 @@ export async function dialOnce(
     const isOwnAddress = /dial self/i.test(reason);
     if (isOwnAddress) return { kind: 'self' };
 
+    // A wrong greeting is reported at once. Any other failed handshake may be a mere interruption, so it is reported
+    // only if it recurs.
     if (isHandshakeFailure(greetingError)) handshakeFailures.report(address.text, reason);
     else if (isHandshakeFailure(error)) handshakeFailures.recordInterruptedDial(address.text, reason);
     return { kind: 'failed', reason, timeout };

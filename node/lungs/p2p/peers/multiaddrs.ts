@@ -64,6 +64,7 @@ export function selectDialableEndpoints(
 
 /** Returns the IP address or DNS name in a multiaddr. Text that has no such part is returned unchanged. */
 export function getMultiaddrHost(multiaddr: string): string {
+  // The host is the third part both in `/ip4/<host>/tcp/4001` and in a URL such as `http://<host>`.
   return multiaddr.split('/')[2] ?? multiaddr;
 }
 

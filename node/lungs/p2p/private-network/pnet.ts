@@ -62,7 +62,10 @@ export async function protect(
   });
 }
 
-/** Wraps a socket in the cipher. libp2p's base class calls the `send…` methods. */
+/**
+ * Wraps a socket in the cipher. libp2p's base class calls the `send…` methods for outgoing traffic. This class reports
+ * incoming data and events by calling the inherited `on…` methods.
+ */
 class PrivateConnection extends AbstractMultiaddrConnection {
   readonly #connection: RawConnection;
   readonly #parameters: CipherParameters;
@@ -85,6 +88,7 @@ class PrivateConnection extends AbstractMultiaddrConnection {
 
     connection.addEventListener('message', ({ data }) => this.#receive(data.subarray()));
     connection.addEventListener('drain', () => this.onMuxerDrain());
+    // `local` is true if this side has closed the connection.
     connection.addEventListener('close', ({ error, local }) => {
       if (error === undefined) this.onTransportClosed();
       else if (local === true) this.abort(error);
@@ -122,6 +126,7 @@ class PrivateConnection extends AbstractMultiaddrConnection {
     const { keys, localNonce, remoteNonce, onKeySelected } = this.#parameters;
     onKeySelected(keyIndex);
 
+    // The index is always valid, so the empty key only satisfies the type checker.
     const key = keys[keyIndex] ?? new Uint8Array(0);
     this.#ciphers = { inbound: new Cipher(remoteNonce, key), outbound: new Cipher(localNonce, key) };
     return this.#ciphers;

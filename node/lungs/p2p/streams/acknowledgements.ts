@@ -19,7 +19,10 @@ const MAX_STREAMS_PER_DIRECTION = 2;
 /** The number of frames that may wait for the stream to open. Further frames are dropped. The value is an estimate. */
 const MAX_QUEUED_FRAMES = 64;
 
-/** The number of bytes that may wait for the socket. Further frames are dropped. */
+/**
+ * The number of bytes that may wait for the socket. Further frames are dropped. The largest frame holds a relay
+ * message, which forwards the acknowledgements of several members.
+ */
 const MAX_QUEUED_BYTES = MAX_QUEUED_FRAMES * MAX_RELAY_MESSAGE_BYTES;
 
 export interface AcknowledgementsDependencies {
@@ -108,7 +111,7 @@ export class Acknowledgements {
       }
     });
 
-    // A running sender never ends its half of the stream. When that half ends, this node closes its own half too.
+    // A sender ends its half of the stream only when it stops. This node then closes its own half too.
     stream.addEventListener('end', () => {
       stream.close().catch(() => stream.abort(new Error('acknowledgements ended')));
     });

@@ -149,7 +149,7 @@ export class Exchanges {
       onRequestFailed(peer, exchange, summarizeError(cause));
     } finally {
       deadline.clear();
-      // The exchange has either succeeded or failed, so the stream is no longer needed.
+      // Aborting is the normal way to release the stream, even after a success. libp2p requires an error for it.
       stream?.abort(new Error('exchange over'));
     }
   }

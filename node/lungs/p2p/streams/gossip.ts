@@ -45,7 +45,7 @@ export class Gossip {
   readonly #dependencies: GossipDependencies;
   readonly #topic: string;
   readonly #acknowledgements: Acknowledgements;
-  /** The peers that receive gossip from other nodes, so that this node need not forward any to them. */
+  /** The *lazy* peers, which receive gossip from other nodes, so that this node need not forward any to them. */
   readonly #lazyPeers = new Set<NodeId>();
 
   constructor(
@@ -81,6 +81,7 @@ export class Gossip {
   /** Sends a message to all subscribed peers. A failure is only logged. */
   publish(bytes: Uint8Array): void {
     const { stack, logger, onSent } = this.#dependencies;
+    // The message lists its direct recipients, so that a receiver can tell which peers still need it.
     const data = prependRecipients(this.listSubscribers(), bytes);
     stack.services.gossip.publish(this.#topic, data).then(
       ({ recipients }) => onSent(bytes.length * recipients.length),
@@ -119,7 +120,8 @@ export class Gossip {
    * @param data the message as it arrived, including the list of its recipients (see recipients.ts)
    */
   #forwardIfNeeded(message: ReceivedGossipMessage, data: Uint8Array): void {
-    if (this.#dependencies.canForward?.() === false) return;
+    const canForward = this.#dependencies.canForward?.() ?? true;
+    if (!canForward) return;
 
     const { gossip } = this.#dependencies.stack.services;
     const hasMissedMessage = (peer: string): boolean =>

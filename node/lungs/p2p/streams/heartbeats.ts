@@ -64,7 +64,10 @@ const FLAGS = {
   vectorHasMore: 32,
   /** The sender is still catching up with the cluster. */
   catchingUp: 64,
-  /** The sender is waiting for a node that does not respond. This flag is valid only together with `catchingUp`. */
+  /**
+   * The sender cannot finish catching up, because it waits for a node that does not respond. This flag is valid only
+   * together with `catchingUp`.
+   */
   waiting: 128,
 } as const;
 
@@ -124,6 +127,7 @@ interface PeerState {
   latestBeacon: Beacon | null;
 
   inboundStream: Stream | null;
+  /** Limits the rate of the peer's heartbeats that have the flag `vectorIsAddition`, because merging them is costly. */
   readonly additionLimiter: AdditionRateLimiter;
   /** When the peer's last heartbeat was sent, on the peer's clock, and when it arrived, on this node's clock. */
   lastReceived: { readonly sentMs: number; readonly receivedAtMs: number } | null;
@@ -171,8 +175,9 @@ export class Heartbeats {
   /**
    * Sends the latest beacon again, without its outdated wall clock time and version vector.
    *
-   * Call this method before a handshake with a peer that may already be connected. If the existing connection has been
-   * quiet, the peer would otherwise take the new dial as a sign that this node has lost that connection.
+   * Call this method before dialling a peer that may already be connected. The heartbeat shows the peer that the
+   * existing connection still works. Without it, the peer could take the new dial as a sign that the connection is
+   * lost.
    *
    * @param peer null if it is not known who is being dialled, in which case nothing is sent
    */
@@ -258,7 +263,9 @@ export class Heartbeats {
       lastSequence = heartbeat.sequence;
 
       const { part } = heartbeat;
+      // `countAddition` throws if the peer sends too many additions.
       if (part?.isAddition) state.additionLimiter.countAddition(this.#dependencies.clock.getMonotonicMs());
+      // The vector is null while some of its parts are still missing.
       const vector = part === null ? null : vectorReceiver.receive(part);
 
       if (!this.#hasDisconnected(peer, state)) this.#reportHeartbeat(peer, state, heartbeat, vector);
@@ -290,7 +297,7 @@ export class Heartbeats {
     this.#dependencies.onHeartbeat(peer, rttMs, { ...heartbeat.beacon, vector });
   }
 
-  /** Returns whether the peer has disconnected since this state was created for it. */
+  /** Returns whether the peer has disconnected since this state was created for it, so that `forget` has removed it. */
   #hasDisconnected(peer: NodeId, state: PeerState): boolean {
     return this.#peers.get(peer) !== state;
   }

@@ -85,10 +85,12 @@ export class AuthorLog {
     const leafCount = drafts.length;
     const firstSequence = firstDraft.dot.sequence;
     const lastSequence = firstSequence + leafCount - 1;
+    // `always` asserts an invariant. `sometimes` only marks a case that the tests should reach, for a coverage report.
     always(firstSequence > this.#lastSequence, 'a commit begins after the end of the one before it');
     always(drafts.at(-1)?.dot.sequence === lastSequence, "a commit's sequences have no gap");
     sometimes(leafCount > 1, 'one commit has several records');
 
+    // The records' ids are the leaves of a Merkle tree, and the signature covers the root of that tree.
     const tree = new PartialCommitTree(leafCount);
     for (const [index, draft] of drafts.entries()) tree.addLeaf(index, draft.id);
     // mutation point: root-of-commit
@@ -104,6 +106,7 @@ export class AuthorLog {
     );
     const header = { leafCount, previousHash, signature: this.#sign(statement) };
 
+    // A seal consists of the header and the path, which is the list of hashes from the record's leaf to the root.
     for (const [index, draft] of drafts.entries()) {
       const body = draft.bytes;
       const sealedBytes = new Uint8Array(body.length + computeSealBytes(leafCount, index));

@@ -63,7 +63,8 @@ export class CommitLog {
    * Finds the commit that contains the record with this sequence number. Returns the commit and its index in the log.
    */
   findCommit(sequence: number): (LogEntry & { readonly index: number }) | null {
-    // This is a binary search over the page numbers, which skips damaged pages.
+    // This is a binary search over the page numbers. If the middle page is damaged, the next intact page stands in for
+    // it.
     let lowPageNumber = this.#pages.oldestPageNumber;
     let highPageNumber = this.#pages.newestPage.number;
 
@@ -71,6 +72,8 @@ export class CommitLog {
       const middlePageNumber = Math.floor((lowPageNumber + highPageNumber) / 2);
       const page = this.#findFirstIntactPage(middlePageNumber, highPageNumber);
       const entries = page?.entries ?? [];
+      // The candidate is the page's last commit that begins at or before the sequence number. If there is none, only an
+      // earlier page can have the record.
       const indexInPage = entries.findLastIndex((entry) => entry.firstSequence <= sequence);
       const candidate = entries[indexInPage];
 
@@ -113,8 +116,8 @@ export class CommitLog {
   /**
    * Computes the roots of the subtrees that make up a proof about the entry at `entryIndex`.
    *
-   * The pages before the entry's page may have been dropped. The roots of the subtrees that cover those pages are
-   * therefore taken from the entry's page, which stores them.
+   * The pages before the entry's page may have been dropped. Each page therefore stores the roots of a few "preceding
+   * subtrees", which together cover all earlier pages. The proof uses these stored roots where it can.
    */
   #computeProofHashes(entryIndex: number, subtrees: readonly LogSubtree[]): readonly Uint8Array[] | null {
     const page = this.#readPage(Math.floor(entryIndex / ENTRIES_PER_LOG_PAGE));
@@ -122,6 +125,8 @@ export class CommitLog {
 
     const precedingSubtrees = listPrecedingSubtrees(page.number);
     const roots = subtrees.map((subtree) => {
+      // A subtree of the proof that ends where a preceding subtree ends is that same subtree. For any other subtree,
+      // the index is -1, so no stored root is found.
       const storedRootIndex = precedingSubtrees.findIndex((preceding) => preceding.to === subtree.to);
       const storedRoot = page.precedingRoots[storedRootIndex];
       return storedRoot ?? this.#computeSubtreeRoot(subtree);
@@ -131,7 +136,10 @@ export class CommitLog {
     return hasAllRoots ? roots : null;
   }
 
-  /** Computes the root of a subtree. Only the page with the subtree's last entry has to be read. */
+  /**
+   * Computes the root of the subtree over the entries from index `from` up to, but not including, index `to`. Only the
+   * page with the subtree's last entry has to be read.
+   */
   #computeSubtreeRoot(subtree: LogSubtree): Uint8Array | null {
     const lastEntryIndex = subtree.to - 1;
     const page = this.#readPage(Math.floor(lastEntryIndex / ENTRIES_PER_LOG_PAGE));
@@ -143,12 +151,14 @@ export class CommitLog {
     const endInPage = subtree.to - pageStartIndex;
     const leafHashes = page.entries.slice(startInPage, endInPage).map((entry) => entry.hash);
 
-    // The rest consists of preceding subtrees, whose roots the page stores. Those that start too early are left out.
+    // The rest consists of preceding subtrees, whose roots the page stores from left to right. The first of them may
+    // begin before the wanted subtree, and are then left out.
     const excludedSubtrees = listPrecedingSubtrees(page.number).filter(
       (preceding) => preceding.from < subtree.from,
     );
     const includedRoots = page.precedingRoots.slice(excludedSubtrees.length);
 
+    // The hashes are combined from right to left.
     let root = computeRootFromLeaves(leafHashes);
     for (const leftRoot of includedRoots.toReversed()) root = hashChildPair(leftRoot, root);
     return root;

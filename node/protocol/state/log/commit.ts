@@ -169,6 +169,7 @@ export function checkPositionInCommit(leafCount: number, index: number, sequence
   if (index >= leafCount) throw new CodecError(`record ${index} of a commit of ${leafCount}`);
 
   const firstSequence = sequence - index;
+  // The sequence number of the commit's last record must still be a safe integer.
   const maxFirstSequence = Number.MAX_SAFE_INTEGER - (leafCount - 1);
   if (firstSequence <= 0) throw new CodecError('commit that begins before sequence 1');
   if (firstSequence > maxFirstSequence) throw new CodecError('commit that ends after sequence 2^53-1');
@@ -199,7 +200,7 @@ export function encodeCommitStatement(
   COMMIT_DOMAIN.copy(statement);
   statement.set(authorPublicKey, COMMIT_DOMAIN.length);
 
-  // The 64-bit sequence number is written as two 32-bit halves.
+  // The 64-bit sequence number is written as two 32-bit halves. `writeUInt32BE` returns the offset after the high half.
   const lowHalfOffset = statement.writeUInt32BE(
     Math.floor(firstSequence / 2 ** 32),
     STATEMENT_SEQUENCE_OFFSET,

@@ -59,6 +59,8 @@ export function listPrecedingSubtrees(pageNumber: number): readonly LogSubtree[]
   let subtreeEnd = pageNumber * ENTRIES_PER_LOG_PAGE;
   let subtreeSize = ENTRIES_PER_LOG_PAGE;
 
+  // The bits are read from the lowest up, so the list is built backwards, from the smallest subtree. The loop divides
+  // instead of shifting, because JavaScript's bit operators keep only 32 bits.
   for (let remainingBits = pageNumber; remainingBits > 0; remainingBits = Math.floor(remainingBits / 2)) {
     const isBitSet = remainingBits % 2 !== 0;
     if (isBitSet) {
@@ -152,6 +154,7 @@ function readEntry(reader: ByteReader): LogEntry {
  */
 function filterNewEntries(newestPage: LogPage | null, entries: readonly LogEntry[]): readonly LogEntry[] {
   const newEntries: LogEntry[] = [];
+  // Sequence numbers start at 1, so every entry is new for an empty log.
   let lastEntryStart = newestPage?.entries.at(-1)?.firstSequence ?? 0;
 
   for (const entry of entries) {

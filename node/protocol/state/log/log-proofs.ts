@@ -34,6 +34,7 @@ interface Descent {
   readonly finalSubtree: LogSubtree;
 }
 
+/** RFC 6962 hashes this byte before the children, so that an inner node cannot be mistaken for a leaf. */
 const INNER_NODE_PREFIX = Uint8Array.of(1);
 
 /** Computes the hash of an inner node from the hashes of its children. */
@@ -67,8 +68,8 @@ export function listInclusionProofSubtrees(entryIndex: number, logSize: number):
  * @param oldSize Must be at least 1 and at most `newSize`.
  */
 export function listConsistencyProofSubtrees(oldSize: number, newSize: number): readonly LogSubtree[] {
-  const endsWithOldLog = (subtree: LogSubtree): boolean => subtree.to === oldSize;
-  const { siblings, finalSubtree } = descendTowardsEntry(oldSize - 1, newSize, endsWithOldLog);
+  const endsWhereOldLogEnds = (subtree: LogSubtree): boolean => subtree.to === oldSize;
+  const { siblings, finalSubtree } = descendTowardsEntry(oldSize - 1, newSize, endsWhereOldLogEnds);
 
   // The verifier already has the root of the old log, so the proof leaves that root out.
   const isWholeOldLog = finalSubtree.from === 0;

@@ -42,6 +42,7 @@ interface AuthorHistory {
 export class RecentCommits {
   /** The map is ordered by the time at which each author was added. */
   readonly #historyByAuthor = new Map<NodeId, AuthorHistory>();
+  /** The argument of the previous call of `add`. */
   #lastSignedCommit: SignedStatement | null = null;
 
   /**
@@ -89,10 +90,10 @@ export class RecentCommits {
 }
 
 function toRememberedCommit({ message, signature }: SignedStatement): RememberedCommit {
-  const { firstSequence, leafCount } = decodeCommitStatement(message);
+  const { firstSequence, leafCount: recordCount } = decodeCommitStatement(message);
   return {
     firstSequence,
-    lastSequence: firstSequence + (leafCount - 1),
+    lastSequence: firstSequence + (recordCount - 1),
     statement: viewAsBuffer(message).toString('latin1'),
     signature: viewAsBuffer(signature).toString('latin1'),
   };

@@ -96,6 +96,7 @@ export function toBigEndian(word: number): number {
   const secondByte = (word >>> 8) & 0xff;
   const thirdByte = (word >>> 16) & 0xff;
   const fourthByte = word >>> 24;
+  // `>>> 0` makes the result unsigned.
   return ((firstByte << 24) | (secondByte << 16) | (thirdByte << 8) | fourthByte) >>> 0;
 }
 

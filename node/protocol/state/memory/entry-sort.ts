@@ -75,6 +75,7 @@ export function* sortEntries(
 
   for (let entryNumber = 0; entryNumber < entryCount; entryNumber++) {
     const { words } = getEntryChunk(chunks, entryNumber);
+    // The prefix is converted so that prefixes compare as numbers in the same order as their bytes.
     const prefix = toBigEndian(words[getEntryWordOffset(entryNumber)] ?? 0);
     // An item's initial rank is the number of its entry.
     setItem(items, entryNumber, entryNumber, prefix);
@@ -181,6 +182,8 @@ function* sortEqualPrefixes(
   items: Uint32Array,
   itemCount: number,
 ): CooperativeTask<number> {
+  // The items before `sortedCount` are finished, and those from `nextRank` on have not been examined yet. A tie is an
+  // item with the same prefix as the item before it.
   let sortedCount = 0;
   let nextRank = 0;
 
@@ -198,6 +201,7 @@ function* sortEqualPrefixes(
       sortedCount = insertByPath(chunks, items, sortedCount, tieRank);
       nextRank += 1;
     } else {
+      // A whole batch had no tie, so other work may run now.
       yield;
     }
   }
@@ -257,8 +261,8 @@ function compareEntryPaths(
 }
 
 /**
- * Returns temporary memory of at least `wordCount` words. It uses the free end of the first chunk if that is large
- * enough, because V8 runs a full garbage collection for every 64 MiB that are allocated.
+ * Returns temporary memory of at least `wordCount` words. It avoids an allocation by using the free end of the first
+ * chunk if that is large enough, because V8 runs a full garbage collection for every 64 MiB that are allocated.
  */
 function reserveScratchWords(
   chunks: readonly EntryChunk[],

@@ -121,6 +121,7 @@ export class FingerprintMap {
 
     const table = this.#table;
     let offset = this.#findLowerBound(minFingerprint);
+    // The loop also stops at the end of the table, where the element is undefined.
     while (table[offset] === EMPTY) offset += WORDS_PER_SLOT;
     return offset < table.length ? readFingerprint(table, offset) : null;
   }
@@ -188,7 +189,8 @@ export class FingerprintMap {
     let newTable = new Uint32Array(WORDS_PER_SLOT * (homeSlotCount + overflowSlotCount));
     const endOffset = distributeEntries(oldTable, newTable, homeSlotCount);
 
-    // All entries must fit, and `add` needs the last slot to be empty. Otherwise a longer table is filled instead.
+    // All entries must fit, and `add` needs the last slot to be empty. If the new table is too short for that, a longer
+    // table is filled instead.
     if (endOffset >= newTable.length) {
       newTable = new Uint32Array(endOffset + WORDS_PER_SLOT * overflowSlotCount);
       distributeEntries(oldTable, newTable, homeSlotCount);

@@ -7,8 +7,13 @@
  * context is the list of earlier records that this record replaces. Unpacking restores the record byte for byte.
  *
  * A varint is an integer with seven bits in each byte, lowest bits first, where a set top bit means that another byte
- * follows. A dot is an author and a sequence number. It is packed as two varints, which are the number of its origin
- * (origin-table.ts) and its distance from the origin's base sequence number.
+ * follows.
+ *
+ * A dot is an author and a sequence number. An origin is an entry in a table (origin-table.ts) that holds an author and
+ * a base sequence number. A dot is packed as two varints: the number of an origin, and the distance from its base.
+ *
+ * An author signs several records together as one commit. A record's seal is that signature, together with the proof
+ * that the record belongs to the commit. A record's body is its canonical encoding without the seal.
  *
  * A packed record has these fields:
  *
@@ -22,7 +27,7 @@
  *     ...      the context ranges (see `packContextRange`)
  *     ...      the value, which extends up to the next field
  *     u16      the record's index in its commit
- *     u32      a link to the record's seal (its signature and proof) in seal-store.ts, or 0 if it is not signed yet
+ *     u32      a link to the record's seal in seal-store.ts, or 0 if it is not signed yet
  *
  * The body of a large record stays on disk (record-bodies.ts). Instead of the last three fields, its packed form has
  * the record's id (32 bytes) and the length of its body (u32).
@@ -155,6 +160,7 @@ interface PackedMetadata {
  * worst case, packing adds the serial number, the seal's trailer, and one byte for each range of the context.
  */
 export function computeMaxPackedBytes(canonicalLength: number): number {
+  // Each range contains a dot, which limits how many ranges fit into the canonical length.
   const maxRangeCount = Math.ceil(canonicalLength / CANONICAL_DOT_BYTES);
   return canonicalLength + maxRangeCount + MAX_VARINT_BYTES + SEAL_TRAILER_BYTES;
 }
@@ -383,6 +389,7 @@ function packDot(
   targetOffset: number,
 ): number {
   const sequence = readCanonicalSequence(canonical, dotOffset);
+  // `intern` finds a suitable origin for the dot, or adds one to the table.
   const originNumber = origins.intern(canonical, dotOffset, sequence);
   const distanceFromBase = sequence - origins.getOrigin(originNumber).sequence;
 
@@ -400,8 +407,8 @@ function packTimestamp(canonical: Buffer, recordStart: number, target: Buffer, t
 }
 
 /**
- * Packs one range of a context as its length, followed by its last dot. That dot is normally packed with its origin's
- * number plus one. If the dot has no origin, a 0 is written instead, followed by the dot's 40 canonical bytes.
+ * Packs one range of a context as its length, followed by its last dot. If that dot has no origin, it is written as a 0
+ * and its 40 canonical bytes. Otherwise it is packed as usual, but its origin's number is increased by one to avoid 0.
  */
 function packContextRange(
   canonical: Buffer,
@@ -609,6 +616,7 @@ function matchesFieldsAfterFlags(
 
   for (const range of context) {
     const packedRange = reader.readRange();
+    // A range covers the sequence numbers that follow `after`, up to and including `sequence`.
     const rangeLength = range.sequence - (range.after ?? 0);
     if (packedRange.length !== rangeLength) return false;
     if (!isSameDot(range, packedRange.lastDot, origins)) return false;

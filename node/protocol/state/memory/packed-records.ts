@@ -84,8 +84,11 @@ export interface TombstoneUsage {
   readonly diskBytes: number;
 }
 
-/** The typical packed size of a large record, without its key and its context. */
+/**
+ * The typical packed size of a large record, without its key and its context (the list of records that it replaces).
+ */
 const ESTIMATED_METADATA_BYTES = 64;
+/** The typical packed size of one element of a record's context. */
 const ESTIMATED_CONTEXT_RANGE_BYTES = 7;
 /** The size of the seal of a record that was signed on its own, minus the bytes that packing the record saves. */
 const ESTIMATED_NET_SEAL_BYTES = 64;
@@ -94,6 +97,7 @@ const MAX_OVERHEAD_BYTES = 600;
 
 export class PackedRecords {
   readonly #blocks: BlockAllocator;
+  /** Gives short numbers to authors and their base sequence numbers, so that a packed dot takes only a few bytes. */
   readonly #origins = new OriginTable();
   readonly #seals = new SealStore();
   readonly #packingDependencies: PackingDependencies = {
@@ -185,16 +189,21 @@ export class PackedRecords {
     return ESTIMATED_METADATA_BYTES + Buffer.byteLength(key) + context.length * ESTIMATED_CONTEXT_RANGE_BYTES;
   }
 
-  /** Adds a record that is not on disk yet, and returns its position. */
+  /**
+   * Adds a record that is not on disk yet, and returns its position.
+   *
+   * @param serial The number under which the store on disk keeps the record.
+   */
   add(serial: number, record: SignedRecord): BlockPosition {
-    // A record that arrived in a message already has a Buffer with its stored form, which ends with its canonical
-    // bytes.
+    // A record that arrived in a message already has a Buffer in the format of the disk, its stored form. That form has
+    // two hashes, followed by the record's encoding (its canonical bytes). Any other record has only the encoding.
     const bytes = record.storedForm ?? viewAsBuffer(record.bytes);
     const offset = record.storedForm === undefined ? 0 : STORED_RECORD_OFFSET;
 
     const isLarge = this.#bodies.isBodyKeptOnDisk(bytes, offset);
     if (isLarge) this.#bodies.add(serial, record);
 
+    // Passing the id makes `packRecord` pack only the metadata. With null, it packs the whole record.
     const id = isLarge ? Buffer.from(record.id, 'hex') : null;
     return this.#packIntoNewBlock(serial, { bytes, offset, id });
   }
@@ -228,6 +237,7 @@ export class PackedRecords {
   release(position: BlockPosition): void {
     const bodyReference = this.findBodyReference(position);
     if (bodyReference === null) {
+      // The record is not large, so it has a link to its seal in the seal store, unless it is not signed yet.
       const sealLink = readPackedSealLink(this.#blocks.getBuffer(position), this.#getEndOffset(position));
       if (sealLink !== null) this.#seals.remove(sealLink);
     } else {

@@ -87,6 +87,7 @@ export class RecordBodies {
    * @param bytes Contains the record's canonical encoding (record.ts), from `offset` to the end.
    */
   isBodyKeptOnDisk(bytes: Uint8Array, offset: number): boolean {
+    // `computeBodyLength` returns the size of the record without its seal.
     const isLarge =
       isBodyAvailable({ bytes }) &&
       computeBodyLength(bytes, offset) > this.#options.largeRecordThresholdBytes;
@@ -275,9 +276,9 @@ export class RecordBodies {
 }
 
 /**
- * Returns whether a record object contains its bytes. If it does not, its value is the empty string, which is not valid
- * JSON. All other fields are still correct, so the record can be compared and replaced, but it must not be returned to
- * a client or sent to another node.
+ * Returns whether a record object contains its bytes. They are missing if the body is lost or was not read from disk.
+ * The value of such a record is the empty string, which is not valid JSON. All other fields are still correct, so the
+ * record can be compared and replaced, but it must not be returned to a client or sent to another node.
  */
 export function isBodyAvailable({ bytes }: Pick<SignedRecord, 'bytes'>): boolean {
   return bytes.length > 0;

@@ -17,7 +17,8 @@
  * The other main file of this folder is merkle-trie.ts, which computes the Merkle root of the records.
  *
  * A few more terms are used below. A record's serial number is its position in the store on disk. A large record keeps
- * its body on disk (record-bodies.ts), and a stub is an object for a large record whose body has not been read.
+ * its body on disk (record-bodies.ts), and a stub is an object for a large record whose body has not been read. A key's
+ * path is its hash. Several entries of an index may share a fingerprint, and a cursor steps through those entries.
  */
 import type { RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
@@ -161,6 +162,7 @@ export class RecordStore {
     const cachedRecords = this.#cache.findIfLastKey(key);
     const lookup = this.#getKeyLookup(key);
     // If the cache already shows that the key has no records, the search for its cell is skipped.
+    // Otherwise `#findCell` also stores the cell in `lookup.cell`, where the code below reads it.
     const isNewKey = cachedRecords?.length === 0 || this.#findCell(key) === NO_CELL;
 
     const position = this.#packedRecords.add(serial, record);
@@ -317,6 +319,7 @@ export class RecordStore {
     const serial = this.#packedRecords.readSerial(position);
     this.#unsealedRecords.remove(serial);
 
+    // A large record has not been unpacked, so only the fields that the indexes need are read.
     const indexedFields = location.record ?? { id, ...this.#packedRecords.readKeyAndDot(position) };
     this.#removeAt(cell, position, indexedFields);
     return serial;
@@ -650,6 +653,7 @@ export class RecordStore {
     for (let cursor = firstCursor; cursor !== NO_CURSOR; cursor = byPath.findNext(cursor)) {
       const cell = byPath.getValue(cursor);
       const cellKey = this.#getKeyBytes(cell);
+      // `Buffer.compare` takes the bounds within its argument first, and then the bounds within the buffer itself.
       const isSameKey =
         cellKey.buffer.compare(key.buffer, key.start, key.end, cellKey.start, cellKey.end) === 0;
       if (isSameKey) return cell;

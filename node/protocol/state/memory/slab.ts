@@ -22,6 +22,10 @@ const NEXT_FREE_ITEM_WORD = 0;
 
 export class Slab {
   readonly #wordsPerItem: number;
+  /**
+   * The low bits of an item's number are its index within its chunk, and the other bits are the chunk's index. This is
+   * the number of low bits.
+   */
   readonly #itemsPerChunkLog2: number;
   /** Extracts an item's index within its chunk from the item's number. */
   readonly #indexInChunkMask: number;

@@ -17,12 +17,15 @@ import { NEXT_ENTRY_WORD, NO_ENTRY, PATH_WORD, type SubtreeRef, type TrieNodes }
 const BITS_PER_DIGIT = 4;
 const DIGIT_MASK = 0xf;
 /**
- * A subtree with up to this many entries is built without a pause, which takes one or a few milliseconds. After each
+ * A subtree with up to this many entries is built without a pause, which takes at most a few milliseconds. After each
  * larger subtree, the build lets other work run.
  */
 const MAX_SMALL_SUBTREE_ENTRIES = 256;
 
-/** Receives the result of `prefetchEntries`. If that result were unused, the compiler would remove the reads. */
+/**
+ * Receives the result of `prefetchEntries`, which reads memory only to load it into the processor's cache. If the
+ * result were unused, the compiler would remove those reads.
+ */
 const prefetchSink = new Int32Array(1);
 
 /**
@@ -65,9 +68,12 @@ function* buildInnerNode(
 ): CooperativeTask<SubtreeRef> {
   const entryCount = endRank - startRank;
   const isLargeSubtree = entryCount > MAX_SMALL_SUBTREE_ENTRIES;
-  const innerNode = nodes.createInnerNode(false);
+  // The digests of the children need not be marked as stale, because the loop below writes all of them.
+  const areDigestsStale = false;
+  const innerNode = nodes.createInnerNode(areDigestsStale);
   nodes.setEntryCount(innerNode, entryCount);
 
+  // There is one child for each hex digit. The entries are sorted, so the entries of each child are consecutive.
   let childStart = startRank;
   for (let digit = 0; digit < TRIE_FAN_OUT; digit++) {
     let childEnd = childStart;
@@ -124,6 +130,7 @@ function buildBucket(
     const sourceWords = entries.getWords(rank);
     const sourceOffset = entries.getWordOffset(rank);
 
+    // `entry` is a reference to new memory. `targetWords` and `targetOffset` locate that memory.
     const entry = nodes.entries.allocate();
     const targetWords = nodes.entries.getChunk(entry).words;
     const targetOffset = nodes.entries.getWordOffset(entry);

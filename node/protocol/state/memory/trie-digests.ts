@@ -1,9 +1,13 @@
 /**
  * Computes the digests of the Merkle trie (merkle-trie.ts). A subtree of the trie is either an inner node with 16
- * children, or a bucket, which is a leaf with up to 16 entries.
+ * children, or a bucket, which is a leaf with up to 16 entries. An entry holds a key's path (the hash of the key) and
+ * the id of its record. A child's index is called its digit, because one hex digit of the path selects the child.
  *
  * Every inner node caches the digests of its children. A change to the trie only marks the cached digests on the way
  * from the root to the changed bucket as stale. They are computed again when a digest is next requested.
+ *
+ * Inner nodes and entries are not objects, but lie in large chunks of memory (trie-nodes.ts). A chunk can be read as
+ * `bytes` or as 32-bit `words`, and the constants that end in `_WORD` are the positions of fields.
  */
 import { hash } from 'node:crypto';
 import type { Digest } from '../../ids.ts';
@@ -90,6 +94,7 @@ export class TrieDigests {
     const nodeOffset = this.#nodes.innerNodes.getWordOffset(nodeNumber);
     const digestsOffset = this.#nodes.getChildDigestsOffset(innerNode);
 
+    // The mask has one bit for each child, which is set if the child's cached digest is stale.
     let staleMask = words[nodeOffset + STALE_MASK_WORD] ?? 0;
     while (staleMask !== 0) {
       // Take the highest set bit out of the mask. Its index is the digit of a child with a stale digest.
@@ -115,13 +120,15 @@ export class TrieDigests {
   }
 
   /**
-   * Hashes a bucket directly from its bytes, unless one of its keys has several records.
+   * Hashes a bucket directly from its bytes. If one of its keys has several records (a conflict), this falls back to
+   * the slower `#hashAnyBucket`.
    *
    * @returns The digest as a string with one character for each byte.
    */
   #hashBucketQuickly(bucket: SubtreeRef): string {
     const { entries } = this.#nodes;
     let entryCount = 0;
+    // A bucket is a linked list of entries, and its reference is the number of its first entry.
     let entry = bucket;
 
     while (entry !== NO_ENTRY) {
@@ -135,6 +142,7 @@ export class TrieDigests {
         return Buffer.from(hexDigest, 'hex').toString('binary');
       }
 
+      // This copies the entry's path and id into the shared buffer that `hashBucket` hashes.
       writeBucketEntry(entryCount, words, entryOffset + PATH_WORD);
       entryCount += 1;
       // The flag is not set, so the word is just the number of the next entry.
@@ -145,7 +153,8 @@ export class TrieDigests {
 
   /** Hashes a bucket with the slower, general implementation in merkle.ts, and returns the digest in hex. */
   #hashAnyBucket(bucket: SubtreeRef): Digest {
-    const allEntries = this.#nodes.readBucket(bucket, '');
+    const emptyPathPrefix = '';
+    const allEntries = this.#nodes.readBucket(bucket, emptyPathPrefix);
     return hashLeaf(allEntries);
   }
 }

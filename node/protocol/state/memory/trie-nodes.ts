@@ -4,7 +4,8 @@
  * The trie has one entry for each key. An entry holds the key's path (the hash of the key) and the id of the key's
  * record. A bucket is a leaf of the trie, and is a linked list of up to 16 entries that is sorted by path. An inner
  * node has 16 children, one for each value of the next hex digit of the path. Entries and inner nodes are kept in two
- * slabs (slab.ts), and are identified by their numbers there.
+ * slabs, which store items of one size in large chunks of memory (slab.ts). They are identified by their numbers there,
+ * which start at 1.
  *
  * An entry takes 68 bytes:
  *
@@ -42,7 +43,8 @@ export type SubtreeRef = number;
 
 /** Marks the end of a bucket's linked list. */
 export const NO_ENTRY = 0;
-export const EMPTY_BUCKET: SubtreeRef = NO_ENTRY;
+export const EMPTY_BUCKET: SubtreeRef = 0;
+/** This bit distinguishes the number of an inner node from the number of an entry. */
 const INNER_NODE_FLAG = 0x4000_0000;
 /** This bit of an entry's first word is set if the key has several ids, which are then in `conflictIdsByEntry`. */
 export const CONFLICT_FLAG = 0x4000_0000;
@@ -62,6 +64,7 @@ const HASH_PREFIX = 0x01;
 const HASH_PREFIX_BYTES = 1;
 const HASH_INPUT_BYTES = HASH_PREFIX_BYTES + TRIE_FAN_OUT * HASH_BYTES;
 const INNER_NODE_BYTES = 588;
+/** A mask with one bit set for each child. `TRIE_FAN_OUT` is the number of children, 16. */
 const ALL_STALE_MASK = (1 << TRIE_FAN_OUT) - 1;
 
 // With these numbers of items, a chunk of either slab takes about 140 KiB.
@@ -126,6 +129,7 @@ export class TrieNodes {
     const { words, bytes } = this.innerNodes.getChunk(nodeNumber);
     const nodeOffset = this.innerNodes.getWordOffset(nodeNumber);
 
+    // This clears the entry count, the stale mask and the children, which all come before the hash input.
     words.fill(0, nodeOffset, nodeOffset + HASH_INPUT_WORD);
     if (areDigestsStale) words[nodeOffset + STALE_MASK_WORD] = ALL_STALE_MASK;
     bytes[this.#getHashInputOffset(nodeNumber)] = HASH_PREFIX;

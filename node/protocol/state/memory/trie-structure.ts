@@ -5,6 +5,10 @@
  * its 16 children by the next hex digit of the path. The leaves are buckets, which are linked lists of entries that are
  * sorted by path. A bucket that grows beyond 16 entries is split into an inner node. An inner node that shrinks to 16
  * entries is collapsed into a bucket again. trie-nodes.ts defines the layout in memory.
+ *
+ * Entries are stored in large arrays of 32-bit words, and a variable such as `entry` holds the entry's number. A bucket
+ * is represented by the number of its first entry. The word that links an entry to the next entry also holds
+ * `CONFLICT_FLAG`, which is set if the key has several records.
  */
 import { always, sometimes } from '../../assertions.ts';
 import type { RecordId } from '../../ids.ts';
@@ -290,7 +294,8 @@ export class TrieStructure {
   /** Distributes the entries of an overfull bucket among the children of a new inner node, and returns that node. */
   #splitBucket(bucket: SubtreeRef, depth: number): SubtreeRef {
     const { entries } = this.#nodes;
-    const innerNode = this.#nodes.createInnerNode(true);
+    const areDigestsStale = true;
+    const innerNode = this.#nodes.createInnerNode(areDigestsStale);
     lastEntryByDigit.fill(NO_ENTRY);
 
     let entryCount = 0;

@@ -9,7 +9,7 @@ import { findFirstIndex } from '../binary-search.ts';
 import type { StoredDraft } from '../write.ts';
 
 export interface UnsealedRecord extends StoredDraft {
-  /** The number of the cell that lists the records of the draft's key (key-cells.ts). */
+  /** The number of the memory cell in which the store lists all records of the draft's key (key-cells.ts). */
   readonly cell: number;
 }
 

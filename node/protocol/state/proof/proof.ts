@@ -68,6 +68,7 @@ export function createMerkleProof(trie: ProvableTrie, path: string): MerkleProof
     const otherChildDigests = childDigests.toSpliced(getChildIndex(path, depth), 1);
     siblings.push(otherChildDigests);
   }
+  // Unreachable in a correct trie: a full path matches at most one entry, so the loop must have found a bucket.
   throw new Error('a trie has more than one entry of one path');
 }
 
@@ -89,6 +90,7 @@ export function verifyMerkleProof(proof: MerkleProof, root: string, path: string
     let digest = hashLeaf(entries);
     const levelsFromBottom = [...siblings.entries()].reverse();
     for (const [depth, otherChildDigests] of levelsFromBottom) {
+      // Inserting the digest from the level below among its 15 siblings gives all 16 children.
       const childDigests = otherChildDigests.toSpliced(getChildIndex(path, depth), 0, digest);
       digest = hashInnerNode(childDigests);
     }

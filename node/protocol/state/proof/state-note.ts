@@ -38,6 +38,7 @@ export interface StateNote {
 }
 
 const KEY_NAME_PREFIX = 'aethel/note/v1/';
+// The group matches the peer id.
 const FIRST_LINE_PATTERN = /^aethel\/note\/v1\/(\w{40,60})\n/;
 
 // These two capturing groups match a decimal number and a 32-byte hash in base64.
@@ -55,6 +56,7 @@ export function writeStateNote(content: Omit<StateNote, 'peerId'>, signer: Signe
   const encodedRoot = toBase64(Buffer.from(root, 'hex'));
 
   const lines = [keyName, size, encodedRoot, `time ${timestamp}`];
+  // `head` is the hash of the log's last commit.
   if (log !== null) lines.push(`log ${log.sequence} ${toBase64(log.head)}`);
   return signNote(`${lines.join('\n')}\n`, keyName, signer);
 }
@@ -73,7 +75,7 @@ export function readStateNote(note: string): StateNote {
   const match = NOTE_PATTERN.exec(text);
   if (match === null) throw new CodecError('malformed state note');
 
-  // The first two elements are the whole match and the peer id.
+  // The first two elements are the whole match and the peer id. The last two are undefined without a `log` line.
   const [size, encodedRoot = '', timestamp, sequence, encodedHead] = match.slice(2);
   const rootBytes = parseCanonicalBase64(encodedRoot, 'the root', HASH_BYTES);
   const root = Buffer.from(rootBytes).toString('hex') as Digest;

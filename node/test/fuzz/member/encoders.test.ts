@@ -6,7 +6,11 @@ const NODE = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The encoders that need no interception, with the reason. */
 const OTHER_ENCODERS = {
-  encodeReply: 'it calls encodingReply',
+  encodeSyncResponse: 'it calls encodeSyncResponseCooperatively',
+  encodeFrame: 'it only prefixes an encoded message with its length',
+  encodeVersionRefusal: "it encodes only constants and the requester's version number",
+  encodeAckStatement: 'its bytes are signed, and not sent',
+  encodeCommitStatement: 'its bytes are signed, and not sent',
   encodePage: 'it writes to the store',
   encodeAddendum: 'it writes to the store',
   encodeMetadata: 'it writes to the store',

@@ -22,8 +22,8 @@ const filterAs = (typeName: string) => (filter: MessageFilter, message: unknown)
 
 /** By the name of the function. encoders.test.ts fails if the node gets an encoder that is missing here. */
 export const ENCODERS: Readonly<Record<string, Encoder>> = {
-  encodeRequest: { file: 'protocol/sync/codec.ts', mapArguments: filterByTag },
-  encodingReply: { file: 'protocol/sync/codec.ts', mapArguments: filterByTag },
+  encodeSyncRequest: { file: 'protocol/sync/codec.ts', mapArguments: filterByTag },
+  encodeSyncResponseCooperatively: { file: 'protocol/sync/codec.ts', mapArguments: filterByTag },
   encodeBatch: {
     file: 'protocol/gossip/batch.ts',
     mapArguments: (filter, records: unknown, awaited: unknown) => {
@@ -33,7 +33,7 @@ export const ENCODERS: Readonly<Record<string, Encoder>> = {
   },
   encodeAcknowledgement: { file: 'protocol/gossip/batch.ts', mapArguments: filterAs('acknowledgement') },
   encodeRelayed: { file: 'protocol/gossip/batch.ts', mapArguments: filterAs('relayed') },
-  encodeBeat: { file: 'lungs/p2p/streams/heartbeats.ts', mapArguments: filterAs('beat') },
+  encodeHeartbeat: { file: 'lungs/p2p/streams/heartbeats.ts', mapArguments: filterAs('beat') },
   encodeMembers: {
     file: 'lungs/p2p/peers/peer-exchange.ts',
     mapArguments: (filter, members: unknown) => [Object(filter('members', { members })).members],
