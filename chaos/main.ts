@@ -3,8 +3,8 @@
  * The entry point of the command `aethel-chaos`, which runs fault-injection tests against a system.
  *
  * This file checks the version of Node.js before it imports the real command line from cli/main.ts. An old Node.js
- * would fail to load that code and exit with code 1, which would wrongly mean that the system under test has failed a
- * check.
+ * would fail to load that code and exit with code 1. That exit code would wrongly mean that the system under test has
+ * failed a check.
  */
 import { addToJson, setUpJsonOutput } from './core/util/json-output.ts';
 import { findNodeVersionProblem } from './core/util/program.ts';

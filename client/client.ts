@@ -99,8 +99,9 @@ export class LatticeClient {
     } catch (error) {
       if (isKeyNotFoundError(error)) return null;
 
-      // If a response was lost and the retry finds the key missing, a plain delete has reached its goal. With a
-      // condition or with `w`, it remains unknown whether the condition was met, or how many members have the delete.
+      // An earlier attempt may have lost its response, and the retry then finds the key missing. A plain delete has
+      // reached its goal in that case. Any other delete has an unknown outcome: its condition may not have been met, or
+      // fewer than `w` members may have stored it.
       const isPlainDelete = !isConditional(options) && (options.w ?? 1) === 1;
       const hasRetryFoundNoKey = error instanceof UnknownOutcomeError && isKeyNotFoundError(error.cause);
       if (isPlainDelete && hasRetryFoundNoKey) return null;
@@ -121,6 +122,7 @@ export class LatticeClient {
   async batch(entries: readonly BatchEntry[], options: BatchOptions = {}): Promise<BatchWriteResult> {
     const serializedEntries = entries.map((entry, index) => serializeEntry(entry, `entries[${index}]`));
     const body = `{"entries":[${serializedEntries.join()}]}`;
+    // The kind of a call determines how it is retried.
     const kind = entries.some((entry) => 'delete' in entry) ? 'delete' : 'put';
     const keys = entries.map((entry) => entry.key);
     return this.#writeKeys(keys, { kind, path: STATE_PATH, body }, options);
@@ -136,6 +138,7 @@ export class LatticeClient {
    */
   async deletePrefix(prefix: string, options: Omit<BatchOptions, 'signatures'> = {}): Promise<number> {
     const sentAt = performance.now();
+    // A session token names this client's earlier writes, which the responding node must have.
     const session = this.#session.getTokenForRange({ prefix });
     let deletedCount = 0;
     let continueAfterKey: string | null = null;

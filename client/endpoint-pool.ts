@@ -21,20 +21,21 @@ export interface CallRequest extends EndpointRequest, Pick<RetryOptions, 'kind' 
 export const DEFAULT_CALL_TIMEOUT_MS = 30_000;
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 10_000;
 /**
- * How long a node has to begin a write. This is also how long a lost response delays the call. If a node misses this
- * deadline, the call's later attempts use their whole timeout as the deadline.
+ * How long a node has to begin a write. A call whose response is lost waits for this deadline before it ends. If a node
+ * misses the deadline, the call's later attempts use their whole timeout as the deadline.
  */
 const WRITE_DEADLINE_MS = 2_000;
 /**
- * During a search, each new endpoint is first probed with this timeout. The client may be cut off together with its
- * node, and a write to an endpoint that does not respond would have an unknown outcome.
+ * During a search, each new endpoint first gets a probe, a harmless request with this timeout. The client may be cut
+ * off together with its node, so the other endpoints may not respond. A write that was sent to them without a probe
+ * would have an unknown outcome.
  */
 const PROBE_TIMEOUT_MS = 1_000;
 /** With less time than this left, a call ends its search at the next endpoint that times out. */
 const MIN_SEARCH_TIME_MS = 2 * PROBE_TIMEOUT_MS;
 /**
- * After a search has found only cut-off nodes, calls accept such nodes for this long, plus the search's duration
- * multiplied by the factor below. Both values are guesses.
+ * After a search has found only cut-off nodes, there is a cooldown, during which calls accept such nodes without a
+ * search. It lasts this long, plus the search's duration multiplied by the factor below. Both values are guesses.
  */
 const SEARCH_COOLDOWN_MS = 3_000;
 const SEARCH_COOLDOWN_FACTOR = 4;
@@ -80,12 +81,14 @@ export class EndpointPool {
 
     const startedAt = performance.now();
     const getRemainingMs = (): number => startedAt + callTimeoutMs + waitMs - performance.now();
-    // Until this time, a node may still apply an attempt of this write whose outcome is unknown.
+    // Until this time, a node may still apply an attempt of this write whose outcome is unknown. It is 0 if there is no
+    // such attempt.
     let lostWriteDeadline = 0;
     let endpointIndex = this.#preferredIndex;
     let delayCount = 0;
 
     try {
+      // Each iteration makes one attempt. The loop ends with a response, or throws if no further attempt is possible.
       for (let attemptCount = 1; ; attemptCount += 1) {
         const endpoint = this.#endpoints[endpointIndex] as Endpoint;
         const needsProbe = retryState.isSearching && !retryState.hasTriedEndpoint(endpointIndex);
@@ -131,7 +134,8 @@ export class EndpointPool {
         await sleep(delayMs, signal);
       }
     } finally {
-      // A timer may fire slightly early, so this waits an extra millisecond and then checks again.
+      // The call must not end while a node may still apply a lost write. A timer may fire slightly early, so this waits
+      // an extra millisecond and then checks again.
       while (performance.now() < lostWriteDeadline) await sleep(lostWriteDeadline - performance.now() + 1);
     }
   }
@@ -141,6 +145,7 @@ export class EndpointPool {
     this.#preferredIndex = (this.#preferredIndex + 1) % this.#endpoints.length;
   }
 
+  /** Returns how strictly a new call insists on a node that is in contact with its cluster. */
   #getContactRequirement(): RetryOptions['contact'] {
     if (this.#options.requireContact === true) return 'required';
     return this.acceptsCutOffNodes ? 'optional' : 'preferred';
@@ -153,7 +158,8 @@ export class EndpointPool {
       return;
     }
 
-    // A node that refused this call only because it lacks one of the client's writes can still serve other keys.
+    // `behind-session` means that a connected node refused this call only because it lacks one of the client's earlier
+    // writes. That node can still serve other keys, so the search has not failed.
     const hasSearchFailed =
       retryState.hasSeenProblem('cut-off') && !retryState.hasSeenProblem('behind-session');
     if (!hasSearchFailed) return;

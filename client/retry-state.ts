@@ -2,13 +2,16 @@
  * Tracks the failed attempts of one call, and decides where the next attempt goes and when the call gives up.
  * ./endpoint-pool.ts sends the attempts.
  *
- * An attempt can state two requirements, which a node that does not meet them reports as a problem:
+ * An attempt can state two requirements. A node that does not meet one of them responds with a *problem*, which is a
+ * named kind of error:
  *
  * - The node must have the client's recent writes (see ./session.ts). Otherwise it reports `behind-session`.
  * - The node must be in contact with another member of its cluster. Otherwise it reports `cut-off`.
  *
- * The call tries the other endpoints in turn. If none meets the requirements, the call drops a requirement where that
- * is allowed. A node may also report `too-late`, which means that a write has arrived after its deadline.
+ * The call then *searches*: it tries the other endpoints in turn. If none meets the requirements, the call drops a
+ * requirement where that is allowed.
+ *
+ * A third problem, `too-late`, means that a write has arrived after its deadline.
  */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import { PROBLEM_TYPE_PREFIX, type FailedAttempt } from './failures.ts';
@@ -49,7 +52,10 @@ export class RetryState {
   /** The error of the latest attempt that may have applied the write. Null if no attempt can have applied it. */
   #unknownOutcomeError: LatticeError | null = null;
   #attemptsAtCurrentEndpoint = 0;
-  /** How many steps the search has taken since the requirements last changed. A step usually leaves an endpoint. */
+  /**
+   * How many steps the search has taken since the requirements last changed. A step is usually a move to the next
+   * endpoint.
+   */
   #searchStepCount = 0;
 
   constructor(options: RetryOptions) {
@@ -96,6 +102,8 @@ export class RetryState {
       attempt.error.type === `${PROBLEM_TYPE_PREFIX}too-late` && !this.hasSeenProblem('too-late');
     this.#recordFailure(endpointIndex, attempt);
 
+    // `refused` means that a node has rejected the request for good, or that too few members have acknowledged it.
+    // `unusable` means that retries at that endpoint cannot help, for example because TLS fails.
     const lastFailures = [...this.#lastFailureByEndpoint.values()];
     const unusableCount = lastFailures.filter(({ failure }) => failure === 'unusable').length;
     if (attempt.failure === 'refused' || unusableCount === endpointCount) return 'nowhere';
@@ -107,6 +115,8 @@ export class RetryState {
     // seen the first attempt.
     const mayBeApplied = this.#unknownOutcomeError !== null;
     if (mayBeApplied && kind === 'conditional') {
+      // This call cannot search at other endpoints. It still counts its steps, so that it stops requiring contact in
+      // the end.
       this.#searchStepCount += 1;
       if (this.#searchStepCount >= MIN_SEARCH_ATTEMPTS && this.isSearching)
         this.#contactRequirement = 'optional';
@@ -137,7 +147,8 @@ export class RetryState {
    * and its message lists the last failure at each endpoint.
    */
   createError(lastAttempt: FailedAttempt): LatticeError {
-    // A refusal is final, unless an earlier attempt may have been applied and the refusal does not confirm that.
+    // The error of a refusal is returned unchanged, unless an earlier attempt has left the outcome unknown. A refusal
+    // with `accepted: true` settles that outcome: the write is stored, and merely has too few acknowledgements.
     const isRefused = lastAttempt.failure === 'refused';
     const isOutcomeKnown =
       this.#unknownOutcomeError === null || lastAttempt.error.problem['accepted'] === true;
@@ -151,6 +162,7 @@ export class RetryState {
     const sessionError = mayBeBlockedBySession
       ? this.#lastErrorByProblemType.get(`${PROBLEM_TYPE_PREFIX}behind-session`)
       : undefined;
+    // The type is empty if no node has responded.
     const firstNodeError = errors.find((error) => error.type !== '');
     const mainError = sessionError ?? firstNodeError ?? lastAttempt.error;
 

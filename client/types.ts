@@ -1,6 +1,6 @@
 /**
- * The types of the data that `LatticeClient` exchanges with the nodes of a cluster, which are also called its members.
- * The fields have the same names as in the HTTP API, and newer nodes may send additional fields.
+ * The types of the data that `LatticeClient` exchanges with the nodes of a cluster. A cluster's nodes are also called
+ * its members. The fields have the same names as in the HTTP API, and newer nodes may send additional fields.
  */
 import type { LatticeError } from './errors.ts';
 

@@ -56,7 +56,9 @@ export interface NodeView {
   readonly lastSwitch: ModeSwitch | null;
   /** The node's recent roots, oldest first and ending with the current root. There are at most `MAX_RECENT_ROOTS`. */
   readonly roots: readonly ObservedRoot[];
-  /** How often records have arrived at the node since it was first observed, counted by the cause of their arrival. */
+  /**
+   * How often the node's root has changed since the node was first observed, counted by the origin of the new records.
+   */
   readonly arrivals: Readonly<Record<RecordOrigin, number>>;
   readonly writes: WriteCount;
   /** The sequence number of the newest event from the node's current process, or null if there is none yet. */
@@ -254,12 +256,13 @@ function summarizeLinks(links: readonly LinkView[]): Pick<NodeStatus, 'links' | 
 }
 
 /**
- * Applies an event that changes the node's mode or one of its links, and ignores all other events. If only one of the
- * two were updated by events, the page could show a mode that contradicts the links.
+ * Applies an event that changes the node's mode or one of its links, and ignores all other events. The mode and the
+ * links are both updated from events, because the page could otherwise show a mode that contradicts the links.
  */
 function applyModeOrLinkChange(status: NodeStatus, event: LatticeEvent): NodeStatus {
   if (event.type === 'mode') return { ...status, mode: event.to };
   if (event.type === 'forced') return { ...status, forcedMode: event.mode };
+  // An event `peer` reports the new state of the link to one peer on one lung.
   if (event.type !== 'peer') return status;
 
   const isKnownPeer = status.links.some((link) => link.peerId === event.peer);
@@ -300,12 +303,12 @@ function markUnreachable(node: NodeView): NodeView {
  * Applies an event from the node's stream. A stream may repeat events after a reconnect, so an event is ignored unless
  * it is newer than the last applied event.
  */
-function applyNodeEvent(previousNode: NodeView, datedEvent: TimestampedEvent): NodeView {
-  const isOutdated = previousNode.lastEventId !== null && datedEvent.id <= previousNode.lastEventId;
+function applyNodeEvent(previousNode: NodeView, timestampedEvent: TimestampedEvent): NodeView {
+  const isOutdated = previousNode.lastEventId !== null && timestampedEvent.id <= previousNode.lastEventId;
   if (isOutdated) return previousNode;
 
-  const node: NodeView = { ...markReachable(previousNode), lastEventId: datedEvent.id };
-  const { event, at: occurredAt } = datedEvent;
+  const node: NodeView = { ...markReachable(previousNode), lastEventId: timestampedEvent.id };
+  const { event, at: occurredAt } = timestampedEvent;
   switch (event.type) {
     case 'mode': {
       const lastSwitch = { from: event.from, to: event.to, reason: event.reason, at: occurredAt };
@@ -316,6 +319,7 @@ function applyNodeEvent(previousNode: NodeView, datedEvent: TimestampedEvent): N
       return updateStatus(node, (status) => applyModeOrLinkChange(status, event));
     case 'root': {
       const hasStatus = node.said !== null;
+      // The roots are tracked only from the node's first status on.
       const roots = hasStatus ? appendRoot(node.roots, { root: event.root, at: occurredAt }) : [];
       const arrivals = { ...node.arrivals, [event.cause]: node.arrivals[event.cause] + 1 };
       const updatedNode = { ...node, roots, arrivals };

@@ -10,7 +10,7 @@ import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
 import { LATTICE_EVENTS } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
-/** This is well below the shortest time limit. Taking a sample costs about a millisecond of CPU time. */
+/** The interval is well below the shortest time limit of a node. A sample costs about a millisecond of CPU time. */
 const SAMPLE_INTERVAL_MS = 250;
 
 /** A process on the lab's own machine. */
@@ -32,6 +32,7 @@ interface CpuReading {
 /**
  * Starts taking samples in the background. For simulated nodes, it does nothing.
  *
+ * @param lab The context of the run.
  * @param listExtraProcesses Returns further processes, which are sampled like nodes.
  * @returns A function that stops the sampling.
  */
@@ -65,6 +66,7 @@ export function startCpuSampling(
     while (!stopController.signal.aborted) {
       await time.wait(SAMPLE_INTERVAL_MS, stopController.signal);
       const waitedMs = history.now() - previous.takenAt;
+      // A timer that fires late shows that the lab itself was kept from running.
       const timerDelayMs = Math.max(0, Math.round(waitedMs - SAMPLE_INTERVAL_MS));
 
       const current = await takeReading();
@@ -121,6 +123,7 @@ function computeUsage(previous: CpuTimes | null | undefined, current: CpuTimes):
   const computeIncrease = (field: keyof CpuTimes): number =>
     Math.max(0, Math.round(current[field] - baseline[field]));
 
+  // `ranMs` and `waitedMs` refer to the main thread, and `usedMs` is the CPU time of all threads together.
   return {
     ranMs: computeIncrease('ranMs'),
     waitedMs: computeIncrease('waitedMs'),

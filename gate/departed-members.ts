@@ -11,8 +11,10 @@ import type { Member } from './member.ts';
  * Makes every node forget the members that will never return. It does nothing unless all nodes respond.
  *
  * Such members are the old identities of nodes whose disk was wiped, and temporary members that a fault has added.
- * Until they are forgotten, writes with `w=all` (stored on all members) and the purge of tombstones wait for them.
- * Revoked members are deliberately not forgotten, because the revocation alone must be enough to end that wait.
+ * Until they are forgotten, writes with `w=all` (stored on all members) wait for them. So does the garbage collection
+ * of deleted keys.
+ *
+ * Revoked members are deliberately not forgotten. The test must show that the revocation alone ends that wait.
  */
 export async function forgetDepartedMembers(context: GateContext): Promise<void> {
   const { cluster, members } = context;
@@ -41,13 +43,15 @@ async function sendForgetRequest(
 ): Promise<void> {
   if (departedIds.length === 0) return;
 
-  // In the hardened set-up (./cluster/bank.ts), a change of membership must be signed with the operator's key.
+  // `bank` is set if the cluster has the hardened configuration (./cluster/bank.ts). A change of membership must then
+  // be signed with the operator's key.
   const { bank } = context.cluster;
   if (bank) {
     await bank.sendMembershipChange('forget', departedIds, [member.node]);
     return;
   }
 
+  // The HTTP API calls the action `word`.
   const body = JSON.stringify({ word: 'forget', members: departedIds });
   await sendProbeRequest(context, member, '/api/lattice/members', { method: 'POST', body });
 }

@@ -55,6 +55,7 @@ export function createValueFromLabel(label: string): Json {
  * That text matches no write, so the checkers notice the corrupted value.
  */
 export function extractLabel(value: unknown): string {
+  // `Object(value)` makes it safe to read the field `label` of any value, including null.
   const label: unknown = typeof value === 'string' ? value : Reflect.get(Object(value), 'label');
   const hasLabel = typeof label === 'string' && label.length <= MAX_LABEL_LENGTH;
   if (hasLabel && isDeepStrictEqual(value, createValueFromLabel(label))) return label;

@@ -1,4 +1,7 @@
-/** Types that pair a node of the cluster under test with a client for that node. The gate's workloads use them. */
+/**
+ * Types that pair a node of the cluster under test with a client for that node. The gate (the project's suite of chaos
+ * tests) uses them in its workloads.
+ */
 import type { NodeClient } from './cluster/client.ts';
 import type { LatticeNode } from './cluster/cluster.ts';
 import type { Caller } from './requests/callers.ts';

@@ -3,6 +3,7 @@
  * in full. Each checker names the promises that it tests, and the gate's result table has a column for each promise.
  */
 
+/** What the gate does not test of the promise P9. */
 const UNTESTED_STORAGE_CASES =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 

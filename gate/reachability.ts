@@ -5,6 +5,12 @@
  *
  * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data,
  * or is NONE. All times are milliseconds on the clock of the run's history.
+ *
+ * A fault's *window* has the times of its phases. The injection lasts from `begunAt` to `completeAt`, and the removal
+ * from `liftingAt` to `liftedAt`. At `goneAt`, the lab has verified that the fault is gone.
+ *
+ * A *budget* is the time that the design allows for something (./budgets.ts). A *limit* is the time that a checker
+ * accepts, which is the budget plus a tolerance.
  */
 import { LAB_EVENTS, splitNodes } from 'aethel-chaos/plugin';
 import type { Op, InferOp } from 'aethel-chaos/plugin';
@@ -72,14 +78,21 @@ const FAILBACK_DELAY = { initialMs: 300, maxMs: 5_000 };
  */
 const FLAP_WINDOW_MS = 6_000;
 
-/** The mode NONE has no time budget of its own, and a simulated node needs up to this long to report it. */
+/**
+ * The lower bound of the limit for a change to the mode HTTP or NONE. Both use the budget for a failover, but a
+ * simulated node needs up to this long to report NONE.
+ */
 const MIN_FAILOVER_LIMIT_MS = 2_500;
 
-// The next two minimums matter only in the simulator, whose budgets have no tolerance although its faults may overlap.
+// The next two lower bounds matter only in the simulator. Its limits have no tolerance, and would be too tight when
+// several faults overlap.
 const MIN_ARRIVAL_LIMIT_MS = 3_000;
 const MIN_RECOVERY_LIMIT_MS = 5_000;
 
-/** Follows the history of a run. Its time limits do not count CPU starvation (see ./unstarved-clock.ts). */
+/**
+ * Follows the history of a run. The time limits that it returns are meant for a clock that stops while the machine
+ * gives the nodes no CPU (see ./unstarved-clock.ts).
+ */
 export class Reachability {
   readonly faults = new FaultWindows();
   readonly #nodes: readonly string[];
@@ -149,9 +162,9 @@ export class Reachability {
   }
 
   /**
-   * Returns the time at which the node began to report this mode, considering only reports that were still current at
-   * `from` or came later. The result lies before `from` if the node was already in that mode, and is Infinity if there
-   * is no such report.
+   * Returns the time at which the node began to report this mode. Periods in this mode that had ended by `from` are
+   * ignored. The result lies before `from` if the node was already in the mode at that time. It is Infinity if the node
+   * has not been in the mode since.
    */
   findModeReportTime(node: string, mode: SyncMode, from: number): number {
     const changes = this.#modeChangesByNode.get(node) ?? [];
@@ -190,6 +203,7 @@ export class Reachability {
    */
   computeSnapshot(time: number, allWindows = this.#listWindows()): ConnectivitySnapshot {
     const activeWindows = allWindows.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
+    // If the lab could not verify the effect of an active fault, the state of the cluster is unknown.
     const isUnpredictable = hasUnprovenFault(activeWindows, time);
 
     const canReach = (from: string, to: string, lung: Lung): boolean =>
@@ -199,7 +213,8 @@ export class Reachability {
         (lung) => this.#listAllowedLungs(b, time).includes(lung) && canReach(a, b, lung),
       );
 
-    // Only nodes that no fault excuses are required to receive and relay writes.
+    // A fault may excuse a node from writing, for example by stopping it. Only the other nodes must receive and relay
+    // writes.
     const healthyNodes = this.#nodes.filter(
       (node) => !isUnpredictable && listExcusingFaults(activeWindows, node, 'writes').length === 0,
     );
@@ -246,6 +261,7 @@ export class Reachability {
       // For each other node, the result is true (reachable), false (unreachable) or null (unknown).
       const results = otherNodes.map((other) => {
         const hasRoute = isReachable(activeWindows, node, other, lung, time);
+        // After a wipe, a node has a new identity, and the other node may not know yet that it is a member.
         const mayBeRejected = hasRoute === true && mayLackAdmission(allWindows, node, other, time);
         return mayBeRejected ? null : hasRoute;
       });
@@ -283,6 +299,7 @@ export class Reachability {
   /** This fault restarts nodes while their P2P port is in use, so it counts as a restart and as a cut of P2P. */
   #splitPortTakenFault(window: FaultWindow): readonly FaultWindow[] {
     const { nodes: affectedNodes, completeAt } = window;
+    // The restart is over as soon as the injection is complete. The cut lasts for the whole fault.
     const restart = { ...window, liftingAt: completeAt, liftedAt: completeAt, goneAt: completeAt };
 
     // `splitNodes` isolates every node that is in none of the given groups.

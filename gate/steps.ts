@@ -2,8 +2,9 @@
  * The phases that every chaos run goes through, such as waiting for a steady state and reading the final state. The
  * gate's workloads call them.
  *
- * Each wait has a hard time limit, which does not count CPU starvation (see ./unstarved-clock.ts). The limits are
- * generous, so a timeout means that a node is broken. Checkers evaluate separately whether the nodes were fast enough.
+ * Each wait has a hard time limit. Time in which the machine is too overloaded ("starved") to run the nodes does not
+ * count towards it (see ./unstarved-clock.ts). The limits are generous, so a timeout means that a node is broken.
+ * Checkers evaluate separately whether the nodes were fast enough.
  *
  * A root is the Merkle root of a node's data, so nodes with equal roots have the same data. A fact is an acknowledged
  * write of a key that is never overwritten.
@@ -35,8 +36,8 @@ const FINAL_READ_RETRY_INTERVAL_MS = 250;
 
 /**
  * Reads the final state of every running node after a scenario has ended early. The nodes are read even if they do not
- * converge in time, because all faults are healed by now, so a write that is still missing is lost. Nodes that do not
- * respond are skipped.
+ * converge in time. All faults are healed by now, so a write that is still missing is lost, and the checkers should see
+ * that. Nodes that do not respond are skipped.
  */
 export async function readStatesAfterEarlyEnd(context: GateContext): Promise<void> {
   context.reportProgress('reading the state of the nodes after the scenario ended early');
@@ -176,6 +177,7 @@ export async function waitForEqualRoots(
     return haveEqualRoots(observations) && observations.every(isFresh);
   });
 
+  // All nodes have reported the same root, so any node's root will do.
   const firstNodeName = context.members[0]?.node.name ?? '';
   return context.observer.findLatest(firstNodeName)?.status.merkle_root ?? '';
 }

@@ -1,6 +1,7 @@
 /**
- * The plug-in module behind `use(lattice)` in a test (see ./api.ts). The chaos lab loads this module in its own
- * process, and calls `createSubject` to turn the test's options into the system under test.
+ * The plug-in module behind `use(lattice)` in a test (see ./api.ts). "Lattice" is the name of our key-value cluster.
+ * The chaos lab loads this module in its own process, and calls `createSubject` to turn the test's options into the
+ * system under test, which the lab calls the target.
  */
 import path from 'node:path';
 import type { PluginModule } from 'aethel-chaos/plugin';

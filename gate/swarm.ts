@@ -1,7 +1,7 @@
 /**
  * Defines the workload `swarm`, which runs many random simulations, and the checker of their results. From each seed,
  * the simulator generates a cluster and a minute of overlapping faults that no scenario has planned. The simulations'
- * seeds are derived from the run's seed, so each run of the gate explores different cases.
+ * seeds are derived from the seed of the chaos run, so each run explores different cases.
  */
 import { availableParallelism } from 'node:os';
 import { z } from 'zod';
@@ -46,19 +46,20 @@ const swarmChecker: Checker = {
 
 export const swarmWorkload: TargetWorkload = {
   name: 'swarm',
+  // A scenario turns the checker on with the claim `swarm: true`, and starts the simulations with a `swarm` step.
   claims: { swarm: OptInClaim },
   actions: { swarm: { fields: { seeds: SeedCount } } },
   createCheckers: (claims) => ('swarm' in claims ? [swarmChecker] : []),
-  open: (lab, schedule) => ({
+  open: (runContext, schedule) => ({
     findAction({ action, fields }) {
       if (action !== 'swarm') return null;
 
       return {
         unsupportedReason:
-          lab.time instanceof VirtualTime
+          runContext.time instanceof VirtualTime
             ? null
             : 'the simulations would take CPU time away from real nodes; run this scenario with --cluster simulated',
-        perform: () => runSimulations(lab, schedule.seed, fields),
+        perform: () => runSimulations(runContext, schedule.seed, fields),
       };
     },
   }),
@@ -66,14 +67,14 @@ export const swarmWorkload: TargetWorkload = {
 
 /** Runs the simulations of one `swarm` step until all are done or one fails, and records the result in the history. */
 async function runSimulations(
-  lab: RunContext,
+  runContext: RunContext,
   runSeed: number,
   fields: ScheduledAction['fields'],
 ): Promise<void> {
-  const { time, history, reportProgress, signal } = lab;
+  const { time, history, reportProgress, signal } = runContext;
   const seedCount = SeedCount.parse(fields['seeds']);
   const options = {
-    // Different seeds of the run get ranges that do not overlap.
+    // The simulations use consecutive seeds, starting here. Two runs with different seeds share none of them.
     from: runSeed * seedCount,
     seeds: seedCount,
     jobs: Math.min(availableParallelism(), MAX_WORKER_THREADS),
@@ -86,7 +87,8 @@ async function runSimulations(
       reportProgress(`finished ${finishedCount} of ${seedCount} simulations`);
   });
 
-  // The worker threads need real time, so the run's own virtual clock must stand still meanwhile.
+  // The worker threads need real time, so the run's own virtual clock must stand still meanwhile. The cast is safe,
+  // because the action is unsupported with any other clock.
   const report = await (time as VirtualTime).pauseDuring(simulations);
 
   const failures = report.failedResults.map(({ seed, promise, text }) => ({

@@ -1,10 +1,10 @@
 /**
  * The clock against which the gate measures all time limits on real nodes. The clock does not count starved time, which
- * is time in which a node or the chaos lab had work to do but got no CPU. It does count the time in which the nodes
- * work or sleep. A busy test machine therefore does not make a correct node miss a limit.
+ * is time in which a node or the chaos lab had work to do but got no CPU. Such time is "excused". The clock does count
+ * the time in which the nodes work or sleep. A busy test machine therefore does not make a correct node miss a limit.
  *
- * The clock is computed only from the CPU samples in the run's history (./cpu-sampler.ts), so the waits during a run
- * and the checkers afterwards agree. Checkers of safety properties do not use it.
+ * The clock is computed only from the CPU samples in the run's history (./cpu-sampler.ts). It therefore gives the same
+ * results during a run and to the checkers afterwards. Each sample describes the CPU use in one short interval.
  */
 import type { Finding, History, Op, Time } from 'aethel-chaos/plugin';
 import { LATTICE_EVENTS } from './observations.ts';
@@ -25,8 +25,9 @@ export const TOO_STARVED_ADVICE =
  * The kind of activity that a limit applies to, which decides how much starved time is excused.
  *
  * - `work` needs a CPU, so all starved time delays it.
- * - A `timer` keeps running while its process waits for a CPU, so only a long stall delays it. Of each sample, only the
- *   amount by which the starved time exceeds the unstarved time is excused.
+ * - A `timer` keeps running while its process waits for a CPU, so only a long stall delays it. A sample therefore
+ *   excuses time only if more than half of it was starved. The excused time is the starved time minus the unstarved
+ *   time.
  */
 type ActivityKind = 'work' | 'timer';
 
@@ -45,7 +46,7 @@ export class UnstarvedClock {
   #inconclusiveReason: string | null = null;
   /** The largest share of its limit that any checked duration has used. */
   #maxLimitUsage = 0;
-  /** The scenario's setting `time-limit-factor`. */
+  /** The scenario's setting `time-limit-factor`, by which all limits are multiplied. */
   #limitFactor = 1;
 
   /** Takes the next entry of the history. */
@@ -181,19 +182,20 @@ export class UnstarvedClock {
 /**
  * Returns the starved time of one sample, which is the smaller of two values:
  *
- * 1. The largest backlog of any process. A process's backlog is the time that it waited for a CPU minus the time that
- *    it slept, because a process that sleeps has caught up with its work. Short waits therefore do not add up, and
- *    cannot excuse a timer that is too long. The delay of the lab's sampling timer also counts as a backlog.
- * 2. The time that remains of the sample after subtracting the nodes' CPU time per core. Their work would take that
- *    long on an idle machine too, so nodes that waste CPU time cannot excuse each other.
+ * - The largest backlog of any process. A backlog is the time that a process waited for a CPU, minus the time that it
+ *   slept. Sleep is subtracted because a process that sleeps has caught up with its work, so its short waits have
+ *   delayed nothing. The delay of the lab's sampling timer also counts as a backlog.
+ * - The length of the sample minus the nodes' CPU time per core. The nodes would need that CPU time on an idle machine
+ *   too, so it is never excused.
  *
- * If the nodes' CPU times cannot be measured, at least half of the sample is excused.
+ * If the nodes' CPU times cannot be measured (`cluster` is null), at least half of the sample is excused.
  */
 function computeSampleStarvedMs(sample: CpuSample): number {
   const { ms: sampleMs, lateMs: timerDelayMs, lab: labUsage, cluster } = sample;
   const nodeUsages = Object.values(cluster?.nodes ?? {});
   const usages = labUsage === null ? nodeUsages : [labUsage, ...nodeUsages];
 
+  // `ranMs` and `waitedMs` concern a process's main thread, whereas `usedMs` below is the CPU time of all its threads.
   const backlogsMs = usages.map(({ ranMs, waitedMs }) => {
     const sleptMs = Math.max(0, sampleMs - ranMs - waitedMs);
     return waitedMs - sleptMs;

@@ -26,7 +26,7 @@ export class ArchiveImporter {
   readonly #dependencies: ArchiveImporterDependencies;
   readonly #archiveDirectory: string;
   #lastLoggedError = '';
-  /** Identifies the start position and the files of the last complete import. Repeating it would only cost time. */
+  /** Identifies the start position and the files of the last complete import, so that this import is not repeated. */
   #lastImportKey = '';
 
   constructor(dependencies: ArchiveImporterDependencies, archiveDirectory: string) {
@@ -84,9 +84,11 @@ export class ArchiveImporter {
   }
 
   /**
-   * Returns whether this process has read as much of the chain as the nodes can give it. A quorum of nodes must
-   * respond, because a single node may be empty or behind. Trusting such a node would copy the whole archive into the
-   * lattice.
+   * Returns whether this process has read as much of the chain as the nodes can give it. That is the case if no node
+   * has newer data, or if a missing entry blocks the way to that data.
+   *
+   * A quorum of nodes must respond, because a single node may be empty or behind. Trusting such a node would copy the
+   * whole archive into the lattice.
    */
   async #hasReadAllThatNodesHave(state: SiteState, missingSequence: number | null): Promise<boolean> {
     const { nodes, chainStore } = this.#dependencies;

@@ -41,8 +41,8 @@ export interface AuditResult {
 }
 
 /**
- * A site may read a grant this much earlier than the process that exports the granting site's chain does. The value is
- * an estimate.
+ * How far the process that exports a site's chain may lag behind that chain. Another site can therefore have credited a
+ * grant that is missing from an export which was made up to this much later. The value is an estimate.
  */
 const MAX_PROCESS_LAG_MS = 5_000;
 
@@ -69,7 +69,7 @@ export function auditLedger(
     onEntry(entry);
   };
 
-  // A book is the state that results from one site's chain.
+  // A book is the state that results from one site's chain. Each iteration replays one site, until no site is left.
   const books: Book[] = [];
   while (true) {
     // The list of sites is computed again each time, because the first site's chain may add sites.
@@ -93,7 +93,7 @@ export function auditLedger(
   return { ...counts, accounts: computeAccounts(books), violations, outdated: outdatedSites };
 }
 
-/** Matches each credit with its grant. The two may be added in either order. */
+/** Matches each credit with its grant. The two may be added in either order. `Exchange` is the type of both. */
 class GrantMatcher {
   readonly #violations: string[];
   /** The grants and credits whose counterpart has not been added yet, by the name of the grant. */
@@ -136,6 +136,7 @@ class GrantMatcher {
     for (const [grantName, { type, peer: givingSite, time: creditedAt }] of this.#unmatched) {
       if (type !== 'credit') continue;
 
+      // A head's time is the time of its export.
       const giverHeads = heads.filter(({ site }) => site === givingSite);
       const mayPredateGrant = (head: ChainHead): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
       if (giverHeads.length > 0 && giverHeads.every(mayPredateGrant)) outdatedSites.add(givingSite);
@@ -182,6 +183,7 @@ function replayChain(
         `a line after entry ${expectedSequence - 1} is not a validly signed entry. ` +
         'The export or archive is damaged or was modified'
       );
+    // The recovery of a lost site can abandon the last entries of the old chain. Those entries are not replayed.
     if (branchFilter.isAbandoned(entry)) continue;
 
     const { sequence, hash } = entry;
@@ -189,6 +191,7 @@ function replayChain(
       return `entry ${expectedSequence} is missing. If it was archived, add the site's archive directory`;
     }
 
+    // An entry may occur more than once. A repetition is skipped, but must be the same as the entry that was applied.
     const isAlreadyApplied = sequence < expectedSequence;
     const knownEntries = isAlreadyApplied ? [...attestedEntries, ...book.entries] : attestedEntries;
     const isContradicted = knownEntries.some((other) => other.sequence === sequence && other.hash !== hash);

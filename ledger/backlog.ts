@@ -43,6 +43,7 @@ export class Backlog {
     for (let partNumber = 0; partNumber < partCount; partNumber += 1) {
       const offset = partNumber * PART_SIZE_BYTES;
       const encodedPart = file.content.toString('base64', offset, offset + PART_SIZE_BYTES);
+      // The number is padded, so that a listing returns the parts in their order.
       const partKey = filePrefix + String(partNumber).padStart(6, '0');
       await this.#nodes.put(partKey, encodedPart, minCopies);
     }

@@ -25,8 +25,9 @@ export interface ChainPosition {
  */
 const RECOVERY_MARKER = String.raw`\"type\":\"recover\"`;
 /**
- * A checkpoint follows after a fixed number of operations, and each entry counts as more than this many operations.
- * That limits the number of entries between two checkpoints, and so in one archive file.
+ * A lower bound for the weight of an entry (`ENTRY_WEIGHT` in core/book.ts). An archive file ends when the total weight
+ * of its entries reaches the ledger's setting `checkpoint_every`. The bound therefore limits the number of entries in a
+ * file.
  */
 const MIN_ENTRY_WEIGHT = 20;
 
@@ -62,8 +63,9 @@ export class BranchFilter {
    * entries in order to recognise their successors, so pass the entries of each branch in their order.
    */
   isAbandoned(entry: Entry): boolean {
-    // A competing entry that is signed with the recovery's own key does not count as abandoned. Such an entry proves
-    // that the site has signed two chains, which an audit must notice.
+    // A recovery gives the site a new key. If another entry at the same position is signed with that new key too, it
+    // does not count as abandoned. Such an entry proves that the site has signed two chains, which an audit must
+    // notice.
     const recovery = this.#recoveriesByPreviousHash.get(entry.previous);
     const isReplacedByRecovery = recovery !== undefined && recovery.key !== entry.key;
     const followsAbandonedEntry = this.#abandonedHashes.has(entry.previous);

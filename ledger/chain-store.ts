@@ -2,9 +2,12 @@
  * Stores the ledger's data in the lattice, our replicated key-value store.
  *
  * Each site of the ledger records its payments in a hash chain of entries. A few nodes, the site's *witnesses*, decide
- * each entry with Paxos. Each witness keeps its Paxos state in one key, its *register*. A decided ("final") entry is
- * published for all sites to read. From time to time, a site stores a *checkpoint*, which is a signed snapshot of its
- * state, and removes older entries. The *epoch* changes whenever the operator recovers a lost site.
+ * each entry with Paxos, in which they are the acceptors. Each witness keeps its Paxos state in one key, its
+ * *register*. A decided ("final") entry is published for all sites to read, in a *ring* of reusable keys. A reusable
+ * key is called a *slot*.
+ *
+ * From time to time, a site stores a *checkpoint*, which is a signed snapshot of its state. It then removes older
+ * entries, which remain only in its *archive* on disk. The *epoch* changes whenever the operator recovers a lost site.
  *
  * A site writes only these keys, under `ledger/<site>/<ledger id>/`:
  *
@@ -34,7 +37,10 @@ import { freeSlots, readSlots, storeInPool } from './slots.ts';
 
 /** The number of entries that are read at once. It limits the memory and the time that one step needs. */
 export const ENTRIES_PER_PAGE = 50;
-/** A value may have at most 64 KiB, and JSON escaping may double the size of a checkpoint's text. */
+/**
+ * The length of the parts into which a checkpoint's text is split. A value may have at most 64 KiB, and JSON escaping
+ * may double the size of the text.
+ */
 const CHECKPOINT_PART_CHARACTERS = 30_000;
 const MAX_DELETES_PER_BATCH = 500;
 const HTTP_PRECONDITION_FAILED = 412;
@@ -97,9 +103,10 @@ export class ChainStore {
   }
 
   /**
-   * Writes a witness's register if the call includes a write, and then reads the register. The read is needed even
-   * after a successful write. Only the read shows which node has stored the write, and a URL may lead to another node
-   * by now.
+   * Writes a witness's register if the call includes a write, and then reads the register.
+   *
+   * The read is needed even after a successful write, because the witness's URL may lead to another node by now. Only
+   * the read shows which node has stored the write.
    */
   async accessRegister({ acceptor, write }: RegisterCall): Promise<RegisterReading> {
     // An acceptor's name is `<epoch>/<peer id of the witness>`.
@@ -130,6 +137,7 @@ export class ChainStore {
     const isCurrent = (register: Pick<StoredRegister, 'incarnation'>): boolean =>
       register.incarnation === incarnation;
     if (isOwnWrite && isCurrent(write)) {
+      // Only a value that the witness has just stored for this call counts as its vote.
       return { register: write.register, version, isVote: true, incarnation, isLost: false };
     }
 
@@ -144,7 +152,7 @@ export class ChainStore {
     return { register: this.#mergeRegisters(currentRegisters), version, isVote: false, incarnation, isLost };
   }
 
-  /** Stores a final entry of our chain on at least `minCopies` nodes. */
+  /** Stores a final entry of our chain on at least `minCopies` nodes. `sealed` is the signed form of the entry. */
   publish({ sequence, sealed }: RetainedEntry, minCopies: number): Promise<void> {
     return this.#nodes.sendToAnyNode((client) =>
       this.#createRing(this.#ownSite).store(client, sequence, sealed, minCopies),
@@ -216,7 +224,8 @@ export class ChainStore {
       nextSequence += addedCount;
     }
 
-    // The checkpoint's signature covers the hash of its last entry, and through the hash chain all earlier entries.
+    // The restored entries must end with the hash that the checkpoint names. The checkpoint's signature covers that
+    // hash, and through the hash chain all earlier entries.
     const isComplete = book.entries.at(-1)?.hash === head.hash;
     return isComplete ? book : Math.min(nextSequence, head.sequence);
   }
@@ -292,7 +301,8 @@ export class ChainStore {
         (value) => !isDeepStrictEqual(value, entry.sealed),
       );
       const otherEntries = this.#verifyEntries(otherValues, this.#ownSite, entry.sequence);
-      // Anybody can sign an entry with some key, so only the site's key or the operator's recovery order counts.
+      // Anybody can sign an entry with some key. Another entry therefore counts only if it is signed with the site's
+      // key, or if it carries the operator's order to recover the site.
       return otherEntries.some(
         (other) => other.hash !== entry.hash && (other.key === state.key || isRecoveryEntry(other)),
       );
@@ -313,6 +323,7 @@ export class ChainStore {
       return a.ballot < b.ballot ? -1 : 1;
     });
 
+    // The highest ballots win. The empty string stands for no ballot, and sorts first.
     const promisedBallots = registers.map(({ promised }) => promised).sort();
     const restorationBallots = registers.map(({ restoration }) => restoration ?? '').sort();
     return {
@@ -348,7 +359,8 @@ export class ChainStore {
     if (lastSequenceOnPage >= expectedLastSequence)
       return { valuesBySequence, lastSeenSequence: lastSequenceOnPage };
 
-    // The end of the page is missing. The chain's newest entries show whether the node is merely behind.
+    // The end of the page is missing. If the node has the chain's newest entries, the missing entries are lost.
+    // Otherwise the node is merely behind.
     const newestValues = await ring.read(
       client,
       Math.max(firstSequence, headSequence - ENTRIES_PER_PAGE),
@@ -417,7 +429,10 @@ export class ChainStore {
     await this.#deleteKeysBefore('checkpoint/', this.#toKey(this.#ownSite, `checkpoint/${name}`));
   }
 
-  /** The first call scans the whole ring, because a new process does not know what other processes have left there. */
+  /**
+   * Frees the slots and deletes the numbered keys of our older entries. The first call scans the whole ring, because a
+   * new process does not know what other processes have left there.
+   */
   async #removeEntriesBefore(oldestKeptSequence: number): Promise<void> {
     const ring = this.#createRing(this.#ownSite);
     const firstSequence = Math.max(this.#firstUnfreedSequence, oldestKeptSequence - ring.size);
@@ -467,8 +482,9 @@ export class ChainStore {
 }
 
 /**
- * Returns whether the page shows that the chain continues beyond the entry that follows this state. After the caller
- * has applied the page's entries, this means that the next entry is missing.
+ * Returns whether the page shows a gap after this state. Call this function after applying the page's entries to the
+ * state. There is a gap if the page has an entry beyond the next one, or if it has no entries but names a newer
+ * checkpoint.
  */
 export function isNextEntryMissing(state: SiteState, { entries, checkpointName }: ChainPage): boolean {
   const nextSequence = state.head.sequence + 1;
@@ -477,7 +493,8 @@ export function isNextEntryMissing(state: SiteState, { entries, checkpointName }
 }
 
 /**
- * Adds the entries that form an unbroken hash chain from `firstSequence` on to the book's list of entries.
+ * Appends entries to the book's list, starting at `firstSequence`. An entry is skipped unless it continues the hash
+ * chain.
  *
  * @returns The number of added entries.
  */

@@ -30,16 +30,18 @@ export class ConfigDirectory {
    */
   loadSigner(): LedgerSigner {
     const file = join(this.path, 'genesis.json');
-    // `Object` turns content that is not a JSON object into an object, which the schema then rejects.
+    // `Object` ensures that the content can be destructured even if it is not a JSON object. The schema then rejects
+    // it.
     const content = Object(tryParseJson(readFileSync(file, 'utf8'))) as Record<string, unknown>;
     const { signature, ...genesisFields } = content;
     const { data: genesis, error } = Genesis.safeParse(genesisFields);
     if (error !== undefined)
       throw new Error(`${file} is not a valid ledger configuration: ${z.prettifyError(error)}`);
 
-    // The signed text is empty, because every signature already covers the hash of the genesis.
     const signer = new LedgerSigner(genesis);
-    if (!signer.isSignatureValid('genesis', '', String(signature), genesis.operator_key)) {
+    // Every signature in this ledger covers the hash of the genesis, so the genesis needs no further text to sign.
+    const signedText = '';
+    if (!signer.isSignatureValid('genesis', signedText, String(signature), genesis.operator_key)) {
       throw new Error(
         `${file} has been edited, so its signature is invalid. Restore the original file. ` +
           'To change the ledger, use the commands `open-accounts` and `add-site`.',

@@ -27,6 +27,7 @@ export function getMerkleRoot(tree: MerkleTree): string {
 /** Returns the hashes that lead from a leaf to the root, which are the siblings of the leaf and of its ancestors. */
 export function getInclusionPath(tree: MerkleTree, leafIndex: number): readonly string[] {
   return tree.flatMap((level, height) => {
+    // Each level up halves the index. The two children of a node have an even index and the next odd index.
     const ancestorIndex = leafIndex >> height;
     const siblingIndex = ancestorIndex % 2 === 0 ? ancestorIndex + 1 : ancestorIndex - 1;
     const sibling = level[siblingIndex];
@@ -49,6 +50,7 @@ export function computeRootFromPath(
   let lastIndex = leafCount - 1;
   while (lastIndex > 0) {
     const isLeftChild = index % 2 === 0;
+    // Only the last node of a level can lack a sibling, and only if it is a left child.
     const hasSibling = !isLeftChild || index !== lastIndex;
     if (hasSibling) {
       const sibling = remainingSiblings.shift();

@@ -17,14 +17,20 @@ import { freeSlots, readSlots, storeInPool, type Slot } from './slots.ts';
 export type ValuesBySequence = Map<number, Json[]>;
 
 /**
- * These two numbers determine the size of a ring. The ring then has room for the entries of about eight checkpoint
- * intervals, even if each entry is as small as possible, and a site usually keeps six intervals. The numbers are part
- * of the storage format, because a process with other numbers would not find the entries.
+ * These two numbers determine the size of a ring. They are part of the storage format, because a process with other
+ * numbers would not find the entries.
+ *
+ * A site makes a checkpoint after a fixed number of operations, and each entry counts as at least 20 operations. With
+ * one pool per 2.5 operations, the ring therefore has room for the entries of 20 / 2.5 = 8 checkpoint intervals. A site
+ * usually keeps six intervals.
  */
 const OPERATIONS_PER_POOL = 2.5;
 const MIN_POOL_COUNT = 32;
 
-/** Most polls find nothing new, so a read begins with few pools, and reads more at once while it finds entries. */
+/**
+ * `readUntilEnd` reads a window of several pools at a time. Most reads find nothing new, so the first window is small,
+ * and the window grows while entries are found.
+ */
 const INITIAL_WINDOW_SIZE = 2;
 const WINDOW_GROWTH_FACTOR = 4;
 

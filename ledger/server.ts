@@ -4,7 +4,8 @@
  *
  * The ledger has several *sites*. Each site decides its own payments, and records them in a hash chain of entries. The
  * nodes that vote on those entries are the site's *witnesses*. A *book* is the state that results from a site's chain.
- * An *order* is a signed command of the operator, for example to open accounts.
+ * An *order* is a signed command of the operator, for example to open accounts. A transfer's id contains the name of
+ * the site that decides the transfer, and a deadline.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
@@ -43,7 +44,7 @@ const HTTP_STATUS_BY_PROBLEM = {
 
 /**
  * How far in the future a transfer's deadline may be. The limit is needed because a site remembers each transfer id
- * until its deadline. For comparison, Brazil's instant payment system Pix allows 40 s for a payment.
+ * until its deadline.
  */
 const MAX_DEADLINE_AHEAD_MS = 60_000;
 /** Each connection holds at most one waiting request, so this also limits the number of waiting requests. */
@@ -51,8 +52,9 @@ const MAX_CONNECTIONS = 3_072;
 /** Above this number of connections that have not sent the token yet, the oldest such connection is closed. */
 const MAX_UNAUTHENTICATED_CONNECTIONS = 1_024;
 /**
- * How long an order waits until this process knows the preceding order. Another process of the site may have carried
- * out that order, and this process normally reads about it within a second.
+ * Orders are numbered, and are carried out in sequence. This is how long an order waits until this process knows the
+ * preceding order. Another process of the site may have carried out that order, and this process normally reads about
+ * it within a second.
  */
 const PRECEDING_ORDER_TIMEOUT_MS = 5_000;
 const MAX_PROBLEM_DETAIL_LENGTH = 1_000;
@@ -240,7 +242,8 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
   const { site } = service;
   const bookBefore = requireOwnBook(service);
 
-  // The result `invalid` promises that nothing has changed, so an id that the site has accepted is not validated again.
+  // An id that the site has already accepted is not validated again. It must never get the outcome `invalid`, because
+  // that outcome promises that no money has moved.
   const isDecided = ({ id }: Transfer): boolean =>
     parseDecidingSite(id) === site.name && bookBefore.isTransferIdUsed(id);
   if (transfers.every(isDecided))
@@ -258,7 +261,8 @@ async function submitTransfers(service: Service, transfers: readonly Transfer[],
       'Too many transfers are waiting for an outcome. Retry later with the same ids.',
     );
 
-  // This function is called after each new entry. The counter keeps it from checking decided transfers again.
+  // `service.submit` calls `areAllDecided` after each new entry. The counter keeps it from checking decided transfers
+  // again.
   let decidedCount = 0;
   const areAllDecided = (): boolean => {
     while (decidedCount < validTransfers.length) {
@@ -312,6 +316,7 @@ function createTransferResult(service: Service, book: Book, requested: Transfer 
     return { outcome, ...requested } as const;
   }
 
+  // `sealed` is the entry in its stored form, and `index` is the transfer's position within the entry.
   const { type: _type, outcome, ...transfer } = parseDecision(location.entry.sealed, location.index);
   const isFullTransfer = 'amount' in requested;
   if (isFullTransfer && !isSameTransfer(requested, transfer))
@@ -324,7 +329,8 @@ function createTransferResult(service: Service, book: Book, requested: Transfer 
     ...outcomeFields,
     ...transfer,
     accepted_at: acceptedAt,
-    // This alias is deprecated, because the entry may have become final much later.
+    // This is a deprecated alias of `accepted_at`. Its name is misleading, because the entry may have become final much
+    // later.
     final_at: acceptedAt,
     receipt: service.createReceipt(location, book.state),
   };
@@ -372,8 +378,10 @@ async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: 
   await service.waitUntil(isPrecedingOrderDone, Math.min(waitMs, PRECEDING_ORDER_TIMEOUT_MS));
   if (isThisOrderDone()) return true;
 
+  // Every order except `recover` needs the site's clocks to agree. The call throws if they do not.
   if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
 
+  // These two orders set the site's witnesses and its signing key, so both must be usable.
   if (order.type === 'configure' || order.type === 'recover') {
     const { witnesses, public_key: newPublicKey } = order;
     if (!service.hasKey(newPublicKey))
@@ -440,6 +448,7 @@ function describeSites({ site, signer, status }: Service) {
     orders: state.orders,
     public_key: state.key,
     witnesses: state.witnesses,
+    // A site is frozen if it does not respond to this site's requests for money.
     frozen: !site.isReachable(name),
     trouble: site.chainProblems.get(name) ?? null,
   }));
@@ -506,6 +515,7 @@ function listBooks(site: Site): readonly Book[] {
 }
 
 function hasAccount(site: Site, accountName: string): boolean {
+  // Each site holds a share of an account's balance. `shares` is keyed by the account's name.
   return listBooks(site).some((book) => book.shares.has(accountName));
 }
 

@@ -1,10 +1,12 @@
 /**
  * Runs one process of a ledger site. The site's logic (./core/site.ts) is a pure state machine, which takes inputs and
- * returns effects. This file feeds it inputs, performs its effects on the key-value nodes (the "lattice") and on the
- * archive, and notifies the HTTP requests that are waiting for an outcome.
+ * returns effects. This file feeds it inputs, performs its effects, and notifies the HTTP requests that are waiting for
+ * an outcome.
  *
- * Each site records its payments in a hash chain of entries, on which a few nodes, its *witnesses*, vote. A *book* is
- * the state that results from a site's chain, and a *checkpoint* is a signed snapshot of that state.
+ * Each site records its payments in a hash chain of entries, which is stored in the key-value nodes (the "lattice"). A
+ * few of these nodes, the site's *witnesses*, vote on each entry. A witness keeps its vote in a key that is called its
+ * *register*. A *book* is the state that results from a site's chain, and a *checkpoint* is a signed snapshot of that
+ * state. The entries before a checkpoint are moved to the *archive*, which is a directory of files.
  */
 import { EventEmitter } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -72,8 +74,8 @@ const SLOW_READ_MS = 400;
 const MAINTENANCE_INTERVAL_MS = 3_000;
 const ARCHIVE_IMPORT_INTERVAL_MS = 1_000;
 /**
- * The status mentions a full node for this long after the node has refused a write. Refused writes are retried sooner,
- * so the notice stays for as long as the node is full.
+ * The status mentions a full node for this long after the node has refused a write. A refused write is retried within
+ * this time, so the notice stays for as long as the node is full.
  */
 const FULL_NODE_NOTICE_MS = 10_000;
 
@@ -94,9 +96,12 @@ export class Service {
   readonly #receiptDataByEntryHash = new LRUCache<string, SharedReceiptData>({ max: 32 });
   /** The end of a chain of promises that archives the checkpoints one at a time, in their order. */
   #archiveQueue: Promise<unknown> = Promise.resolve();
-  /** The latest checkpoint whose entries are safe in the archive or in the archive's backlog. */
+  /**
+   * The latest checkpoint whose entries are safe. They are in the archive, or in its backlog, where entries wait in the
+   * lattice while the archive cannot be written.
+   */
   #latestCheckpoint: ArchivedCheckpoint | null = null;
-  /** The entry with which the next comparison of our chain with the lattice begins. */
+  /** The sequence number of the entry at which the next scrub begins. A scrub compares our chain with the lattice. */
   #nextScrubSequence = 0;
   /** An entry of our chain that has been found missing in the lattice since the chain last advanced, or null. */
   #missingSequence: number | null = null;
@@ -198,7 +203,8 @@ export class Service {
   }
 
   /**
-   * Returns why recovering the site after its current last entry could lose archived entries, or null if it is safe.
+   * Checks the operator's order to recover a lost site, which continues the chain after the last entry that this
+   * process knows. Returns why that could lose archived entries, or null if it is safe.
    */
   findRecoveryProblem(): string | null {
     const { book } = this.site;
@@ -250,6 +256,8 @@ export class Service {
   async #performEffect(effect: SiteEffect): Promise<void> {
     switch (effect.type) {
       case 'call': {
+        // The state machine calls a witness's register. `acceptor` names that register, and a null reading means
+        // failure.
         const reading = await this.#chainStore.accessRegister(effect).catch(this.#handleLatticeError);
         this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
         return;
@@ -323,6 +331,7 @@ export class Service {
    * Returns the next node without a pending read. Returns undefined if there is none, or if a read has only just begun.
    */
   #selectClientForRead(reads: ChainReads): LatticeClient | undefined {
+    // Without a pending read, this is -Infinity, so that a read may begin at once.
     const latestStart = Math.max(-Infinity, ...reads.pendingSinceByClient.values());
     if (performance.now() - latestStart < SLOW_READ_MS) return undefined;
 
@@ -342,6 +351,7 @@ export class Service {
       .restoreFromCheckpoint(client, knownState)
       .finally(() => this.#restoringSites.delete(site));
 
+    // A number is the sequence number of an entry that the restore needs and that the lattice lacks.
     if (typeof bookOrMissingSequence !== 'number') {
       this.#step({ type: 'checkpoint', book: bookOrMissingSequence });
     } else if (site === this.site.name) {
@@ -400,6 +410,7 @@ export class Service {
     const page = this.#takeNextScrubPage(book.entries);
     if (page.length === 0) return;
 
+    // An entry is contested if the lattice has a different entry in its place. The chain has then forked.
     const { lost: lostEntries, contested: contestedEntries } = await this.#chainStore.scrub(page, book.state);
     const [firstContestedEntry] = contestedEntries;
     if (firstContestedEntry !== undefined) {
@@ -462,8 +473,8 @@ export class Service {
   };
 
   /**
-   * The node's message includes changing numbers. Only the first message is kept, because every retry would otherwise
-   * change the status and cause a log line.
+   * Records that a node has refused a write for lack of space. The node's message includes changing numbers. Only the
+   * first message is kept, because every retry would otherwise change the status and cause a log line.
    */
   #noteFullNode(message: string): void {
     const now = performance.now();

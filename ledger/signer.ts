@@ -3,6 +3,9 @@
  * `aethel/ledger/v2/<kind>\n<hash of the genesis>\n<JSON text>`, so it is valid only for one kind of data in one
  * ledger.
  *
+ * A ledger consists of *sites*. Each site records its operations, such as transfers, in a hash chain of *entries*. An
+ * entry is first proposed, and is *decided* once it has been accepted into the chain.
+ *
  * The *genesis* is the document that defines a ledger. It names the operator's public key and the first public key of
  * each site. The operator can later add sites or replace their keys with a signed command, which is called an *order*.
  */
@@ -74,6 +77,7 @@ export class LedgerSigner {
 
   /** Returns the signature in base64. */
   sign(kind: SignatureKind, text: string, privateKey: KeyObject): string {
+    // Ed25519 has no choice of hash algorithm, so the first argument is null.
     return sign(null, this.#toSignedBytes(kind, text), privateKey).toString('base64');
   }
 
@@ -93,12 +97,15 @@ export class LedgerSigner {
     return { order, signature: this.sign('order', JSON.stringify(order), operatorKey) };
   }
 
-  /** The order must have been parsed with its schema, because the signature depends on the sequence of its fields. */
+  /** The order must have been parsed with its schema, because the signature depends on how its fields are arranged. */
   isSignedByOperator({ order, signature }: SignedOrder): boolean {
     return this.isSignatureValid('order', JSON.stringify(order), signature, this.genesis.operator_key);
   }
 
-  /** Signs an entry. The signature covers the header, which covers the operations through their Merkle root. */
+  /**
+   * Signs an entry. The signature covers the header, which covers the operations through their Merkle root. The
+   * result's field `sealed` is the signed form in which the entry is stored.
+   */
   sealEntry({ site, sequence, previous, time, key, operations }: EntryBody, privateKey: KeyObject): Entry {
     const operationTexts = operations.map((operation) => JSON.stringify(operation));
     const root = getMerkleRoot(buildMerkleTree(operationTexts));
@@ -155,7 +162,7 @@ export class LedgerSigner {
     return { ...header, hash: hash('sha256', receipt.payload), decision };
   }
 
-  /** Returns null unless the value is a statement of where a chain ends that the chain's site has signed. */
+  /** Returns null unless the value is a `ChainHead` that its site has signed. */
   verifyHead(value: unknown): ChainHead | null {
     const statement = SignedStatement.safeParse(value).data;
     if (statement === undefined) return null;
@@ -167,8 +174,9 @@ export class LedgerSigner {
   }
 
   /**
-   * Finds the last checkpoint among the values that is signed with the site's newest key. A checkpoint is never
-   * accepted if its key is older than the key in `knownState`, because a replaced key may have been stolen.
+   * Finds the last checkpoint (a signed snapshot of the site) among the values that is signed with the site's newest
+   * key. A checkpoint is never accepted if its key is older than the key in `knownState`, because a replaced key may
+   * have been stolen.
    *
    * @returns The checkpoint's snapshot of the site, or null if there is no acceptable checkpoint.
    */
@@ -199,7 +207,8 @@ export class LedgerSigner {
   }
 
   /**
-   * Finds the public key that the operator's order assigns to the site or, without an order, that the genesis names.
+   * Finds the site's public key. That is the key which the operator's order `authority` assigns to the site. Without an
+   * order, it is the key in the genesis.
    */
   #findSiteKey(site: string, authority: SignedOrder | undefined): string | undefined {
     if (authority === undefined) return this.genesis.sites.find(({ name }) => name === site)?.public_key;
@@ -225,12 +234,14 @@ export class LedgerSigner {
 function getKeyGeneration(authority: SignedOrder | null | undefined): number {
   if (authority === null || authority === undefined) return 0;
 
-  // Orders are numbered for each site. The number of an order `add-site` belongs to the site that carried it out.
+  // Each site numbers the orders that it carries out, so a later key has a higher number. The order `add-site` is
+  // carried out by another site, so its number says nothing about the new site, whose first key it assigns.
   return authority.order.type === 'add-site' ? 0 : authority.order.number;
 }
 
 /** Returns the public key in base64url. */
 export function derivePublicKey(privateKey: KeyObject): string {
+  // In the JSON Web Key format, `x` is the public key.
   return createPublicKey(privateKey).export({ format: 'jwk' }).x ?? '';
 }
 

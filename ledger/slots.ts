@@ -1,7 +1,8 @@
 /**
  * Stores the ledger's temporary data in reusable keys, called slots, of the lattice (the replicated key-value store).
- * The ledger does not delete keys that it no longer needs, because the nodes keep a tombstone (a record of the delete)
- * for every deleted key while any member is offline, and would fill up with tombstones.
+ *
+ * The ledger does not delete keys that it no longer needs. Each delete leaves a record, called a tombstone, which the
+ * nodes keep for as long as any member is offline. The nodes could therefore fill up with tombstones.
  *
  * A pool is a key prefix with numbered slots, `<pool><number>`. A value takes a free slot, and a new slot is added only
  * if no slot is free. A pool therefore has about as many keys as the most values that it has ever held at one time.
@@ -27,8 +28,8 @@ export interface Slot {
 /** The value that marks a slot as free. */
 const FREE_MARKER = '';
 /**
- * The number of slots that are freed at the same time. The node stores such writes in one commit, and a larger commit
- * would delay the Paxos votes that the ledger writes to the same node.
+ * The number of slots that are freed at the same time. The node flushes concurrent writes to its disk together, so a
+ * larger number would delay the ledger's more urgent writes to the same node.
  */
 const MAX_CONCURRENT_WRITES = 8;
 /** How long a write waits for the requested number of nodes to store it. */

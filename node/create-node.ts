@@ -45,10 +45,12 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
     const node = await assembleNode(config, {
       logger,
       server,
+      // The node calls this after it has left the cluster, by which time `stop` has been defined below.
       shutDown: () => {
         void stop();
       },
-      // An embedded node never reloads its settings, so it watches no files.
+      // The remaining options support reloading the settings. An embedded node never reloads them, so it watches no
+      // files.
       settings: { config, failure: null, namesNeedingRestart: [] },
       secretPathGetters: [],
       fileVersions: new Map(),

@@ -68,6 +68,7 @@ interface ReloadDependencies extends Pick<NodeHost, 'logger' | 'server'> {
   readonly prepareLogFile: StartupConfig['prepareLogFile'];
 }
 
+// These two calls only improve performance. The second avoids a slowdown of `process.nextTick` (see app/v8-flags.ts).
 enableCompileCache();
 retainTickObject();
 
@@ -100,12 +101,14 @@ async function runNode(): Promise<void> {
   }
 
   const { assembleNode } = await import('./app/node-assembly.ts');
+  // V8's flags are tuned in two steps, each at the moment that app/v8-flags.ts explains.
   setGarbageCollectorFlags();
   const settings: MutableSettings = { config, failure: null, namesNeedingRestart: [] };
   let node: AssembledNode;
   try {
     node = await assembleNode(config, {
       logger,
+      // These callbacks run only later, when `requestShutdown` and `reloadDependencies` below have been defined.
       server,
       shutDown: () => {
         setTimeout(() => requestShutdown('left the cluster'), STOP_DELAY_AFTER_LEAVING_MS);
@@ -127,6 +130,7 @@ async function runNode(): Promise<void> {
   const reloadDependencies: ReloadDependencies = { node, server, logger, settings, prepareLogFile };
   let isStopping = false;
   const shutDown = async (reason: string): Promise<void> => {
+    // A second request to stop interrupts the shutdown.
     if (isStopping) flushAndExit(logger, EXIT_CODE.interrupted);
     isStopping = true;
 
@@ -167,6 +171,7 @@ async function loadStartupConfig(): Promise<StartupConfig | null> {
   const { realFileSystem } = await import('./config/exposure.ts');
   const { trackFileVersions } = await import('./config/file-versions.ts');
   const fileVersions = new Map<string, string | null>();
+  // `atStart` records the version of each file that it reads in `fileVersions`. `atReload` does not.
   const fileSystems = trackFileVersions(realFileSystem, fileVersions);
 
   let config: Config;
@@ -260,6 +265,7 @@ function reloadSettings(dependencies: ReloadDependencies, readNewConfig: () => C
 
     logger.info('Reloaded', { tag: 'STARTUP', changed: appliedNames });
     if (appliedNames.length > 0) {
+      // The reload goes into the node's record of operator actions. It has no client, so `from` is null.
       node.recordOperatorAction({
         action: 'reload',
         by: 'the settings',

@@ -10,7 +10,9 @@
  *   members.
  * - A record is a signed, immutable write of one key. Its dot is its author together with its sequence number.
  * - The root is the Merkle root of all current records.
- * - The core is the protocol's state machine, in the folder protocol.
+ * - The core is the protocol's state machine, in the folder protocol. The runtime passes events to the core, and
+ *   carries out the actions that the core requests.
+ * - Durable data has been flushed to disk, so that it survives a crash.
  */
 import type { ResumePosition } from './protocol/backup/format.ts';
 import type {
@@ -54,7 +56,7 @@ export interface Lung {
   /**
    * Adds an address at which a member may be reachable.
    *
-   * @param address A multiaddr for the P2P lung, or a base URL for the HTTP lung.
+   * @param address A multiaddr (libp2p's form of address) for the P2P lung, or a base URL for the HTTP lung.
    * @param isSecondHand Whether a third member has reported the address. The lung tries such an address only a few
    *   times, and forgets it unless a member responds there.
    * @param source The member that has supplied the address. It is absent if the address comes from the settings or from
@@ -239,7 +241,10 @@ export interface StoreBatch {
   readonly commits?: readonly LogEntry[];
 }
 
-/** The `StoreMeta` of one batch, whose `metadata` may be just an addition to the stored bytes (see metadata-log.ts). */
+/**
+ * The state of the core that a batch stores besides its records. To keep batches small, `metadata` may hold only the
+ * bytes to append to the stored metadata (see metadata-log.ts).
+ */
 export interface BatchMeta extends StoreMeta {
   /**
    * If this field is present, `metadata` is appended to the stored metadata, which must be this many bytes long. If it
@@ -324,7 +329,7 @@ export interface DiskSpace {
   readonly leafBytes: number;
 }
 
-/** Stores the batches of the group commit, which combines many clients' writes into one flush. */
+/** Stores batches of records. Each batch combines the writes of many clients, so that they share one flush. */
 export interface BatchWriter {
   /** Resolves when the batch is durable, with the same guarantees as `Storage.write`. */
   writeRecords(batch: RecordBatch): Promise<void>;
@@ -401,7 +406,7 @@ export interface PeerStatus {
   readonly p2p: LinkStatus;
   readonly http: LinkStatus;
   readonly root: Digest | null;
-  /** The serial number in this node's store up to which the two nodes are known to be in sync. See `PeerReport`. */
+  /** The peer is known to have every record of this node's store up to this serial number. See `PeerReport`. */
   readonly stableSerial: number;
 }
 
@@ -505,13 +510,16 @@ export interface KeyPage {
 /** One page of a listing of entries. */
 interface EntryListingPage {
   readonly entries: readonly ReadEntry[];
-  /** The keys that a lenient listing has left out because their values are damaged. */
+  /** The keys that were left out because their values are damaged. See `isLenient` of `LatticeApi.listEntries`. */
   readonly unreadable?: readonly string[];
   /** The last key of the page if more keys follow, and otherwise null. */
   readonly next: string | null;
 }
 
-/** An event for a client that watches keys. A new watch that is given `cursor` resumes after this event. */
+/**
+ * An event for a client that watches keys. A watch may first send a snapshot of all current entries, and then sends the
+ * changes. A new watch that is given `cursor` resumes after this event.
+ */
 export type KeyWatchEvent = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
   | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
@@ -532,7 +540,7 @@ export interface KeyWatch {
   readonly cursor: string;
   /**
    * Returns the next events, with up to about `maxBytes` of keys and values. If the list is empty, the caller waits
-   * until the watch's callback is called.
+   * for the callback `onEventsAvailable` that it has passed to `LatticeApi.watch`.
    */
   takeEvents(maxBytes: number): readonly KeyWatchEvent[];
   close(): void;
@@ -545,10 +553,11 @@ export type ProofDocument = object;
 export type WriteOutcomeWithRoot = WriteOutcome & { readonly root: Digest };
 
 /**
- * How far a node must have caught up with the other members since its start before it may send a response.
+ * A node that has just started may lack records that the other members have. This type states how far the node must
+ * have caught up before it may send a response.
  *
- * - `absence` is for a response that implies that some keys do not exist. A node that reaches no other member may send
- *   such a response, as it would during any network partition.
+ * - `absence` is for a response that implies that some keys do not exist. A node that reaches no other member cannot
+ *   catch up, and may send such a response anyway, as it would during any network partition.
  * - `all` is for a response that relies on the node having fetched all records.
  */
 export type CatchUpRequirement = 'absence' | 'all';
@@ -557,8 +566,9 @@ export type CatchUpRequirement = 'absence' | 'all';
 export interface WriteSpan {
   readonly author: NodeId;
   /**
-   * The start of the unbroken run of the author's sequence numbers to which the span belongs. Every number from this
-   * one up to `to` has been used, so spans with the same start can be merged.
+   * An author's sequence numbers are consecutive, except for occasional jumps, as after a restart. This is the first
+   * number of the consecutive run that contains the span. Spans with the same `runStart` can be merged, because no
+   * unused number lies between them.
    */
   readonly runStart: number;
   readonly from: number;
@@ -573,8 +583,8 @@ export interface StateSummary {
   /** The end of the log of the commits that this node has signed, or null if it is unknown. */
   readonly log: LogEnd | null;
   /**
-   * The set of dots that the node had seen when it had this root. It is included only if the caller has requested it,
-   * it is short enough, and the state that it describes is durable.
+   * The version vector, which is the set of dots that the node had seen when it had this root. It is included only on
+   * request. Even then it is left out if it is too long, or if it describes a state that is not durable yet.
    */
   readonly vector?: VersionVector | null;
 }
@@ -609,6 +619,7 @@ export interface LatticeApi {
    * Writes the entries, and resolves when their records are durable on this node.
    *
    * @param acks The acknowledgements of other members that the write must also wait for, or null if it needs none.
+   * @param deadlineMs In ms since the epoch. A write that has not begun by this time is refused.
    * @throws StorageFailedError or NodeStoppingError, as a rejection.
    */
   write(
@@ -620,9 +631,9 @@ export interface LatticeApi {
   /**
    * Reads a key. The result is null if the key has no entry.
    *
-   * The method returns a promise only if it has to wait, as when the key's last change is not durable yet. If too many
-   * reads are already waiting, it returns the older, durable entry instead. With `isForProof` it waits in that case
-   * too, so that it returns the same state as `createProof`.
+   * The method returns a promise only if it has to wait, for example until the key's last change is durable. If too
+   * many reads are already waiting, it returns the key's previous, durable entry at once. `isForProof` disables this
+   * shortcut, so that the method reads the same state as `createProof`.
    */
   read(key: string, options?: { readonly isForProof: boolean }): ReadEntry | null | Promise<ReadEntry | null>;
   /** Computes spans that contain these writes. A write without a dot stands for all current records of its key. */
@@ -634,8 +645,9 @@ export interface LatticeApi {
   /** Creates a proof that the key is, or is not, part of the state at the time of the call. */
   createProof(key: string): Promise<ProofDocument>;
   /**
-   * Returns the log of this node's own commits that a signed checkpoint may cover, or null if there is none. The log is
-   * valid only during the current turn of the event loop.
+   * Returns the log of this node's own commits, or null if there is none. It has only those commits that the node may
+   * vouch for in a checkpoint, which is a signed summary of the log. The result is valid only during the current turn
+   * of the event loop.
    */
   readCommitLog(): CommitLog | null;
   /**

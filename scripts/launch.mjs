@@ -24,7 +24,7 @@ const EXIT_UNSUITABLE_ENVIRONMENT = 3;
 /** By convention, a process that a signal has ended exits with this number plus the number of the signal. */
 const SIGNAL_EXIT_CODE_BASE = 128;
 
-/** The code with which the sentinel shell (see `startSignalForwarder`) exits when it receives SIGQUIT. */
+/** The code with which the helper shell of `startSignalForwarder` (the sentinel) exits when it receives SIGQUIT. */
 const SENTINEL_EXIT_ON_SIGQUIT = 131;
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 const WINDOWS_CONSOLE_SIGNALS = ['SIGINT', 'SIGBREAK', 'SIGHUP'];
@@ -109,8 +109,8 @@ function canRun(nodePath) {
 
 /**
  * Puts the binary's directory first on the PATH, so that the command `node` starts this binary in all descendant
- * processes. If the command already does so, the PATH stays unchanged. Otherwise, a system directory could move to the
- * front, and its tools would hide the project's own tools.
+ * processes. If `node` already starts this binary, the PATH stays unchanged. That directory may be a system directory,
+ * and moving it to the front would let its tools hide the project's own tools.
  */
 function putFirstOnPath(nodePath) {
   const directories = process.env.PATH ? process.env.PATH.split(path.delimiter) : [];
@@ -175,7 +175,8 @@ function startSignalForwarder(child) {
   let sentinel = startSentinel();
 
   function startSentinel() {
-    // Bash ignores SIGQUIT unless the script sets a trap for it.
+    // The shell waits for a line. If its input ends instead, the launcher has died, and the shell kills the child. The
+    // trap is needed because Bash would otherwise ignore SIGQUIT.
     const script = `trap 'exit ${SENTINEL_EXIT_ON_SIGQUIT}' QUIT; read -r request || kill -s KILL ${child.pid}`;
     const shell = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'ignore', 'ignore'] });
     // Writing to the shell fails if a signal has already ended it. That error is expected.

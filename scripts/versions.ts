@@ -12,7 +12,8 @@ const VERSION_PATTERNS = {
   'node/package.json': /^ {2}"version": "(.+)"/gm,
   'kubernetes/chart/Chart.yaml': /^(?:version|appVersion): (.+)/gm,
   'kubernetes/aethel.yaml': /(?:io\/version: "|aethel\/node:)(.+)"/g,
-  // Only the heading of the first section counts, because the other sections describe earlier versions.
+  // The pattern matches only the first heading with a version, because the other sections describe earlier versions.
+  // (`[^]*?` skips any text, including line breaks.)
   'CHANGELOG.md': /^[^]*?\n## (\d\S*)/g,
 };
 
@@ -23,6 +24,7 @@ export function listVersionMismatches(expectedVersion = VERSION): readonly strin
     const text = readFileSync(new URL(`../${file}`, import.meta.url), 'utf8');
     const distinctVersions = new Set(Array.from(text.matchAll(pattern), (match) => match[1]));
     const statedVersions = [...distinctVersions].join(' and ');
+    // The joined text equals the expected version only if the file states that version and no other.
     if (statedVersions === expectedVersion) continue;
 
     const description = statedVersions === '' ? 'no version' : statedVersions;

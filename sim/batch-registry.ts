@@ -2,8 +2,10 @@
  * Simulates the duplicate filter of gossip, so that each simulated host receives a batch of records only once.
  *
  * In a real cluster, every node remembers which messages it has seen. To save memory, the simulator instead keeps one
- * object for each batch, which stores two bytes for each host. As in libp2p's gossipsub, which identifies a message by
- * its hash, the same records in the same order are the same message, no matter which host publishes them.
+ * object for each batch, which stores two bytes for each host.
+ *
+ * libp2p's gossipsub identifies a message by its hash. Likewise, two batches with the same content are the same message
+ * here, no matter which host publishes them.
  */
 import { encodeBatch, type AwaitedBatch } from '../node/protocol/gossip/batch.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
@@ -14,7 +16,10 @@ import type { World } from './world.ts';
 /** One gossip message, which all hosts share. */
 export interface Batch {
   readonly records: readonly SignedRecord[];
-  /** Identifies the host that waits for acknowledgements of this batch. Null if no host waits. */
+  /**
+   * The host that waits for acknowledgements of this batch (`by`), and its `number` for the batch. Null if no host
+   * waits.
+   */
   readonly awaited: AwaitedBatch | null;
   /** The encoded message. */
   readonly bytes: Uint8Array;
@@ -78,7 +83,7 @@ export class BatchRegistry {
   }
 }
 
-/** Returns whether the machine has seen the batch since its last start. */
+/** Returns whether the machine (a simulated host) has seen the batch since its last start. */
 export function hasSeen(batch: Batch, machine: Machine): boolean {
   return batch.seenInIncarnation[machine.number] === machine.incarnation;
 }

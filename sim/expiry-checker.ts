@@ -28,8 +28,8 @@ export function checkExpiryTime(
 }
 
 /**
- * Checks that a record that a host has expired was really due to expire. The record of a delete has no value, so it
- * always passes.
+ * Checks that a record was really due to expire when a host removed it as expired. The record of a delete has no value,
+ * so it always passes.
  *
  * @param latestClockMs the latest time that the clock of that host can have shown so far
  */

@@ -11,7 +11,8 @@ import { AuthorLog } from '../node/protocol/state/log/author-log.ts';
 import { computeBodyLength, createDraftRecord, type DraftRecord } from '../node/protocol/state/record.ts';
 import type { ForgeryKind } from './schedule.ts';
 
-// A seal consists of these fields, in this order. They are followed by the record's Merkle path within the commit.
+// A seal consists of these fields, in this order. They are followed by the record's Merkle path, which is the list of
+// hashes that links the record to the signed commit.
 const RECORD_COUNT_BYTES = 2;
 const RECORD_INDEX_BYTES = 2;
 const PREVIOUS_COMMIT_HASH_BYTES = 32;
@@ -37,11 +38,14 @@ export function createForgedBatch(
     createDraftRecord({
       key,
       value: `"${index}"`,
+      // A dot identifies a record by its author and sequence number.
       dot: { author, sequence: firstSequence + index },
+      // The record replaces no other record.
       context: [],
       stamp: { wallMs, counter: 0 },
     }),
   );
+  // This signs the three records as one commit, and writes a seal into each of them.
   new AuthorLog(author, sign).seal(drafts);
 
   const [, secondRecord] = drafts as [DraftRecord, DraftRecord, DraftRecord];

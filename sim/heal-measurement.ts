@@ -21,15 +21,18 @@ export interface HealTrial {
   /** The number of hosts that are cut off together. These are the hosts with the lowest numbers. */
   readonly cutOffCount: number;
   /**
-   * The number of records that the cut-off hosts miss, because the other hosts write them during the partition. All
-   * hosts, on both sides, write the same number of records.
+   * The number of records that the cut-off hosts miss, because the other hosts write them during the partition. Each
+   * cut-off host writes as many records as each of the other hosts.
    */
   readonly missed: number;
   /** The rate of further writes after the partition has healed. The hosts take turns to write. */
   readonly writesPerSecond: number;
   /** If true, only the HTTP transport works after the partition has healed, and the P2P transport does not. */
   readonly isHttpOnly: boolean;
-  /** If true, the first peer from which host 0 tries to fetch its missing records freezes and never resumes. */
+  /**
+   * If true, the donor freezes and never resumes. The donor is the first peer from which host 0 tries to fetch its
+   * missing records.
+   */
   readonly freezesDonor: boolean;
   /** The size of the JSON text of each value that is written during the partition. Default: 100. */
   readonly valueBytes?: number;
@@ -92,6 +95,7 @@ export function measureHeal(trial: HealTrial): HealMeasurement {
   world.runTo(world.now + EXTRA_COUNTING_MS);
   stopWriting();
 
+  // The records that were new to a host are those that it had been missing.
   const ratios = counter.receivedCounts.map(
     (count, hostNumber) => count / (counter.newRecordCounts[hostNumber] ?? 0),
   );
@@ -103,8 +107,11 @@ function startCluster(world: World, trial: HealTrial, counter: ReceivedRecordCou
   const { seed, nodes: hostCount, lineBytesPerMs = null } = trial;
   const hosts = createHosts(world, {
     seed,
+    // The hosts have fast disks and exact clocks.
     hosts: Array.from({ length: hostCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    // Null links every host with every other host.
     topology: createTopology(seed, hostCount, null),
+    // Messages are passed as objects instead of being encoded, which is faster.
     wire: false,
     core: CORE_DEFAULTS,
     plantedBugs: {},
@@ -193,10 +200,12 @@ export class ReceivedRecordCounter implements HostObserver {
     return this.#preHealRecordCounts[host.number] ?? 0;
   }
 
+  /** Called for each input that a host's protocol core processes. */
   onStep(host: Host, input: Input): void {
     if (this.#isCounting) increaseCount(this.receivedCounts, host, countRecords(input));
   }
 
+  /** Called when a host has stored new records on its disk. */
   onDurable(host: Host, addedRecords: readonly VerifiedRecord[]): void {
     if (!this.#isCounting) return;
 

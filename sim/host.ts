@@ -312,6 +312,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   stop(shutdown: ShutdownState = 'stopped'): void {
     const request = this.#takeRequestNumber();
     this.#pendingWrites.set(request, () => {
+      // The kill is deferred, so that the host first finishes its current step.
       this.scheduleAfter(0, () => this.kill());
     });
 
@@ -358,6 +359,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const memberFile = keepsMemberFile ? this.#core.getMemberSnapshot() : null;
     this.kill();
     this.restore({ records: new Map(), meta: null });
+    // `counting` lists the members that counted towards quorums, and `heard` those that ever sent this host a message.
     this.#recovery = { formerMembers: memberFile?.counting ?? [], isMemberListCurrent: memberFile !== null };
 
     const certificates = memberFile?.certificates ?? [];
@@ -453,7 +455,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     // A malicious host remembers each request, so that it can falsify the response later.
     if (input.type === 'request-received') this.falsifier?.rememberRequest(input);
 
-    // The core's `seeds` is the number of other nodes that a real node's settings would point to.
+    // The core's `seeds` has nothing to do with random numbers. It is the number of peers in a node's settings.
     const configuredPeerCount = topology.http[this.number]?.length ?? 0;
     const now: StepContext = {
       wallMs: this.getWallClockMs(),
@@ -490,6 +492,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const rng = createSeededRng(seed * 100_000 + hostNumber);
     const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
 
+    // The core uses these two functions to find out whether the disk has room, and to claim room for one record.
     const hasHeadroom = (): boolean => this.freeRecordCapacity > 0;
     const tryReserve = (): boolean => {
       if (!hasHeadroom()) return false;
@@ -627,12 +630,14 @@ export class Host implements ExchangeMachine, HttpMachine {
       root: state.getRoot(),
       records: state.countRecords(),
       wallMs: this.getWallClockMs(),
+      // These two flags describe the sender's heartbeats, so they do not apply to a poll.
       isWatching: false,
       isResting: false,
       ...this.#core.syncFlags,
       vector: state.getRoot() === requesterRoot ? null : copyVectorForPoll(state.vector),
     };
-    return this.falsifier?.falsifyBeacon(honestBeacon, null) ?? honestBeacon;
+    const unknownReceiver = null;
+    return this.falsifier?.falsifyBeacon(honestBeacon, unknownReceiver) ?? honestBeacon;
   }
 
   /** Implements the planted bug `forgetsOnKill`. Newer records have higher serial numbers. */

@@ -134,10 +134,13 @@ export class HttpLung {
     this.#pendingPolls.push(pendingPoll);
   }
 
-  /** Sends the peer's beacon back to this machine, which ignores it if it has restarted while the beacon travelled. */
+  /**
+   * Sends the peer's beacon back to this machine. If this machine restarts before the beacon arrives, it is ignored.
+   */
   #deliverResponse(peer: HttpMachine, ownRoot: Digest, onResponse: (beacon: Beacon) => void): void {
     const self = this.#self;
     const beacon = peer.http.#dependencies.createBeacon(ownRoot);
+    // The incarnation changes each time that the machine's process restarts.
     const incarnationAtSend = self.incarnation;
 
     this.#dependencies.world.send(peer.number, self.number, 'http', () => {

@@ -40,6 +40,7 @@ export function runLiarsCommand(options: { readonly from: number; readonly seeds
 
   const elapsedSeconds = (performance.now() - startedAt) / 1_000;
   console.log(`${seedCount - failedCount} passed, ${failedCount} failed; ${elapsedSeconds.toFixed(1)} s`);
+  // The verdict `safety` means that a safety property was violated.
   return failedCount > 0 ? 'safety' : 'pass';
 }
 

@@ -13,8 +13,8 @@ export interface Machine {
   /** Whether the node's process is running. */
   readonly isUp: boolean;
   /**
-   * A counter that increases with every start and every kill. A scheduled event compares it with its earlier value, so
-   * that the event does not run after a restart.
+   * A counter that increases with every start and every kill. A scheduled event remembers the counter's value, and does
+   * not run if the value has changed since.
    */
   readonly incarnation: number;
 

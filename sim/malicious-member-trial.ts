@@ -40,7 +40,10 @@ const MAX_ROUND_MS = 300;
  * so an honest node cannot pass by simply waiting for them to stop.
  */
 const AFTER_LAST_WRITE_MS = 70_000;
-/** This timeout is long, because a repair that a malicious member has spoilt is retried after up to half a minute. */
+/**
+ * This timeout is long, because a malicious member can make a synchronisation between two nodes fail. The retry may
+ * take up to half a minute.
+ */
 const CONVERGENCE_TIMEOUT_MS = 90_000;
 const CONVERGENCE_CHECK_INTERVAL_MS = 500;
 const WRITE_TIMEOUT_MS = 2_000;
@@ -116,9 +119,13 @@ function startCluster(world: World, trial: MaliciousMemberTrial, observer: HostO
   const { seed, nodeCount, maliciousCount, lie } = trial;
   const hosts = createHosts(world, {
     seed,
+    // Each host flushes its disk in 1 ms, and has an exact clock.
     hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    // With the degree null, every host links with every other host.
     topology: createTopology(seed, nodeCount, null),
+    // Messages are passed as objects instead of being encoded, which is faster.
     wire: false,
+    // Only admitted nodes are members.
     core: { ...CORE_DEFAULTS, policy: { ...CORE_DEFAULTS.policy, admission: 'key' } },
     plantedBugs: {},
     observer,
@@ -202,7 +209,8 @@ class Clients {
     const allowedValues = this.#allowedValuesByKey.get(existingKey);
     const valueOnHost = findValue(host, existingKey);
 
-    // The host must have the value that it replaces. Otherwise the writes would conflict, and both would be valid.
+    // A key is changed only if its value is certain, and the host has that value. Otherwise the new write would
+    // conflict with an earlier write, and either could win.
     const hasLatestValue =
       allowedValues?.size === 1 && valueOnHost !== null && allowedValues.has(valueOnHost);
     if (!hasLatestValue) return;
@@ -234,6 +242,7 @@ class Clients {
 
     const handleOutcome = (outcome: WriteOutcome): void => {
       if (outcome.ok) {
+        // The version of a write is the id of its record.
         const recordId = outcome.written[0]?.version ?? '';
         this.#ackChecker.checkWrite(key, recordId, outcome.acks);
       }
@@ -253,7 +262,8 @@ class Clients {
 function injectOrHealFault(world: World, honestHosts: readonly Host[], backups: Map<Host, DiskImage>): void {
   const host = pick(world.rng, honestHosts);
 
-  // Each action has its own range of this number, which lies between 0 and 1. Some ranges have no action.
+  // The random number between 0 and 1 selects the action. If the host's state does not allow that action, a later
+  // branch may apply instead. Some numbers select no action.
   const roll = world.rng();
   if (roll < 0.1) {
     // Heal the network.

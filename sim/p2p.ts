@@ -33,7 +33,7 @@ export interface P2pLungDependencies {
   readonly batches: BatchRegistry;
   readonly wire: Wire;
   readonly getMachine: (machineNumber: number) => P2pMachine;
-  /** Is called when the link to a peer has definitely closed. */
+  /** Is called when this machine's end of the link to a peer has closed. */
   readonly onLinkClosed: (peer: NodeId) => void;
 }
 
@@ -44,11 +44,17 @@ export interface P2pLungOptions {
   readonly redialMs: number;
 }
 
-/** The size of a heartbeat without a version vector, as the real lung sends it. */
+/**
+ * The size of a heartbeat as the real lung sends it, not counting its version vector. A version vector lists the writes
+ * that the sender has seen, as ranges of sequence numbers for each author.
+ */
 const HEARTBEAT_BYTES = 77;
 /** The framing that the real lung adds to a batch or an acknowledgement. */
 const FRAME_BYTES = 4;
-/** How long a link outside the active view stays open. This matches node/lungs/p2p/peers/active-view.ts. */
+/**
+ * How long a surplus link stays open. A surplus link is one that this machine has opened to a peer outside its active
+ * view. The value matches node/lungs/p2p/peers/active-view.ts.
+ */
 const SURPLUS_LINK_LINGER_MS = 5_000;
 /** Surplus links are closed only if there are at least this many links to the active view, as in the real lung. */
 const MIN_WANTED_LINKS = 3;
@@ -58,8 +64,9 @@ const MIN_WANTED_LINKS = 3;
  */
 const VECTOR_RANGE_BYTES = 45;
 /**
- * A version vector with up to this many ranges is sent whole. Once the receiver has a longer vector, each heartbeat
- * carries at most one range per author (node/lungs/p2p/streams/vector-parts.ts).
+ * A version vector with up to this many ranges is sent whole. For a longer vector, the simulator counts one range per
+ * author. That is the most that the real lung sends in a heartbeat after the receiver has got the whole vector
+ * (node/lungs/p2p/streams/vector-parts.ts).
  */
 const MAX_WHOLE_VECTOR_RANGES = 64;
 
@@ -124,7 +131,7 @@ export class P2pLung {
     const messageBytes = HEARTBEAT_BYTES + estimateVectorBytes(beacon);
     this.#dependencies.world.traffic.recordMessage('beat', messageBytes, this.#self.number, peer.number);
 
-    // The callback runs on the peer, when the heartbeat arrives.
+    // The callback runs on the peer, when the heartbeat arrives. `step` passes an input to a machine's protocol.
     this.send(peer, () => {
       if (beacon.isLazy === true) peer.p2p.#lazyPeers.add(this.#self.number);
       else peer.p2p.#lazyPeers.delete(this.#self.number);
@@ -150,7 +157,10 @@ export class P2pLung {
     this.send(peer, () => peer.step({ type: 'acknowledged', peer: this.#self.id, number, signature }));
   }
 
-  /** Forwards the acknowledgements of several members towards the author of a batch. */
+  /**
+   * Forwards the acknowledgements of several members towards the author of a batch. `by` is that author, and `number`
+   * identifies the batch.
+   */
   relayAcknowledgements(peer: P2pMachine, { by, number, signatures }: RelayedAcks): void {
     // The fields are copied because the caller's object has further fields, which must not be sent.
     const message = { by, number, signatures };
@@ -182,6 +192,8 @@ export class P2pLung {
   /** Registers a new link. It is called on both ends, whichever end has dialled. */
   handleLinkOpened(peer: P2pMachine): void {
     this.#linkedPeers.add(peer.number);
+    // The link may replace an earlier link, whose properties no longer apply. `#dial` marks an outbound link
+    // afterwards.
     this.#outboundPeers.delete(peer.number);
     this.#lazyPeers.delete(peer.number);
     this.#self.step({ type: 'link', peer: peer.id, lung: 'p2p', state: 'up', reason: 'simulated' });
@@ -203,8 +215,9 @@ export class P2pLung {
       const shouldSkipLazyPeers = isForwarding && this.#activeView !== null;
       if (shouldSkipLazyPeers && this.#lazyPeers.has(peerNumber)) continue;
 
-      // Real nodes forward nothing if all of them are linked with each other. A forwarded copy is therefore only added
-      // to the totals, and is not reported to the observer of individual messages.
+      // The simulator always forwards, whereas real nodes forward nothing if all of them are linked with each other. A
+      // forwarded copy might thus not exist in reality. It counts in the totals, but is not recorded as an individual
+      // message.
       if (isForwarding) world.traffic.addToTotals('batch', messageBytes);
       else world.traffic.recordMessage('batch', messageBytes, this.#self.number, peerNumber);
       batch.spread.transmissionCount += 1;

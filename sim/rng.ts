@@ -19,13 +19,14 @@ export function createSeededRng(seed: number): Rng {
   const seedHighBits = Math.floor(seed / 2 ** 32) >>> 0;
 
   // The state is four 32-bit words, which are named as in the reference implementation. The first two words start with
-  // arbitrary constants.
+  // arbitrary constants. The counter starts at 1, unless the seed has more than 32 bits.
   let a = 0x9e37_79b9;
   let b = 0x243f_6a88;
   let c = seedLowBits;
   let counter = seedHighBits === 0 ? 1 : seedHighBits;
 
-  // The operation `| 0` truncates a sum to 32 bits.
+  // One round of sfc32, whose shift distances are part of the algorithm. `| 0` truncates a number to 32 bits, and `>>>
+  // 0` makes it unsigned.
   const generateNext = (): number => {
     const output = (((a + b) | 0) + counter) | 0;
     counter = (counter + 1) | 0;

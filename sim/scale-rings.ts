@@ -59,6 +59,7 @@ export function runRingsBenchmark(maxNodes: number, reportProgress: ProgressRepo
     return {
       nodeCount,
       ...computeRingCosts(nodeCount),
+      // These two sizes come from formulas: the metadata that a node stores per flush, and its summary of seen writes.
       metadata: computeMetadataBytes(nodeCount),
       vector: computeVectorBytes(nodeCount),
     };

@@ -30,7 +30,7 @@ export const SCALE_BENCHMARK_NAMES = Object.keys(BENCHMARKS);
 /**
  * Runs the selected benchmarks, and prints a table for each.
  *
- * @returns The verdict `safety` if a check has failed, for example because a write was lost or the nodes diverged.
+ * @returns `pass`, or `safety` for a violation of a safety property, such as a lost write or diverged nodes.
  */
 export function runScaleCommand({ only: selectedNames, most: maxNodes }: ScaleOptions): SimVerdict {
   let hasFailed = false;

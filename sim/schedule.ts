@@ -27,8 +27,12 @@ export interface ScheduleOptions {
   readonly nodes: number;
   /** The duration of the fault phase, including the startup of the hosts. All faults end with this phase. */
   readonly faultsMs: number;
-  /** The time limit for convergence. It applies first to the hosts in `core`, and then again to all hosts. */
+  /**
+   * The time limit for convergence after the fault phase. The hosts that are healed first (see `core`) must converge
+   * within this limit. Then all hosts must converge within the same limit.
+   */
   readonly budgetMs: number;
+  /** The quality of the links on each lung. */
   readonly quality: Readonly<Record<LungName, LinkQuality>>;
   /** The mean number of links per host, or null if every host is linked with every other host. */
   readonly degree: number | null;
@@ -76,7 +80,10 @@ export interface AcknowledgementWait {
   readonly timeoutMs: number;
 }
 
-/** The limit for `keyText`. A key has at most 512 bytes, and needs the rest for the suffix that makes it unique. */
+/**
+ * The limit for `WriteContentOptions.keyText`. A key has at most 512 bytes, and needs the rest for the suffix that
+ * makes it unique.
+ */
 export const MAX_KEY_TEXT_BYTES = 490;
 
 /** Variations of what a step writes. Without these fields, a step writes plain keys and values that never expire. */
@@ -160,7 +167,9 @@ type StepAction =
       readonly host: number;
       /** A host that can send HTTP requests but cannot receive any, as behind a firewall, or null if there is none. */
       readonly deaf: number | null;
-      /** The host writes at this rate for one second, and each write has the same time limit. The default is 1. */
+      /**
+       * The host makes this many writes in the course of one second, and each must arrive in time. The default is 1.
+       */
       readonly perSecond?: number;
     };
 

@@ -1,5 +1,6 @@
 /**
- * Reduces a failing schedule to a smaller schedule that fails in the same way, for `npm run sim -- shrink`.
+ * Reduces a failing schedule to a smaller schedule that fails in the same way, for `npm run sim -- shrink`. A schedule
+ * describes one simulation: its hosts, and the steps (writes and faults) of its fault phase.
  *
  * The shrinker removes steps (delta debugging), removes hosts, shortens steps, and resets links, disks and clocks to
  * ordinary settings. It runs the simulation after each change, and keeps the change only if the failure remains.
@@ -83,7 +84,10 @@ export function shrinkSchedule(
   return { ...best, runCount };
 }
 
-/** Two failures count as the same if they have the same verdict and violate the same promise of docs/DESIGN.md. */
+/**
+ * Two failures count as the same if they have the same verdict, and if their first violations concern the same promise.
+ * A promise is one of the guarantees that docs/DESIGN.md lists.
+ */
 function getFailureSignature({ verdict, violations }: RunReport): string {
   return `${verdict} ${violations[0]?.promise ?? ''}`;
 }
@@ -93,6 +97,7 @@ function areSchedulesEqual(first: Schedule, second: Schedule): boolean {
 }
 
 function removeSteps({ getBest, tryCandidate }: ShrinkSearch): void {
+  // Each candidate lacks one chunk of the steps. The generator needs to know whether its last candidate was accepted.
   const candidates = generateShrinkCandidates(() => getBest().steps);
   let candidate = candidates.next();
   while (candidate.done !== true) {
@@ -113,7 +118,8 @@ function removeHosts({ getBest, tryCandidate }: ShrinkSearch): void {
 /**
  * Returns a copy of the schedule without the host. The hosts with higher numbers move down by one.
  *
- * @returns The copy, or null if too few hosts would remain in the group that is healed first (`options.core`).
+ * @returns The copy, or null if too few hosts would remain in `options.core`. That is the group of hosts which is
+ *   healed first after the fault phase.
  */
 function removeHostFromSchedule(schedule: Schedule, removedHost: number): Schedule | null {
   const { options, steps, ...otherFields } = schedule;
@@ -129,7 +135,10 @@ function removeHostFromSchedule(schedule: Schedule, removedHost: number): Schedu
   };
 }
 
-/** Returns the step with its host numbers adjusted, or null if the step cannot do without the removed host. */
+/**
+ * Returns the step with its host numbers adjusted, or null if the step cannot do without the removed host. The field
+ * `do` is the kind of step, and schedule.ts describes each kind.
+ */
 function removeHostFromStep(step: Step, removedHost: number): Step | null {
   switch (step.do) {
     case 'share': {
@@ -143,6 +152,7 @@ function removeHostFromStep(step: Step, removedHost: number): Step | null {
       if (step.host === removedHost || step.to === removedHost) return null;
       return { ...step, host: renumberHost(step.host, removedHost), to: renumberHost(step.to, removedHost) };
     case 'one-lung': {
+      // `deaf` is a host behind a firewall, which can send HTTP requests but cannot receive any.
       if (step.host === removedHost || step.deaf === removedHost) return null;
       const firewalledHost = step.deaf === null ? null : renumberHost(step.deaf, removedHost);
       return { ...step, host: renumberHost(step.host, removedHost), deaf: firewalledHost };
@@ -201,6 +211,7 @@ function tryShorteningStep({ getBest, tryCandidate }: ShrinkSearch, stepIndex: n
 function createShorterStep(step: Step): Step | null {
   switch (step.do) {
     case 'facts':
+      // This step writes `count` keys with `bytes` bytes of padding each. It may also wait for acknowledgements.
       if (step.wait !== null) return { ...step, wait: null };
       if (step.count > 1) return { ...step, count: Math.ceil(step.count / 2) };
       return step.bytes > 0 ? { ...step, bytes: 0 } : null;
@@ -216,6 +227,7 @@ function createShorterStep(step: Step): Step | null {
       return halfDurationMs >= MIN_FAULT_DURATION_MS ? { ...step, forMs: Math.round(halfDurationMs) } : null;
     }
     case 'share':
+      // In this step, several hosts write the same key.
       return step.hosts.length > 1 ? { ...step, hosts: step.hosts.slice(1) } : null;
     case 'delete':
     case 'backup':
@@ -243,12 +255,16 @@ function simplifyOptions({ getBest, tryCandidate }: ShrinkSearch): void {
   const hostsWithFastDisks = hosts.map((host) => ({ ...host, flushMs: 1 }));
   const allHostNumbers = hosts.map((_, hostNumber) => hostNumber);
   const changes: readonly Partial<ScheduleOptions>[] = [
+    // Pass messages as objects instead of encoding them.
     { wire: false },
+    // Use the default quality for all links, and the default options for the protocol.
     { quality: WORLD_DEFAULTS.quality },
     { overrides: {} },
     { hosts: hostsWithExactClocks },
     { hosts: hostsWithFastDisks },
+    // Only disconnect the hosts outside `core` instead of killing them.
     { others: 'cut' },
+    // Heal all hosts at once.
     { core: allHostNumbers },
   ];
 

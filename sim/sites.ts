@@ -33,7 +33,7 @@ export type InterSiteTraffic = Readonly<Record<MessageKind, number>>;
 
 const STARTUP_TIMEOUT_MS = 30_000;
 const STARTUP_CHECK_INTERVAL_MS = 50;
-/** This is longer than an idle node takes to slow down its heartbeats. */
+/** The wait before the measurement. It is long enough for idle nodes to slow down their heartbeats. */
 const SETTLE_MS = 10_000;
 const MEASUREMENT_MS = 60_000;
 
@@ -64,8 +64,11 @@ export function startMultiSiteCluster({
   const siteNames = Array.from({ length: nodeCount }, (_, hostNumber) => `site-${getSiteNumber(hostNumber)}`);
   const hosts = createHosts(world, {
     seed,
+    // Each host flushes its disk in 1 ms, and has an exact clock.
     hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+    // With the degree null, every host links with every other host.
     topology: createTopology(seed, nodeCount, null),
+    // Messages are passed as objects instead of being encoded, which is faster.
     wire: false,
     core: CORE_DEFAULTS,
     zones: hasZones ? siteNames : [],
@@ -89,6 +92,7 @@ export function measureInterSiteTraffic(
   const { world, hosts, getSiteNumber } = startMultiSiteCluster(options);
   world.runTo(world.now + SETTLE_MS);
 
+  // The kinds of message are heartbeats, gossip batches, acknowledgements, sync requests, their responses, and polls.
   const bytesPerSecond = { beat: 0, batch: 0, ack: 0, ask: 0, answer: 0, poll: 0 };
   world.traffic.onMessage = (kind, bytes, from, to) => {
     if (getSiteNumber(from) !== getSiteNumber(to)) bytesPerSecond[kind] += (bytes * 1_000) / MEASUREMENT_MS;

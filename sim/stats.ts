@@ -41,7 +41,7 @@ export interface RunStats {
   readonly sessions: number;
   /** The number of round trips in those sessions. */
   readonly roundTrips: number;
-  /** The number of anti-entropy sessions between the last heal and the convergence that followed it. */
+  /** The number of anti-entropy sessions from the end of the last fault until all hosts had the same state. */
   readonly healSessions: number;
   /** The total size of all messages in the same period. */
   readonly healBytes: number;
@@ -49,7 +49,10 @@ export interface RunStats {
   readonly events: Readonly<Partial<Record<LatticeEvent['type'], number>>>;
 }
 
-/** Collects the statistics of the world and its hosts. The caller supplies the three figures that only it can know. */
+/**
+ * Collects the statistics of the simulated world and its hosts. The last three arguments are copied into the fields
+ * `writes`, `healSessions` and `healBytes`.
+ */
 export function computeRunStats(
   world: World,
   hosts: readonly Host[],
@@ -66,6 +69,7 @@ export function computeRunStats(
     for (const [type, count] of counters.events) eventCounts[type] = (eventCounts[type] ?? 0) + count;
   }
 
+  // `counts` has the totals for each kind of message. A spread records how far and how fast one batch has travelled.
   const { counts, spreads, batchCount } = world.traffic;
   const otherHostCount = hosts.length - 1;
   const widespreadBatches = spreads.filter((spread) => spread.reachedHostCount >= otherHostCount / 2);

@@ -30,8 +30,9 @@ const ATTEMPTS_PER_CHORD = 4;
 export function createTopology(seed: number, nodeCount: number, degree: number | null): Topology {
   if (degree === null) return createFullMesh(nodeCount);
 
-  // The derived seed makes these random numbers independent of those of the world and of the schedule.
+  // Other parts of the simulation derive their random numbers from `seed` too. This formula gives the topology its own.
   const rng = createSeededRng(seed * 4 + 2);
+  // Only the P2P mesh is used. The HTTP mesh is discarded, so it gets the smallest degree.
   const { p2p } = createPartialMesh(nodeCount, degree, RING_DEGREE, rng);
   return { p2p, http: p2p };
 }

@@ -54,7 +54,7 @@ export class Traffic {
   readonly spreads: BatchSpread[] = [];
   /** The number of published batches, including those that are not in the sample. */
   batchCount = 0;
-  /** If this is set, it is called for each message that real nodes would send too. */
+  /** If this is set, it is called for each message that `recordMessage` records. */
   onMessage: MessageObserver | null = null;
 
   /** Adds a message to the totals, and reports it to `onMessage`. */
@@ -63,7 +63,10 @@ export class Traffic {
     this.onMessage?.(kind, bytes, from, to, lung);
   }
 
-  /** Adds a message to the totals without reporting it to `onMessage`. */
+  /**
+   * Adds a message to the totals without reporting it to `onMessage`. This is for forwarded copies of a batch, which
+   * real nodes do not send if all of them are linked with each other.
+   */
   addToTotals(kind: MessageKind, bytes: number): void {
     const totals = this.counts[kind];
     totals.messages += 1;

@@ -18,6 +18,7 @@ import { getSuccessBody, HttpPool } from './http-pool.ts';
 
 const START_TIMEOUT_MS = 20_000;
 const POLL_INTERVAL_MS = 50;
+/** The result of `findLeader` while no member considers itself the leader. */
 const NO_LEADER = -1;
 const VALUE_BASE64 = toBase64(SAMPLE_VALUE_JSON);
 
@@ -48,7 +49,7 @@ interface EtcdOptions {
    * instead. It is called once for each member, in order. By default, the members connect directly.
    */
   readonly startPeerProxy?: (peerPort: number) => Promise<number>;
-  /** Whether each member's process runs in its own Unix session. */
+  /** Whether each member's process runs in its own Unix session, as with the option `detached` of `spawn`. */
   readonly detached?: boolean;
 }
 
@@ -77,7 +78,8 @@ export async function startEtcd(
       'initial-advertise-peer-urls': toLoopbackUrl(getElementAt(advertisedPorts, memberIndex)),
       'initial-cluster': advertisedPorts.map((port, i) => `m${i}=${toLoopbackUrl(port)}`).join(','),
       logger: 'zap',
-      // The ledger benchmark sends up to 1,000 transfers in one transaction, and each transfer writes three keys.
+      // The benchmark of the ledger (our sample payment application) sends up to 1,000 transfers in one transaction.
+      // Each transfer writes three keys.
       'max-txn-ops': '3000',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);

@@ -69,8 +69,8 @@ export class HttpPool {
   }
 
   /**
-   * Removes an open, idle connection from the pool and returns it, or returns undefined if there is none. Closed
-   * connections are discarded. They occur because servers close connections that have been idle for a long time.
+   * Removes an open, idle connection from the pool and returns it, or returns undefined if there is none. Servers close
+   * connections that have been idle for a long time, and this method discards those.
    */
   #takeIdleConnection(): Connection | undefined {
     let connection = this.#idleConnections.pop();

@@ -33,6 +33,10 @@ const RATE_THRESHOLD = { atLeast: 0.8 };
 /** A change may increase a time or the memory use by 15 %. */
 const COST_THRESHOLD = { atMost: 1.15 };
 
+/**
+ * `oneNode` is the rate of writes that all go through one node, and `spread` is the rate of writes that are spread over
+ * all nodes. The metrics that end in `CpuUs` are the processor time per write.
+ */
 const COMPARED_METRICS = {
   oneNode: { ...METRICS.oneNode, threshold: RATE_THRESHOLD },
   oneNodeCpuUs: METRICS.oneNodeCpuUs,
@@ -114,8 +118,8 @@ async function run(options: Options, context: SuiteContext): Promise<readonly Re
 }
 
 /**
- * Compares the write rates and the idle memory. Each pair of measurements uses new clusters, because V8 compiles the
- * same build differently in each process.
+ * Compares the write rates and the idle memory. Each pair of measurements uses new clusters. V8 compiles the same build
+ * differently in each process, so a single cluster would bias all measurements in the same direction.
  */
 async function compareWritesAndMemory(
   builds: Pair<NodeBuild>,
@@ -168,7 +172,7 @@ async function measureNewClusters(
 
 /**
  * Compares the times of failover and failback. Each measurement is one run of the chaos lab (the fault-injection
- * package) on a new cluster.
+ * package) on a new cluster. In each round, the lab drops the P2P packets for a while.
  */
 async function compareFailover(
   builds: Pair<NodeBuild>,

@@ -14,7 +14,7 @@ import { poll } from '../../chaos/core/util/poll.ts';
  * transfers use the same account as a concurrent transfer.
  */
 export const ACCOUNTS = Array.from({ length: 10_000 }, (_, i) => `a${i}`);
-/** The initial balance of each account, in centavos (Brazilian cents). No run spends that much. */
+/** The initial balance of each account, in centavos (Brazilian cents). It is so high that no account runs out. */
 export const OPENING_BALANCE = 1_000_000_000;
 export const SIDES = ['north', 'south'] as const;
 export type Side = (typeof SIDES)[number];
@@ -152,6 +152,7 @@ export class PaymentClients {
   /** Creates a transfer of a random amount between two different, random accounts. */
   #createTransfer(side: Side, accounts: readonly string[]): Transfer {
     const fromIndex = randomInt(accounts.length);
+    // Adding between 1 and `length - 1` positions reaches every account except `fromIndex`.
     const toIndex = (fromIndex + randomInt(1, accounts.length)) % accounts.length;
     const from = accounts[fromIndex] ?? '';
     const to = accounts[toIndex] ?? '';

@@ -4,6 +4,9 @@
  * A batch of transfers takes two requests. The first request reads the balances of all accounts in the batch. The
  * second is a transaction that writes the new balances and the transfers' ids, provided that no balance has changed and
  * no id has been used before. If the transaction fails because of a conflict, both requests are repeated.
+ *
+ * The benchmark divides the servers (etcd's members) and the clients into two sides, north and south, and later
+ * separates the sides with a network partition. The south has the majority of the members.
  */
 import { getElementAt } from '../cluster/cluster-under-test.ts';
 import { toBase64, type EtcdCluster } from '../cluster/etcd.ts';
@@ -62,7 +65,8 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
     return JSON.parse(responseBody);
   };
 
-  // etcd sends large responses with chunked encoding, which `etcd.post` cannot read. This function uses `fetch`.
+  // etcd sends large responses with chunked encoding, which `etcd.post` cannot read. This function therefore uses
+  // `fetch`.
   const sendLargeRequest = async (side: Side, endpoint: string, body: object): Promise<unknown> => {
     const url = `${getElementAt(etcd.urls, memberIndexBySide[side])}/v3/kv/${endpoint}`;
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal });
@@ -74,6 +78,7 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
   for (let firstIndex = 0; firstIndex < ACCOUNTS.length; firstIndex += PUTS_PER_TRANSACTION) {
     const accounts = ACCOUNTS.slice(firstIndex, firstIndex + PUTS_PER_TRANSACTION);
     const putOperations = accounts.map((account) => createPutOperation(account, OPENING_BALANCE));
+    // The side makes no difference yet. A transaction performs the operations in `success` if its conditions are true.
     await sendLargeRequest('south', 'txn', { success: putOperations });
   }
   await waitForCondition('all members of etcd have the accounts', () => etcd.isConverged(), signal);
@@ -89,7 +94,8 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
       return settleBatch(batch, sendTransaction);
     },
     fetchBalances: async (side) => {
-      // The name of every account starts with "a", so this range contains all accounts.
+      // The name of every account starts with "a", so this range contains all accounts. `serializable` lets a member
+      // respond from its own copy, without a quorum.
       const rangeRequest = { key: toBase64('a'), range_end: toBase64('b'), serializable: true };
       const response = (await sendLargeRequest(side, 'range', rangeRequest)) as RangeResponse;
       return decodeBalances(response.kvs);
@@ -98,6 +104,7 @@ export async function openEtcdBank(etcd: EtcdCluster, signal: AbortSignal): Prom
       const southLeaderIndex = await findPartitionLeader(etcd);
       if (southLeaderIndex === null) return false;
 
+      // Member 0 is in the north.
       memberIndexBySide = { north: 0, south: southLeaderIndex };
       return true;
     },
@@ -110,7 +117,7 @@ async function settleBatch(
   sendTransaction: TransactionSender,
 ): Promise<readonly boolean[]> {
   const accounts = [...new Set(batch.flatMap(({ from, to }) => [from, to]))];
-  // The field `success` holds the operations that etcd performs if all conditions are true, or if there are none.
+  // This transaction has no conditions, so etcd always performs the operations in `success`.
   const readTransaction = {
     success: accounts.map((account) => ({ request_range: { key: toBase64(account) } })),
   };
@@ -149,6 +156,8 @@ function createWriteTransaction(
   newBalances: ReadonlyMap<string, number>,
   batch: readonly Transfer[],
 ): object {
+  // An entry is unchanged if its last modification has the same revision. A key that does not exist has the creation
+  // revision 0.
   const unchangedConditions = entries.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision }));
   const unusedIdConditions = batch.map(({ id }) => ({
     key: toBase64(id),

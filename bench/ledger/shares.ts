@@ -9,12 +9,15 @@ import type { ResultRow } from '../suite.ts';
 import { ACCOUNTS, OPENING_BALANCE, type Bank } from './bank.ts';
 
 /**
- * Each account in the first half of the accounts pays one account in the second half. No payer receives money, so no
- * payer's share grows.
+ * Each account in the first half of `ACCOUNTS` pays one account in the second half. No payer receives money, so the
+ * payments do not refill any payer's share.
  */
 const PAYER_COUNT = ACCOUNTS.length / 2;
 const CLIENT_COUNT = 8;
-/** The amount of each payment, by phase. Each site starts with half of a balance, which cannot cover three quarters. */
+/**
+ * The amount of each payment, by phase. A site's share starts as half of the opening balance. It therefore covers a
+ * payment of 1, but not a payment of three quarters of the balance.
+ */
 const AMOUNT_BY_PHASE = { 'warm-up': 1, covered: 1, uncovered: OPENING_BALANCE * 0.75 };
 const DEADLINE_SECONDS = 50;
 

@@ -19,14 +19,17 @@ import {
 } from './fleet.ts';
 
 /**
- * These options stop the lab from verifying the partition. Its probes between all pairs of nodes would load the machine
- * more than the nodes do, and the benchmark checks the effect of the partition itself.
+ * These options stop the lab from verifying the partition. The lab's probes between all pairs of nodes would load the
+ * machine more than the nodes do. Instead, the benchmark makes its own check that the partition has an effect.
  */
 const NO_PROBES = { allowsProbes: false, proofLimitMs: 0 };
 /** A shell command that prints /proc/PID/status of the container's Node.js process, whose name is "MainThread". */
 const PRINT_PROC_STATUS_COMMAND = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"';
 
-/** Starts a cluster with one container. Each further container is created when its node is first started. */
+/**
+ * Starts a cluster with one container, and returns it as a `Fleet`, the benchmark's interface to its nodes. Each
+ * further container is created when its node is first started.
+ */
 export async function createContainerFleet(options: FleetOptions): Promise<Fleet> {
   const { nodeCount, minoritySize, env, sandbox } = options;
   const runId = createRunId('scale');
@@ -67,7 +70,10 @@ export async function createContainerFleet(options: FleetOptions): Promise<Fleet
   };
 }
 
-/** Drops all packets between the first `minoritySize` nodes and the other nodes. */
+/**
+ * Drops all packets between the first `minoritySize` nodes and the other nodes. Returns a function that heals the
+ * partition, and reports how many packets were dropped.
+ */
 async function injectPartition(
   cluster: Parameters<typeof createStandaloneContext>[0],
   minoritySize: number,
@@ -76,11 +82,14 @@ async function injectPartition(
   const minorityNames = nodeNames.slice(0, minoritySize);
   const majorityNames = nodeNames.slice(minoritySize);
   const dropRules = splitNodes(nodeNames, [minorityNames, majorityNames]);
+  // `grudges` holds the drop rules: for each node, the nodes whose packets it drops.
   const spec = { kind: 'partition', grudges: dropRules, how: 'drop' } as const;
 
-  // The nemesis is the part of the lab that injects and heals faults.
+  // The nemesis is the part of the lab that injects and heals faults. It gets no workloads here.
   const nemesis = new Nemesis(createStandaloneContext(cluster), [], NO_PROBES);
+  // `at` and `holdMs` are only placeholders, because the fault begins now and lasts until `heal` is called.
   const fault = await nemesis.inject({ do: 'fault', id: 1, at: 0, holdMs: 0, spec });
+  // A fault without a start time has not taken effect. Healing it cleans up, and returns the reasons.
   if (fault.begunAt === null) {
     const { failedChecks: problems } = await fault.heal();
     throw new Error(

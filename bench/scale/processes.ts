@@ -1,5 +1,5 @@
 /**
- * Runs the nodes of the scale benchmark as local processes.
+ * Runs the nodes of the scale benchmark as local processes. The set of all these nodes is called the fleet.
  *
  * All nodes connect from 127.0.0.1, so a network partition cannot distinguish them by address. The nodes on the two
  * sides of the partition therefore run with different Unix group ids. nftables drops the packets that a socket of one
@@ -51,8 +51,11 @@ export async function createProcessFleet(options: FleetOptions): Promise<Fleet> 
     return {
       client: new HttpNodeClient(() => getNodeUrl(ports), null, CLIENT_OPTIONS),
       start: async () => {
-        // A node joins the cluster by contacting its seeds. The seeds are limited to the nodes that have been started,
-        // because the DNS name that a node uses in a container also lists only those nodes.
+        // A node joins the cluster by contacting its seeds. The seeds are limited to the nodes that have been started.
+        // That mirrors a cluster in containers, where DNS lists only those nodes.
+        //
+        // The nodes start in the order of their indexes, so at least `nodeIndex` nodes have been started. If this node
+        // is being restarted, there may be more.
         const startedCount = Math.max(MIN_STARTED_NODES, nodeIndex, childByPorts.size);
         const seeds = allPorts.slice(0, startedCount).filter((otherPorts) => otherPorts !== ports);
 

@@ -24,8 +24,8 @@ import { stopProcess } from '../sandbox.ts';
 import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
 
 /**
- * The default number of records. With fewer records, garbage on the heap is a large part of the memory, so the memory
- * threshold does not apply.
+ * The default number of records. The memory threshold applies only from this number on. With fewer records, garbage on
+ * the heap would be a large part of the measured memory.
  */
 const DEFAULT_RECORD_COUNT = 1_000_000;
 /** The memory threshold, which is a fifth above the measured 242 to 249 bytes. */
@@ -73,6 +73,7 @@ async function run(
   const runNode = async (newRecordCount: number): Promise<NodeRunResult> => {
     const client = createNodeClient(getNodeUrl(ports));
     const launchedAt = performance.now();
+    // `seeds` are other nodes to join. This node runs alone.
     const child = spawnNode(build, { ports, seeds: [], directory }, sandbox);
 
     // `poll` repeats this request for as long as it returns null.

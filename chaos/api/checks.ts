@@ -24,7 +24,8 @@ export async function assertPasses(lab: Lab): Promise<void> {
   const result = await lab.finish();
   const { reasons, doubts } = result;
 
-  // `doubts` lists the reasons why passed checks prove nothing, such as a fault whose effect was not verified.
+  // `reasons` explains a verdict other than `pass`. `doubts` explains why even passed checks prove nothing, for example
+  // because the effect of a fault was not verified.
   const isUnprovenPass = result.verdict === 'pass' && doubts.length > 0;
   const verdict = isUnprovenPass ? 'inconclusive' : result.verdict;
   const explanations = reasons.length > 0 ? reasons : doubts;
@@ -116,6 +117,7 @@ export async function assertReachesStatus(
   const result = await node.lab.finish();
   const message = formatFailureMessage([summary], result);
 
+  // A node that does not respond may or may not have the expected status.
   if (lastStatus === null) throw new InconclusiveError(message);
   throw new AssertionError({ message });
 }

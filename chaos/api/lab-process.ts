@@ -28,7 +28,10 @@ const CHILD_PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : '
 export class LabRun {
   /** All runs that have not been closed. */
   static readonly openRuns = new Set<LabRun>();
-  /** The test's functions that decide whether a link fault affects a request. The lab refers to them by index. */
+  /**
+   * The test's functions that select the requests which a fault on a network link affects. Functions cannot be sent to
+   * the child process, so the child refers to them by index.
+   */
   readonly predicates: ((context: { readonly text: string }) => boolean)[] = [];
   /** Calls one of the test's functions on behalf of the child process. */
   readonly invoke: FunctionInvoker;
@@ -91,6 +94,7 @@ export class LabRun {
   async #closeOnce(): Promise<void> {
     const shouldKeepProcess = this.#isProjectShared && LabProcess.runningProcesses.has(this.#labProcess);
     try {
+      // The command `end` ends the run, and keeps the process ready for the next run.
       if (shouldKeepProcess) await this.#labProcess.call('end');
       else await this.#labProcess.close();
     } finally {
@@ -124,7 +128,7 @@ export class LabProcess {
           'when the environment variable LAB_ID is set',
       );
 
-    // The child is detached, because a Ctrl-C in the terminal would otherwise also end its clean-up commands.
+    // The child is detached, so that a Ctrl-C in the terminal does not reach it or the clean-up commands that it runs.
     const programPath = fileURLToPath(new URL(CHILD_PROGRAM, import.meta.url));
     this.#child = spawn(process.execPath, [programPath], {
       detached: true,
@@ -190,6 +194,7 @@ export class LabProcess {
     try {
       await this.call('close');
     } finally {
+      // `$callEvent` sends the command without waiting for a response.
       if (LabProcess.runningProcesses.has(this)) await this.#rpc.$callEvent('exit');
       await this.#exitPromise;
     }
@@ -229,8 +234,8 @@ export class LabProcess {
   }
 
   /**
-   * Lets the child keep the test's process alive only while a command is pending or the child is closing. A lab that a
-   * test has forgotten to close must not prevent the test's process from exiting.
+   * Controls whether the child keeps the test's process alive. It does so only while a command is pending or the child
+   * is closing. A lab that a test has forgotten to close must not prevent the test's process from exiting.
    */
   #updateKeepAlive(): void {
     const shouldKeepAlive = this.#pendingCommandCount > 0 || this.#closePromise !== undefined;

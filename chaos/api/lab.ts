@@ -134,6 +134,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
   readonly nodes: readonly [LabNode, ...LabNode[]];
   /** The random seed, which determines the nodes that a role selects and the operations that the clients perform. */
   readonly seed: number;
+  /** The connection to this lab's run in the child process. */
   readonly #run: LabRun;
   readonly #builder: Pick<LabBuilder, 'sweep'>;
   /** The result of the run. It is undefined until `finish` is called. */
@@ -208,6 +209,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
     const injectLinkFault = (faultFields: UncheckedStep): Promise<ActiveFault> =>
       this.#injectFault({ ...linkFields, ...faultFields });
 
+    // A function cannot be sent to the lab's process. It stays here, and that process calls it by its index.
     const registerPredicate = (predicate: (request: string) => boolean): number => {
       const predicateIndex = this.#run.predicates.length;
       this.#run.predicates.push(({ text }) => Boolean(predicate(text)));
@@ -291,7 +293,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
     };
 
     const dispose = (): Promise<void> => {
-      // `finish` heals all faults, and its result reports every fault whose effect could not be verified.
+      // If `finish` has been called, nothing is left to do here. It heals all faults, and reports their problems.
       const hasHealingBegun = healPromise !== undefined || this.#resultPromise !== undefined;
       return hasHealingBegun ? Promise.resolve() : heal();
     };
@@ -410,7 +412,7 @@ export class LabBuilder<CustomStep = never> {
 
   /**
    * Adds clients that call your functions in the test's process. They run in addition to the clients that the target
-   * defines with `adapter` or `steady`.
+   * file defines with its fields `adapter` or `steady`.
    *
    * @example
    * builder.workload('orders', {

@@ -161,6 +161,7 @@ interface OptionValues {
 
   // These options take a value, and are absent unless the user passes them.
   readonly target?: string;
+  /** The value of `--default-target`, which is an option of the whole program and so is not in `OPTIONS`. */
   readonly defaultTarget?: string;
   readonly cluster?: LabBackend;
   readonly nodes?: number;
@@ -372,6 +373,7 @@ Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault could not be verified, or a 
  * @throws UsageError if the arguments are invalid
  */
 export function parseCommand(args: readonly string[], generateSeed: () => number): Command {
+  // The program's two callbacks set these variables while `program.parse` runs.
   let helpText = '';
   let parsedCommand: Command | null = null;
   const program = createLabProgram(
@@ -466,7 +468,7 @@ function createGateCommand(values: OptionValues, _args: readonly string[], seed:
 }
 
 function createRunCommand(values: OptionValues, args: readonly string[], seed: number): Command {
-  // The scenario may be left out with an explicit --target, which then runs the first scenario of its gate.
+  // With an explicit --target, the scenario is optional. The lab then runs the first scenario of that target's gate.
   const scenario = args[0] ?? null;
   const usesDefaultTarget = values.target === undefined && values.defaultTarget !== undefined;
   if (scenario === null && usesDefaultTarget)

@@ -62,6 +62,7 @@ export async function runFaultTrials(
   report: (diagnosis: Diagnosis) => void,
   signal: AbortSignal,
 ): Promise<void> {
+  // The second argument is the text of the target file, so the first only serves as the file's name.
   const description = await readTargetDescription(COMPOSE_FILE, JSON.stringify(TARGET_FILE_CONTENT));
   const allExampleFaults = listExampleSpecs(BUILT_IN_FAULTS);
   const createCluster = (): TargetCluster =>
@@ -87,6 +88,7 @@ export async function runFaultTrials(
   };
 
   let cluster = createCluster();
+  // The names of the containers and other resources that could not be removed.
   const leftovers: string[] = [];
   const closeCluster = async (): Promise<void> => {
     const closeReport = await cluster.close();

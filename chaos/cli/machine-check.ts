@@ -13,7 +13,10 @@ import { runFaultTrials } from './fault-trials.ts';
 import type { Diagnosis } from './fault-trials.ts';
 import { canRunOnProcesses, isEngineRequired } from './process-fallback.ts';
 
-/** The checks that must pass for the lab to be usable. Any other failed check only makes some scenarios unsupported. */
+/**
+ * The checks that must pass for the lab to be usable. ./fault-trials.ts performs them. Any other failed check only
+ * makes some scenarios unsupported.
+ */
 const ESSENTIAL_CHECK_NAMES = ['service', 'connection', 'partition', 'kill', 'clean-up'];
 
 const NAME_COLUMN_WIDTH = 18;
@@ -30,7 +33,8 @@ export async function checkMachine(
   print: (line: string) => void,
   signal: AbortSignal,
 ): Promise<number> {
-  // The output of `--json` refers to this array and is written at the end, so it includes all results that are added.
+  // The output of `--json` keeps a reference to this array, and is written only at the end. It therefore includes the
+  // results that are added below.
   const checks: Diagnosis[] = [];
   addToJson({ checks });
 
@@ -55,6 +59,7 @@ export async function checkMachine(
   const hasCompose = await checkCompose(report, signal);
   if (!hasCompose) return EXIT_CODES.error;
 
+  // The faults image is the Docker image with the tools that inject faults.
   await ensureFaultsImage(engine, print, signal);
   report({ what: 'faults image', ok: true, detail: FAULTS_IMAGE });
 

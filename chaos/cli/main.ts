@@ -79,7 +79,7 @@ export async function main(args: readonly string[], { setupAdvice }: MainOptions
     const hasPassedDespiteSignal = wasAbortedByOsSignal() && exitCode === EXIT_CODES.pass;
     return await flushAndExit(hasPassedDespiteSignal ? EXIT_CODES.interrupted : exitCode);
   } catch (error) {
-    // The reason of an abort needs no further message.
+    // If the error is merely the reason of the abort, such as Ctrl-C, it needs no further message.
     if (error !== signal.reason) printCommandError(error, setupAdvice);
     return flushAndExit(isInterrupted(signal) ? EXIT_CODES.interrupted : EXIT_CODES.error);
   }
@@ -89,7 +89,8 @@ export async function main(args: readonly string[], { setupAdvice }: MainOptions
 function parseAndPerform(args: readonly string[], signal: AbortSignal): Promise<number> {
   const command = parseCommand(args, () => randomInt(SEED_RANGE));
 
-  // Only if the user has not chosen where the nodes run may the lab use processes in place of a missing Docker engine.
+  // If Docker is missing, the lab may run the nodes as plain processes instead. It must not do so if the user has
+  // chosen where the nodes run (`--cluster`).
   const hasUserChosenBackend = args.some((argument) => argument.startsWith('--cluster'));
   if (hasUserChosenBackend) return performCommand(command, signal);
   return runWithProcessFallback(command, (finalCommand) => performCommand(finalCommand, signal));
@@ -118,6 +119,7 @@ function watchForInterruptions(): InterruptionWatcher {
         signalledAt = performance.now();
         console.error(`${signalName}: cleaning up (press Ctrl-C again to exit immediately)`);
         controller.abort(new Error('interrupted'));
+        // A signal that arrives during the clean-up ends the process, unless it is a duplicate of the first signal.
       } else if (performance.now() - signalledAt > DUPLICATE_SIGNAL_WINDOW_MS) {
         console.error(
           `interrupted again: exiting immediately; run \`${LAB_COMMAND} clean\` to remove what is left`,

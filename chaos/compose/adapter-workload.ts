@@ -24,7 +24,9 @@ import type { Probe } from './probe.ts';
 const FINAL_READ_LIMIT_MS = 60_000;
 /** How long the nodes' data may still differ after the clients have stopped. */
 const SETTLE_LIMIT_MS = 15_000;
-/** How much longer the clients continue while some kind of request has not succeeded since the last fault. */
+/**
+ * After the last fault, the clients continue until every kind of request has succeeded again, but at most this long.
+ */
 const LATE_SUCCESS_LIMIT_MS = 10_000;
 /** How long the adapter has, before the first fault, to show that its `write` overwrites a key. */
 const OVERWRITE_LIMIT_MS = 10_000;
@@ -62,6 +64,7 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
     target,
     servers,
     variables,
+    // The clients call this only if the target has no adapter, and the target then has a steady probe.
     sendProbe: (call) => sendSteadyProbe(steadyProbe ?? {}, call),
   });
 
@@ -89,12 +92,14 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
       }
     },
 
+    // The lab calls this just before it injects a fault. The result may hold callbacks for the fault's later phases.
     watch: ({ nodes }) => {
       clients.expectFault(nodes);
-      // These clients need no callback when the fault begins or ends.
+      // These clients need no such callbacks.
       return {};
     },
 
+    // The lab calls this after the last fault has been healed, while the clients are still running.
     coolDown: async () => {
       await waitForNoProblem(LATE_SUCCESS_LIMIT_MS, async () => clients.findKindWithoutRecentSuccess());
     },
@@ -105,7 +110,8 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
       if (adapter === null) return;
       context.reportProgress('reading the final data from every node');
 
-      // Read all nodes repeatedly, until they return the same data or the time is over.
+      // Read all nodes repeatedly, until they return the same data or the time is over. A readback is the data that one
+      // node has returned.
       let lastReadbacks: readonly Readback[] = [];
       await waitForNoProblem(SETTLE_LIMIT_MS, async () => {
         const deadline = AbortSignal.any([signal, AbortSignal.timeout(FINAL_READ_LIMIT_MS)]);
@@ -116,7 +122,7 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
       });
       signal.throwIfAborted();
 
-      // Only the last round is recorded, so only that round counts for the keys that the clients have added.
+      // Only the last round of reads goes into the history, so the checkers do not see the earlier differences.
       const redactedReadbacks = lastReadbacks.map((readback) => clients.redactReadback(readback));
       for (const { at: readAt, node, ...nodeData } of redactedReadbacks) {
         history.add(READBACK_EVENT.createOp(nodeData, node), readAt);
@@ -136,6 +142,7 @@ async function sendSteadyProbe(probe: Probe, call: AdapterCall): Promise<string 
   if (!isProbeSuccess(probe, response)) throw new Error(response);
   if (probe.http === undefined) return null;
 
+  // For an HTTP probe, the response is a text that begins with the status code.
   const firstStatusDigit = response[0];
   return `${firstStatusDigit}xx`;
 }

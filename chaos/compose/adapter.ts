@@ -23,6 +23,10 @@ const MAX_QUOTED_CHARS = 200;
 const QUOTED_START_CHARS = 40;
 const QUOTED_END_CHARS = MAX_QUOTED_CHARS - QUOTED_START_CHARS;
 
+/**
+ * The fields of a probe that writes. `PROBE_FIELDS` has one field for each kind of request, of which a probe must use
+ * exactly one. It also has `ok`, a pattern for successful responses.
+ */
 const WRITE_FIELDS = {
   ...PROBE_FIELDS,
   refused: Pattern.optional().describe('a pattern for responses which guarantee that nothing was written'),

@@ -14,7 +14,10 @@ const KILLED_EXIT_CODE = 137;
 
 /** Wraps the command so that the lab can run it like a workload from a user's module. */
 export function createCommandWorkload(command: string, cwd: string): UserFunctions {
-  /** The cluster is null if only the names of the workload and its calls are needed. */
+  /**
+   * Defines the workload in the form that a user's module exports. The cluster is null if the definition is only used
+   * for the outline, which lists the names of the workload and its calls.
+   */
   const createExtensions = (cluster: Cluster | null): Extensions => {
     const run = async ({ url, id, signal }: CallContext) => {
       const env = { ...process.env, ...createPortVariables(cluster), LAB_URL: url, LAB_ID: id };

@@ -31,7 +31,7 @@ import type { Op } from '../core/history/op.ts';
  * @throws BadFileError if one of these files is invalid.
  */
 export async function checkTarget(file: string): Promise<number> {
-  // A target that is written as a module has no description.
+  // The description is the parsed target file. A target that is written as a JavaScript module has none.
   const description = isTargetModule(file) ? null : await readCheckedDescription(file);
   const target = description === null ? await importTarget(file) : createComposeTarget(description);
   if (description !== null) printUnsupportedFaults(description);
@@ -98,6 +98,7 @@ export async function createStarterFiles(
 function printUnsupportedFaults(description: TargetDescription): void {
   for (const [serviceName, reasonByCapability] of Object.entries(description.missingCapabilities ?? {})) {
     for (const faultKind of BUILT_IN_FAULTS) {
+      // `needs` names the capability that this kind of fault requires, such as control over the disk.
       if (faultKind.needs === undefined) continue;
 
       const reason = reasonByCapability[faultKind.needs];

@@ -55,6 +55,7 @@ export function createComposeTarget(description: TargetDescription, stableMs?: n
     ...schema,
     describeEnvironment,
     name: description.name,
+    // These are the columns of the gate's report: each claim, and the built-in checker for nodes that exit.
     properties: [...claimNames, 'stays-up'],
     gate,
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
@@ -90,6 +91,7 @@ function formatBuilderCode(targetFile: string, layout: Layout, nodeCount: number
 async function openCluster(description: TargetDescription, options: OpenOptions): Promise<OpenedTarget> {
   const { runId, preparation, secrets, signal, reportProgress } = options;
   const variables = resolveVariables(description, options);
+  // Register the secrets in these settings, so that the run redacts them from its output.
   secrets.registerFromSettings([description, variables], (text) => fillTemplate(text, variables));
 
   const engine = await connectEngine();

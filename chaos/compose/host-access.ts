@@ -29,6 +29,7 @@ const ALLOWED_LINUX_CAPABILITIES = [
 /** The settings that give access to the host only with certain values. Each function recognises those values. */
 const UNSAFE_VALUE_TESTS: Readonly<Record<string, (value: string) => boolean>> = {
   cap_add: (value) => !ALLOWED_LINUX_CAPABILITIES.includes(value.toUpperCase().replace(/^CAP_/, '')),
+  // These values turn off seccomp, AppArmor or SELinux, or expose kernel paths that are normally masked.
   security_opt: (value) => /unconfined|^label.(disable|type:spc_t)|^disable$|^unmask/.test(value),
   cgroup: (value) => value === 'host',
   uts: (value) => value === 'host',
@@ -95,6 +96,7 @@ function isSystemPath(hostPath: string): boolean {
 }
 
 function isWithin(innerPath: string, outerPath: string): boolean {
+  // Both paths get a trailing slash, so that `/dev` does not contain `/devices`.
   return path.posix.join(innerPath, '/').startsWith(path.posix.join(outerPath, '/'));
 }
 

@@ -42,10 +42,13 @@ const COPY_FAILURE_REMEDY =
   'mount it and the paths below it read-only (:ro), or replace the mount in a second compose file';
 
 /**
- * The shell script that copies /from into /to. Its first argument is the id of a group that gets the same permissions
- * as root on root's files, or '' for no group. The other arguments are subpaths, which the script creates as
- * directories if they are missing. It prints the path of the copy in the volume, which is `.` for a directory and
- * `file` for a single file.
+ * The shell script that copies /from into /to. Its first argument is the id of a group, or '' for no group. The other
+ * arguments are subpaths of the volume. The script takes these steps:
+ *
+ * - It copies the source, if that exists. A directory is copied to `.` in the volume, and a single file to `file`.
+ * - It creates each missing subpath as a directory.
+ * - On the files that belong to root and to the group, it gives the group the same permissions as root.
+ * - It prints the path of the copy, which is `.` or `file`.
  */
 const COPY_SCRIPT = `
   group=$1; shift; place=.
@@ -57,8 +60,9 @@ const COPY_SCRIPT = `
 
 export class MountCopier implements HostPathCopier {
   /**
-   * Docker Desktop shows the user's files as owned by root, yet lets every user in a container write to them. A volume
-   * enforces the permissions. So on systems other than Linux, the services get write access through root's group.
+   * The group that gets write access to the copies, or null for none. Docker Desktop shows the user's files as owned by
+   * root, yet lets every user in a container write to them. A volume enforces the permissions instead. So on systems
+   * other than Linux, the services get write access through root's group.
    */
   readonly writeGroupId = process.platform === 'linux' ? null : '0';
   readonly #engine: ContainerRuntimeClient;
@@ -71,8 +75,9 @@ export class MountCopier implements HostPathCopier {
   }
 
   /**
-   * Checks whether the lab sees a file at this path that the engine does not see. It is not enough that the path exists
-   * for the engine, which may have created an empty directory there. So this compares the modification times.
+   * Checks whether the lab sees a file at this path that the engine does not see. The path's existence in the engine
+   * proves nothing, because the engine may have created an empty directory there. So this compares the modification
+   * times.
    */
   async isHiddenFromEngine(source: string): Promise<boolean> {
     const localTimeMs = findModificationTimeMs(source);
@@ -153,6 +158,7 @@ export class MountCopier implements HostPathCopier {
   async #createHelper(source: string | null, volume: string | null): Promise<Container> {
     try {
       return await this.#engine.container.dockerode.createContainer({
+        // This is the lab's own image with basic tools.
         Image: FAULTS_IMAGE,
         Labels: getRunLabels(this.#options.runId),
         HostConfig: {

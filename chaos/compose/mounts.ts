@@ -1,6 +1,6 @@
 /**
- * Replaces the host mounts in the lab's copy of a compose project with volumes that hold copies of the files. This
- * happens in two cases:
+ * The lab runs a copy of the user's compose project. In that copy, this file replaces mounts of host paths with volumes
+ * that hold copies of the files. A mount is replaced in two cases:
  *
  * - The project could change the user's files through the mount.
  * - The container engine cannot see the files, because it has a different file system from the lab.
@@ -161,8 +161,9 @@ function resolveLinks(file: string): string {
 }
 
 /**
- * Checks whether the mount can change files on the host. Even for a read-only mount, the engine creates a missing
- * source, and fills an empty volume with files from the image.
+ * Checks whether the mount can change files on the host. Even a read-only mount can, in two cases. If it mounts a
+ * volume that is bound to a host directory, the engine may fill that volume with files from the image. If the host path
+ * is missing, the engine creates it.
  */
 function canChangeHost({ mount, hostPath }: HostMount): boolean {
   return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath);
@@ -198,6 +199,9 @@ function replaceMounts(
   return { ...service, volumes, group_add: [...uniqueGroups] };
 }
 
+/**
+ * Returns whether the paths are equal or the first is below the second. The added separators keep `/ab` out of `/a`.
+ */
 function isWithin(innerPath: string, outerPath: string): boolean {
   return path.join(innerPath, path.sep).startsWith(path.join(outerPath, path.sep));
 }

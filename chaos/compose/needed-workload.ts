@@ -17,15 +17,22 @@ import type { TargetDescription } from './target.ts';
 
 /** How long packets are counted. This is long enough to include the traffic of a timer that fires once a second. */
 const MEASUREMENT_MS = 1_200;
-/** With the clients running, a needed node has more than this many times its idle traffic. */
+/**
+ * A node counts as needed if its traffic with the clients running exceeds a threshold. The threshold is the node's idle
+ * traffic times this factor, plus a few extra packets.
+ */
 const MIN_TRAFFIC_FACTOR = 2;
 /**
- * A needed node also exceeds that multiple by this many packets, or by one packet per call if there were fewer calls. A
- * request and its response are at least two packets, and clients make at least ten calls a second by default.
+ * The number of those extra packets. If the clients made fewer calls than this during the measurement, one packet per
+ * call is enough. A needed node easily exceeds the number: a call takes at least two packets, and clients make at least
+ * ten calls a second by default.
  */
 const MIN_EXTRA_PACKETS = 10;
 
-/** Creates the workload of the claim `needed`. The claim is on by default if some service serves no clients. */
+/**
+ * Creates the workload that collects the data for the claim `needed`, which states that the faults hit needed nodes. A
+ * run makes this claim by default if the target has an internal service, to which clients send no requests.
+ */
 export function createNeededWorkload(target: TargetDescription): TargetWorkload {
   const hasInternalService = Object.values(target.services).some(
     (service) => !isClientFacing(service, target),
@@ -42,6 +49,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   const { history, time, signal } = context;
   const cluster = context.cluster as TargetCluster;
 
+  // `cluster.servers` are the nodes to which clients send their requests.
   const neededNodes = new Set(cluster.servers.map(({ name }) => name));
   // Each element of these two collections is the list of nodes that one fault affects.
   const nodesPerFault: (readonly string[])[] = [];
@@ -57,6 +65,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   let callCountUnderLoad = 0;
 
   history.addListener((op) => {
+    // The history records the start and the end of a call separately. The tracker returns the call when it ends.
     const call = callTracker.add(op);
     if (call === null) return;
 
@@ -68,15 +77,19 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
     }
   });
 
-  /** Lists the nodes of those faults that affected no node which is known to be needed so far. */
+  /**
+   * Lists the nodes of the faults that seem pointless so far, because they affected no node that is known to be needed.
+   */
   const listUnneededNodes = (): readonly string[] => {
+    // A stable endpoint is a proxy of the lab that leads to one node. A node is needed if something has used its proxy.
     const usedEndpoints = cluster.stableEndpoints.filter(({ proxy }) => proxy.isUsed);
-    const dialledNodes = usedEndpoints.map(({ node }) => node);
-    // If something connects through the lab's proxies although no user-defined workload makes calls, then a test is
-    // sending requests itself. The lab cannot see those requests, so it reports no node.
-    if (dialledNodes.length > 0 && !hasCustomCalls) return [];
+    const nodesWithUsedProxy = usedEndpoints.map(({ node }) => node);
+    // Normally a user-defined workload uses these proxies. If no such workload makes calls, a test must be sending
+    // requests itself. The lab cannot see whether those requests fail, so it reports no node as unneeded.
+    if (nodesWithUsedProxy.length > 0 && !hasCustomCalls) return [];
 
-    const isUnneeded = (name: string): boolean => !neededNodes.has(name) && !dialledNodes.includes(name);
+    const isUnneeded = (name: string): boolean =>
+      !neededNodes.has(name) && !nodesWithUsedProxy.includes(name);
     const unneededNodes = nodesPerFault.filter((faultNodes) => faultNodes.every(isUnneeded)).flat();
     return [...new Set(unneededNodes)];
   };
@@ -84,6 +97,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   /** Counts the packets of each seemingly unneeded node for `MEASUREMENT_MS`, and returns the counts by node name. */
   const measureTraffic = async (): Promise<ReadonlyMap<string, number>> => {
     const nodes = cluster.nodes.filter(({ name }) => listUnneededNodes().includes(name));
+    // The sidecar is a helper container that observes the node's network.
     const readPacketCounts = () =>
       Promise.all(nodes.map(async (node) => (node.isUp ? node.sidecar.countPackets() : 0)));
 
@@ -99,7 +113,9 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
   };
 
   return {
+    // The lab calls this just before it injects a fault.
     watch: ({ spec, nodes }) => {
+      // A partition affects the nodes on both of its sides. If it isolates some nodes, only those nodes count here.
       const affectedNodes = spec.isolated ?? nodes;
       nodesPerFault.push(affectedNodes);
       nodesPerActiveFault.add(affectedNodes);
@@ -110,6 +126,7 @@ function createNeedMonitor(context: RunContext): WorkloadClients {
       };
     },
 
+    // The lab calls this after the last fault has been healed, while the clients are still running.
     coolDown: async () => {
       const callCountBefore = completedCallCount;
       packetsUnderLoad = await measureTraffic();

@@ -23,7 +23,10 @@ import type { TargetDescription } from './target.ts';
 /** How long the target's `command`, such as `npm test`, may take to succeed. The value is an estimate. */
 const COMMAND_LIMIT_MS = 120_000;
 
-/** The part of the schema that all target files have in common. It has no nodes. */
+/**
+ * The part of the schema that all target files have in common. Its layout (the names of nodes, services and ports) is
+ * empty.
+ */
 export const COMMON_TARGET_SCHEMA: TargetSchema = {
   createLayout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
   faults: BUILT_IN_FAULTS,
@@ -43,6 +46,7 @@ export function createComposeTargetSchema(description: TargetDescription, stable
     createLayout: (nodeCount) => computeLayout(scaleTarget(description, nodeCount)),
     workloads: [
       createRecoveryWorkload(stableMs),
+      // This workload checks that the clients' calls really depend on the services that get faults.
       createNeededWorkload(description),
       createAdapterWorkload((claim) => findUnsupportedClaimReason(claim, description)),
     ],
@@ -133,6 +137,7 @@ function computeLayout(description: TargetDescription): Layout {
     dependentCount: servicePairs.filter(([, toService]) => toService === name).length,
   }));
 
+  // A layout calls a node a server only if clients connect to it. A database behind it is a dependency.
   const servers = services.filter(({ isServer }) => isServer);
   // The services on which the most other services depend come first.
   const dependencies = services

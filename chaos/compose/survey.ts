@@ -41,7 +41,10 @@ export interface SurveyedPort {
   readonly probe?: ProbeDraft | undefined;
 }
 
-/** A probe (a request to a node) as it is written in a target file, with its regular expressions still as strings. */
+/**
+ * A probe (a request to a node) as it is written in a target file, with its regular expressions still as strings.
+ * `until` matches the end of the response, and `ok` matches a successful response.
+ */
 export type ProbeDraft = Pick<Probe, 'http' | 'tcp' | 'tls' | 'connect'> & { until?: string; ok?: string };
 
 /** The port to which the project's users send their requests, and the service that has this port. */
@@ -198,12 +201,14 @@ function computeRank(
   if (dependencyCount > 0) points += HAS_DEPENDENCIES_POINTS;
 
   const hasUnknownProtocol = port.probe === undefined;
+  // ./observation.ts sets this pattern if the best response that it got from the port had a 4xx status.
   const respondsWith4xx = port.probe?.ok === '^4';
 
   // Among the common ports, those that are listed earlier win. All other ports come after them.
   const commonPorts = [...COMMON_HTTP_PORTS, ...COMMON_HTTPS_PORTS];
   const portOrder = commonPorts.includes(port.number) ? commonPorts.indexOf(port.number) : commonPorts.length;
 
+  // The points and the dependencies are negated, because more of them are better.
   const criteria = [
     port.isUdp,
     isTool,

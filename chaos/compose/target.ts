@@ -138,8 +138,9 @@ const TargetFields = z.strictObject({
 type TargetFields = z.infer<typeof TargetFields>;
 
 /**
- * The schema of a target file. It cannot know whether the file's `module` exports an adapter, so
- * `readTargetDescription` validates the file again after it has loaded that module.
+ * The schema of a target file. It skips the rules that depend on whether the file's `module` exports an adapter (the
+ * functions with which the lab reads and writes keys). `readTargetDescription` checks those rules after it has loaded
+ * the module.
  */
 export const TargetFile = createTargetFileSchema(null);
 
@@ -156,8 +157,8 @@ export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'modul
   /** The settings of the compose project. Undefined until the compose files have been read. */
   readonly project?: Project | undefined;
   /**
-   * True if a test chooses the faults while the project is already running. The services to which other services
-   * connect then get a proxy from the start.
+   * True if a test chooses the faults while the project is already running. Some faults need a proxy in front of a
+   * service, so the lab then gives a proxy to every service to which other services connect.
    */
   readonly hasUnplannedFaults?: boolean;
   /** The capabilities that each service lacks because of its image or its settings, by service name. */
@@ -206,6 +207,7 @@ export async function readTargetDescription(
   }
   extensions.push(...testExtensions);
 
+  // An extension's `outline` lists its definitions without their functions.
   const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
   if (!hasWorkload && adapter === null && fields.steady === undefined) {
     throw new BadFileError(
@@ -449,10 +451,12 @@ function* checkProbe(
 
   // Only a `connect` probe without TLS also works on a UDP port.
   const needsTcp = needsPort && (probe.connect === undefined || Boolean(probe.tls));
+  // A missing port has been reported above. Here it is replaced by 0, which counts as TCP.
   if (needsTcp && recipients.some(({ ports }) => !isTcp(ports[role] ?? 0))) {
     yield [probePath, `the port ${role} is UDP; use a command or connect, or name a TCP port in \`port\``];
   }
 
+  // Every probe may also use the name of its node and its own body.
   const variableNames = [...extraVariables, 'node', 'body', ...listVariableNames(target)];
   for (const template of listProbeTemplates(probe)) {
     for (const message of findTemplateProblems(template, variableNames)) yield [probePath, message];

@@ -30,7 +30,7 @@ export interface Checker {
  *
  * - `safety`: the system has lost data or given a wrong response. One failure proves a bug.
  * - `calls`: calls of clients hung or failed. This is as important as `safety`, but a busy machine can cause it too.
- * - `crash`: a process has ended. One failure proves a bug, but it may hide a failure of safety.
+ * - `crash`: a process has ended. One failure proves a bug, but the crash may hide a more serious failure of safety.
  * - `timing`: something took too long. A busy machine can cause that, so the failure must be reproduced.
  */
 export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
@@ -229,6 +229,7 @@ function evaluateChecker({ checker, state, chapter }: ActiveChecker): CheckerRes
  */
 function mergeResults(first: CheckerResult, second: CheckerResult): CheckerResult {
   if (first.verdict !== second.verdict) {
+    // The verdicts differ, so the first is worse if it is the worst possible, or if the second is the best possible.
     const isFirstWorse = first.verdict === 'fail' || second.verdict === 'pass';
     return isFirstWorse ? first : second;
   }

@@ -46,7 +46,7 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
   readonly verbs?: Readonly<Record<string, Verb>>;
   /**
    * The variants from which the command `explore` and the scenario `random` pick at random. No other kind may use the
-   * same names. By default, they never pick this kind.
+   * same names. A kind without these variants is never picked.
    */
   readonly exploreVariants?: Readonly<Record<string, ExploreVariant>>;
   /**
@@ -228,7 +228,7 @@ function explainMissingCapability(capability: Capability, spec: FaultSpec, clust
   const clusterReason = cluster.explainMissingCapability?.(capability, getNamedNodes(spec)) ?? null;
   if (clusterReason !== null) return clusterReason;
 
-  // A capability is the name of a member, which either the network or every node must have.
+  // A capability is the name of a method or property, which either the network or every node must have.
   const belongsToNetwork = isNetworkCapability(capability);
   const providers = belongsToNetwork ? [cluster.network ?? {}] : cluster.nodes;
   const isOffered = providers.every((provider) => Reflect.get(provider, capability) !== undefined);

@@ -39,9 +39,10 @@ export interface Target extends TargetSchema, TargetTexts {
   /** The scenarios that the command `run` finds by name and `list` prints. Default: the scenarios of the gate. */
   readonly scenarios?: ReadonlyMap<string, Scenario>;
   /**
-   * Whether the command `verify` compares an evidence pack (a signed archive of results) that has this target's name
-   * with this target's gate. The comparison covers the checkers and the steps of each scenario, and detects missing
-   * scenarios. It requires that the gate runs each scenario once, with the same seed and the same number of nodes.
+   * Whether the command `verify` can insist on this target's gate. That command checks an evidence pack, which is a
+   * signed archive of results. If this flag is set and the pack has this target's name, `verify` compares the checkers
+   * and steps of each scenario with the gate, and detects missing scenarios. For that to work, the gate must run each
+   * scenario once, with the same seed and the same number of nodes.
    *
    * Default: false, and `verify` then takes the claims of each run from the pack itself.
    */
@@ -54,12 +55,12 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly minNodes?: number;
   /**
    * The roles (names) of the ports that the command `explore` may cut individually. By default, it cuts all ports
-   * together.
+   * together. `explore` searches for bugs with generated faults, and writes a test for each bug that it finds.
    */
   readonly peerPorts?: readonly string[];
   /**
-   * Returns how many rounds of the scenario give enough samples for the option `--strict-timing`. A target without time
-   * budgets omits this method.
+   * Returns how often the scenario must be repeated with the option `--strict-timing`, which needs enough samples of
+   * each measured time. A target without time budgets omits this method.
    */
   countStrictRounds?(scenario: Scenario, backend: LabBackend): number;
   /**

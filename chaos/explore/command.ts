@@ -3,6 +3,9 @@
  * test) until one of the target's claims is violated. It then writes the failure as a scenario file and as a jest test,
  * and prints which faults it has covered.
  *
+ * A variant (`kind`) is a type of fault with fixed options. A choice is a variant together with its victims (`who`). A
+ * generated fault is a choice with its timing. A run has several rounds of faults.
+ *
  * In this folder, read ./search.ts next for the search itself, and ./failure-files.ts for the generated files.
  */
 import path from 'node:path';
@@ -207,6 +210,7 @@ function isValidChoice(
   choice: FaultChoice,
   createScenario: (faults: readonly GeneratedFault[], seed: number) => Scenario,
 ): boolean {
+  // The timing of the sample and the seed are arbitrary, because the scenario is never run.
   const sampleFault: GeneratedFault = { ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 };
   try {
     createScenario([sampleFault], 0);
@@ -281,11 +285,13 @@ async function readRunProgress(
   let lastStartedRound = 0;
 
   for await (const op of readHistory(path.join(runDirectory, RUN_FILES.history))) {
+    // The first round begins as soon as the system is healthy, which the mark `steady` records.
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') lastStartedRound = 1;
     if (!FAULT_EVENT.is(op)) continue;
 
     const { id, phase } = op.value;
     lastStartedRound = Math.max(lastStartedRound, faults[id]?.round ?? 0);
+    // `begun` means that the fault verifiably took effect. A later `unproven` withdraws that proof.
     if (phase === 'begun') provenStepIds.add(id);
     if (phase === 'unproven') provenStepIds.delete(id);
   }
@@ -333,7 +339,8 @@ function saveFailure(
 }
 
 /**
- * Formats a table that counts the proven faults by variant and by moment, and a line that counts the runs by verdict.
+ * Formats a table that counts the proven faults by variant and by the moment at which they began, such as during
+ * another fault. A final line counts the runs by verdict.
  */
 function formatCoverage(result: ExploreResult, choices: readonly FaultChoice[]): readonly string[] {
   const formatCount = (variantName: string, moment: string): string => {

@@ -38,6 +38,7 @@ export const clock: FaultKind<ClockSpec> = {
   label: 'wrong clock',
   fields,
   needs: 'clock',
+  // For the checkers: a node with a wrong clock keeps running, but may refuse writes.
   effect: 'no-writes',
   docs: { does: 'Changes the time that the node reads.', proof: 'The node reports the shifted time.' },
   createExamples: (layout) => ({
@@ -86,7 +87,8 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
     checkActive: async () => {
       const elapsedMs = labTime.getEpochMs() - injectedAtMs;
       const expectedMs = jumpMs + driftRate * elapsedMs;
-      // The node may take `lagMs` to notice a change of its clock, so the tolerance includes the drift in that time.
+      // `uncertaintyMs` is the error of a measurement. The node may also take `lagMs` to notice a change of its clock,
+      // so the tolerance includes the drift in twice that time.
       const toleranceMs = nodeClock.uncertaintyMs + Math.abs(driftRate) * 2 * nodeClock.lagMs;
       // A shift of up to twice the tolerance could be an error of measurement, so it would prove nothing.
       const isConclusive = Math.abs(expectedMs) > 2 * toleranceMs;
@@ -94,6 +96,7 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
       const measuredMs = await measureShiftMs();
       return [checkShift(node.name, { measuredMs, expectedMs, toleranceMs, isConclusive })];
     },
+    // This undoes the fault: no jump and no drift.
     lift: () => nodeClock.shift(0, 0),
     checkHealed: async () => {
       const measuredMs = await measureShiftMs();

@@ -98,6 +98,8 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
   // Refusing to start on a damaged file is correct behaviour, so a refusal is recorded as a check that passes.
   const refusalChecks: EvidenceCheck[] = [];
 
+  // `lift` undoes a fault, which here means restarting the node, and returns the time at which the node ran again.
+  // `heal` does the same, and also collects evidence that the fault is gone.
   const restoreFileAndRestart = async (startError: unknown): Promise<number> => {
     if (!(startError instanceof NodeStartError)) throw startError;
 
@@ -105,6 +107,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
       claim: `${node.name} refused to start with the damaged file, so the lab restored the file: ${startError.message}`,
       holds: true,
     });
+    // `damageFile` has saved the original content in .lab-undamaged, and the file's path in .lab-damaged.
     await runScript(node, 'cp .lab-undamaged "$(cat .lab-damaged)"');
     return killFault.lift();
   };
@@ -112,6 +115,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
 
   const killAndDamageFault = extendFault(killFault, {
     name: 'corrupt',
+    // `means` describes for the report how the fault is injected.
     means: `a file is ${spec.how}`,
     applyChange: () => damageFile(spec, node),
   });

@@ -11,11 +11,13 @@ import type { ProcessSteps } from './parts/process-fault.ts';
 const CRASH_STEPS: ProcessSteps = {
   kind: 'crash',
   descriptionPrefix: 'SIGKILL (bypassing the container engine, so that the restart policy applies) to',
+  // The method `crash` is optional. It exists here, because `needs` below demands it from the cluster.
   inject: (node) => requireCapability(node.crash?.()),
-  // The restart policy restarts the node, so healing has nothing to do but to return the current time.
+  // Healing must return the time since which the node has been running. The restart policy restarts the node, so there
+  // is nothing else to do.
   heal: async () => Date.now(),
   checkStatus: (nodeName, status, statusBefore) => {
-    // Each start of a process has its own ID, which is null while the process does not run.
+    // `incarnation` is an ID that changes with each start of the process. It is null while the process does not run.
     const wasRunning = statusBefore.incarnation !== null;
     const isGoneOrReplaced = status.incarnation !== statusBefore.incarnation;
     return { claim: `${nodeName}: its processes are gone`, holds: wasRunning && isGoneOrReplaced };

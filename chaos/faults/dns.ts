@@ -10,12 +10,14 @@ export const dns: FaultKind<NodesSpec> = {
   name: 'dns',
   label: 'no name resolution',
   needs: 'dns',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // When the lab generates faults to search for bugs, it tries this variant on one node. Only the scenario `random`
+  // uses it. The command `explore` overlaps faults, and a second fault would spoil the proof of this one.
   exploreVariants: { dns: { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Drops the responses of the DNS server.',
     proof: 'Names do not resolve during the fault, and resolve again after the fault is healed.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
+  // `requireCapability` throws if the cluster's network does not implement this fault.
   create: (spec, { network }) => requireCapability(network?.dns?.(spec)),
 };

@@ -9,9 +9,11 @@ import { createProcessFault } from './parts/process-fault.ts';
 
 export const kill: FaultKind<NodesSpec> = {
   ...createSignalFaultKind('kill', 'killed', 'SIGKILL', (node) => node.kill()),
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // These variants are tried when the lab generates random faults to search for bugs. Variants with a lower `rank` are
+  // tried first, and `victims` are the roles of the nodes to hit.
   exploreVariants: { kill: { rank: 6, victims: ['leader', 'majority', 'all', 'follower'] } },
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run. Here, each
+  // service is such a point.
   sweepVariants: {
     kill: { rank: 3, point: 'service', description: 'the service is killed' },
     away: {
@@ -19,6 +21,7 @@ export const kill: FaultKind<NodesSpec> = {
       point: 'service',
       description: 'the service is down for 4 s',
       holdMs: 4_000,
+      // If the system survives `kill` but not this variant, the report blames the longer downtime.
       contrast: 'kill',
     },
   },
@@ -33,9 +36,7 @@ const stopNode: ProcessSteps['inject'] = async (node, time) => {
 
 export const stop: FaultKind<NodesSpec> = {
   ...createSignalFaultKind('stop', 'stopped', 'SIGTERM', stopNode),
-  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { stop: { rank: 12, victims: ['leader', 'all'] } },
-  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: { stop: { rank: 8, point: 'service', description: 'the service is stopped gracefully' } },
 };
 

@@ -25,12 +25,14 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
   label: 'packet loss',
   fields,
   needs: 'loss',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // When the lab generates faults to search for bugs, it tries this variant on the leader. Variants with a lower `rank`
+  // are tried first.
   exploreVariants: { loss: { rank: 13, fields: { percent: 25 }, victims: ['leader'] } },
   docs: {
     does: 'Drops packets at random.',
     proof: 'The share of dropped packets matches the requested percentage, within 4 standard deviations.',
   },
   createExamples: (layout) => ({ '20 %': { nodes: [layout.nodes[0]], percent: 20 } }),
+  // `requireCapability` throws if the cluster's network does not implement this fault.
   create: (spec, { network }) => requireCapability(network?.loss?.(spec)),
 };

@@ -35,14 +35,17 @@ const fields = {
     .describe("These nodes are also cut off from the project's services that are not nodes."),
 };
 
-/** In a ring of three nodes, every node is a neighbour of both others, so no link would be cut. */
+/** In a ring partition, each node reaches only the nodes near it. With three nodes, no link would be cut. */
 const MIN_RING_NODES = 4;
 
 /** The options that all partition verbs accept: which ports are cut, and whether packets are dropped or rejected. */
 const CUT_OPTIONS = { ports: portsSchema, how: z.enum(['drop', 'reset']).default('drop') };
 type CutOptions = z.output<z.ZodObject<typeof CUT_OPTIONS>>;
 
-/** The verbs (keywords of scenario files) that create a partition. Each verb computes drop rules of its own shape. */
+/**
+ * The verbs (keywords of scenario files) that create a partition. Each verb has a schema for its options, and a
+ * function that computes the drop rules from the nodes that the scenario's step has selected.
+ */
 const VERBS: Readonly<Record<string, Verb>> = {
   // Separates the selected nodes from all others, in both directions or in one.
   isolate: createFaultVerb(
@@ -71,6 +74,7 @@ const VERBS: Readonly<Record<string, Verb>> = {
   // Splits the cluster into two halves, which can both still reach the selected node.
   bridge: createFaultVerb(CUT_OPTIONS, (selectedNodes, cutOptions, context) => {
     const bridgeNode = selectedNodes[0] ?? '';
+    // `context.nodes` has only the nodes that clients use, so it may lack the selected node.
     const involvedNodes = new Set([...context.nodes, bridgeNode]);
     return createPartitionSpec(createBridgePartition([...involvedNodes], bridgeNode), cutOptions);
   }),
@@ -94,10 +98,13 @@ const VERBS: Readonly<Record<string, Verb>> = {
 export const partition: FaultKind<InferSpec<typeof fields>> = {
   name: 'partition',
   fields,
+  // The cluster must be able to cut its network. The fault affects only links, and leaves the nodes running.
   needs: 'cut',
   effect: 'links',
   verbs: VERBS,
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // The lab tries these variants when it searches for bugs, starting with the lowest rank. `victims` lists the roles of
+  // the nodes to hit. `needsReplicas` requires at least three replicas, and `only: 'random'` restricts a variant to the
+  // scenario `random`.
   exploreVariants: {
     isolate: { rank: 4, verb: 'isolate', victims: ['leader', 'follower', 'minority'] },
     'one-way': { rank: 8, verb: 'isolate', fields: { direction: 'in' }, victims: ['leader', 'follower'] },
@@ -113,6 +120,7 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
       'The firewall rules have blocked packets of the nodes. Probes ' +
       'between all nodes fail only on the cut links.',
   },
+  // Returns example options for this fault, by name. In the names, "one" means that one node is isolated.
   createExamples: ({ nodes: nodeNames, ports: portRoles }) => {
     const [firstNode = '', secondNode = ''] = nodeNames;
     const firstPortOnly = portRoles.slice(0, 1);

@@ -17,9 +17,10 @@ import { extendFault } from './parts/fault-extension.ts';
 export const powerLoss: FaultKind<NodesSpec> = {
   name: 'power-loss',
   label: 'power loss',
+  // The cluster must offer control over the nodes' disks.
   needs: 'disk',
   effect: 'stopped',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // The command `explore` searches for bugs with this fault, on these victims. It tries lower ranks first.
   exploreVariants: { 'power-loss': { rank: 5, victims: ['all', 'majority', 'leader'], only: 'explore' } },
   docs: {
     does: 'Kills the node, and shuts down its disk without flushing it.',
@@ -32,8 +33,11 @@ export const powerLoss: FaultKind<NodesSpec> = {
     const killFault = kill.create(spec, cluster);
     return extendFault(killFault, {
       name: 'power-loss',
+      // Describes for the report how the fault is produced.
       means: 'the disks lose all writes that were not flushed',
+      // `prepare` runs before the kill, and `applyChange` after it.
       prepare: async () => {
+        // This throws if anything besides the selected nodes uses their disks.
         await cluster.refuseOtherDiskUsers?.(spec.nodes);
         await waitForAll(disks.map(async ({ disk }) => disk.writeUnflushed?.()));
       },

@@ -21,7 +21,9 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
   name: 'restart',
   fields,
   effect: 'restarted',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // The lab picks from these variants when it generates random faults. Each variant hits one random node. Only the
+  // scenario `random` uses them. The command `explore` does not, because it overlaps faults, and a second fault would
+  // spoil the proof of the restart.
   exploreVariants: {
     restart: { fields: { how: 'sigterm' }, victims: ['one'], only: 'random' },
     'restart-killed': { fields: { how: 'sigkill' }, victims: ['one'], only: 'random' },
@@ -31,6 +33,7 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
     proof: 'The node responds, and its process started after the fault was injected.',
   },
   createExamples: (layout) => ({
+    // The keys name the examples. In `asked`, the node is asked to stop gracefully.
     asked: { nodes: [layout.nodes[0]], how: 'sigterm' },
     killed: { nodes: [layout.nodes[0]], how: 'sigkill' },
   }),
@@ -50,12 +53,13 @@ function createRestartSteps({ how }: InferSpec<typeof fields>): ProcessSteps {
       return beganAt;
     },
     heal: async (node) => {
-      // The node is already running, so `start` changes nothing and only returns when its process was launched.
+      // Healing must return the time since which the node has been running. The node is already running, so `start`
+      // changes nothing and only reports that time.
       const { launchedAt } = await node.start();
       return launchedAt;
     },
     checkStatus: (nodeName, status, statusBefore) => {
-      // Each start of a process has its own ID, which is null while the process does not run.
+      // `incarnation` is an ID that changes with each start of the process. It is null while the process does not run.
       const isRunning = status.incarnation !== null;
       const wasRunning = statusBefore.incarnation !== null;
       const isNewProcess = status.incarnation !== statusBefore.incarnation;

@@ -1,6 +1,6 @@
 /**
  * Writes an evidence pack for the command `pack`. An evidence pack is a signed tar.gz archive of the directory that
- * holds the results of one run, or of a gate (a set of runs).
+ * holds the results of one run, or of a gate (a set of runs). The pack's manifest lists the files with their hashes.
  */
 import { hash, sign } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
@@ -30,6 +30,7 @@ interface PackMetadata {
   /** The ID of the run or the gate. */
   readonly run: string;
   readonly verdict: Verdict;
+  /** The Git commit that was tested, and whether the checkout had uncommitted changes (`dirty`). */
   readonly environment: Pick<Environment, 'commit' | 'dirty'>;
 }
 

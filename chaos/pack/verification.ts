@@ -5,6 +5,8 @@
  * The signature is checked first. The pack is then unpacked into a temporary directory, every run in it is evaluated
  * again, and the pack is refused if its files contradict each other.
  *
+ * A run's verdict is `pass`, `fail` or `inconclusive`. The pack's manifest describes the pack, and repeats the verdict.
+ *
  * In this file, `target` is the verifier's own definition of the system under test, or null if the verifier has none. A
  * target has a "fixed gate" if the list of its gate's scenarios is part of its code. A pack of such a target is also
  * compared with that list.
@@ -142,6 +144,7 @@ async function evaluateSingleRun(
 
   const run = await reevaluateRun(directory, target);
   const { runId, environment } = run.results;
+  // `manifest.run` is the id of the packed run, or of the packed gate.
   if (runId !== manifest.run)
     throw new PackRefusedError(
       `the manifest names another run (${manifest.run}) than the results (${runId}). ${INCONSISTENT_PACK_ADVICE}`,
@@ -247,6 +250,7 @@ function checkRunMatchesGate(
 function checkRepetition(entry: GateRunEntry, nextEntry: GateRunEntry | undefined): void {
   if (entry.isRepeated !== true) return;
 
+  // If the gate expects failures in this run, `known` holds the verdict that takes that expectation into account.
   const verdictInGate = entry.known?.verdict ?? entry.verdict;
   const mayBeExcluded = verdictInGate === 'inconclusive' && nextEntry?.scenario === entry.scenario;
   if (!mayBeExcluded)
@@ -293,7 +297,8 @@ function isRunAllowedInGate(
 ): boolean {
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
 
-  // A fixed gate accepts only shipped scenarios, because a user's own scenario could choose weaker checkers.
+  // A fixed gate accepts only the scenarios that ship with the target's code, because a user's own scenario could
+  // choose weaker checkers.
   if (belongsToFixedGate(gate, target))
     return (
       knownFailures === undefined &&
@@ -303,14 +308,18 @@ function isRunAllowedInGate(
 
   // In any other gate, a scenario may have its own seed, and it passes if exactly the expected checkers have failed.
   if (knownFailures === undefined) return true;
-  const recomputed = applyKnownFailures(knownFailures.breaks, results);
+
+  const checkersExpectedToFail = knownFailures.breaks;
+  const recomputed = applyKnownFailures(checkersExpectedToFail, results);
   return recomputed.verdict === knownFailures.verdict;
 }
 
 /**
- * Returns whether a gate and one of its runs have tested the same source code. A gate records the state of the git
- * checkout when it ends, and files may have been edited by then. A gate that is marked as having uncommitted changes
- * may therefore contain a run without any, but not the other way round.
+ * Returns whether a gate and one of its runs have tested the same source code. `dirty` means that the git checkout had
+ * uncommitted changes.
+ *
+ * A gate records the state of the checkout only when it ends, and files may have been edited by then. A dirty gate may
+ * therefore contain a clean run. A clean gate may not contain a dirty run.
  */
 function hasSameSource(gate: GateResults, run: RunResults): boolean {
   const isSameCommit = run.environment.commit === gate.environment.commit;

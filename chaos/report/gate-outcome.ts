@@ -4,6 +4,8 @@
  * only in that report, unless the user passes `--verbose`.
  *
  * An "attempt" is one run within the gate. A run may consist of "chapters", which are scenarios that share one cluster.
+ * A "replay" is an attempt that runs a failed chapter again, alone on a new cluster. `toSafeLine` removes control
+ * characters from text that comes from a run.
  */
 import path from 'node:path';
 import { listFailedChapters } from '../core/run/results.ts';
@@ -53,9 +55,11 @@ function describeProblems({ attempts, directory }: CompletedGate): readonly stri
 }
 
 /**
- * Returns whether an attempt has not passed and needs its own headline. A skipped attempt needs none, and neither does
- * an inconclusive attempt that was repeated. A replay, which runs a failed chapter alone on a new cluster, is reported
- * together with the attempt before it.
+ * Returns whether an attempt has not passed and needs its own headline. Three kinds of attempt need none:
+ *
+ * - An attempt that was skipped (`unsupported`).
+ * - An inconclusive attempt that was repeated.
+ * - A replay, which is reported together with the attempt before it.
  */
 function isReportableProblem(attempt: GateAttempt): boolean {
   if (attempt.verdict === 'unsupported' || attempt.isRepeated || attempt.isReplay === true) return false;

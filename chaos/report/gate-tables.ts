@@ -10,7 +10,8 @@
  * - A chapter is one of several scenarios that share a cluster, and therefore share a run.
  * - A checker evaluates one claim, such as "no acknowledged write is lost". Its result for one run is a check.
  * - A promise is a documented guarantee of the system under test, which one or more checkers cover.
- * - A property is a column of the result matrix. Its ID is the ID of a promise or the name of a checker.
+ * - The result matrix is the main table. It has a row for each attempt, and a column for each property.
+ * - A property is a promise or a single checker. Its ID is the ID of the promise or the name of the checker.
  */
 import { computeQuantile } from '../core/util/quantile.ts';
 import { isRecoveryMeasurement, getSeriesName } from '../core/history/measurement-names.ts';
@@ -41,8 +42,8 @@ export interface ReportTable {
 }
 
 /**
- * The matrix cell for each status that a property can have, in order of precedence. If the checks of a property have
- * different statuses, the matrix shows the first of them.
+ * The matrix cell for each status that a property can have. If the checks of a property have different statuses, the
+ * matrix shows the status that comes first in this object.
  */
 const STATUS_CELLS = {
   fail: { text: '✕', tone: 'bad' },
@@ -122,11 +123,12 @@ export function formatGateVerdict(gate: CompletedGate): string {
 export function describeGateTotals(gate: CompletedGate): string {
   const { attempts, plannedCount } = gate;
   const { nodes: nodeCount, backend, seed, tookMs } = gate.results;
-  // A replay runs a failed chapter a second time, so including it would count that scenario twice.
+  // A replay runs a failed chapter again, alone on a new cluster. Including it would count that scenario twice.
   const countedAttempts = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
   const scenarioVerdicts = countedAttempts.flatMap(listScenarioVerdicts);
 
   const clusterText = `${nodeCount} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
+  // Both sentences below end with this text, followed by the unit "s".
   const setupAndSeconds = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
 
   const hasSharedVerdict = countedAttempts.some(
@@ -289,14 +291,17 @@ function getCheckStatus(check: RunResults['checks'][number], attempt: GateAttemp
     return isKnownToFail ? 'known' : 'fail';
   }
 
-  // A passing check is meaningless unless the run has proven that its faults took effect.
+  // A passing check is meaningless unless the run has proven that its faults took effect. `unproven` holds the reason
+  // if it has not.
   const areFaultsProven = attempt.results.unproven === null;
   return areFaultsProven ? check.verdict : 'unknown';
 }
 
 /**
- * Describes the parts of a promise that the given attempts have not checked. These are the claims of the promise's
- * checkers that did not run in these attempts, and the part of the promise that the gate is known not to test at all.
+ * Describes the parts of a promise that the given attempts have not checked. There are two kinds:
+ *
+ * - The claim of each checker that covers the promise, but did not run in these attempts.
+ * - The promise's `gap`, which is the part that the gate never tests.
  */
 function listUncheckedParts(
   attempts: readonly GateAttempt[],
@@ -383,7 +388,7 @@ interface TimeSample {
 /** Creates the table that compares each series of measured durations with its budget (its time limit). */
 function createTimesTable(gate: CompletedGate, countedAttempts: readonly GateAttempt[]): ReportTable {
   const measurements = countedAttempts.flatMap((attempt) => attempt.results.measurements);
-  // Recoveries are included even if they have no budget, because a gate's slowest recovery is often such a recovery.
+  // A recovery is shown even if it has no budget. Otherwise the table would often omit the gate's slowest recovery.
   const shownMeasurements = measurements.filter(
     (measurement) => measurement.budgetMs !== null || isRecoveryMeasurement(measurement.what),
   );

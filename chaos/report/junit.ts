@@ -75,6 +75,7 @@ function applyGateRules(attempt: GateAttempt, allowedSkips: readonly string[]): 
     };
   });
 
+  // The verdict `unsupported` means that the scenario was skipped, because the cluster cannot run it.
   const isDisallowedSkip = attempt.verdict === 'unsupported' && !allowedSkips.includes(results.scenario);
   const verdict = isDisallowedSkip ? 'inconclusive' : attempt.verdict;
   return { results: { ...results, checks, verdict }, proofs, isRepeated };
@@ -155,6 +156,7 @@ function createFaultProofCases({ what: faultDescription, evidence }: Proof): rea
   return evidence.checks.map(({ claim, holds: hasPassed }) => ({
     name: `${faultDescription}: ${claim}`,
     outcome: hasPassed ? 'passed' : 'error',
+    // `dropped` is the number of packets that the fault has dropped.
     details: hasPassed
       ? `${evidence.dropped} dropped`
       : 'the lab could not verify this, so the run may not have tested the fault. ' +
@@ -162,7 +164,10 @@ function createFaultProofCases({ what: faultDescription, evidence }: Proof): rea
   }));
 }
 
-/** Creates cases for the problems that are unrelated to any claim: aborts, a failed clean-up, and an interruption. */
+/**
+ * Creates cases for the problems that are unrelated to any claim: aborts, a failed clean-up, and an interruption. An
+ * abort is a reason for which the lab has ended the run early.
+ */
 function createLabProblemCases(results: RunResults): readonly TestCase[] {
   const leftoverMessages = results.cleanUp.leftovers.map(
     (resource) =>
@@ -211,6 +216,8 @@ function renderTotalAttributes(suites: readonly Pick<TestSuite, 'cases' | 'durat
 /**
  * Matches the non-characters U+FFFE and U+FFFF, and all control characters except tab, line feed and carriage return.
  * XML 1.0 does not allow them, not even as escapes.
+ *
+ * `\P{Cc}` means "not a control character", so the negated class matches the control characters that it does not list.
  */
 const FORBIDDEN_XML_CHARACTERS = /[^\P{Cc}\t\n\r]|[\ufffe\uffff]/gu;
 

@@ -47,7 +47,10 @@ const VERDICT_SYMBOLS: Readonly<Record<Verdict, { readonly symbol: string; reado
   interrupted: { symbol: '-', colour: YELLOW },
 };
 
-/** The checks of a run with chapters cover all chapters together, so they get a line of their own with this label. */
+/**
+ * In a run with chapters, the checks cover all chapters together. Their result is therefore printed on a separate line,
+ * which has this label in place of a scenario's name.
+ */
 const CHECKS_LABEL = 'all checks';
 
 /** The width of the column for the elapsed time at the start of each line of the step log. */
@@ -98,6 +101,7 @@ export class GateProgressReporter implements GateObserver {
 
   onGateStarted(directory: string, runs: readonly PlannedRun[]): void {
     this.#stepLogFile = path.join(directory, RUN_FILES.stepLog);
+    // The `parts` of a run are its scenarios, one for each chapter. A run without chapters has one part.
     this.#gateEntries = runs.flatMap((run) => run.parts);
 
     const isInteractive = this.#terminal.canRedraw;
@@ -116,6 +120,7 @@ export class GateProgressReporter implements GateObserver {
 
     this.onProgress('starting');
     const names = run.parts.map(({ scenario }) => scenario.name).join(', ');
+    // A `repeat` follows an inconclusive run. A `replay` runs a failed chapter alone.
     if (reason === 'repeat') this.#reportMessage(`Second and last attempt, on a new cluster: ${names}`);
     if (reason === 'replay')
       this.#reportMessage(`Running ${names} alone, to see whether it fails on a new cluster too`);
@@ -138,7 +143,7 @@ export class GateProgressReporter implements GateObserver {
       if (chapterEntry !== undefined) this.#startScenario(chapterEntry, op.time, op.value.skipped);
     } else if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
       // In a run without chapters, the scenario begins once the cluster is steady, which means healthy and serving its
-      // clients. Only such a run lists its own scenario among its parts.
+      // clients. The single part of such a run has the same scenario as the run. With chapters, `find` finds nothing.
       const soleEntry = run?.parts.find(({ scenario }) => scenario === run.scenario);
       if (soleEntry !== undefined) this.#startScenario(soleEntry, op.time);
     } else if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') {
@@ -166,6 +171,7 @@ export class GateProgressReporter implements GateObserver {
       this.#reportResult(verdict, runName, outcome);
     } else {
       this.#timeEstimator.finishScenario(scenario.entry, { isSkipped: false });
+      // The end time Infinity makes the summary cover the rest of the run.
       const summary = this.#summarizer?.summarize(scenario.startedAt, Infinity);
       this.#reportResult(verdict, runName, summary ? `${outcome}; ${summary.text}` : outcome);
     }

@@ -34,6 +34,7 @@ export async function runAndReport(options: RunOptions): Promise<Run> {
   });
 
   const { results, proofs, directory } = finishedRun;
+  // `proofs` holds the evidence that each fault took effect.
   const evidence = { version: results.version, proofs };
   const htmlReport = renderRunReport({ results, evidence, timeline: timelineBuilder.build(), target });
   writeFileSync(path.join(directory, RUN_FILES.junit), renderJunit([finishedRun]));
@@ -44,8 +45,8 @@ export async function runAndReport(options: RunOptions): Promise<Run> {
 /**
  * Runs a gate, prints its progress and its outcome, and writes report.html and junit.xml into the gate's directory.
  *
- * A preliminary gate is a fast check on simulated nodes, which precedes the real gate. Its outcome is printed as a
- * single line, unless the outcome is so bad that the real gate will not run.
+ * With `options.isPreliminary`, the gate is a fast check on simulated nodes, which precedes the real gate. Its outcome
+ * is then printed as a single line, unless the outcome is so bad that the real gate will not run.
  *
  * @param executeRun Executes each run of the gate.
  */

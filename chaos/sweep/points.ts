@@ -41,7 +41,10 @@ interface MessageType {
   readonly isRare: boolean;
 }
 
-/** For each token (a sequence of letters, digits and underscores), the number of requests that contain it. */
+/**
+ * For each token (a sequence of letters, digits and underscores), the number of requests that contain it. A token that
+ * is suitable for naming a message type is called a word.
+ */
 type TokenCounts = ReadonlyMap<string, number>;
 
 /** A message type is named after at most this many of its first words. */
@@ -60,6 +63,7 @@ const MIN_HASH_LENGTH = 32;
 const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
 /** A name shows only this many characters of a hash, because the hash might be an access token. */
 const HASH_PREFIX_LENGTH = 6;
+/** Only this many requests at the start of a connection can belong to its handshake. */
 const MAX_HANDSHAKE_REQUESTS = 8;
 /** Under TLS, every message size is a type of its own, so only the most frequent types of a link are kept. */
 const MAX_MESSAGE_TYPES_PER_LINK = 24;
@@ -67,7 +71,10 @@ const MAX_MESSAGE_TYPES_PER_LINK = 24;
 const MIN_SIZE_OCCURRENCES = 3;
 /** Matches the first line of an HTTP request, and captures the method and the path without the query. */
 const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
-/** Matches a segment of a URL's path that has a digit or a redacted secret, unless it is a version such as `v1`. */
+/**
+ * Matches a segment of a URL's path that is probably an id: it contains a digit, or `redacted`, which the lab puts in
+ * place of a secret. A version such as `v1` does not match.
+ */
 const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
 
 /** Returns one point for each service. The replicas of a service are equivalent, so the point uses the first. */
@@ -166,10 +173,12 @@ function listMessageTypes(requests: readonly RecordedRequest[]): readonly Messag
     const [sample] = typeRequests;
     if (sample === undefined) continue;
 
-    // If all connections are short, every request is early, so being early does not suffice to identify a handshake.
+    // A type is a handshake if it occurs only early in a connection. But if all connections are short, that is true of
+    // every type. The type must then also have occurred only after the lab closed the connections.
     const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
     const isHandshake =
       typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
+    // Any other type that occurred only after the lab closed the connections is not part of the normal traffic.
     if (occursOnlyAfterReconnect && !isHandshake) continue;
 
     const words = extractWords(sample, tokenCounts);

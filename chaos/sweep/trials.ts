@@ -1,7 +1,9 @@
 /**
- * Defines the trials of a sweep (see ./command.ts). A trial injects one fault variant at one fault point. A variant is
- * a kind of fault with fixed options, such as "the response is lost", and a point is a place such as one type of
- * message. Each trial converts to an ordinary step of a scenario, so a finding can be reproduced without the sweep.
+ * Defines the trials of a sweep, which is a systematic search for faults that the system does not survive (see
+ * ./command.ts). A trial injects one fault variant at one fault point. A variant is a kind of fault with fixed options,
+ * such as "the response is lost". A point is a place for a fault, such as one type of message.
+ *
+ * Each trial converts to an ordinary step of a scenario, so a failure can be reproduced without the sweep.
  */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -22,7 +24,10 @@ export function getTrialKey(trial: Trial): string {
   return `${trial.way} ${trial.point.name}`;
 }
 
-/** A fault on a message lasts for this multiple of the time that the message may take to occur again. */
+/**
+ * A fault on a message takes effect only when that message is sent again. The fault therefore lasts for this many of
+ * the message's intervals.
+ */
 const MESSAGE_WAIT_FACTOR = 2;
 
 /** The fault variants that a sweep can try on a target. Each kind of fault declares its own variants. */
@@ -42,7 +47,10 @@ export class SweepVariants {
     });
   }
 
-  /** Returns the trial that has the same point and the most similar variant, or null if no variant is similar. */
+  /**
+   * Returns the trial that has the same point and the most similar variant, or null if no variant is similar. If that
+   * trial passes while the given one fails, the difference between the two variants is the cause of the failure.
+   */
   findControlTrial(trial: Trial): Trial | null {
     const similarVariantName = this.getVariant(trial).contrast;
     return similarVariantName === undefined ? null : { point: trial.point, way: similarVariantName };
@@ -51,8 +59,8 @@ export class SweepVariants {
   /**
    * Converts a trial into a step of a scenario.
    *
-   * @param messageIntervalMs How long a message may take to occur again. Pass 0 if the few seconds suffice that the lab
-   *   waits anyway to verify a fault.
+   * @param messageIntervalMs How long a message may take to occur again. The lab always waits a few seconds for a fault
+   *   to take effect, so pass 0 if the message occurs within that time.
    * @param latencyLimitMs How long a call may take. Some variants last this much longer, to reveal a missing timeout.
    */
   toStep(trial: Trial, messageIntervalMs: number, latencyLimitMs = 0): StepFields {
@@ -64,6 +72,7 @@ export class SweepVariants {
     if (outlastsCalls) durationMs += latencyLimitMs;
 
     // A step has the fault's verb as a key, and the affected service as its value, such as `{ kill: 'db' }`.
+    // `point.aim` holds the options that restrict the fault to the point, and `fields` holds the variant's options.
     return { [verb]: point.victim, ...point.aim, ...fields, for: `${durationMs / 1_000}s` };
   }
 

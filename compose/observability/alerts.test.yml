@@ -118,7 +118,8 @@ tests:
           - exp_labels: { severity: warning, instance: a, job: aethel, state: silent }
             exp_annotations:
               summary: 'a receives no messages from 2 members'
-              description: 'These members count for w=majority until they have been offline for AETHEL_MEMBER_ABSENCE_MS.'
+              description: 'These members count for w=majority until they have been offline for
+                AETHEL_MEMBER_ABSENCE_MS.'
 
   - name: AethelDisputedValues
     interval: 1m
@@ -133,7 +134,8 @@ tests:
           - exp_labels: { severity: critical, instance: a, job: aethel }
             exp_annotations:
               summary: 'A member instructs a to drop values that were not replaced'
-              description: 'The values are kept. The member is malicious, or its state directory was replaced by an old copy.'
+              description: 'The values are kept. The member is malicious, or its state directory was
+                replaced by an old copy.'
 
   - name: AethelLungsUnsteady
     interval: 1m

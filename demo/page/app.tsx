@@ -2,8 +2,8 @@
  * The root component of the control room, which is the demo's web page. Visitors use the page to inject faults into a
  * running cluster, and to watch how the nodes and a payment ledger on top of them react.
  *
- * The page has a header and a main panel with three tabs. The traffic chart and the payment pauses are below the main
- * panel, and the controls and the event log are beside it.
+ * The page has a header and a main panel with three tabs. Below the main panel are a chart of the traffic and the
+ * longest pauses between payments. The controls and the event log are beside it.
  *
  * This folder holds the page's Preact components. Read room-store.ts next to see how the page gets its data, and
  * page-context.ts to see what all components share.
@@ -43,6 +43,7 @@ interface AppProps {
 }
 
 export function App({ store }: AppProps) {
+  // The view is null until the server has sent it, and is stale if the server has been silent for too long.
   const { view, isStale } = useRoomState(store);
   const settings = useSettings();
   const [activeTab, setActiveTab] = useState<Tab>('payments');

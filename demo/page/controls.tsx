@@ -27,6 +27,7 @@ interface ControlsProps {
 }
 
 export function Controls({ startDrawing }: ControlsProps) {
+  // `isStale` means that the server has been silent for so long that the view is probably outdated.
   const { view, texts, selectedNode, sendCommand, isStale } = usePage();
   const [openForm, setOpenForm] = useState<FormName | null>(null);
 
@@ -224,6 +225,7 @@ function ZoneCutButtons() {
 /** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
 function FaultListItem({ fault }: { readonly fault: FaultView }) {
   const { store, texts, formatter, sendCommand } = usePage();
+  // The field `dropped` counts the packets or chunks of data that the fault has dropped.
   const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
   const ageMs = store.getServerTime() - injectedAt;
   const hasBeenChecked = fault.proven !== null;

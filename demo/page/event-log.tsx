@@ -14,7 +14,8 @@ export function EventLog() {
   const { view, texts, formatter } = usePage();
   const { log, cluster } = view;
 
-  // The list items are memoised, because the view changes far more often than its log.
+  // The list items are memoised, because the view changes far more often than its log. Each line of the log has a time
+  // (`at`) and an entry (`fact`).
   const listItems = useMemo(
     () =>
       log.toReversed().map((line) => (
@@ -74,10 +75,12 @@ function getSeverity(entry: LogEntry): 'plain' | 'good' | 'warn' | 'bad' {
     case 'states':
       // If there is only one distinct state, all nodes hold the same records.
       return entry.count === 1 ? 'good' : 'warn';
+    // `begun` and `ended` are the start and the end of a fault.
     case 'begun':
     case 'error':
       return 'bad';
     case 'proof':
+      // `proven` means that the fault was shown to have taken effect.
       return entry.proven ? 'plain' : 'warn';
     case 'tour':
       return entry.state === 'pass' ? 'good' : 'bad';
@@ -89,6 +92,7 @@ function getSeverity(entry: LogEntry): 'plain' | 'good' | 'warn' | 'bad' {
     case 'conflict':
       return 'warn';
     case 'ended':
+    // `settled` means that a conflict on a key has been resolved.
     case 'settled':
       return 'good';
   }

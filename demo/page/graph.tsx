@@ -57,6 +57,7 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
   }, [isDrawing, endDrawing]);
 
   const layout = computeGraphLayout(listNodeNamesByZone(view.cluster.nodes), size.width, size.height);
+  // An appearance is a node together with everything that determines how it is drawn.
   const appearances = computeNodeAppearances(view);
   const isLargeCluster = appearances.length > LARGE_CLUSTER_THRESHOLD;
   const onlineNodes = appearances.filter((appearance) => !appearance.isOffline);
@@ -86,11 +87,13 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
   };
 
   const renderGlyph = (appearance: NodeAppearance) => {
+    // `said` is the status that the node has last reported about itself.
     const { name, said: status } = appearance.node;
     const position = layout.positions.get(name);
     if (position === undefined) return null;
 
-    // In a large cluster, a node keeps links to only some of the other nodes.
+    // The glyph (the node's drawing) shows how many of these peers the node reaches. In a large cluster, a node keeps
+    // links to only some of the other nodes.
     const peerCount = isLargeCluster ? (status?.links.length ?? 0) : appearances.length - 1;
     return (
       <NodeGlyph
@@ -151,6 +154,7 @@ interface NodeButtonProps {
 /** Places a button over a node's disc. The button selects the node, and describes it for screen readers. */
 function NodeButton({ appearance, layout, isDrawing }: NodeButtonProps) {
   const { texts, selectedNode, selectNode } = usePage();
+  // Nodes that hold the same records form a group, which has its own letter and colour.
   const { node, groupIndex, condition } = appearance;
   const position = layout.positions.get(node.name);
   if (position === undefined) return null;
@@ -194,7 +198,8 @@ interface EdgesProps {
  * Draws the edges in a separate layer, which is rendered again only when a path changes. A thousand dashed lines cost
  * the browser more time than the rest of the page.
  *
- * A large cluster shows only the edges that carry data, and highlights the P2P edges of the selected node.
+ * `p2p` and `http` edges carry data. A `warm` edge is an HTTP link on standby, and a `cut` edge does not work. A large
+ * cluster shows only the edges that carry data, and highlights the P2P edges of the selected node.
  */
 function Edges({ layout, links }: EdgesProps) {
   const { selectedNode } = usePage();

@@ -6,6 +6,7 @@ import { usePage } from './page-context.ts';
 
 export function LongestPauses() {
   const { view, texts, formatter } = usePage();
+  // The view's field `books` holds the state of the ledger.
   const { books: ledger } = view;
 
   return (

@@ -51,6 +51,7 @@ export interface PageTexts {
   readonly legend: Readonly<Record<'gossip' | 'http' | 'warm' | 'colour', string>>;
   /** Describes a node for screen readers. */
   readonly describeNode: (node: NodeSummary) => string;
+  /** Names a group of nodes that hold the same records, such as "State A". */
   readonly formatStateName: (letter: string) => string;
   /** The names of the problems that a node can have. */
   readonly conditions: Readonly<
@@ -59,6 +60,7 @@ export interface PageTexts {
   readonly searchPlaceholder: string;
 
   // The headings and buttons of the control panel.
+  /** The label of the selector for the node that the next fault hits. */
   readonly target: string;
   readonly allNodes: string;
   readonly cutHeading: string;
@@ -90,6 +92,7 @@ export interface PageTexts {
   readonly partitionHint: string;
   /** Returns the name of the first (0) or second (1) side of a partition. */
   readonly getSideName: (index: number) => string;
+  /** Explains how to split the cluster by drawing a line through the graph. */
   readonly drawHint: string;
   readonly drawButton: string;
   readonly applyPartitionButton: string;
@@ -109,6 +112,7 @@ export interface PageTexts {
   // The chart of payments, and the panel with the longest pauses between payments.
   readonly chartTitle: string;
   readonly settledPayments: string;
+  /** The label of the payments that had no outcome in time. */
   readonly latePayments: string;
   readonly perSecond: string;
   readonly describeTimeWindow: (seconds: number) => string;
@@ -124,10 +128,13 @@ export interface PageTexts {
   readonly node: string;
   readonly mode: string;
   readonly state: string;
+  /** The column with the hash of a node's state. */
   readonly root: string;
   readonly peers: string;
   readonly keys: string;
+  /** The column with the numbers of settled and late payments. */
   readonly writes: string;
+  /** The column that counts the received records by how they arrived. */
   readonly arrivals: string;
   readonly condition: string;
 
@@ -139,6 +146,7 @@ export interface PageTexts {
   /** Has one function for each step, which takes the name of the node that the step affects. */
   readonly describeStep: Readonly<Record<TourStepName, (nodeName: string) => TourStepTexts>>;
   readonly stepStates: Readonly<Record<StepState, string>>;
+  /** The label of what a step expects to happen. */
   readonly hypothesis: string;
   readonly describeStepDetail: (detail: StepDetail, formatter: NumberFormatter) => string;
   readonly describeTourResult: (passedCount: number, totalCount: number) => string;
@@ -147,7 +155,7 @@ export interface PageTexts {
   readonly closeButton: string;
 }
 
-/** The texts of the payments tab. Zeca is the payer whom visitors control. */
+/** The texts of the payments tab. Zeca is a fictional customer, whom visitors can make pay. */
 interface PaymentsViewTexts {
   readonly describeSituation: (situation: Situation, formatter: NumberFormatter) => string;
   readonly getSiteName: (name: string) => string;

@@ -71,7 +71,8 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
   const { node, groupIndex, condition, isOffline } = appearance;
   const status = getCurrentStatus(appearance);
   const isSelected = selectedNode === node.name;
-  // These numbers count how often the node has received records by each of the three replication mechanisms.
+  // These numbers count how often the node has received records in each of three ways: by a broadcast (`gossip`),
+  // directly from a peer (`push`), or by comparing its state with a peer's (`sync`).
   const { gossip, push, sync } = node.arrivals;
 
   return (
@@ -122,6 +123,7 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
 function GroupBadge({ groupIndex }: { readonly groupIndex: number | null }) {
   if (groupIndex === null) return null;
 
+  // All groups beyond the available colours share the last colour.
   const colourIndex = Math.min(groupIndex, GROUP_COLOUR_COUNT - 1);
   return <span class={`state-mark state-${colourIndex}`}>{getGroupLetter(groupIndex)}</span>;
 }

@@ -25,12 +25,14 @@ export function TourCaption() {
   const currentStep = lastStartedStep ?? tour.steps[0];
   if (currentStep === undefined) return null;
 
+  // Each step has its own function for its texts, which takes the name of the node that the step affects, if any.
   const getStepTexts = (step: TourStep) => texts.describeStep[step.name](step.node ?? '');
   const currentTexts = getStepTexts(currentStep);
   const hasStepEnded = STATE_SYMBOLS[currentStep.state] !== '';
   const hasTourEnded = !tour.running && hasStepEnded;
   const passedCount = tour.steps.filter(({ state }) => state === 'pass').length;
 
+  // The class `for-ears` hides a text on the screen, but leaves it to screen readers.
   return (
     <div class={`tour is-${currentStep.state}`}>
       <ol class="tour-steps">

@@ -1,7 +1,7 @@
 /**
- * Waits until the nodes of a large, newly started cluster have connected to their peers. The demo does this before it
- * opens its page. Connecting takes minutes on a machine with two cores, and the demo's own load would prolong that time
- * indefinitely.
+ * Waits until the nodes of a large, newly started cluster have connected to their peers. The demo waits for that before
+ * it opens its page. Connecting takes minutes on a machine with two cores, and might never finish if the demo's clients
+ * were already loading the nodes.
  */
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';

@@ -54,11 +54,14 @@ class NodeWatcher {
   readonly #node: LatticeNode;
   readonly #dependencies: WatcherDependencies;
   /**
-   * The reachability that was last reported. It becomes `unsure` when an event arrives from a node that was down, so
-   * that the result of the next status request is reported in any case.
+   * The reachability that was last reported to the page. It becomes `unsure` when an event arrives from a node that was
+   * down. The result of the next status request then counts as a change, and is reported whatever it is.
    */
   #reachability: 'up' | 'down' | 'unsure' = 'up';
-  /** The activity during the current status request, or null while no request is in flight. */
+  /**
+   * The activity during the current status request, or null while no request is in flight. The handlers of the event
+   * stream fill it in, and `pollStatus` reads it when the response arrives.
+   */
   #activityDuringRequest: StreamActivity | null = null;
 
   constructor(node: LatticeNode, dependencies: WatcherDependencies) {
@@ -90,6 +93,7 @@ class NodeWatcher {
       if (!activity.hasReceivedSnapshot) {
         this.#updateReachability(status === null ? 'down' : 'up');
         if (status !== null) {
+          // The page gets the events that arrived meanwhile too, so that an older status does not undo them.
           applyEvent({ type: 'status', at: Date.now(), node: node.name, status, meanwhile: activity.events });
         }
       }
@@ -137,6 +141,7 @@ class NodeWatcher {
   }
 
   #handleEvent(json: string): void {
+    // A dated event is an event of the node together with its sequence number and time.
     const datedEvent = parseDatedEvent(json);
     if (datedEvent === null) return;
 

@@ -19,7 +19,10 @@ export interface TourOutput {
 type TourVerdict = 'pass' | 'fail' | 'inconclusive';
 
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE } as const;
-/** There is no audience, so the tour leaves no time for reading. Twenty payments take about two seconds. */
+/**
+ * There is no audience, so the tour leaves no time for reading. Each step instead lasts for twenty payments in the
+ * demo's ledger, which take about two seconds.
+ */
 const HEADLESS_PACE: TourPace = { readingTimeMs: 0, paymentsPerStep: 20 };
 
 /** Runs the tour until it ends or the signal is aborted, and returns its verdict. */
@@ -30,34 +33,37 @@ export async function runHeadlessTour(
 ): Promise<TourVerdict> {
   const texts = TEXTS_BY_LANGUAGE[language];
   const tourEndController = new AbortController();
-  let steps: readonly TourStep[] = [];
+  let latestSteps: readonly TourStep[] = [];
 
   const handleEvent = (event: RoomEvent): void => {
+    // A `fact` is a line of the page's event log.
     if (event.type === 'fact' && event.fact.type === 'error') {
       print(texts.describeLogEntry(event.fact, createNumberFormatter(language)));
     }
     if (event.type !== 'tour') return;
 
-    const changedSteps = event.tour.steps.filter((step, index) => step.state !== steps[index]?.state);
+    const changedSteps = event.tour.steps.filter((step, index) => step.state !== latestSteps[index]?.state);
     for (const step of changedSteps) {
       const line = formatStep(step, language);
       if (line !== null) print(line);
     }
 
-    steps = event.tour.steps;
+    latestSteps = event.tour.steps;
     if (!event.tour.running) tourEndController.abort();
   };
 
+  // The room runs the cluster and holds the state that the page would show. A session is one run of a cluster.
   const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, maxSessions: 1 });
   const roomStopped = room.run(AbortSignal.any([tourEndController.signal, signal]));
   const tourStarted = room.firstSessionReady.then(() => room.execute({ do: 'tour' }));
-  // The room may fail or be stopped before it is ready, in which case the tour never starts.
+  // The race throws if the tour cannot be started. It includes `roomStopped` because the room may fail or be stopped
+  // before it is ready, in which case `tourStarted` never settles.
   await Promise.race([roomStopped, tourStarted]);
   await roomStopped;
 
-  const passedCount = steps.filter((step) => step.state === 'pass').length;
-  print(texts.describeTourResult(passedCount, steps.length));
-  return computeTourVerdict(steps);
+  const passedCount = latestSteps.filter((step) => step.state === 'pass').length;
+  print(texts.describeTourResult(passedCount, latestSteps.length));
+  return computeTourVerdict(latestSteps);
 }
 
 /** A tour fails if any step has failed. It passes only if it has steps and all of them have passed. */

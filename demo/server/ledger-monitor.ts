@@ -112,7 +112,7 @@ export class LedgerMonitor {
     const processReports = [...payers.reports.values()];
     const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
 
-    // `shared` names the node that is a witness of both sites. `isClosed` is true only after the session has ended.
+    // `shared` names the node that is a witness of both sites. `isClosed` would mean that payments are suspended.
     return { shared: payers.ledger.layout.sharedWitness, sites, checks, isFrozen, isClosed: false };
   }
 

@@ -10,6 +10,8 @@
  *   The audit produces an evidence pack, which is a signed archive of the results.
  * - The tour is a guided series of steps that inject faults and check their effects.
  * - A conflict arises when two nodes write the same key concurrently. One value wins, and the others are its siblings.
+ * - A lung is one of a node's two transports, P2P or HTTP.
+ * - The demo's payer, whom visitors control, is called Zeca. The state of the ledger is called the books.
  */
 import assert from 'node:assert/strict';
 import { type RunContext } from 'aethel-chaos/plugin';
@@ -39,8 +41,8 @@ const TICK_INTERVAL_MS = 500;
 /** How long a fault must have been active before the room verifies that it has taken effect. */
 const MIN_FAULT_AGE_FOR_VERIFICATION_MS = 1500;
 /**
- * How often the active faults are verified. With containers, a verification runs a command in each container, which
- * costs more than reading a counter.
+ * How often the active faults are verified. With processes, a verification only reads a counter. With containers, it
+ * runs a command in each container, and is therefore done less often.
  */
 const VERIFICATION_INTERVAL_MS = { processes: 2000, containers: 6000 } as const;
 /** Two simultaneous writes usually create a conflict, but not always, so the room tries several times. */
@@ -136,14 +138,17 @@ export class Room implements RoomHandlers {
         : originalEvent;
 
     if (event.type === 'status') {
+      // `meanwhile` lists the node's events that arrived while the status was being fetched.
       const statusJson = JSON.stringify([event.status, event.meanwhile, event.beginsStream]);
       if (this.#isRepeatedStatus(event, statusJson)) return;
       this.#lastStatusByNode.set(event.node, statusJson);
     }
-    // An event from a node changes the view, so the node's next status must be applied even if it equals the last one.
+    // A `lattice` event is something that a node has reported, and changes the node's part of the view. The node's next
+    // status must therefore be applied even if it equals the last one.
     if (event.type === 'lattice') this.#lastStatusByNode.delete(event.node);
 
     this.#view = reduceRoom(this.#view, event);
+    // The event `begun` reports a new fault, and the event `zeca` reports a payment of the demo's payer.
     const isFaultOrPayerActivity = event.type === 'begun' || event.type === 'zeca';
     if (isFaultOrPayerActivity) this.#hasActivitySinceAudit = true;
     this.#publish(event);
@@ -234,6 +239,7 @@ export class Room implements RoomHandlers {
   #isRepeatedStatus(event: StatusEvent, statusJson: string): boolean {
     // The view discards a node's status when the node comes back after an outage, and then needs the status again.
     const node = this.#view.cluster.nodes.find(({ name }) => name === event.node);
+    // `said` is the status that the node has last reported.
     const isStatusMissing = node !== undefined && node.said === null;
     return !isStatusMissing && this.#lastStatusByNode.get(event.node) === statusJson;
   }
@@ -474,6 +480,7 @@ export class Room implements RoomHandlers {
       ledgerMonitor: ledger.monitor,
       payer: ledger.payer,
       faults: this.#faults,
+      // The payers reach the ledger of each site through a gateway. This is the process that serves the first site.
       getActiveProcessName: () => payers.gateways[0]?.preferredProcess.name ?? '',
       runAudit: () => this.#runAudit(),
       getView: () => this.#view,

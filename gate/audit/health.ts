@@ -7,15 +7,16 @@ import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
 /**
- * On a saturated machine, a healthy node has a multiplier of up to 1.6 (see node/protocol/local-health.ts). A node
- * whose process has just been frozen has 9.
+ * A healthy node on a fully loaded machine has a multiplier of up to 1.6 (see node/protocol/local-health.ts), so the
+ * limit is a little higher. In contrast, a node that has just resumed after a freeze has the multiplier 9.
  */
 const MAX_NORMAL_MULTIPLIER = 2;
 
 export const auditHealth: AuditPart = (context) =>
   pollEachMember(context, async ({ client }) => {
     const status = await client.fetchStatus();
-    // A node of version 2.0 does not report its multiplier, and a simulated node reports no conditions.
+    // A node of version 2.0 does not report its multiplier. A simulated node reports no conditions, which are the
+    // problems that a node has detected itself.
     const multiplier = status.local_health ?? 1;
     const conditions = status.conditions ?? [];
 

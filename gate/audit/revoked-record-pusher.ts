@@ -24,7 +24,10 @@ const HTTP_FORBIDDEN = 403;
 interface CachedClusterKey {
   /** The shared secret that members need to connect to each other. */
   readonly key: Buffer;
-  /** How many cluster keys had been removed when this key was read. A higher count means that this key is outdated. */
+  /**
+   * How many old cluster keys had been removed by key rotations when this key was read. Once more keys have been
+   * removed, this key may be outdated.
+   */
   readonly removedKeyCount: number;
 }
 
@@ -55,6 +58,7 @@ export class RevokedRecordPusher {
 
   /** Reads the cluster key in advance, because reading it when a node starts would take too long. */
   async #keepKeyCurrent(cluster: ManagedCluster): Promise<void> {
+    // The faults of the run keep adding to these two lists.
     const { revokedMembers, removedKeys } = getExclusions(cluster);
     while (this.#isRunning) {
       await this.#context.time.wait(IDLE_INTERVAL_MS);
@@ -78,6 +82,7 @@ export class RevokedRecordPusher {
       await time.wait(revokedMembers.length === 0 ? IDLE_INTERVAL_MS : PUSH_INTERVAL_MS);
 
       const isNodeRunning = node.state === 'running';
+      // The observer has no status for a node whose latest poll has failed.
       const mayBeRestarting = !isNodeRunning || observer.findLatest(node.name) === null;
       if (mayBeRestarting) rejectedMembers.clear();
 

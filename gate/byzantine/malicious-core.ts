@@ -223,7 +223,7 @@ export class MaliciousCore {
 
     return new Proxy(this.#realState, {
       get: (state, property) => {
-        if (property === 'root') return getFalsifiedRoot;
+        if (property === ('getRoot' satisfies keyof typeof state)) return getFalsifiedRoot;
 
         // Methods are bound to the real object, because its private fields are not accessible through a proxy.
         const value: unknown = Reflect.get(state, property, state);

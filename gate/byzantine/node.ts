@@ -6,8 +6,8 @@
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node gate/byzantine/node.ts
  *
  * - `AETHEL_LIES` names the lies. The member starts with the first, and starts over after the last.
- * - `AETHEL_LIE_MS` is the interval at which the member moves on to the next lie. It moves on only if it has used the
- *   current lie, or if no other member has given it an occasion to do so.
+ * - `AETHEL_LIE_MS` is the interval at which the member moves on to the next lie. The member stays with a lie that it
+ *   has not used yet. The exception is a lie that only reacts to other members' messages, which may never come.
  * - `AETHEL_LIE_LINKS` is the number of members that must be reachable over P2P before forged records are gossiped. The
  *   default is 1.
  *

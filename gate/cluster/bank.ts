@@ -3,7 +3,8 @@
  * users such as banks. In this configuration, an operator admits and revokes the members, the API uses TLS, and every
  * read and write needs a token with the right role.
  *
- * The gate acts as the operator. The operator's private key exists only in the memory of this process.
+ * The gate (this test suite) acts as the operator. The operator's private key exists only in the memory of this
+ * process.
  */
 import { hash, randomBytes } from 'node:crypto';
 import tls from 'node:tls';
@@ -17,10 +18,13 @@ import { runWithTemporaryClient, STARTUP_RESPONSE_LIMIT_MS } from './node-reques
 import type { HttpNodeClient } from './client.ts';
 import { TRIAL_KEY_PREFIX } from './trial-keys.ts';
 
-/** The prefix of the keys that the generated API requests (../requests/) use. */
+/** The prefix of the keys that the gate's randomly generated API requests (../requests/) use. */
 export const REQUEST_KEY_PREFIX = `${TRIAL_KEY_PREFIX}requests/`;
 
-/** Each of these roles is issued for all keys, for the generated requests' keys only, and for unrelated keys only. */
+/**
+ * The roles `read` and `write`, each with three scopes: all keys, only the keys of the generated requests, and only
+ * unrelated keys. The scope is the key prefix after the colon.
+ */
 const SCOPED_ROLES = ['read', 'write'].flatMap((role) => [
   role,
   `${role}:${REQUEST_KEY_PREFIX}`,
@@ -94,8 +98,10 @@ export class BankSetup {
   }
 
   /**
-   * Admits those of the nodes that have a new identity. Call this after each start of a node. The admission is sent to
-   * all running members, because a partition may keep them from forwarding it to each other.
+   * Admits the nodes that have a new identity. Call this after each start of a node. The admission is sent to all
+   * running members, because a partition may keep them from forwarding it to each other.
+   *
+   * @param nodes All nodes of the cluster. The members among them receive the admission.
    */
   admitNewcomers(nodes: readonly NodeHandle[]): Promise<void> {
     // A pass sends a request to every node, so nodes that start together share one pass.
@@ -116,7 +122,8 @@ export class BankSetup {
     ids: readonly string[],
     recipients: readonly NodeHandle[],
   ): Promise<boolean> {
-    // The time is part of a certificate's sequence number, which must be unique, so each call uses a later time.
+    // The operator's certificates must have unique sequence numbers, which are computed from the time and the index
+    // `i`. Each call therefore uses a later time than the previous call.
     const signedAtMs = Math.max(Date.now(), this.#lastSignedAtMs + 1);
     this.#lastSignedAtMs = signedAtMs;
     const certificates = ids.map((id, i) => {
@@ -140,8 +147,8 @@ export class BankSetup {
   }
 
   async #runAdmissionPass(): Promise<void> {
-    // An idle queue calls this method synchronously. Yielding once lets the caller assign `#nextAdmissionPass` first,
-    // and lets other nodes join this pass.
+    // An idle queue calls this method synchronously, before `admitNewcomers` has assigned `#nextAdmissionPass`. This
+    // wait lets that assignment happen before the reset below. It also lets other nodes join this pass.
     await Promise.resolve();
     const candidates = [...this.#admissionCandidates];
     this.#admissionCandidates.clear();

@@ -16,6 +16,7 @@ export interface ClusterKeys {
 
 /** The current key is on a line that has the prefix `use` or no prefix. Keys are 32 bytes in hexadecimal. */
 const CURRENT_KEY_PATTERN = /^(?:use )?([0-9a-f]{64})/m;
+/** The additional key is on a line with the prefix `accept`. */
 const ACCEPTED_KEY_PATTERN = /^accept ([0-9a-f]{64})/m;
 
 /**

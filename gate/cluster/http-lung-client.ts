@@ -1,6 +1,8 @@
 /**
  * Sends requests to a node's HTTP lung, the encrypted HTTP transport between members, exactly as another member would.
- * The gate uses this to test that nodes reject removed keys and revoked members.
+ * The chaos tests use this to check that nodes reject removed keys and revoked members.
+ *
+ * The encryption uses the Noise protocol. A session begins with a handshake of three messages.
  *
  * The code follows the section "HTTP between members" of docs/reference/protocol.md, and does not use the node's own
  * client, so that it cannot share a bug with that client.
@@ -34,7 +36,7 @@ const BODY_LENGTH_OFFSET = 4;
 const HEAD_OFFSET = 8;
 
 const SYNC_PATH = '/api/lattice/sync';
-/** A push must state the sender's Merkle root. This client has no state, so it sends zeros. */
+/** A request with records must state the sender's Merkle root. This client has no state, so it sends zeros. */
 const PLACEHOLDER_ROOT = '0'.repeat(64) as Digest;
 const CIPHER_ALGORITHM = 'chacha20-poly1305';
 const RESPONSE_LIMIT_MS = 10_000;
@@ -78,6 +80,7 @@ export function pushRecords(
   options: SessionOptions,
   records: readonly SignedRecord[],
 ): Promise<number | null> {
+  // `want` would list the records that this client requests in return.
   const body = encodeSyncRequest({ type: 'transfer', root: PLACEHOLDER_ROOT, want: [], records });
   return sendInNewSession(options, { method: 'POST', target: SYNC_PATH }, body);
 }

@@ -1,5 +1,6 @@
 /** Constants that describe how docker-compose.yml runs the nodes: their service, and the ports on which they listen. */
 
+/** The name of the compose service. "Lattice" is the project's name for a cluster of its nodes. */
 export const LATTICE_SERVICE = 'node';
 export const HTTP_PORT = 8000;
 export const P2P_PORT = 9000;
@@ -8,7 +9,7 @@ export const P2P_PORT = 9000;
 export const LATTICE_PORTS: Readonly<Record<string, number>> = { p2p: P2P_PORT, http: HTTP_PORT };
 
 /**
- * The roles of the ports on which a fault may find no traffic to affect. While P2P works, nodes may send nothing to
- * each other over HTTP for ten seconds.
+ * The roles of the ports on which a fault may find no traffic to affect. Nodes prefer the P2P transport. While it
+ * works, they may send nothing to each other over HTTP for ten seconds.
  */
 export const IDLE_PORT_ROLES: readonly string[] = ['http'];

@@ -12,8 +12,8 @@ export interface Exclusions {
   readonly removedKeys: Buffer[];
   readonly revokedMembers: RevokedMember[];
   /**
-   * Extra members that have joined the cluster and were then killed. The next fault `revocation` revokes the first
-   * member in this list.
+   * Extra members that have joined the cluster and were then killed. They are not revoked yet. The next fault
+   * `revocation` revokes the first member in this list.
    */
   readonly awaitingRevocation: RevokedMember[];
 }

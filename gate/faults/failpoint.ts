@@ -22,13 +22,14 @@ type ManagedNode = ManagedCluster['nodes'][number];
 const ALL_FAILPOINTS = Object.keys(FAILPOINTS) as Failpoint[];
 /**
  * What a node does the first and the second time that it reaches a failpoint. Both actions begin with a pause of 300
- * ms. That is long enough for a response to reach its client, and too short for other nodes to suspect a failure.
+ * ms. That is long enough for a pending response to reach its client, and too short for other nodes to suspect a
+ * failure.
  */
 const FAILPOINT_ACTIONS = 'sleep:300 crash:300';
 /**
  * The timing of the wait for a node's restarts. The interval is long because each poll reads the node's whole log. The
- * limit is high because one start took 18 s on a busy machine, and because a node reaches the failpoints in the purge
- * of deleted keys only when all nodes are running.
+ * limit is high for two reasons. A start can take 18 s on a busy machine. And some failpoints are reached only while
+ * all nodes are running, so a node may have to wait for the restarts of the others.
  */
 const RESTART_POLL_TIMING = { everyMs: 250, budgetMs: 120_000 };
 
@@ -118,6 +119,7 @@ function distributeFailpoints(
   const keyChangePoints = points.filter(needsKeyChange);
   const otherPoints = points.filter((point) => !needsKeyChange(point));
 
+  // These nodes get only a failpoint of a key change. If that would leave no node for the rest, none is reserved.
   const reservedNodeCount = keyChangePoints.length < nodeCount ? keyChangePoints.length : 0;
   const remainingNodeCount = nodeCount - reservedNodeCount;
   const computeNodeIndex = (pointIndex: number): number =>
@@ -131,7 +133,7 @@ function distributeFailpoints(
 
 /**
  * Adds a cluster key and removes it again. These two changes trigger the two actions of a failpoint, the sleep and the
- * crash. The second command waits ten seconds.
+ * crash.
  */
 async function triggerKeyChangeFailpoints(
   cluster: ManagedCluster,
@@ -180,10 +182,11 @@ class CrashSequence {
     this.startCount = 0;
     this.#expectedStartCount = points.length + 1;
 
+    // This keeps the lab from reporting the coming crashes as failures.
     node.expectsSigkill = true;
     if (isContainer(node)) {
-      // Docker's restart policy applies only if the kill comes from inside the container. The command may fail,
-      // because it ends together with the container.
+      // Docker's restart policy applies only if the kill comes from inside the container. The process id -1 means all
+      // processes. The command may fail, because it ends together with the container.
       await node.runInside('kill -KILL -1').catch(() => undefined);
     } else {
       await node.kill();
@@ -199,6 +202,7 @@ class CrashSequence {
     await poll(async () => {
       if (!isContainer(node)) await node.start().catch(rethrowUnlessFailpointCrash);
 
+      // The node logs this message once at each start.
       const startLines = await this.#readLogLines(FAILPOINT_LOG_MESSAGES.enabled);
       this.startCount = startLines.length;
       return this.startCount >= this.#expectedStartCount ? true : null;
@@ -230,6 +234,7 @@ class CrashSequence {
     const { node } = this;
     const hasArmedFailpoints = this.startCount < this.#expectedStartCount;
     if (hasArmedFailpoints) {
+      // An empty list replaces the remaining failpoints.
       await this.armAndKill([]);
       await this.waitForLastStart();
     }

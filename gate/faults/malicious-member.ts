@@ -2,8 +2,8 @@
  * Defines the fault `liar`, in which a malicious member joins the cluster. That member runs the node's real code, but
  * sends forged messages. Scenarios and logs call each kind of forgery a "lie" (see sim/lies/).
  *
- * The fault does not touch any honest node, so it does not excuse any misbehaviour of those nodes. Lifting the fault
- * stops the malicious member.
+ * The fault does not touch any honest node, so it does not excuse any misbehaviour of those nodes. Lifting (removing)
+ * the fault stops the malicious member.
  */
 import { z } from 'zod';
 import { StepFault } from 'aethel-chaos/plugin';
@@ -29,8 +29,8 @@ interface ForgeryProgress {
   /** The kinds of forgery that the member has sent at least once. */
   readonly sent: readonly string[];
   /**
-   * The kinds of forgery that the log does not mention yet. A kind that only forges responses is in neither list while
-   * the member is waiting for a request to respond to.
+   * The kinds of forgery that the log does not mention yet. Some kinds forge only responses, so the member may have to
+   * wait for a request. Such a kind is then neither `sent` nor `missing`.
    */
   readonly missing: readonly string[];
 }
@@ -67,10 +67,12 @@ function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: Man
     const log = (await maliciousNode?.readLogs()) ?? '';
     return {
       sent: forgeryKinds.filter((kind) => log.includes(`[LIAR] tells the lie ${kind}\n`)),
+      // The shorter text also matches the line "waits to tell the lie …".
       missing: forgeryKinds.filter((kind) => !log.includes(` the lie ${kind}\n`)),
     };
   };
 
+  // `poll` repeats a check for as long as the check returns null.
   const waitForFirstForgery = (): Promise<unknown> =>
     poll(async () => {
       const { missing } = await readProgress();
@@ -117,6 +119,7 @@ function createMaliciousMemberFault(spec: InferSpec<typeof fields>, cluster: Man
     },
     checkActive: checkForgeries,
     lift: async () => {
+      // `shrink` removes the node that `grow` has added.
       if (maliciousNode !== null) await cluster.shrink();
     },
     checkHealed: async () => [

@@ -3,7 +3,8 @@
  * The change must not disturb any node.
  *
  * The fault follows an operator's procedure. It adds the new key, makes the nodes use that key, and removes the old key
- * when the fault is lifted. To see which keys a node accepts, the fault sends the node a handshake with each key.
+ * when the fault is lifted (ended). To see which keys a node accepts, the fault sends the node a handshake with each
+ * key.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
@@ -36,6 +37,7 @@ export const newKeyFault: FaultKind<FaultSpec, ManagedCluster> = {
   name: 'new-key',
   label: 'new cluster key',
   fields: {},
+  // This effect means that only the links which the fault names are cut. It names none, so all must keep working.
   effect: 'links',
   docs: {
     does: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
@@ -55,7 +57,8 @@ function createKeyChangeFault(cluster: ManagedCluster): StepFault {
 
   /**
    * Checks that each running node accepts the new key, and responds to the old key with the expected status. A node
-   * that is down or frozen reads the key file when it runs again, and the audit (../audit/) then tests that node.
+   * that is down or frozen is skipped. It reads the key file when it runs again, and a later audit (../audit/) tests
+   * it.
    */
   const checkKeys = async (expectedOldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
     const keys = keyChange;
@@ -95,6 +98,7 @@ function createKeyChangeFault(cluster: ManagedCluster): StepFault {
       await delay(Math.max(0, earliestRemovalAt - performance.now()));
       await cluster.runAdminCommand('key', 'remove');
       await waitForNodes(REFUSED_STATUS);
+      // Remember the old key, so that the audit can check that the nodes still refuse it.
       getExclusions(cluster).removedKeys.push(keyChange.oldKey);
     },
     checkHealed: () => waitForNodes(REFUSED_STATUS),

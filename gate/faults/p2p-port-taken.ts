@@ -45,6 +45,7 @@ interface PortBlocker {
 function createPortTakenFault(node: ClusterNode, blocker: PortBlocker): StepFault {
   return new StepFault({
     name: 'p2p-port-taken',
+    // `means` describes the mechanism of the fault.
     means: `restart ${node.name} while another process holds its P2P port`,
     inject: async () => {
       await node.stop();
@@ -59,6 +60,7 @@ function createPortTakenFault(node: ClusterNode, blocker: PortBlocker): StepFaul
       const isBlocking = await blocker.isBlocking();
       return [{ claim: `${node.name}: another process holds its P2P port`, holds: isBlocking }];
     },
+    // `lift` removes the fault.
     lift: async () => {
       await blocker.release();
       // This call has an effect only if the node has exited.
@@ -87,15 +89,16 @@ function createLocalPortBlocker(port: number): PortBlocker {
 }
 
 /**
- * Blocks the port of a node that runs in a container. A container gets new ports at each start, so the blocking process
- * must start together with the container. The container's entrypoint starts that process before the node, unless a
- * marker file shows that the fault has ended.
+ * Blocks the port of a node that runs in a container. The container gets a new network namespace at each start, so the
+ * blocking process must start inside the container, before the node. The container is therefore recreated with an
+ * entrypoint that starts that process first. After the fault, a marker file makes the entrypoint skip this.
  */
 function createContainerPortBlocker(node: LatticeContainer): PortBlocker {
   const releaseMarkerFile = `/var/lib/aethel/port-released-${randomUUID()}`;
   // This Perl program binds the port, forks into the background, writes its process id to /tmp/holder, and sleeps.
   const perlProgram = `my $port = IO::Socket::INET->new(LocalPort => ${P2P_PORT}) or die $@; exit if fork;
 open my $pid, ">", "/tmp/holder"; print $pid $$; close $pid; sleep`;
+  // The shell evaluates this as `(marker exists || run the Perl program) && start the node`.
   const startScript = `[ -e ${releaseMarkerFile} ] || perl -MIO::Socket::INET -e '${perlProgram}' && exec aethel`;
 
   /** Sends a signal to the blocking process, and returns whether that process exists. */

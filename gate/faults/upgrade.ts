@@ -2,7 +2,7 @@
  * Defines the fault `upgrade`, which restarts nodes with another Docker image, one at a time, while the other nodes
  * keep running. A scenario gives one of two options:
  *
- * - With `image`, the nodes change to that image. Lifting the fault restores their original image.
+ * - With `image`, the nodes change to that image. Lifting (ending) the fault restores their original image.
  * - With `from`, the cluster starts with that image, and the nodes change to the image under test. They keep the new
  *   image when the fault is lifted, because an older version need not be able to read the state of a newer version.
  */
@@ -43,6 +43,7 @@ export const upgradeFault: FaultKind<InferSpec<typeof fields>, ContainerCluster>
     const clusterProblem = explainUnmanagedCluster(spec, cluster);
     if (clusterProblem !== null) return clusterProblem;
 
+    // The image `from` needs no check here, because the cluster has already started with it.
     if (spec.image === undefined)
       return spec.from === undefined ? 'an upgrade needs the name of another image' : null;
     return cluster.hasImage(spec.image)
@@ -51,6 +52,7 @@ export const upgradeFault: FaultKind<InferSpec<typeof fields>, ContainerCluster>
   },
   create: (spec, cluster) => {
     const nodes = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
+    // `cluster.image` is the image under test.
     const newImage = spec.image ?? cluster.image;
     const restoresOriginalImage = spec.image !== undefined;
     return createUpgradeFault(nodes, newImage, restoresOriginalImage);

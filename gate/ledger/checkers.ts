@@ -75,6 +75,7 @@ function checkNoOverdraft(payments: PaymentHistory): Finding {
   const reportCount = payments.reports.length;
 
   const detail = `${settledCount} settled and ${rejectedCount} rejected transfers, ${reportCount} balance reports`;
+  // `requireCoverage` makes a pass inconclusive, with the given message, if one of the conditions is false.
   return requireCoverage(
     createFinding(violations, detail, {
       settled: settledCount,
@@ -122,8 +123,9 @@ function findImpliedOverdrafts(payments: PaymentHistory): readonly Violation[] {
 }
 
 /**
- * Lists the changes of balances that one transfer id may have caused. A credit counts as early as possible, which is at
- * the first request. A debit counts as late as possible, which is at the response.
+ * Lists the changes of balances that one transfer id may have caused. To get the highest possible balances, a credit
+ * counts as early as possible, which is at the first request. A debit counts as late as possible, which is at the
+ * response.
  */
 function listBalanceChanges({
   firstCall,
@@ -173,7 +175,11 @@ function checkOneOutcomePerId(payments: PaymentHistory): Finding {
   );
 }
 
-/** Finds the calls that got the outcome `id-reused`, although the id did not belong to a different content. */
+/**
+ * Finds the calls that were wrongly refused with the outcome `id-reused`. Such a refusal is right only if the id
+ * belongs to a different content. It is therefore wrong for the content that was decided. It is also wrong if every
+ * content that was sent with the id was refused, because the id then belongs to none.
+ */
 function findWrongReuseRefusals({
   callsByContent,
   decidedCall,
@@ -281,6 +287,7 @@ function checkExports(payments: PaymentHistory): readonly Violation[] {
 function findUnrecordedPayments(payments: PaymentHistory): readonly Violation[] {
   const recordedSummaries = new Set(
     payments.recordedTransfers.map(
+      // An exported record calls the entry's number `sequence`, whereas a payment calls it `entry`.
       (record) => `${record.id} ${formatDecision({ ...record, entry: record.sequence })}`,
     ),
   );

@@ -2,12 +2,12 @@
  * Implements the checker `in-time` for the ledger, our sample payment system (see ledger/README.md). Every payment has
  * a deadline. The ledger must not accept a payment after its deadline, and must not let it expire before.
  *
- * The check uses the payers' own clocks. The time in a receipt is only what the ledger claims, so that time can reveal
- * a violation but can never excuse one.
+ * The check uses the clocks of the payers, which are the test clients that send the payments. The time in a receipt is
+ * only what the ledger claims, so that time can reveal a violation but can never excuse one.
  *
- * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. A payer cannot
- * distinguish that from a slow response. Such payments are therefore not violations, and are only counted as having
- * been "in doubt" at their deadline.
+ * A payment that was accepted in time may become final much later. The ledger decides payments by voting (Paxos), and a
+ * vote that was cast in time still counts after the deadline. A payer cannot distinguish that from a slow response.
+ * Such payments are therefore not violations, and are only counted.
  */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Finding } from 'aethel-chaos/plugin';
@@ -49,6 +49,7 @@ export function checkDeadlines(payments: PaymentHistory): Finding {
     expired: expiredCount,
     confirmedLate: lateSettlements.length,
   });
+  // If this condition is false, `requireCoverage` turns a pass into `unknown`, with this message.
   return requireCoverage(finding, [
     expiredCount > 0,
     'no payment expired, so deadlines were not tested; use a longer run',
@@ -60,7 +61,7 @@ function toObservation(firstCall: Payment, decidedCall: Payment): Observation {
     payment: decidedCall,
     deadlineMs: parseTransferId(decidedCall.id).deadlineMs,
     firstSentMs: firstCall.sentMs,
-    // The history has its own clock, so the call's duration is added to the wall-clock time of its request.
+    // `invokedAt` and `endedAt` are not wall-clock times, so only their difference, the call's duration, is used.
     receivedMs: decidedCall.sentMs + decidedCall.endedAt - decidedCall.invokedAt,
   };
 }
@@ -115,8 +116,9 @@ function findProblem(observation: Observation, wasDecidedAfterDeadline: boolean)
 /**
  * Finds the payments that were provably decided after their deadline, whatever time their receipts show.
  *
- * A site decides payments in numbered entries, which form a chain. An entry cannot be older than the first request of
- * any payment in that entry or in an earlier entry. That gives an earliest possible creation time for each entry.
+ * The ledger consists of sites, and each site decides its payments in a chain of numbered entries. An entry is created
+ * only after its own payments, and those of all earlier entries, have been sent. That gives an earliest possible
+ * creation time for each entry.
  */
 function findDecidedAfterDeadline(observations: readonly Observation[]): ReadonlySet<Observation> {
   const lateObservations = new Set<Observation>();

@@ -45,8 +45,8 @@ interface CommandResult {
 }
 
 /**
- * The connection from one process to one node. It goes through a proxy, because a restarted node may have a different
- * port, and because a partition of the nodes must affect the processes too.
+ * The connection from one process to one node. It goes through a proxy for two reasons. A restarted node may have a
+ * different port, whereas the proxy's port stays the same. And a partition of the nodes must affect the processes too.
  */
 interface NodeLink {
   /** The process's home node, whose network connectivity the process shares. */
@@ -229,6 +229,7 @@ export class Ledger {
     const responses = await Promise.all(
       siteProcesses.map((siteProcess) => siteProcess.sendRequest('/export')),
     );
+    // A valid export begins with a signed statement, whose first field is `payload`.
     const validExport = responses.find((text) => text.startsWith('{"payload"'));
     writeFileSync(exportFile, validExport ?? '');
 

@@ -18,7 +18,7 @@ export class PauseTracker {
 
   /** Takes the next entry of the history. */
   add(op: Op): void {
-    // The tracker pairs the end of a call with its start. The result is empty for an entry that does not end a call.
+    // The tracker pairs the end of a call with its start. It returns null for an entry that does not end a call.
     const completedCall = this.#callTracker.add(op);
     const payment = toPayment(op, completedCall);
     if (payment?.purpose !== 'steady' || payment.outcome !== 'settled') return;

@@ -1,14 +1,16 @@
 /**
  * Starts the ledger, our sample payment system (see ledger/README.md), and runs the clients that pay through it. Chaos
- * scenarios and the demo's web page both use these clients. There are three kinds of traffic:
+ * scenarios and the demo's web page both use these clients.
+ *
+ * The ledger has two sites with two processes each. Each site holds a share of every account, and decides transfers by
+ * appending entries to its own hash chain. Old entries move to an archive on disk. All amounts are centavos.
+ *
+ * There are three kinds of traffic:
  *
  * - Honest payers send "steady" payments to every site at a fixed rate, even while the site does not respond.
  * - Cheaters try to spend the same money at all sites and processes at once. Some of their payments arrive after their
  *   deadline.
  * - Earlier transfer ids are repeated, sometimes with a different amount.
- *
- * All amounts are centavos. Each site holds a share of every account, and decides transfers by appending entries to its
- * own hash chain.
  */
 import { FAULT_EVENT, LAB_EVENTS, LimitExceededError } from 'aethel-chaos/plugin';
 import type { RunContext, InferOp } from 'aethel-chaos/plugin';
@@ -43,7 +45,7 @@ export interface PayersOptions {
 /** The accounts of the honest payers, which have so much money that they never run out. */
 export const HONEST_ACCOUNTS = ['Aurora', 'Bonfim', 'Cerrado', 'Serra'] as const;
 const CHEATER_ACCOUNTS = ['Gil', 'Rita', 'Tom'];
-/** An account without money, which these clients never use. */
+/** An account that starts without money. The clients in this file never use it, so it is free for the demo. */
 export const SPARE_ACCOUNT = 'Zeca';
 
 const INITIAL_BALANCES = Object.fromEntries([
@@ -53,8 +55,8 @@ const INITIAL_BALANCES = Object.fromEntries([
 ]);
 
 /**
- * The intervals of the clients' loops. They are long because each entry of the ledger costs four writes, and five nodes
- * on two slow cores manage only about sixty writes a second.
+ * The intervals of the clients' loops. They are long so that the cluster is not overloaded. Each entry of the ledger
+ * costs four writes, and five nodes on two slow cores manage only about sixty writes a second.
  */
 const INTERVALS_MS = { steadyPayment: 400, overspend: 1_600, repeat: 800, retry: 400, report: 1_000 };
 
@@ -64,7 +66,9 @@ const MIN_STEADY_AMOUNT = 100;
 const STEADY_AMOUNT_RANGE = 20_000;
 const WARM_UP_AMOUNT = 100;
 
-// These two values are so small that even a run of one minute has checkpoints, forgotten ids and an archive.
+// The ledger signs a snapshot of its state (a checkpoint) after a number of operations. It can then archive old entries
+// and forget their transfer ids, but only once their deadlines have passed. The next two values are small, so that all
+// of this happens even in a run of one minute.
 const TIME_TO_DEADLINE_MS = 10_000;
 const OPERATIONS_PER_CHECKPOINT = 400;
 
@@ -106,6 +110,7 @@ export class Payers {
   readonly #clientLoops: LoopGroup;
   /** The loops that retry pending payments. They continue after the client loops have stopped. */
   readonly #retryLoops: LoopGroup;
+  /** Measures time limits, without counting the time in which an overloaded machine gave the nodes no CPU. */
   readonly #clock = new UnstarvedClock();
   readonly #recentTransfers: Transfer[] = [];
   #transferCount = 0;
@@ -123,8 +128,8 @@ export class Payers {
       (siteProcesses) => new Gateway(lab.history, siteProcesses as [LedgerProcess, ...LedgerProcess[]]),
     );
 
-    // Partitions of the nodes must apply to the ledger's processes too. With the latest possible time, the query
-    // considers exactly the faults that have begun and have not been lifted.
+    // Partitions of the nodes must apply to the ledger's processes too. `areFullyPartitioned` takes a point in time. At
+    // `Number.MAX_VALUE`, the active faults are exactly those that have begun and have not been removed yet.
     const faultWindows = new FaultWindows();
     const arePartitionedNow = (nodeA: string, nodeB: string): boolean =>
       areFullyPartitioned(faultWindows.all, nodeA, nodeB, Number.MAX_VALUE);
@@ -267,7 +272,8 @@ export class Payers {
     await this.#stopClients();
     this.#lab.reportProgress('last reads of the ledger');
 
-    // After an early end, votes may still be in progress. Balances read before them would contradict the exports.
+    // After an early end, the ledger may still be deciding entries. The balances would then lack payments that the
+    // later export contains.
     await this.#waitBrieflyForStableEntries();
     await Promise.all(
       this.ledger.processes.map((target) => this.#fetchAndRecordReport(target, { isFinal: true })),
@@ -292,9 +298,10 @@ export class Payers {
    */
   async #warmUp(): Promise<void> {
     for (const gateway of this.gateways)
+      // The argument 0 starts the loop without an initial delay.
       this.#retryLoops.startLoop(INTERVALS_MS.retry, 0, async () => gateway.retryPendingPayments());
 
-    // Each site's first process goes last, because that process gets the payments that follow.
+    // The process at index 0 goes last, because the gateway prefers it and sends the following payments to it.
     const content = { from: HONEST_ACCOUNTS[0], to: HONEST_ACCOUNTS[1], amount: WARM_UP_AMOUNT };
     for (const processIndex of [1, 0]) {
       for (const { site, processes } of this.gateways)
@@ -371,7 +378,8 @@ export class Payers {
     const original = pickOne(this.#recentTransfers.slice(-windowSize), random);
     const gateway = this.#getGateway(original);
 
-    // The amount of a pending honest payment is never changed, because the changed copy could take the id first.
+    // The amount of a pending honest payment is never changed. The ledger decides each id only once, so the changed
+    // copy could settle in place of the original.
     const mayChangeAmount =
       CHEATER_ACCOUNTS.includes(original.from) || !gateway.pendingTransfers.includes(original);
     const shouldChangeAmount = mayChangeAmount && random() < CHANGED_AMOUNT_PROBABILITY;
@@ -424,8 +432,8 @@ export class Payers {
   }
 
   /**
-   * Waits until no process reports an alarm about its archive. While a process cannot write its archive, old entries
-   * wait on the nodes, and an audit would lack them.
+   * Waits until no process reports an alarm about its archive. While a process cannot write its archive, it keeps the
+   * old entries on the nodes instead. The final audit would not find them there.
    */
   async #waitForArchives(): Promise<void> {
     let responsesWithAlarm: readonly string[] = [];

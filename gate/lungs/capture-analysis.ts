@@ -39,13 +39,16 @@ const IP_PROTOCOL_TCP = 6;
 /** IP and TCP state the lengths of their headers in words of this size. */
 const BYTES_PER_WORD = 4;
 
-/** The first bytes of an encrypted HTTP body, which differ between any two messages. */
+/** The length of an encrypted HTTP body's prefix, which differs between any two messages. */
 const MESSAGE_PREFIX_BYTES = 32;
 /** This many bytes after the prefix are compared between messages. */
 const CIPHERTEXT_SAMPLE_BYTES = 24;
 /** A sample with fewer bytes outside ASCII is taken for plain text, such as HTTP headers. */
 const MIN_NON_ASCII_BYTES = 8;
-/** The first byte of a request that repeats the end of the handshake (see docs/reference/protocol.md). */
+/**
+ * The first byte of a request that repeats the end of the encryption handshake (docs/reference/protocol.md). Such
+ * requests share some bytes on purpose.
+ */
 const HANDSHAKE_END_REQUEST_KIND = '\x02';
 
 /** A SHA-256 hash in hexadecimal, such as the Merkle root of a node's data. */
@@ -79,11 +82,12 @@ export function findReadableSecrets(traffic: Buffer, secrets: Iterable<string>):
 }
 
 /**
- * Returns whether two different HTTP messages were encrypted with the same keystream, so that knowing one message
- * would reveal the other.
+ * Returns whether two different HTTP messages were encrypted with the same keystream, so that knowing one message would
+ * reveal the other.
  *
  * The plain texts of all messages begin with nearly the same bytes. Two messages with the same keystream therefore have
- * equal ciphertext there. If their prefixes are equal too, TCP has only sent the same packet twice.
+ * equal samples of ciphertext after their prefixes. But if the prefixes are equal too, the two are the same message,
+ * which TCP has sent twice.
  */
 export function hasRepeatedKeystream(streams: readonly Buffer[]): boolean {
   const prefixBySample = new Map<string, string>();

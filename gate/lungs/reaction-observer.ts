@@ -23,7 +23,10 @@ interface ReactionHooks {
   onHealed(): Promise<void>;
 }
 
-/** After these faults, the identity of some member never returns to the cluster. */
+/**
+ * After these faults, the identity of some member never returns to the cluster. `wipe` erases a node's disk, `liar`
+ * adds a malicious member for a while, and `scale` changes the number of nodes.
+ */
 const FAULTS_WITH_DEPARTURES = ['wipe', 'liar', 'scale'];
 
 /** How long to wait for a write to a node that is cut off, which may never acknowledge the write. */
@@ -81,7 +84,8 @@ export class ReactionObserver {
     const context = this.#context;
     await runOnAllProbes(probes, (probe) => probe.onActive?.());
 
-    // A fault that is shorter than the time budget for a failover is meant to end before the nodes have reacted.
+    // `holdMs` is the duration of the fault. A fault that is shorter than the time allowed for a failover to the other
+    // lung is meant to end before the nodes have reacted.
     if (injection.holdMs < BUDGETS_MS.failover) return;
     await waitForNodesToReact(context);
 
@@ -89,6 +93,7 @@ export class ReactionObserver {
     const memberOnHttp = context.members.find(
       ({ node }) => connectivity.findExpectedMode(node.name) === 'HTTP',
     );
+    // The capture is meaningful only if no other fault is close in time.
     if (injection.isAlone() && memberOnHttp !== undefined)
       await this.#captureOncePerMode('HTTP', memberOnHttp);
   }
@@ -121,10 +126,12 @@ async function writeKeyBeforeFault(context: GateContext, member: Member, { spec 
   const isKillOfIsolatedNode = spec.kind === 'kill' && isIsolated;
   if (!isWipe && !isKillOfIsolatedNode) return;
 
-  // A write must survive a wipe only if other members have stored it too, which `w: 'majority'` demands.
+  // A write must survive a wipe only if other members have stored it too, which `w: 'majority'` demands. A "fact" is a
+  // key that is written only once.
   const pendingWrite = context.facts.writeFact(member, isWipe ? { w: 'majority' } : {});
 
-  // A correct node that is cut off refuses a write to a majority, and the client then keeps retrying.
+  // On a node that is cut off, the write may never end: a correct node refuses a write to a majority, and the client
+  // keeps retrying.
   if (isIsolated) await Promise.race([pendingWrite, context.time.wait(ISOLATED_WRITE_WAIT_MS)]);
   else await pendingWrite;
 }

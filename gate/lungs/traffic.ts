@@ -52,11 +52,15 @@ export async function measureTraffic(context: GateContext, member: Member): Prom
   return isComplete(result) ? result.mode : null;
 }
 
+/** A capture is incomplete if it failed, if the value did not arrive, or if the node changed its mode meanwhile. */
 function isComplete(result: TrafficCapture | null): boolean {
   return result !== null && result.captured !== null;
 }
 
-/** Another attempt is pointless if the value took the right lung, and must not hide a secret that was readable. */
+/**
+ * Returns whether the result is final. That is so if the value took the right lung. It is also so if a secret was
+ * readable, because another attempt could hide that leak.
+ */
 function isConclusive(result: TrafficCapture): boolean {
   const readableSecrets = result.captured?.readable ?? [];
   return isSentOverReportedLung(result) || readableSecrets.length > 0;
@@ -69,8 +73,10 @@ async function measureOnce(context: GateContext, member: Member): Promise<Traffi
   const nodeName = member.node.name;
 
   const connectivity = reachability.computeSnapshot(history.now());
+  // The readers are the other nodes that the write must reach despite the active faults.
   const readerNames = connectivity.listExpectedReaders(nodeName);
   const readers = members.filter(({ node }) => readerNames.includes(node.name));
+  // The capture needs a node that is reachable over HTTP, to which it sends a request in plain text as a self-test.
   const httpPeer = readers.find(({ node }) => connectivity.isReachable(nodeName, node.name, 'http'));
   const statusBefore = await client.fetchStatus().catch(() => null);
   if (httpPeer === undefined || statusBefore === null || statusBefore.sync_mode === 'NONE') return null;
@@ -117,7 +123,10 @@ function createPseudoRandomValue(seed: number): string {
   return hasher.update(String(seed)).digest('base64url');
 }
 
-/** Counts the bytes on each lung, and looks for the secrets and for a reused keystream. */
+/**
+ * Counts the bytes on each lung, and looks for the secrets. It also checks whether two HTTP messages were encrypted
+ * with the same keystream, which would let an eavesdropper derive one message from the other.
+ */
 function analyzeTraffic(traffic: TrafficByLung, secrets: ReadonlySet<string>): TrafficCapture['captured'] {
   const lungs = ['p2p', 'http'] as const;
   const readable = lungs.flatMap((lung) => {

@@ -10,9 +10,10 @@ import { ALL_PAIR_SCENARIOS } from './scenarios.ts';
 export default {
   ...LATTICE,
   name: 'all-pairs',
-  // With a fixed gate, the command `verify` would compare the results with `LATTICE.scenarios`, which belong to the
-  // ordinary gate.
+  // If this were true, the command `verify` would expect the results of the scenarios in `LATTICE.scenarios`. Those
+  // scenarios belong to the ordinary gate, and do not run here.
   hasFixedGate: false,
+  // Unlike the ordinary gate, this gate searches the nodes' logs for the cause of a failure.
   omitsDiagnosis: false,
   gate: ALL_PAIR_SCENARIOS.map((scenario) => ({ scenario })),
   // Several faults need each node to have its own clock and disk, which only containers provide.

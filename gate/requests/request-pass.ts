@@ -26,7 +26,7 @@ const REFUSED_OUTCOME = 'a 4xx problem';
 /** The outcome of a valid request from an authorised caller. */
 const SERVED_OUTCOME = 'served';
 
-/** The value of the fixture's key. It must never appear in a response to a caller that may not read the key. */
+/** The value of the key that the requests operate on. No response may show it to a caller that may not read the key. */
 const SECRET_VALUE = 'only for readers';
 
 const FIXTURE_ID_DIGITS = 6;
@@ -64,7 +64,8 @@ export class RequestPass {
    * Sends up to `maxCount` of the pending requests to one node. If the node is unavailable, the method returns early
    * and keeps the current request for later.
    *
-   * The requests follow each other without a pause, so a fault cannot destroy the fixture without failing a request.
+   * The requests of one call share a fixture, although a fault could destroy it. That is safe, because the requests
+   * follow each other without a pause. Such a fault would make a request fail, which ends the call.
    */
   async send(http: HttpCalls, maxCount: number, recordProbe: (probe: Probe) => void): Promise<void> {
     let fixture: Fixture | null = null;
@@ -96,6 +97,7 @@ export class RequestPass {
 
 /** Combines the generated requests with callers, as the comment at the top of this file describes. */
 function createTestCases(callers: readonly Caller[], random: () => number): readonly TestCase[] {
+  // The first caller has every right.
   const fullAccessCallers = callers.slice(0, 1);
   const seenCombinations = new Set<string>();
 
@@ -121,6 +123,7 @@ function createTestCases(callers: readonly Caller[], random: () => number): read
 }
 
 function createAuthorisedCases(request: GeneratedRequest, callers: readonly Caller[]): readonly TestCase[] {
+  // `tag` is the request's section in the API's documentation. The operators' routes manage the cluster.
   const wouldChangeCluster = request.tag === 'Operators' && !isRead(request);
   if (!wouldChangeCluster) return createCasePerCaller(request, callers, SERVED_OUTCOME);
 
@@ -197,6 +200,7 @@ function leaksData(responseBody: unknown, caller: Caller): boolean {
   const leaks = (secretText: string, protectedKey: string): boolean =>
     bodyText.includes(secretText) && !hasRight(caller, `read:${protectedKey}`);
 
+  // The keys of another workload begin with `FACT_PREFIX`, so that prefix is both the secret and the protected key.
   return leaks(SECRET_VALUE, SAMPLE_KEY) || leaks(FACT_PREFIX, FACT_PREFIX);
 }
 
@@ -215,7 +219,7 @@ async function fetchEntriesJson(http: HttpCalls, fixtureId: string): Promise<str
   const { status, data } = await http.send({ path: `/api/lattice/state?entries=1&prefix=${prefix}` });
   if (status !== 200) throw new NodeUnreachableError(`listing the test keys failed with HTTP ${status}`);
 
-  // `Object` turns a body that is not an object into an object without entries.
+  // `Object` makes it safe to read the field even if the body is not an object.
   const entries: unknown = Reflect.get(Object(data), 'entries');
   return JSON.stringify(entries);
 }

@@ -21,7 +21,8 @@ const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']
 
 /**
  * The gate's scenarios that share a cluster, by the name of that cluster. The scenarios of one cluster run one after
- * the other, and must have the same settings `setup` and `limits`.
+ * the other, and must have the same settings `setup` and `limits`. The cluster `bank` has the hardened configuration,
+ * with TLS, tokens and an operator.
  */
 const SCENARIO_NAMES_BY_CLUSTER = {
   default: [
@@ -53,7 +54,7 @@ const SCENARIO_NAMES_BY_CLUSTER = {
 /** The gate's scenarios, in the order in which they run. */
 export const GATE: readonly GateEntry[] = [
   { scenario: readShippedScenario('swarm'), backend: 'simulated' },
-  // Real nodes do not need this scenario, because the pairs of faults at the end of this list include a clock jump.
+  // This scenario runs only in the simulator. On real nodes, `pairsSampleScenario` below includes a clock jump.
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
   ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
     scenarioNames.map((name) => ({
@@ -62,8 +63,8 @@ export const GATE: readonly GateEntry[] = [
       isInQuickGate: QUICK_GATE_NAMES.has(name),
     })),
   ),
-  // The payment scenarios get new clusters. They keep two cores so busy that no CPU time remains for what earlier
-  // scenarios leave running, such as the process of a revoked member.
+  // These scenarios run the ledger, our sample payment application, and each gets a new cluster. They need all the CPU
+  // time of two cores. A shared cluster would take some of it, because earlier scenarios leave processes running.
   { scenario: ledgerSampleScenario },
   { scenario: pairsSampleScenario },
 ];

@@ -1,6 +1,7 @@
 /**
  * Defines a scenario in which a malicious member joins the cluster while clients write to the honest nodes. The member
- * goes through every kind of malicious behaviour that the simulator implements (sim/lies/), in random order.
+ * goes through every kind of malicious behaviour that the simulator implements (sim/lies/), in random order. Names in
+ * the code call such a behaviour a lie, and the member a liar.
  */
 import { defineScenario } from 'aethel-chaos/plugin';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
@@ -17,6 +18,7 @@ export const maliciousMemberScenario = defineScenario({
   planSteps: ({ random }) => [
     {
       at: 500,
+      // The fault lasts for all behaviours, plus the duration of one more as a margin.
       holdMs: BEHAVIOUR_DURATION_MS * (LIE_NAMES.length + 1),
       spec: { kind: 'liar', lies: shuffle(LIE_NAMES, random), eachMs: BEHAVIOUR_DURATION_MS },
     },

@@ -33,8 +33,8 @@ const HOT_PAIR_COUNT = 3;
 /** A pair is retired after a random number of writes, between one and this number. */
 const MAX_WRITES_PER_PAIR = 40;
 /**
- * The limit for pending calls with the same node and the same `w`. Counting each `w` separately keeps writes that wait
- * for unreachable nodes from blocking the other calls.
+ * The limit for the pending calls in one queue. The calls with the same node and the same `w` form a queue. Writes that
+ * wait for unreachable nodes therefore do not block the other calls.
  */
 const MAX_PENDING_CALLS_PER_QUEUE = 2;
 /** The probability that a batch deletes a key instead of writing it. */
@@ -45,11 +45,15 @@ type WeightedChoices<T> = readonly (readonly [weight: number, choice: T])[];
 /** The choices for each property of a call, with their probabilities in percent. */
 // prettier-ignore
 const CHOICES = {
+  // `prove` reads a key together with a cryptographic proof of its value.
   kind: [[30, 'put'], [7, 'delete'], [6, 'batch'], [2, 'delete-prefix'], [38, 'get'], [12, 'list'], [5, 'prove']],
   /** How many calls go to the same key at once. Each call has its own node, kind and options. */
   concurrentCalls: [[80, 1], [14, 2], [6, 5]],
   w: [[60, 'none'], [18, 'majority'], [14, 'all'], [8, 'number']],
-  /** A conditional write expects the key's latest known put, any of its known puts, or that the key has no value. */
+  /**
+   * The precondition of a write. `latest` expects the version of the key's latest acknowledged put, and `any` that of a
+   * random acknowledged put. `absent` expects that the key has no value.
+   */
   condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
   ttl: [[78, null], [12, 'short'], [10, 'long']],
   /** The history records a short label instead of each value. The label's suffix selects the kind of value. */
@@ -147,9 +151,11 @@ export class OperationGenerator {
 
   /** If the caller lacks the right for its call, records whether the node refused the call, as the node must. */
   #recordUnauthorisedCall({ node, caller }: OtherCaller, action: 'read' | 'write', result: unknown): void {
+    // A call that did not succeed has the result `fail` if it certainly had no effect, and otherwise `info`.
     const isOutcomeUnknown = result === 'info';
     if (hasRight(caller, `${action}:${HOT_PREFIX}`) || isOutcomeUnknown) return;
 
+    // A checker later compares `found` with the acceptable values in `wanted`.
     const probe = {
       check: `${action}-access`,
       what: `a ${action} by ${caller.name}`,
@@ -203,6 +209,7 @@ export class OperationGenerator {
           { ...ackOption, ...ttlOption, ...conditionOption },
           label,
         );
+        // An unsuccessful put returns the string `fail` or `info`.
         const isAcknowledged = typeof result !== 'string';
         if (isAcknowledged) pair.acknowledgedPuts.push({ ...result, key });
         return result;
@@ -253,6 +260,7 @@ export class OperationGenerator {
   #pickCondition(earlierPuts: readonly AcknowledgedPut[]): WriteOptions {
     const condition = this.#pickWeighted(CHOICES.condition);
     if (condition === 'none') return {};
+    // Null makes the write expect that the key has no value.
     if (condition === 'absent' || earlierPuts.length === 0) return { expectedWrite: null };
 
     const candidates = condition === 'latest' ? earlierPuts.slice(-1) : earlierPuts;
@@ -276,7 +284,10 @@ export class OperationGenerator {
   }
 }
 
-/** The zero padding makes the prefixes sort by number. They also sort before the watch client's keys (./watch.ts). */
+/**
+ * Returns the prefix of a pair's keys. The zero padding makes the prefixes sort by number. It also makes them sort
+ * before the keys that ./watch.ts writes under `HOT_PREFIX`.
+ */
 function formatPairPrefix(pairNumber: number): string {
   return `${HOT_PREFIX}${String(pairNumber).padStart(7, '0')}/`;
 }

@@ -9,7 +9,10 @@ import { LONG_TTL_MS } from './generator.ts';
 import { ScriptAbandonedError } from './session.ts';
 import type { ScriptSession } from './session.ts';
 
-/** A script throws `ScriptAbandonedError` if it could not create the situation that its checker needs. */
+/**
+ * A script runs in a session, which records the calls. The session's `toKey` turns a name into a key of this execution.
+ * A script throws `ScriptAbandonedError` if it could not create the situation that its checker needs.
+ */
 export type Script = (session: ScriptSession) => Promise<void>;
 
 const SHORT_TTL_MS = 1_000;
@@ -27,6 +30,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
 async function exerciseKeyLifecycle(session: ScriptSession): Promise<void> {
   const { mainMember, otherMember } = session;
   const key = session.toKey();
+  // `w` states how many members must have stored a write before the node responds.
   const firstWrite = await session.put(mainMember, key, { w: 'majority' });
 
   // Two conditional writes race on the same node, so one of them expects an outdated version.
@@ -34,6 +38,7 @@ async function exerciseKeyLifecycle(session: ScriptSession): Promise<void> {
     session.tryPut(mainMember, key, { expectedWrite: firstWrite }),
     session.tryPut(mainMember, key, { expectedWrite: firstWrite }),
   ]);
+  // `prove` reads the key together with a Merkle proof. `pause` leaves time for faults to occur.
   await session.prove(mainMember, key);
   await session.pause();
 
@@ -47,6 +52,7 @@ async function exerciseBatches(session: ScriptSession): Promise<void> {
   const { mainMember, prefix } = session;
 
   // Three keys fit on one page of a listing. A page is a consistent snapshot, so it must have all three keys or none.
+  // The last argument of `list` names the keys that the listing may contain.
   const keys = ['a', 'b', 'c'].map((name) => session.toKey(name));
   const [validBatchResult] = await session.waitForAll<unknown>([
     session.batch(mainMember, keys),
@@ -86,6 +92,7 @@ async function provokeConflicts(session: ScriptSession): Promise<void> {
   const existingKey = session.toKey('old');
   const firstWrite = await session.put(mainMember, existingKey);
 
+  // With `expectedWrite: null`, the write is accepted only if the key has no value yet.
   const createResults = await session.waitForAll(
     members.map((member) => session.tryPut(member, newKey, { expectedWrite: null })),
   );
@@ -112,9 +119,11 @@ async function exerciseListings(session: ScriptSession): Promise<void> {
   await session.list(mainMember, { prefix }, keys);
   await session.pause();
 
+  // The range includes its start and excludes its end, so it has all keys except the first and the last.
   const keysInRange = keys.slice(1, -1);
   await session.list(otherMember, { start: session.toKey('b'), end: session.toKey('😀') }, keysInRange);
 
+  // These are `b/1` and `b/2`.
   const keysUnderSubprefix = keys.slice(2, 4);
   await session.deletePrefix(mainMember, session.toKey('b/'), keysUnderSubprefix);
   await session.list(mainMember, { prefix, reverse: true }, keys.toReversed());

@@ -1,6 +1,7 @@
 /**
- * Provides the operations for one execution of a script (./scripts.ts), which is called a session. A session has keys
- * of its own, and all of its calls are recorded in the history of the chaos run.
+ * Provides the operations for one execution of a script, which is a fixed sequence of requests (./scripts.ts). Such an
+ * execution is called a session. A session has keys of its own, and all of its calls are recorded in the history of the
+ * chaos run.
  *
  * Each operation first waits until its node is running, so an operation may come right after a restart. A session ends
  * at the first write with an unknown outcome, because that write may still take effect at any later time.
@@ -24,7 +25,10 @@ export interface ScriptSessionOptions {
   readonly signal: AbortSignal;
 }
 
-/** A script may write one key on all of its nodes at once, and a node keeps only a limited number of such conflicts. */
+/**
+ * A session uses at most this many nodes. A script may write one key on all of them at once, which creates one
+ * conflicting record per node, and a node keeps only a limited number of those.
+ */
 const MAX_SESSION_MEMBERS = 5;
 const NODE_STATE_POLL_INTERVAL_MS = 50;
 /** A pause is split into waits of at most this length, because an abort does not end a wait in the simulator. */

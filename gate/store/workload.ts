@@ -30,7 +30,7 @@ import { MODEL_CHECKERS } from './model/checkers.ts';
 
 export const storeWorkload: TargetWorkload = {
   name: 'store',
-  // A scenario can switch on this optional checker.
+  // A scenario can switch on the checker for failed writes by listing the checker's name among its claims.
   claims: { [noFailedWritesChecker.name]: OptInClaim },
   createCheckers: (claims) => [
     ...MODEL_CHECKERS,
@@ -40,7 +40,7 @@ export const storeWorkload: TargetWorkload = {
     availabilityChecker,
     ...(noFailedWritesChecker.name in claims ? [noFailedWritesChecker] : []),
   ],
-  // The report's timeline has one such lane for each node, coloured by the node's replication lag.
+  // A lane is a coloured strip next to each node in the report's timeline. This lane shows the node's replication lag.
   lanes: [
     {
       name: 'behind',
@@ -50,11 +50,14 @@ export const storeWorkload: TargetWorkload = {
         [LAG_THRESHOLDS_MS[0]]: { colour: 'amber', meaning: 'over 0.25 s behind' },
         [LAG_THRESHOLDS_MS[1]]: { colour: 'red', meaning: 'over 1 s behind' },
       },
+      // An `op` is an entry of the run's history. The state is a key of the legend above.
       findState: (op) => (LATTICE_EVENTS.behind.is(op) ? String(op.value) : null),
     },
   ],
+  // The timeline marks each moment at which the nodes' Merkle roots have become equal.
   findMark: (op) => (LATTICE_EVENTS.rootsMet.is(op) ? 'equal roots' : null),
-  // The report shows how long each write took to become readable on the other nodes.
+  // The report shows how long each write took to become readable on the other nodes. It uses the "facts" for this,
+  // which are keys that are written only once.
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
     findWrittenKey: (call) =>

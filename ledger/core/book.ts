@@ -4,9 +4,13 @@
  * money that the site holds), and the outcomes of recent transfers. Every process of the ledger keeps one book for each
  * site, and the audit replays chains into books.
  *
- * A chain is divided into segments, each of which ends with a checkpoint (a snapshot of the book). The book forgets a
- * segment once the deadlines of all its transfers have passed and enough newer segments exist. This limits both the
- * memory that a site needs and the time that it takes to start.
+ * The id of a transfer contains a deadline, after which no site accepts the transfer. Until then, the book must
+ * remember the id in order to recognise a repetition.
+ *
+ * A chain is divided into segments. The newest segment, `state.tail`, is open. Each older segment is closed, and ends
+ * with a checkpoint (a snapshot of the book). The book forgets a segment once the deadlines of all its transfers have
+ * passed and enough newer segments exist. This limits both the memory that a site needs and the time that it takes to
+ * start.
  */
 import { toSiteConfig, Draft, type DraftBase } from './draft.ts';
 import { parseDeadlineMs, sum } from './schema.ts';
@@ -76,7 +80,7 @@ export class Book implements DraftBase {
     return { state: this.state, shares: [...this.shares], time: this.time };
   }
 
-  /** Whether the last entry has closed a segment. */
+  /** Whether the last entry has closed a segment, so that the open segment is still empty. */
   get isAtCheckpoint(): boolean {
     return this.state.head.sequence > 0 && this.state.tail.weight === 0;
   }
@@ -88,6 +92,7 @@ export class Book implements DraftBase {
 
     return segments.map((segment, index) => {
       const nextSegment = segments[index + 1] ?? openSegment;
+      // `from` is the sequence number of a segment's first entry. `entries` begins at `oldestSequence`.
       return this.entries.slice(segment.from - oldestSequence, nextSegment.from - oldestSequence);
     });
   }
@@ -97,6 +102,10 @@ export class Book implements DraftBase {
     return this.#decisionLocations.get(id);
   }
 
+  /**
+   * Returns whether a transfer with this id has been decided, or may have been. An id may be among the forgotten ids if
+   * its deadline is not later than `forgottenUntil`, which is the latest deadline of any forgotten transfer.
+   */
   isTransferIdUsed(id: string): boolean {
     return this.findDecisionLocation(id) !== undefined || parseDeadlineMs(id) <= this.state.forgottenUntil;
   }
@@ -126,6 +135,7 @@ export class Book implements DraftBase {
 
     // The operations are checked in a draft, which does not change the book.
     const draft = new Draft(this, time);
+    // A segment's deadline is the latest deadline of its transfers.
     let latestDeadline = openSegment.deadline;
     for (const operation of operations) {
       const problem = draft.add(operation);
@@ -201,6 +211,7 @@ export function createInitialSnapshots(
   genesisHash: string,
   firstSiteState?: SiteState,
 ): readonly BookSnapshot[] {
+  // The fields are documented at `SiteState` in ./state.ts.
   const emptyChainState = {
     head: { sequence: 0, hash: genesisHash },
     epoch: 0,

@@ -70,6 +70,7 @@ export class WitnessClocks {
   /** Stores a report that has just arrived, unless it took too long. */
   record(witness: string, { earliestMs, latestMs, requestedAt }: ClockReport, now: number): void {
     if (now - requestedAt > MAX_ROUND_TRIP_MS) return;
+    // The witness read its clock between `requestedAt` and `now`. The two extremes give the bounds of the offset.
     this.#offsetsByWitness.set(witness, { minMs: earliestMs - now, maxMs: latestMs - requestedAt });
   }
 

@@ -8,7 +8,7 @@
  *
  * In this file, the core is the protocol's state machine, and a lung is one of the node's two transports, libp2p (P2P)
  * or HTTP. A node is "healing" while its store lacks records that it has lost, and "recovering" from that loss until it
- * counts for quorums again.
+ * counts for quorums again. A quorum is the number of members that must store a write before it is confirmed.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -64,11 +64,14 @@ export interface HealthCheckDependencies extends NodeState {
 }
 
 /**
- * How long a network problem must last before it is reported. This is three times as long as it takes until a member
- * that one lung has found is also known to the other lung.
+ * How long a network problem must last before it is reported. After one lung has found a member, the other lung needs
+ * about a third of this time to learn of that member too.
  */
 const NETWORK_GRACE_MS = 30_000;
-/** How long a problem that is normal during a start must last. A starting node contacts the members in less time. */
+/**
+ * Some problems are normal until a starting node has contacted the other members. They are reported only after this
+ * time, which is enough for that contact.
+ */
 const STARTUP_GRACE_MS = 5_000;
 /**
  * How long replication must be stalled before that is reported. The value is an estimate that allows for many rounds of
@@ -134,6 +137,7 @@ function createReadinessChecks(dependencies: HealthCheckDependencies): readonly 
     {
       name: 'store',
       findProblem: () => {
+        // `stateWatch` fails if the node's files disappear, and the driver fails if it cannot write to the store.
         const error = stateWatch.failure ?? driver.failure;
         return describeIfPresent('store', error?.message);
       },
@@ -201,7 +205,7 @@ function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependenc
       `Start or reconnect ${members}. ` +
       'If a member is permanently gone, remove it with `aethel member forget ID`.';
 
-    // A node that waits although it counts for quorums is new, and has lost nothing.
+    // Both a recovering node and a new node wait for other members. Only the new node counts for quorums.
     if (core.countsForQuorum) {
       return (
         `${remedy} Alternatively, run \`aethel member admit\` for this new node again while it is running. If this ` +
@@ -257,8 +261,8 @@ function createRecoveryChecks({ config, core, memberFile }: HealthCheckDependenc
 }
 
 /**
- * Creates the warnings about a lack of space. A full node stays ready, because all nodes hold the same records and fill
- * up together, and clients must still be able to send them deletes.
+ * Creates the warnings about a lack of space. They do not block readiness. All nodes hold the same records and fill up
+ * together, so no node would remain ready for the deletes that free the space.
  */
 function createCapacityChecks({ core, diskReserve }: HealthCheckDependencies): readonly HealthCheck[] {
   const createQuotaCheck = (resource: 'memory' | 'store', settingName: string): HealthCheck => ({
@@ -306,6 +310,7 @@ function createDamageChecks(dependencies: HealthCheckDependencies): readonly Hea
     {
       name: 'damaged_values',
       findProblem: () => {
+        // A lost value is damaged itself. An unreachable value lies behind a damaged page of the database.
         const damagedCount = core.damagedValues.lost + core.damagedValues.unreachable;
         return damagedCount > 0
           ? `${damagedCount} values are damaged on this node’s disk and cannot be read`
@@ -647,7 +652,9 @@ function createRefusalChecks({ core, incidents }: HealthCheckDependencies): read
 
 /**
  * Describes the peer that is furthest behind, among the reachable peers whose Merkle root differs from this node's.
- * The text changes whenever that peer confirms more records, so only a peer that makes no progress gets reported.
+ *
+ * The text changes whenever that peer confirms more records. Each change restarts the waiting time of the check `sync`
+ * (`restartsOnChange`), so the check reports only a peer that makes no progress.
  *
  * @returns The description, or null if no such peer exists.
  */
@@ -656,6 +663,7 @@ function describeLaggingPeer(core: ReadView): string | null {
   const activePeers = listReachablePeers(core).filter((peer) => isInActiveView(activeView, peer.id));
   const differingPeers = activePeers.filter(({ root }) => root !== null && root !== core.state.getRoot());
 
+  // A peer is known to have all of this node's records up to the position `stableSerial` in this node's store.
   const [slowestPeer] = differingPeers.toSorted((a, b) => a.stableSerial - b.stableSerial);
   if (slowestPeer === undefined) return null;
   const { id, stableSerial: confirmedCount } = slowestPeer;
@@ -667,7 +675,8 @@ function describeLaggingPeer(core: ReadView): string | null {
 
 /** Describes the problem if only one of the two lungs reaches other members. Otherwise returns null. */
 function describeFailedLung(core: ReadView, { http, p2p }: Lungs): string | null {
-  // Members outside the active view are rarely polled, so their last response may be out of date.
+  // Only the members with which this node keeps links (its active view) count. Other members are rarely polled, so
+  // their last response may be out of date.
   const { activeView } = core.getMembersReport();
   const isHttpWorking = http.respondingPeers.some((peer) => isInActiveView(activeView, peer));
   if (p2p === null) return null;

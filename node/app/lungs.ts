@@ -43,7 +43,10 @@ export interface LungsDependencies {
   readonly onP2pRetryFinished: (error: Error | null) => void;
 }
 
-/** The cluster keys as the operator has configured them, before the keys for this particular cluster are derived. */
+/**
+ * The keys as the operator has configured them. `acceptedKey` is a second key that is accepted during a key rotation.
+ * The lungs do not use these keys directly: `deriveScopedKeys` first combines them with the cluster's name and topic.
+ */
 type ConfiguredKeys = Pick<Config, 'clusterKey' | 'acceptedKey'>;
 
 /** Both lungs, and the objects that they share with the HTTP routes for other members. */
@@ -110,6 +113,8 @@ export function createLungs(config: Config, dependencies: LungsDependencies): Lu
       {
         listen: config.p2p.listen,
         topic: config.p2p.topic,
+        // The lung ignores `clusterKey` if it gets a `network`. It uses that network's keys, which `changeKeys`
+        // updates.
         clusterKey: initialKeys.own,
         network: privateNetwork,
         bootstrap: config.p2p.bootstrap,

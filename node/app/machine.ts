@@ -39,7 +39,8 @@ export async function resolveHostName(hostName: string): Promise<readonly string
 
 /**
  * Looks up the host names of an IPv4 address by querying the DNS server directly. `dns.reverse` is unsuitable, because
- * it reads /etc/hosts first, which has only the container's host name and not the name that Docker's DNS server knows.
+ * it reads /etc/hosts first. That file has only the container's host name, and not the name that Docker's DNS server
+ * knows.
  */
 export function lookUpHostNames(address: string): Promise<readonly string[]> {
   const reversedAddress = address.split('.').toReversed().join('.');

@@ -85,7 +85,6 @@ export interface NodeState {
   readonly damagedStoreFiles: readonly string[];
 }
 
-/** x */
 /** What the steps that follow the opening of the store have in common. */
 interface StoreContext {
   readonly config: Config;

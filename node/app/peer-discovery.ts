@@ -47,6 +47,7 @@ export interface PeerDiscovery {
 }
 
 export function createPeerDiscovery(config: Config, core: Core, ownId: NodeId, lungs: Lungs): PeerDiscovery {
+  // `p2p` is null if P2P is disabled. `p2p.current` is the present instance of that lung, which may be replaced.
   const { http, p2p } = lungs;
   const p2pAddressLookup = createP2pAddressLookup(core, lungs);
   const httpAddressLookup = createHttpAddressLookup(core, lungs);
@@ -72,6 +73,7 @@ export function createPeerDiscovery(config: Config, core: Core, ownId: NodeId, l
       const bootstrapPeerCount = countBootstrapPeers(config, ownId, lungs);
       // A DNS name that has not been resolved yet may lead to at least one other node.
       const unresolvedNameCount = dnsDiscovery?.hasResolved === false ? 1 : 0;
+      // The two lungs' addresses may lead to the same nodes, so the counts are not added up.
       return Math.max(http.peerUrlCount, bootstrapPeerCount, unresolvedNameCount);
     },
   };
@@ -79,8 +81,8 @@ export function createPeerDiscovery(config: Config, core: Core, ownId: NodeId, l
 
 /** Lists the members that this node reaches, with their addresses, in response to another member's request. */
 export function listMembersToShare(core: Core, lungs: Lungs): readonly MemberAddresses[] {
-  // A response may not have room for all passive members. Their list is rotated by a random offset, so that different
-  // responses include different members.
+  // A response may not have room for all passive members, which are those outside this node's active view. Their list
+  // is rotated by a random offset, so that different responses include different members.
   const passiveMembers = listPassiveMembers(core, lungs);
   const offset = Math.floor(Math.random() * passiveMembers.length);
   const rotatedPassiveMembers = [...passiveMembers.slice(offset), ...passiveMembers.slice(0, offset)];
@@ -151,6 +153,7 @@ function createP2pAddressLookup(core: Core, { http, p2p }: Lungs): AddressLookup
       },
       requestAddresses: (member) => http.fetchP2pAddresses(member),
       addAddress: (address, source) => {
+        // An address is second-hand if it comes from another member than the one that it belongs to.
         const isSecondHand = false;
         p2p?.addAddress(address, isSecondHand, source);
       },
@@ -187,7 +190,7 @@ function createMemberLookup(core: Core, ownId: NodeId, lungs: Lungs): MemberLook
       self: ownId,
       listReachableMembers: () => listReachableMembers(core),
       listPassiveMembers: () => listPassiveMembers(core, lungs),
-      // An offline member matters only while it still counts for quorums.
+      // An offline member matters only while it still counts for quorums. After that, its `countsUntilMs` is null.
       isAnyMemberUnreachable: () =>
         core.getMembersReport().absent.some((member) => member.countsUntilMs !== null),
       requestMembers: async (peer) => {

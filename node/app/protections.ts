@@ -15,7 +15,8 @@ import { createFile, replaceFile } from '../system/files.ts';
 
 /**
  * Maps the name of each protection to a function that returns whether it is enabled. The names are stored in the file,
- * one on each line, so they must not change.
+ * one on each line, so they must not change. "Closed" means that access needs credentials. The operator is the holder
+ * of the key that admits members to the cluster.
  */
 const PROTECTIONS: Readonly<Record<string, (config: Config) => boolean>> = {
   'a token for writes': ({ api }) => api.token !== null || api.tokens !== null,

@@ -47,7 +47,8 @@ export function mergeSecrets(current: Config, requested: Config): Config {
   assertKeysNotTruncated(current, requested);
   assertTokenNotTruncated(current, requested);
 
-  // Turning TLS on or off needs a restart. So does dropping client certificates, which would let any client connect.
+  // Turning TLS on or off needs a restart. So does no longer requiring client certificates, because that would let any
+  // client connect. In these cases, the current TLS settings stay in effect.
   const isTlsOnInBoth = current.tls.cert !== null && requested.tls.cert !== null;
   const dropsClientCertificates = current.tls.clientCa !== null && requested.tls.clientCa === null;
   const tlsSource = isTlsOnInBoth && !dropsClientCertificates ? requested : current;
@@ -103,8 +104,10 @@ function assertTokenNotTruncated(current: Config, requested: Config): void {
  */
 function mergeApiSettings(current: Config['api'], requested: Config['api']): Config['api'] {
   const removesAllTokens = requested.token === null && requested.tokens === null;
+  // `token` is the single token of AETHEL_API_TOKEN, and `tokens` are the tokens with roles from the tokens file.
   const { token, tokenFile, tokens, tokensFile } = removesAllTokens ? current : requested;
 
+  // "Closed" means that a token is required.
   const closedReads = current.closedReads || requested.closedReads;
   const closedMetrics = current.closedMetrics || requested.closedMetrics;
   return { ...current, token, tokenFile, tokens, tokensFile, closedReads, closedMetrics };

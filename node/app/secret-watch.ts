@@ -22,7 +22,10 @@ export interface SecretWatchDependencies {
 /** Calls `onChange` once for each change of a file, 0.5 to 1 s after the change. Deleting the file is not a change. */
 export class SecretWatch {
   readonly #dependencies: SecretWatchDependencies;
-  /** The version of the file that the node has loaded. A version is null if the file could not be inspected. */
+  /**
+   * The version of the file that the node has loaded. A version is a string that changes whenever the file is written
+   * or replaced. It is null if the file could not be inspected.
+   */
   #loadedVersion: string | null;
   /** The version that the previous check has found. */
   #lastCheckedVersion: string | null;

@@ -9,12 +9,14 @@ import { setFlagsFromString } from 'node:v8';
  * The percentage by which the heap may grow between two full garbage collections. Without a fixed value, garbage grows
  * to several times the size of the live data on a machine with a lot of memory.
  *
- * The value is a compromise between memory and processor time. Each of these figures is from a single run:
+ * The value is a compromise between memory and processor time. The table shows the memory that a flood of connections
+ * took, and the share of time spent in full collections while a node copied its state from a peer. Each figure is from
+ * a single run.
  *
- *     growth   memory taken by a connection flood  share of a snapshot's time in full collections
- *     30 %     31 MiB                              22 %
- *     70 %     50 MiB                              9.6 %
- *     150 %    72 MiB                              4.4 %
+ *     growth   memory   time in full collections
+ *     30 %     31 MiB   22 %
+ *     70 %     50 MiB   9.6 %
+ *     150 %    72 MiB   4.4 %
  */
 const HEAP_GROWING_PERCENT = 70;
 
@@ -27,25 +29,28 @@ const retainedTickObjects: object[] = [];
  * changed.
  */
 export function setGarbageCollectorFlags(): void {
-  // This flag makes V8 allocate every object in the young generation. By default, if nearly all objects from one place
-  // in the code survive a collection, V8 allocates later objects from that place directly in the old generation.
-  // Requests that wait for the disk together can trigger this. Each finished request then keeps everything that it
-  // refers to alive until the next full collection. Without the flag, this happens in half of the processes under load,
-  // and costs them a third more processor time for each write.
+  // This flag makes V8 allocate every object in the young generation, where garbage is collected quickly.
+  //
+  // By default, if nearly all objects from one place in the code survive a collection, V8 allocates later objects from
+  // that place directly in the old generation. Many requests that wait for the disk at once can trigger this. The
+  // objects of later requests then stay in memory until the next full collection, and so does everything that they
+  // refer to. Without the flag, this happens in half of the processes under load, and each write then takes a third
+  // more processor time.
   setFlagsFromString('--no-allocation-site-pretenuring');
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
 }
 
 /**
- * Sets when V8's two optimising compilers run. TurboFan waits for ten times as many calls of a function as it does by
- * default. Maglev waits for only a tenth as many calls after a function has encountered a new type. With the defaults,
- * on a machine where several nodes share a few cores, the compilers take processor time that the writes need.
+ * Sets when V8's two optimising compilers, Maglev and TurboFan, run. With the defaults, the compilers take processor
+ * time that the writes need, if several nodes share a few cores.
  *
  * Call this function only after the stored records have been loaded. Loading spends its time in a few functions, and is
  * faster if they are optimised early.
  */
 export function setCompilerFlags(): void {
+  // After a function has encountered a new type, Maglev waits for only a tenth of the default number of calls.
   setFlagsFromString('--minimum-invocations-after-ic-update=50');
+  // TurboFan optimises a function only after ten times the default number of calls.
   setFlagsFromString('--invocation-count-for-turbofan=30000');
 }
 

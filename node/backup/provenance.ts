@@ -67,6 +67,7 @@ export class Provenance {
    */
   addRecord(source: SalvageSource, record: SignedRecord, location: 'intact' | 'stray'): void {
     const { id, key, value } = record;
+    // `stamp` is the time at which the record was written.
     source.latestTimeMs = Math.max(source.latestTimeMs, record.stamp.wallMs);
 
     // One operator may sign certificates for several clusters. So only the member that a certificate admits identifies
@@ -122,6 +123,7 @@ export class Provenance {
     for (const [id, { key, holderMask }] of this.#trackedRecords) {
       // The form `stub` avoids loading large values from disk.
       const record = state.getLiveRecords(key, 'stub').find((liveRecord) => liveRecord.id === id);
+      // A record that has been replaced, or whose key has been deleted, is not part of the salvaged data.
       if (record === undefined || !state.hasValue(key)) continue;
 
       const certifiedMember = findCertifiedMember(key);
@@ -139,7 +141,10 @@ export class Provenance {
     };
   }
 
-  /** Returns the reasons why a record may be out of date. The list is empty if there is no reason to doubt it. */
+  /**
+   * Returns the reasons why a record may be out of date. The list is empty if there is no reason to doubt it. A source
+   * that certainly held the record is called a holder.
+   */
   #listUncertaintyReasons(holderMask: bigint, writtenAtMs: number): readonly UncertaintyReason[] {
     const holders = this.#sources.filter((source) => (holderMask & source.bit) !== 0n);
     if (holders.length === 0) return ['doubtful'];
@@ -172,6 +177,7 @@ function findCertifiedMember(key: string): NodeId | undefined {
  * Adds the author of a record, and the authors of the records that it replaces, to the nodes that a source mentions.
  */
 function addMentionedAuthors(source: SalvageSource, record: SignedRecord): void {
+  // The `dot` names the record's author, and the `context` lists the replaced records.
   for (const { author } of [record.dot, ...record.context]) {
     const isWildcard = author === ALL_AUTHORS;
     if (!isWildcard) source.nodes.add(author);

@@ -57,7 +57,10 @@ export interface StoreDamage {
   entries: number | null;
 }
 
-/** The fields of a meta page. LMDB has two, and writes them in turn, so they describe the last two transactions. */
+/**
+ * The fields of a meta page, which points to the root of the tree. LMDB has two meta pages and writes them in turn, so
+ * they describe the last two transactions.
+ */
 interface MetaPage {
   readonly pageBytes: number;
   readonly transactionId: number;
@@ -125,14 +128,22 @@ export class StoreFile {
   readonly sizeBytes: number;
   readonly damage: StoreDamage = { pages: [], keys: [], entries: null };
   readonly #descriptor: number;
+  /** The page size. The initial value is a guess, which is replaced if a meta page can be read. */
   #pageBytes = DISK_BLOCK_BYTES;
   /** The ranges of serial numbers that the damage hides, in ascending order. */
   readonly #gaps: SerialRange[] = [];
-  /** The damage also hides this serial number and all higher ones. Infinity means that there is no such final gap. */
+  /**
+   * The start of the final gap, which hides this serial number and all higher ones. The value 0 means that any record
+   * may be missing, and Infinity means that there is no final gap.
+   */
   #finalGapStart = Infinity;
   #readableEntryCount = 0;
+  /** The highest serial number of a record that phase 1 has found, or -1 if it has found none. */
   #highestSerial = -1;
-  /** The node's clock, from the store's header. It is null until the header is found, and Infinity if it is damaged. */
+  /**
+   * The greatest time that the node had seen, according to the header. The header is the entry that describes the
+   * store. The value is null until the header is found, and Infinity if the header is damaged.
+   */
   #storedClockMs: number | null = null;
 
   constructor(path: string) {
@@ -141,7 +152,7 @@ export class StoreFile {
     this.sizeBytes = fstatSync(this.#descriptor).size;
   }
 
-  /** True if the file begins like an LMDB database. Otherwise it is a backup, or both meta pages are damaged. */
+  /** True if the file begins like an LMDB database. Otherwise it is a backup file, or both meta pages are damaged. */
   get hasMetaPage(): boolean {
     // The second meta page follows the first, so its offset is the page size.
     const possibleOffsets = [0, ...POSSIBLE_PAGE_SIZES];
@@ -173,11 +184,13 @@ export class StoreFile {
     const missingEntryCount = newestMeta.entryCount - this.#readableEntryCount;
     this.damage.entries = missingEntryCount >= 0 ? missingEntryCount : null;
 
-    // Unless the other meta page has the preceding transaction, it may have held a later one that added records.
+    // If the other meta page holds the preceding transaction, the tree that was just read is the latest. Otherwise the
+    // other page is damaged. It may have held a later transaction, whose records have higher serial numbers.
     const isLatestTransaction = olderMeta?.transactionId === newestMeta.transactionId - 1;
     if (!isLatestTransaction) this.#finalGapStart = this.#highestSerial + 1;
 
-    // If the count is wrong although no gap was found, any record may be missing.
+    // Unless `damage.entries` is 0, the tree had a different number of entries than its meta page states. If no gap
+    // explains that difference, any record may be missing.
     const hasUnexplainedDamage = this.damage.entries !== 0 && this.#gaps.length === 0;
     if (hasUnexplainedDamage) this.#finalGapStart = 0;
   }
@@ -220,6 +233,7 @@ export class StoreFile {
     const window = this.read(windowStart, SCAN_WINDOW_BYTES + MAX_RECORD_BYTES);
     const strayRecords: LocatedRecord[] = [];
 
+    // Try each position as the start of a record. The version byte rules out most positions cheaply.
     let position = 0;
     while (position < SCAN_WINDOW_BYTES) {
       const hasVersionByte = window[position + STORED_RECORD_OFFSET] === RECORD_VERSION;
@@ -229,8 +243,8 @@ export class StoreFile {
         continue;
       }
 
-      // A tombstone (the record of a delete) is always kept. An outdated one does no harm, and may replace an outdated
-      // value that the scan also finds.
+      // A record outside the gaps is not lost, so it is skipped. The exception is a tombstone, which is the record of a
+      // delete. An outdated tombstone does no harm, and may replace an outdated value that the scan also finds.
       const offset = windowStart + position;
       const isTombstone = record.value === null;
       if (isTombstone || !offsetsOutsideGaps.has(offset)) strayRecords.push({ record, offset });
@@ -306,6 +320,7 @@ export class StoreFile {
       return;
     }
 
+    // A value begins with a checksum, which is skipped here. The record's signature is verified instead.
     const storedBytes = getUnverifiedContent(this.read(valueOffset, valueBytes));
     const record = parseStoredRecord(storedBytes);
     if (record === null) {
@@ -430,6 +445,7 @@ export class StoreFile {
  * @returns The record, or null if the bytes do not begin with a valid record.
  */
 function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
+  // The canonical bytes are the record itself, without the key hash and the id that precede it.
   const recordBytes = getCanonicalBytes(bytes);
   const key = tryReadRecordKey(recordBytes);
   const buffer = viewAsBuffer(bytes);
@@ -438,7 +454,8 @@ function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
   if (!startsWithKeyHash) return null;
 
   try {
-    // The length of the seal follows from its first two fields, which locate the record among those signed with it.
+    // The records that were signed together are the leaves of a hash tree. The seal begins with the number of leaves
+    // and the index of this record, and these two fields determine the length of the seal.
     const sealOffset = STORED_RECORD_OFFSET + computeBodyLength(recordBytes);
     const leafCount = buffer.readUInt16BE(sealOffset);
     const leafIndex = buffer.readUInt16BE(sealOffset + 2);
@@ -448,14 +465,17 @@ function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
     const record = storedForm.collectedTombstone ?? decodeRecord(getCanonicalBytes(storedForm.bytes));
     return record.id === storedForm.id && hasValidSignature(record) ? record : null;
   } catch (error) {
-    // Node's own errors, such as ERR_OUT_OF_RANGE, mean that a damaged length points outside the buffer.
+    // Errors of Node.js, such as ERR_OUT_OF_RANGE, mean that a damaged length points outside the buffer.
     const isMalformed = error instanceof CodecError || getErrorCode(error).startsWith('ERR_');
     if (isMalformed) return null;
     throw error;
   }
 }
 
-/** The message and the signature that were verified last. Records that were signed together share both. */
+/**
+ * The message and the signature that were verified last. Records that were signed together share both, so only the
+ * first of those records needs to be verified.
+ */
 let lastVerifiedBytes: Buffer = Buffer.alloc(0);
 
 function hasValidSignature(record: SignedRecord): record is VerifiedRecord {

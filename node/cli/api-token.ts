@@ -14,11 +14,13 @@ import { replaceFile } from '../system/files.ts';
 /**
  * Creates the token file if it is missing, and updates it if AETHEL_API_TOKEN holds another token.
  *
+ * @returns `made` for a new file with a random token, `kept` for an unchanged file, and `changed` if the configured
+ *   token was written.
  * @throws KeygenError if the token is invalid or the file cannot be written.
  */
 export function ensureTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {
   const configuredToken = readConfiguredToken(env);
-  // A random token has the same form as a cluster key.
+  // A random token has the same form as a cluster key, so the function for key files can create it.
   const outcome = ensureKeyFile(file);
   if (configuredToken === null) return outcome;
 

@@ -70,6 +70,7 @@ export async function initTls(
   const nodePath = join(outputDirectory, 'node.pem');
   const caPath = join(outputDirectory, 'ca.pem');
   writePemFile(caPath, `${authority.certificate.toString('pem')}\n`);
+  // The authority's certificate is public, so everybody may read it.
   chmodSync(caPath, 0o444);
   writePemFile(nodePath, nodePem);
   return { node: nodePath, ca: caPath, names: allNames };
@@ -183,7 +184,8 @@ function writePemFile(file: string, pem: string, ifExists: 'keep' | 'replace' = 
     const wasCreated = createFile(file, pem);
     if (wasCreated || ifExists === 'keep') return;
 
-    // If this command runs as root and followed a symbolic link, the directory's owner could have any file overwritten.
+    // Symbolic links are refused. Otherwise the directory's owner could plant a link, and make this command overwrite
+    // any file when it runs as root.
     if (!lstatSync(file).isFile()) throw new Error('it is not a regular file');
     replaceFile(file, pem);
   } catch (error) {

@@ -44,6 +44,7 @@ export async function* fetchListingPages(
   while (remainingCount > 0) {
     const pageSize = Math.min(remainingCount, MAX_ENTRIES_PER_PAGE);
     const path = `${STATE_PATH}?entries=1&limit=${pageSize}${filterQuery}${positionQuery}`;
+    // In a lenient request, a damaged value does not fail the whole page. The node lists its key under `unreadable`.
     const response = await client.request(path, { isLenient: true });
     const page = splitJsonObject(response.text);
 
@@ -97,8 +98,8 @@ export async function writeEntries(
 }
 
 /**
- * Writes one entry, and returns whether the node accepted it. The node limits how deeply a request body is nested, and
- * a batch adds two levels, so this request may succeed for a value that a batch cannot carry.
+ * Writes one entry, and returns whether the node accepted it. This request may succeed for a value that a batch cannot
+ * carry. The node limits how deeply a request body is nested, and a batch adds two levels of nesting.
  */
 async function writeSingleEntry(client: NodeClient, entry: KeyValueEntry): Promise<boolean> {
   const { status } = await client.request(ENTRY_API_PATH, {

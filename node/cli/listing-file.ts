@@ -16,7 +16,7 @@ const ListedEntrySchema = z.object({
 /** Matches either a JSON string, which it captures, or a run of white space. */
 const STRING_OR_WHITESPACE = /("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g;
 const STRICT_UTF8_DECODER = new TextDecoder('utf-8', { fatal: true });
-/** This is several times the size of the largest entry, one with the most conflicting values of the largest size. */
+/** This is several times the size of the largest possible entry. */
 const MAX_LINE_BYTES = 8_388_608;
 
 /**
@@ -30,8 +30,8 @@ export async function* parseListing(
   let unparsedBytes = Buffer.alloc(0);
   let lineNumber = 1;
 
-  // `readline` is not used, because it replaces invalid UTF-8, and ends lines at U+2028, which JSON strings may
-  // contain.
+  // `readline` is not used for two reasons. It silently replaces invalid UTF-8. It also ends a line at the character
+  // U+2028, which JSON strings may contain.
   for await (const chunk of chunks) {
     unparsedBytes = Buffer.concat([unparsedBytes, chunk]);
 
@@ -64,8 +64,8 @@ function parseLine(line: Buffer, lineNumber: number): KeyValueEntry | null {
     const text = STRICT_UTF8_DECODER.decode(line);
     if (text.trim() === '') return null;
 
-    // The schema only validates the line. The entry is then cut from the text, which must have no white space outside
-    // of strings.
+    // The schema only validates the line. `parseListedEntry` then cuts the value out of the text, and needs a text
+    // without white space outside of strings. The replacement keeps each string (`$1`) and drops the white space.
     ListedEntrySchema.parse(JSON.parse(text));
     const compactText = text.replaceAll(STRING_OR_WHITESPACE, '$1');
     return parseListedEntry(compactText);

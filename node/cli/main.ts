@@ -19,7 +19,7 @@ import { createParser } from './program.ts';
  * @param runNode Starts a node, and resolves when the node has stopped.
  */
 export async function runCommand(args: readonly string[], runNode: () => Promise<void>): Promise<void> {
-  // This is set as soon as the command is known.
+  // What to do if the program that reads standard output closes the pipe. This is set as soon as the command is known.
   let closedPipePolicy: Command['onClosedPipe'];
   process.stdout.on('error', (error) => handleStdoutError(error, closedPipePolicy));
 
@@ -42,7 +42,10 @@ export async function runCommand(args: readonly string[], runNode: () => Promise
   }
 }
 
-/** Ends the process with an error, unless the reader has closed the pipe and the command allows that. */
+/**
+ * Handles a failed write to standard output. If the reader has closed the pipe, the command's policy applies: without a
+ * policy the command continues, and with `stop` it exits normally. In all other cases, the process exits with an error.
+ */
 function handleStdoutError(error: unknown, closedPipePolicy: Command['onClosedPipe']): void {
   if (getErrorCode(error) === 'EPIPE') {
     if (closedPipePolicy === undefined) return;
@@ -50,6 +53,7 @@ function handleStdoutError(error: unknown, closedPipePolicy: Command['onClosedPi
   }
 
   console.error(`aethel: cannot write to standard output (${getErrorCode(error)})`);
+  // The exit code `store` stands for any file that cannot be used.
   process.exit(EXIT_CODE.store);
 }
 
@@ -67,6 +71,7 @@ function describeFailure(error: unknown): string {
 }
 
 function getExitCode(error: unknown): number {
+  // The exit code `config` stands for a wrong argument or setting.
   if (error instanceof CommanderError) return EXIT_CODE.config;
   if (error instanceof CommandError || error instanceof StartError) return error.exitCode;
   // Any other error is assumed to come from a file or the store.

@@ -14,6 +14,7 @@ export function splitJsonObject(json: string): ReadonlyMap<string, string> {
   // The first property starts after the opening brace, and each further property after a comma.
   let position = 1;
   while (position < closingBrace) {
+    // The colon directly follows the quoted name of the property.
     const colon = findEndOfString(json, position);
     const valueEnd = findEndOfValue(json, colon + 1);
     const name = JSON.parse(json.slice(position, colon)) as string;

@@ -27,12 +27,18 @@ export function assertValidSettings(...names: readonly `AETHEL_${string}`[]): vo
   if (relevantProblem !== undefined) throw new CommandError(formatConfigProblem(relevantProblem));
 }
 
-/** A problem that belongs to the file, and not to one setting in it, has the path of the file as its name. */
+/**
+ * Returns whether the problem concerns the `.env` file as a whole. Such a problem is named either after the setting
+ * that selects the file, or after the file's path.
+ */
 function isAboutEnvFile(problem: ConfigProblem): boolean {
   return problem.name === 'AETHEL_ENV_FILE' || problem.name === problem.at?.file;
 }
 
-/** The message is searched too, because a misspelt setting has its correct name only there ("did you mean …?"). */
+/**
+ * Returns whether the problem concerns this setting. If the setting is misspelt, its correct name appears only in the
+ * message ("did you mean …?"), so the message is searched too.
+ */
 function isAboutSetting({ name, problem: message }: ConfigProblem, settingName: string): boolean {
   return name === settingName || message.includes(settingName);
 }

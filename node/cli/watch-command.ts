@@ -79,6 +79,7 @@ async function runWatch(context: CommandContext): Promise<undefined> {
 
 /** Opens one connection, and handles its events until it ends. */
 async function followEvents(context: CommandContext, path: string, state: WatchState): Promise<void> {
+  // With `isLenient`, the node reports a damaged value as an `unreadable` event, instead of ending the stream.
   const response = await context
     .createClient()
     .requestStream(path, { idleTimeoutMs: IDLE_TIMEOUT_MS, isLenient: true });

@@ -8,6 +8,7 @@ export function describeApiAccess(
   config: Pick<Config, 'api'>,
 ): Readonly<Record<'reads' | 'metrics' | 'writes', Audience>> {
   const { api } = config;
+  // The settings may give a single token, a set of tokens, or both.
   const hasAnyToken = api.token !== null || api.tokens !== null;
 
   const describeReaders = (isTokenRequired: boolean): Audience =>
@@ -18,6 +19,7 @@ export function describeApiAccess(
   };
 
   return {
+    // A "closed" resource requires a token.
     reads: describeReaders(api.closedReads),
     metrics: describeReaders(api.closedMetrics),
     writes: describeWriters(),

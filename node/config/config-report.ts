@@ -74,7 +74,8 @@ function formatSection(title: string, findings: readonly ConfigProblem[]): reado
 }
 
 /**
- * Returns a problem if the log file could not be written. A node finds that out only after it has loaded its settings.
+ * Returns a problem if the log file is not writable. The inspection lacks this problem, because it covers only the
+ * loading of the settings, and a node opens its log file later.
  */
 function listLogFileProblems(inspection: ConfigInspection): readonly ConfigProblem[] {
   const logFile = inspection.config?.log.file ?? null;

@@ -58,8 +58,9 @@ export interface Config {
   };
   readonly p2p: {
     readonly enabled: boolean;
-    /** The multiaddrs on which the node listens. */
+    /** The addresses on which the node listens, in libp2p's format (multiaddrs). */
     readonly listen: readonly string[];
+    /** The name of the gossip topic on which the members publish their records. */
     readonly topic: string;
     /** The multiaddrs of other members, which the node dials first. */
     readonly bootstrap: readonly string[];
@@ -147,7 +148,7 @@ export interface Config {
   readonly warnings: readonly ConfigProblem[];
 }
 
-/** The result of reading the settings. Unlike a `Config`, it also exists if some settings are invalid. */
+/** The result of reading the settings. Unlike a `Config`, this result exists even if some settings are invalid. */
 export interface ConfigInspection {
   /** The configuration, or null if there are problems. */
   readonly config: Config | null;
@@ -347,6 +348,7 @@ function mergeVariables(
   reportProblem: ProblemReporter,
   reportWarning: ProblemReporter,
 ): Env {
+  // Kubernetes and Docker inject variables that describe other services, and their names may look like settings.
   const filteredEnv = removeInjectedVariables(processEnv);
   const [firstInjectedName] = filteredEnv.injectedNames;
   if (firstInjectedName !== undefined)
@@ -356,6 +358,7 @@ function mergeVariables(
     ...normalizeProxyVariables(filteredEnv.env),
     ...normalizeProxyVariables(envFile.variables),
   };
+  // If a line break is missing, one value contains the next setting. That setting is reported and cut off.
   return removeJoinedSettings(mergedEnv, reportProblem);
 }
 
@@ -488,7 +491,7 @@ function describeOrigin(name: string, env: Env, envFile: LoadedEnvFile): string 
   return env[name] === undefined ? 'default' : 'environment';
 }
 
-/** Hides each `_FILE` setting that has a problem, because the user may have set it to the secret instead of a path. */
+/** Hides each `_FILE` setting that has a problem. The user may have put the secret itself there instead of a path. */
 function removeRefusedFileSettings(
   settings: readonly Setting[],
   problems: readonly ConfigProblem[],

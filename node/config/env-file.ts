@@ -1,9 +1,10 @@
 /**
  * Parses a `.env` file for config.ts, and reports the mistakes that the dotenv package would pass over in silence.
  *
- * Each line is parsed on its own, so that an unclosed quote cannot swallow the following lines. dotenv skips lines that
- * it does not understand, and a skipped API token would leave the node open for writes, so such lines are reported.
- * Values that Docker Compose would read differently from the same file are reported too. No message contains a value.
+ * Each line is parsed on its own, so that an unclosed quote cannot swallow the following lines. A line that dotenv does
+ * not understand is reported, because dotenv would skip it. A skipped API token, for example, would leave the node open
+ * for writes. Values that Docker Compose would read differently from the same file are reported too. No message
+ * contains a value, because values may be secret.
  *
  * The file may also hold variables of other programs. They are called *foreign* here, and are not returned.
  */
@@ -73,9 +74,10 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   const fileProblem = findSizeOrEncodingProblem(bytes);
   if (fileProblem !== null) return { variables, lineNumbers, problems: [fileProblem], warnings };
 
-  // A foreign value in quotes may span several lines. Parsing the file as a whole shows which lines belong to one.
   const isNodeSetting = (name: string): boolean =>
     rules.knownNames.has(name) || name.startsWith(SETTING_PREFIX);
+
+  // A foreign value in quotes may span several lines. Parsing the file as a whole shows which lines belong to one.
   const fileText = new TextDecoder().decode(bytes);
   const wholeFileVariables = dotenv.parse(fileText);
   const foreignVariables = Object.entries(wholeFileVariables).filter(([name]) => !isNodeSetting(name));
@@ -93,9 +95,10 @@ export function parseEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   };
 
   const checkSettingLine = (line: number, lineText: string, name: string, rawValue: string): void => {
-    // A later line may overwrite a multi-line foreign value, which is then missing from `foreignValues`. The only sign
-    // that our setting was inside that value is that parsing the whole file did not find the setting. An earlier
-    // problem, such as an unclosed quote, could have the same effect, and is not reported twice.
+    // The line may lie inside a multi-line foreign value. `foreignValues` normally reveals that, but it lacks a value
+    // that a later line has overwritten. The remaining sign is that parsing the whole file did not find this setting.
+    // That sign is ignored after an earlier problem, because an unclosed quote has the same effect and is already
+    // reported.
     const isMissingFromWholeFile = problems.length === 0 && !Object.hasOwn(wholeFileVariables, name);
     const isInsideQuotes = isPartOfMultilineValue(lineText, foreignValues) || isMissingFromWholeFile;
     const problem = isInsideQuotes
@@ -217,8 +220,8 @@ function findSizeOrEncodingProblem(bytes: Uint8Array): EnvFileFinding | null {
 }
 
 /**
- * Returns whether a file looks like UTF-16. Latin text in UTF-16 has a zero in every second byte. After a byte order
- * mark, it is enough if half of those bytes are zero.
+ * Returns whether a file looks like UTF-16. Latin text in UTF-16 has a zero byte in every pair of bytes. If the file
+ * begins with a byte order mark, it is enough if half of the pairs have one.
  */
 export function isUtf16(bytes: Uint8Array): boolean {
   const pairCount = Math.min(UTF16_SAMPLE_PAIRS, Math.floor(bytes.length / 2));

@@ -5,9 +5,9 @@
  * - A file that others can write is refused, because whoever writes the file chooses the secret. Many systems give each
  *   user a private group with the same number as the user, and make new files writable for it. That group counts as the
  *   owner.
- * - A file that everybody can read causes only a warning, because volumes with secrets are often readable for all users
- *   of a container in which only the node runs. Docker and Kubernetes keep their secrets on tmpfs with the modes 0444
- *   and 0644, so there is no warning on that file system.
+ * - A file that everybody can read causes only a warning. In a container, secrets are often readable for all users, and
+ *   that is harmless if only the node runs there. On tmpfs there is not even a warning, because Docker and Kubernetes
+ *   keep their secrets there with the modes 0444 and 0644.
  * - A file that its group can read is accepted, because somebody chose that group on purpose.
  *
  * On some file systems every file appears to be writable, for example on USB sticks, and in Windows directories under
@@ -38,7 +38,10 @@ export interface FileExposure {
 
 export const OWNER_ONLY_EXPOSURE: FileExposure = { level: 'closed', mode: '600' };
 
-/** This is more than the largest file of tokens. It keeps a wrong path from using up the memory of a running node. */
+/**
+ * Without this limit, a setting that names a huge file by mistake could use up the node's memory. Even the largest file
+ * of API tokens is smaller.
+ */
 const MAX_FILE_BYTES = 16 * 1_048_576;
 
 const PERMISSION_BITS = 0o777;

@@ -1,14 +1,14 @@
 /**
- * Computes how much memory a node may use for its records. The records are kept outside V8's heap, so the heap limit
- * does not apply to them.
+ * Computes how much memory a node may use for its records, which together are called its state. The records are kept
+ * outside V8's heap, so the heap limit does not apply to them.
  *
- * The default is half of the memory that remains of the machine's or the container's limit after the needs of the rest
- * of the process:
+ * The default starts from the memory limit of the machine or the container, and subtracts what the rest of the process
+ * needs. The records get half of the remainder:
  *
  *   default = (memory limit - 256 MiB) / 2, and at least 16 MiB
  *
- * The other half is left for messages in flight, garbage, memory that the C library does not release, and clients that
- * read. In the worst case that was measured, a flood of 60 KB values, those take up to 270 MB.
+ * The other half is left for messages in flight, garbage, memory that the C library does not release, and responses to
+ * reads. Together, these took up to 270 MB in the worst measured case, a flood of 60 KB values.
  */
 import { totalmem } from 'node:os';
 

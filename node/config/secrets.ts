@@ -130,7 +130,7 @@ export function checkPermissions(
   const file = redactValue(path);
   const { mode } = exposure;
   switch (exposure.level) {
-    // Only the owner has access to the file.
+    // The level `closed` means that the file is sufficiently protected.
     case 'closed':
       return true;
     case 'readable':

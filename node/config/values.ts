@@ -2,7 +2,7 @@
  * The building blocks with which variables.ts defines the settings of a node:
  *
  * - functions that create zod schemas for text, numbers, booleans and lists
- * - parsers for host names, multiaddrs and URLs, which return null for invalid input
+ * - parsers for host names, multiaddrs (the addresses of libp2p) and URLs, which return null for invalid input
  * - functions that make a value safe to print in a message
  *
  * Each schema has a *requirement*, such as "must be true or false". That text is both the error message for an invalid
@@ -230,7 +230,8 @@ const REDACTIONS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   [new RegExp(`${SETTING_ASSIGNMENT_PATTERN.source}.*`, 's'), '$1=…'],
   // The user and the password of a URL. A password may contain any character, and the scheme may be missing.
   [/^(\W?(?:[a-z]+:)?\/\/|(?=[^:]*:)).*@/is, '$1…@'],
-  // The start of a password in a URL that has no `@`, because a `#` in the password began a comment in the `.env` file.
+  // The start of a password in a URL that has no `@`. That happens if the password contains a `#`, which begins a
+  // comment in the `.env` file. A port number after the colon is not redacted.
   [/^(\W?[a-z]+:\/\/[^/:@[]*:)(?!\d*(\/|$)).*/is, '$1…'],
   // The query of a URL.
   [/^(\W?[a-z]+:\/\/[^?]*\?).+/is, '$1…'],

@@ -79,7 +79,7 @@ export const VariablesSchema = z.object({
   )
     .default([])
     .describe('The P2P addresses of other members. One reachable member is enough to find the rest.'),
-  /** Without bundling, libp2p starts in 0.7 to 1.3 s on the reference machine. The default allows for a busy one. */
+  /** libp2p was measured to start in 0.7 to 1.3 s. The default leaves room for a busy machine. */
   AETHEL_P2P_START_TIMEOUT_MS: createIntegerSchema(100, 120_000)
     .default(5000)
     .describe(
@@ -199,7 +199,7 @@ export const VariablesSchema = z.object({
   AETHEL_HTTP_POLL_INTERVAL_MS: createIntegerSchema(50, 3_600_000)
     .default(10_000)
     .describe('How often two peers compare Merkle roots over HTTP while gossip works between them.'),
-  /** The minimum is ten seconds, because a shorter silence could be just a restart. */
+  /** The minimum is ten seconds, because a shorter silence could be just a restart. The default is seven days. */
   AETHEL_MEMBER_ABSENCE_MS: createIntegerSchema(10_000, 999_999_999)
     .default(604_800_000)
     .describe(

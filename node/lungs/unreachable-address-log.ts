@@ -20,7 +20,10 @@ interface Outage {
   isLogged: boolean;
 }
 
-/** Tracks failing addresses. Report only configured addresses, because the number of tracked addresses is unlimited. */
+/**
+ * Tracks failing addresses. Callers must report only addresses from the configuration, because this class does not
+ * limit how many addresses it keeps in memory.
+ */
 export class UnreachableAddressLog {
   readonly #dependencies: UnreachableLogDependencies;
   /** The name of the component, which is printed in front of each log message. */

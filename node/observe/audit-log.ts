@@ -33,8 +33,8 @@ export interface AuditLogDependencies {
 }
 
 /**
- * A log above this size is rotated to `<file>.1`, so the previous file is kept as well. The size is an estimate, and
- * holds a few tens of thousands of actions.
+ * A log above this size is renamed to `<file>.1`, and a new file begins. The size is an estimate, and holds a few tens
+ * of thousands of actions.
  */
 export const MAX_AUDIT_FILE_BYTES = 16_777_216;
 
@@ -103,8 +103,9 @@ export class AuditLog {
   /**
    * Publishes the hash of the last line, if `aethel restore --replace` wrote that line while the node was stopped.
    *
-   * After a restore into a new directory, the first line is published only with the next action. Publishing is a write
-   * to the replicated state, and the restored state should keep the Merkle root of its backup until then.
+   * A restore without `--replace` fills a new directory, and its line is not published here. Publishing is a write to
+   * the replicated state, so the restored state would no longer have the same Merkle root as its backup. That line is
+   * published with the next action instead.
    *
    * @param publishedHash the hash of the last line as the cluster knows it now, or null if the cluster knows none. If
    *   the file lacks that line, nothing is published, because the missing lines must remain detectable.
@@ -115,6 +116,7 @@ export class AuditLog {
     const { identity, logger, publishLastHash } = this.#dependencies;
     try {
       const lastLine = readAuditLines(this.#file).at(-1) ?? '';
+      // The file's last line counts only if it is the end of the chain that this log continues.
       const entry = hashAuditLine(lastLine) === this.#lastHash ? parseAuditEntry(lastLine) : null;
       const isOwnRestore = entry?.node === identity.id && entry.action === 'restore';
       if (!isOwnRestore || entry.detail?.mode !== 'replace') return;
@@ -164,9 +166,10 @@ export class AuditLog {
 /**
  * Returns the hash that the next line must have in its `previous` field.
  *
- * This is normally the hash of the file's last line. But if the file lacks the published line, or ends in lines that
- * someone else has signed, the next line must not make the file look intact. The next line then refers to the last line
- * that this node really wrote, so that the check of the log finds the break.
+ * This is normally the hash of the file's last line. However, someone may have tampered with the file: it may lack the
+ * line whose hash was published, or it may end in lines that another key has signed. Continuing from the last line
+ * would make such a file look intact. The next line therefore refers to the last line that this node really wrote, and
+ * the check of the log finds the break.
  */
 function findChainEnd(file: string, publishedHash: string | null, identity: Pick<Identity, 'id'>): string {
   const currentLines = readAuditLines(file);
@@ -175,8 +178,8 @@ function findChainEnd(file: string, publishedHash: string | null, identity: Pick
   const allLines = [...readAuditLines(`${file}.1`), ...currentLines];
   if (publishedHash === null) return hashAuditLine(allLines.at(-1));
 
-  // A successor of the published line is as good as the published line itself. If the published line is missing, the
-  // successor already reveals that, so the chain may safely continue from there.
+  // Find the published line, or the line that directly follows it. The chain may continue from that successor even if
+  // the published line is missing, because the successor's `previous` field already reveals the missing line.
   const isPublishedLineOrSuccessor = (line: string): boolean =>
     hashAuditLine(line) === publishedHash || line.includes(`"previous":"${publishedHash}"`);
   const publishedIndex = allLines.findLastIndex(isPublishedLineOrSuccessor);
@@ -222,6 +225,10 @@ export interface AuditEntry {
   readonly action?: unknown;
   /** Who performed the action. */
   readonly by?: unknown;
+  /**
+   * The details that the code reads. `gap` is the id of a break in the log that an operator has acknowledged, and
+   * `mode` is the kind of a restore.
+   */
   readonly detail?: { readonly gap?: unknown; readonly reason?: unknown; readonly mode?: unknown } | null;
 }
 

@@ -62,24 +62,25 @@ export class EventLog {
     this.#dependencies = dependencies;
     this.#maxRecentEvents = options.maxRecentEvents ?? DEFAULT_MAX_RECENT_EVENTS;
 
-    const countEvent = (datedEvent: TimestampedEvent): void => dependencies.metrics?.observe(datedEvent);
-    const logEvent = (datedEvent: TimestampedEvent): void => this.#logEvent(datedEvent);
+    const countEvent = (timestampedEvent: TimestampedEvent): void =>
+      dependencies.metrics?.observe(timestampedEvent);
+    const logEvent = (timestampedEvent: TimestampedEvent): void => this.#logEvent(timestampedEvent);
     this.#listeners.add(guardObserver('event metrics', dependencies.logger, countEvent));
     this.#listeners.add(guardObserver('event log', dependencies.logger, logEvent));
   }
 
   publish(event: LatticeEvent): void {
     this.#lastId += 1;
-    const datedEvent: TimestampedEvent = {
+    const timestampedEvent: TimestampedEvent = {
       id: this.#lastId,
       at: this.#dependencies.clock.getWallMs(),
       event,
     };
 
-    this.#recentEvents.push(datedEvent);
+    this.#recentEvents.push(timestampedEvent);
     if (this.#recentEvents.length > this.#maxRecentEvents) this.#recentEvents.shift();
 
-    for (const listener of this.#listeners) listener(datedEvent);
+    for (const listener of this.#listeners) listener(timestampedEvent);
   }
 
   /** Calls the listener for every future event, and returns a function that ends the subscription. */
@@ -136,6 +137,7 @@ type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 
 interface LogLines {
   readonly level: LogLevel;
+  /** The name of the component, which the log shows in front of each line, as in `[STARTUP]`. */
   readonly tag: string;
   readonly lines: readonly string[];
 }
@@ -362,6 +364,7 @@ function getPeerChangeLevel(event: Extract<LatticeEvent, { type: 'peer' }>): Log
 /** Describes an equivocation, which means that an author has signed two different records with one sequence number. */
 function formatEquivocation(event: Extract<LatticeEvent, { type: 'equivocation' }>): LogLines {
   const [firstStatement, secondStatement] = event.evidence;
+  // The evidence consists of the author's two signed statements. The log shows only their signatures.
   const firstSignature = firstStatement.slice(-SIGNATURE_HEX_DIGITS);
   const secondSignature = secondStatement.slice(-SIGNATURE_HEX_DIGITS);
   return {

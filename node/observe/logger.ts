@@ -75,7 +75,10 @@ interface AttachedOutput {
 
 const DESTINATION_NAMES: readonly LogDestination['name'][] = ['stdout', 'file'];
 
-/** The time that a slow reader gets for the last lines. It is short, because the whole shutdown may take only 5 s. */
+/**
+ * How long closing waits for a slow destination to accept the last lines. It is short, so that it hardly delays the
+ * node's shutdown.
+ */
 const CLOSE_TIMEOUT_MS = 500;
 
 /** The property of a `LogRecord` in which winston's formats store the finished line. */
@@ -96,6 +99,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       if (!isClosed && logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
   };
+  // The guarded method never throws. It reports its own errors through an unguarded method, which prevents recursion.
   const createLogMethod = (level: LogLevel): Logger[LogLevel] => {
     const fallbackLogger = { error: createUnguardedLogMethod('error') };
     return guardObserver('log', fallbackLogger, createUnguardedLogMethod(level));
@@ -286,6 +290,7 @@ function sanitizeValue(name: string, value: unknown, depth: number): unknown {
   if (value instanceof Uint8Array) return `<${value.length} bytes>`;
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'invalid date' : value.toISOString();
   if (value instanceof Error) return sanitizeError(value, depth);
+  // The items of an array have no names, so they get the empty name, which is never a secret.
   if (Array.isArray(value))
     return value.slice(0, MAX_ITEMS).map((item) => sanitizeValue('', item, depth + 1));
 

@@ -8,6 +8,8 @@
  * - The core is the node's protocol logic, which handles one input in each step.
  * - A reconciliation is a session in which two nodes compare their states and repair the difference. The label `rung`
  *   is the strategy that the session used.
+ * - The Merkle root is a hash of a node's whole state, so two nodes with the same root have the same records.
+ * - A commit is a flush of changes to the disk.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { ProblemSlug } from '../errors.ts';
@@ -403,13 +405,14 @@ export class NodeMetrics {
     for (const lung of LUNGS) this.#updateLungGauges(status, lung);
   }
 
-  /** Reports how far the peers are in sync with this node. A peer's `root` is the Merkle root of its state. */
+  /** Reports how far the peers are in sync with this node. A peer's `root` is null until the peer has reported one. */
   #updateReplicationGauges(status: NodeStatus): void {
     const peersWithKnownRoot = status.peers.filter((peer) => peer.root !== null);
     const divergedPeers = peersWithKnownRoot.filter((peer) => peer.root !== status.root);
     this.#divergedPeerCount.set(divergedPeers.length);
 
-    // In a large cluster, the node stays in contact with only some of the members, which are its active view.
+    // In a large cluster, the node stays in contact with only some of the members, which are its active view. Without
+    // an active view, all peers count.
     const { activeView } = status.members;
     const peersInView = peersWithKnownRoot.filter((peer) => activeView?.includes(peer.peerId) ?? true);
     // A peer's `stableSerial` is the position in this node's store up to which the peer has all records.
@@ -442,7 +445,8 @@ export class NodeMetrics {
   #updateMemberGauges({ members }: NodeStatus): void {
     this.#memberCounts.set({ state: 'counted' }, members.counted);
 
-    // A member that was stopped on purpose is silent too, but it soon stops counting and is then left out.
+    // A silent member stops counting after a while, and its `countsUntilMs` is then null. This soon excludes the
+    // members that were stopped on purpose.
     const silentMembers = members.absent.filter((member) => member.countsUntilMs !== null);
     this.#memberCounts.set({ state: 'silent' }, silentMembers.length);
   }
@@ -540,7 +544,6 @@ export function instrumentApi(
       );
     },
     // Spreading the arguments ensures that no optional argument is dropped, which the compiler would not notice.
-    // one.
     read: (...args) => api.read(...args),
     createProof: (...args) => api.createProof(...args),
     readCommitLog: (...args) => api.readCommitLog(...args),

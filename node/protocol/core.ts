@@ -17,6 +17,12 @@
  * - A beacon is the summary of its state that a peer sends with each heartbeat and each response to a poll.
  * - A session is one run of anti-entropy, in which two nodes compare their states and repair the difference.
  * - A tick is the periodic step in which the modules check their timeouts and do background work.
+ * - Gossip sends new records to all members over P2P. A push sends them directly to a member that gossip misses.
+ * - A version vector describes a set of records, such as all records that a node has seen.
+ * - An exchange is a request to a peer together with its response.
+ * - A certificate is a record that admits or revokes a member.
+ *
+ * `always(…)` asserts an invariant. `sometimes(…)` only marks a rare case for the coverage report of the tests.
  */
 import { always, sometimes } from './assertions.ts';
 import type { Effect, Input, StepContext, TimerName, WriteOutcome, WriteRequest } from './inputs-effects.ts';
@@ -147,6 +153,7 @@ export class Core implements ReadView {
     this.#updateMode();
     this.#recordFilter.emitIncidents();
     this.#roster.onStepEnd();
+    // `#handleStart` has made this check too. It is repeated because the roster has now read the stored member list.
     if (input.type === 'start') this.#recovery.checkForNewcomer(input.isJoining ?? false);
     this.#recovery.update();
 
@@ -226,6 +233,7 @@ export class Core implements ReadView {
         this.#handleOperatorCertificates(input);
         break;
       case 'twin':
+        // A second running process uses the identity of a member.
         this.#duplicateIdGuard.onDuplicateDetected(input);
         break;
       case 'force':
@@ -302,6 +310,7 @@ export class Core implements ReadView {
     this.#checkPeers();
     this.#writeMaintenanceRecords();
 
+    // A refusal of records expires when its reason no longer applies, for example because there is space again.
     if (this.#recordFilter.expireRefusals()) this.#reconciler.retryRefusedRecords();
     this.#tombstones.collect();
     this.#initialSync.update();
@@ -317,6 +326,7 @@ export class Core implements ReadView {
   /** Checks the health of all peers, starts the sessions that are due, and requests overdue acknowledgements. */
   #checkPeers(): void {
     this.#contact.checkPeerHealth();
+    // In a large cluster, a node links only with its neighbours. The other members are called passive.
     this.#gossip.requestAcksFromPassiveMembers();
 
     for (const peer of this.#contact.listPeerIds()) {
@@ -376,7 +386,8 @@ export class Core implements ReadView {
     this.#contact.handleBeacon(peer, lung, beacon);
     this.#reconciler.startSessionIfDue(peer);
 
-    // Only a P2P heartbeat affects the timers of this node's own ticks and heartbeats.
+    // Only a P2P heartbeat affects the timers of this node's own ticks and heartbeats. An idle node may send its next
+    // heartbeat early, together with the heartbeat of an idle ("resting") peer, so that both wake up less often.
     if (lung === 'http') return;
     const { timerScheduler } = this.#contact;
     timerScheduler.postponeTimeoutCheck();
@@ -422,7 +433,8 @@ export class Core implements ReadView {
   #applyWrite(write: WriteRequest): AppliedWrite | null {
     const { request, precondition, acks } = write;
 
-    // This node's own copy counts as one acknowledgement.
+    // `acks` is the client's `w=` parameter, which states how many members must store the write. This node's own copy
+    // counts as one acknowledgement.
     // mutation point: members-needed
     const requiredAcks = acks === null ? 1 : computeRequiredAcks(acks.need, this.#roster.count);
     if (acks?.need === 'majority')
@@ -458,12 +470,14 @@ export class Core implements ReadView {
   /** Returns the reason why this node cannot accept the write now, or null if it can. The write is not applied here. */
   #findWriteRefusal(write: WriteRequest, requiredAcks: number): WriteRefusal | null {
     if (this.isHealing) return { ok: false, reason: 'healing' };
+    // Writes are stopped if an older process has this node's identity. Such a duplicate is called a twin.
     if (this.writeStopReason !== null) return { ok: false, reason: 'twin', detail: this.writeStopReason };
     sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     if (!this.countsForQuorum && needsQuorumMember(write)) return { ok: false, reason: 'recovering' };
 
-    // The wall clock may have been set since the last tick. Checking it again may rewrite some of this node's records.
+    // The wall clock may have been set since the last tick, so it is checked again. If the clock was wrong, the check
+    // may rewrite some of this node's records with corrected timestamps.
     const recordsWithCorrectedTimestamps = this.#clock.evaluateIfNeeded();
     this.#spreadAsLocalWrite(recordsWithCorrectedTimestamps);
 
@@ -522,7 +536,8 @@ export class Core implements ReadView {
   /**
    * Merges records that a peer has sent, and passes the new records on to the gossip module.
    *
-   * @returns The number of refused records, and the positions of the records that had already been replaced here.
+   * @returns In `refused`, the number of refused records. In `covered`, the positions of the records that had already
+   *   been replaced here.
    */
   #mergeAndSpread(
     records: readonly VerifiedRecord[],
@@ -530,9 +545,11 @@ export class Core implements ReadView {
     sender: NodeId,
     lung: LungName,
   ): OfferedRecordsOutcome {
-    // Until this node has the member list, it trusts no peer and takes nothing but membership certificates.
+    // A new node, or a node that has lost records, may not know yet who the members are. Until it has the member list,
+    // it trusts no peer and takes nothing but membership certificates.
     if (!this.#recovery.hasMemberList) {
-      // Only a session sends the certificates in order. Gossip or a push could deliver an admission without the rest.
+      // Only a session sends the certificates in order. Gossip or a push could deliver one admission without the other
+      // certificates.
       if (origin === 'sync') this.#recovery.onUntrustedRecords(sender, lung, records);
       return { refused: records.length, covered: [] };
     }
@@ -585,7 +602,8 @@ export class Core implements ReadView {
       return;
     }
 
-    // The peer's version vector may reveal writes by this node that are missing here because of a restored backup.
+    // A `delta` request contains the peer's version vector. The vector may include writes by this node that are missing
+    // here, which shows that this node was restored from a backup.
     if (message.type === 'delta') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
     const records = getMessageRecords(message);
@@ -609,7 +627,10 @@ export class Core implements ReadView {
     if (!isPushRequest) this.#reconciler.onRequest(peer, message);
   }
 
-  /** Merges the first records of a page and requests the next page, while the rest of the page is being verified. */
+  /**
+   * Handles the first records of a response, while its remaining records are still being verified. A session fetches
+   * records in pages, and the next page is requested already now.
+   */
   #handlePartialResponse({ peer, lung, exchange, after, records }: TaggedInput<'response-arriving'>): void {
     this.#contact.markSeen(peer, lung);
 
@@ -621,6 +642,7 @@ export class Core implements ReadView {
     session.countEarlyRecords(records.length);
     session.lastResponseAt = this.#step.now;
 
+    // `after` is the position after which the next page begins, or null on the last page.
     const nextPageRequest = after === null ? null : session.createPrefetchRequest(after, this.#replica);
     sometimes(nextPageRequest !== null, 'a page is requested while the one before it is verified');
     if (nextPageRequest !== null) this.#exchanges.sendRequest(peer, lung, nextPageRequest, pendingExchange);
@@ -632,8 +654,9 @@ export class Core implements ReadView {
     const pendingExchange = this.#exchanges.onResponse(exchange, peer, lung, message);
     if (pendingExchange === null) return;
 
-    // The peer's version vector may reveal writes by this node that are missing here because of a restored backup. The
-    // check runs before the merge, because the merge raises this node's sequence number without reporting that.
+    // A response of the type `missing` contains the peer's version vector, which may reveal a restored backup as in
+    // `#handleRequest`. The check must run before the merge. Merging this node's own lost writes raises its sequence
+    // number, and the restore would then go unreported.
     if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
 
     // The recovery module merges fetched certificates itself, below.
@@ -643,7 +666,8 @@ export class Core implements ReadView {
       this.#mergeAndSpread(getMessageRecords(message), 'sync', peer, lung);
     }
 
-    // The check runs again, because a record by this node in the response may have made the peer's vector credible.
+    // The check runs again, because the first check may have distrusted the peer's vector. A merged record with this
+    // node's own signature can have confirmed the vector since.
     if (message.type === 'missing') this.#reconciler.detectRestoredBackup(peer, message.vector);
     if (message.type !== 'refused') this.#reconciler.onPeerRoot(peer, message.root);
 
@@ -668,6 +692,7 @@ export class Core implements ReadView {
 
   #handleRequestFailure(input: TaggedInput<'request-failed'>): void {
     const { peer, lung, exchange, reason } = input;
+    // This is null unless the size of the message may have caused the failure.
     const sizeFailure = input.doubt ?? null;
     this.#contact.handleRequestFailure(peer, lung);
 
@@ -741,6 +766,7 @@ export class Core implements ReadView {
   }
 
   get memberListVersion(): number {
+    // Both counters only ever increase, so their sum changes whenever one of them does.
     return this.#contact.members.version + this.#roster.certificates.decisionsVersion;
   }
 

@@ -17,7 +17,7 @@ import type { Replica } from './state/replica.ts';
 import type { QuotaUsage } from './state/write.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
 
-/** The queries that callers may make between two steps of the core. */
+/** The queries that callers may make between two steps of the core. A step is the processing of one input. */
 export interface ReadView {
   readonly state: StateView;
   getModeReport(): ModeReport;
@@ -33,7 +33,10 @@ export interface ReadView {
   getMembersReport(): MembersReport;
   /** Returns the zone (site or rack) of this node or of another node, or null if no zone is known. */
   findZone(id: NodeId): string | null;
-  /** Returns whether the operator has revoked the given node or has admitted only others. All members ignore it. */
+  /**
+   * Returns whether the given node is excluded from the cluster, so that all members ignore it. This is the case if the
+   * operator has revoked the node, or admits members explicitly and has not admitted it.
+   */
   isNonMember(id: NodeId): boolean;
   /** Returns whether the state contains the author's writes in this range, or the records that replaced them. */
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean;
@@ -68,11 +71,19 @@ export interface ReadView {
   readonly writeStopReason: string | null;
   /** Whether the store has lost records that the node has not yet fetched again. */
   readonly isHealing: boolean;
-  /** Whether this node has caught up with the cluster since its start. */
+  /**
+   * The progress of catching up with the cluster after the start: `running`, `done`, or `alone` if the node reaches no
+   * peer from which it could catch up.
+   */
   readonly initialSync: InitialSyncState;
-  /** This is false while the node may be missing revocations, and therefore trusts no member. See sync/recovery.ts. */
+  /**
+   * Whether this node has the operator's list of members. Without the list, the node may be missing revocations, and
+   * therefore trusts no member. See sync/recovery.ts.
+   */
   readonly hasMemberList: boolean;
-  /** This is false while the node is recovering from a loss of records. See sync/recovery.ts. */
+  /**
+   * Whether this node itself counts. It does not while it is recovering from a loss of records. See sync/recovery.ts.
+   */
   readonly countsForQuorum: boolean;
   /** Returns what the recovery is waiting for, or null if the node is not recovering. */
   getRecoveryReport(): RecoveryReport | null;
@@ -80,8 +91,8 @@ export interface ReadView {
   readonly memberListVersion: number;
   getMemberSnapshot(): MemberSnapshot;
   /**
-   * Returns the metadata that the store saves in addition to the records. The caller must read it when a flush begins,
-   * before the next step.
+   * Returns the metadata that the store saves in addition to the records. The caller must read it when it begins to
+   * write to disk, before the core's next step.
    */
   getMetadata(): CurrentMetadata;
 }
@@ -223,7 +234,7 @@ export interface MembersReport {
   /** The zones, sorted by name. */
   readonly zones: readonly ZoneReport[];
   /**
-   * The members that may have admitted nodes that do not exist, each with the number of such nodes. See
+   * The members that are suspected of admitting nodes that do not exist. `members` is the number of such nodes. See
    * members/roster.ts.
    */
   readonly suspects: readonly { readonly id: NodeId; readonly members: number }[];

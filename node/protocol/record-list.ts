@@ -61,12 +61,13 @@ const MAX_RECORDS_PER_RESPONSE = 32_768;
 export const MAX_RECORDS_PER_MESSAGE = 10_000;
 
 /**
- * The cooperative functions yield after this many records, or at the end of the commit that is in progress. Processing
- * 10,000 records without a pause would block the thread for 0.1 seconds.
+ * The cooperative functions below are generators that pause, so that other work can run. They yield after this many
+ * records, or at the end of the group that they are reading. Without a pause, 10,000 records would block the thread for
+ * 0.1 seconds.
  */
 const RECORDS_PER_YIELD = 256;
 
-/** An upper bound on the size of the numbers that are written for one record, including its share of the group's. */
+/** An upper bound on the bytes that one record needs for its varints and flags, and its share of the group's counts. */
 const MAX_RECORD_OVERHEAD_BYTES = 8;
 
 /** An upper bound on the size of a sequence number as a varint. */
@@ -211,7 +212,7 @@ export function mayBeginGroup(bytes: Uint8Array, startOffset: number): boolean {
   const flags = bytes[offset] ?? Infinity;
 
   const fitsInCommit = groupSize + skippedCount <= leafCount;
-  // The flag of an expiring value is the highest valid value of the flags.
+  // `EXPIRES_FLAG`, which marks an expiring value, is the highest value that the flags can have.
   const hasValidFlags = flags <= EXPIRES_FLAG;
   return firstSequence >= 1 && fitsInCommit && hasValidFlags;
 }
@@ -220,6 +221,7 @@ function writeGroup(writer: ByteWriter, group: readonly SealedRecord[]): void {
   const [firstInGroup] = group;
   if (firstInGroup === undefined) return;
 
+  // A record's `dot` is its author and its sequence number.
   const { author, sequence } = firstInGroup.record.dot;
   const { leafCount, index, previousHash, signature } = firstInGroup.seal;
   const firstSequenceOfCommit = sequence - index;
@@ -260,6 +262,7 @@ function readGroup(
   const groupSize = reader.readVarint() + 1;
   if (groupSize > maxGroupSize)
     throw new CodecError(`group of ${groupSize} records, at most ${maxGroupSize}`);
+  // The commit's first record has the index 0, so this checks the group's header.
   checkPositionInCommit(leafCount, 0, firstSequence);
 
   // All records of the group share this object. The signed message is filled in below, once the tree's root is known.
@@ -280,6 +283,7 @@ function readGroup(
       signedStatement: signedCommit,
     };
     const record = readReceivedRecord(reader, recordHeader, maxBodyBytes);
+    // The record's id is its leaf in the tree. It is read in place from the record's encoding for the store.
     tree.addLeafFromBytes(index, record.storedForm, STORED_ID_OFFSET);
     group.push(record);
     expectedIndex = index + 1;

@@ -37,15 +37,15 @@ export const BACKUP_OPTIONS = {
   /** The pause after a page while the state is not changing, as a multiple of the time that the page took. */
   idlePauseFactor: 0.5,
   /**
-   * Caps the pause after an unusually slow page. The backup fails if more than `maxChangedKeys - maxDeferredKeys` keys
-   * change during one pause.
+   * Caps the pause after an unusually slow page. Changed keys pile up during a pause, so a long pause could make the
+   * backup exceed `maxChangedKeys`.
    */
   maxPauseMs: 250,
   /** The maximum number of changed keys that are sent in the final step, with the root. They take a few ms. */
   maxKeysInFinalStep: 200,
   /**
-   * The maximum number of changed keys that may be deferred until the end of the scan. Deferring is useful because an
-   * interrupted backup can be resumed only up to the first changed key in the file.
+   * The maximum number of changed keys that may be deferred until the end of the scan. An interrupted backup can be
+   * resumed only from before the first changed key in the file, so the later those keys are sent, the better.
    */
   maxDeferredKeys: 50_000,
   /**
@@ -54,14 +54,15 @@ export const BACKUP_OPTIONS = {
    */
   maxChangedKeys: 100_000,
   /**
-   * The backup also fails if it sends this many pages, about 250 MB, and the number of unsent changed keys reaches no
-   * new minimum. This limit is needed because writers who overwrite the same keys never reach `maxChangedKeys`. The
-   * value is a guess. A higher value lets a backup outlast longer bursts of writes.
+   * The backup also fails if it sends this many pages of changed keys, about 250 MB, without gaining on the writers. It
+   * gains whenever the number of unsent keys reaches a new minimum. `maxChangedKeys` does not cover this case, because
+   * writers may overwrite the same few keys forever. The value is a guess. A higher value lets a backup outlast longer
+   * bursts of writes.
    */
   maxPagesWithoutProgress: 2_000,
   /**
    * The maximum number of pages, about 8 MB, that may wait until their records are on disk. The value is a guess. With
-   * too few pages, a backup cannot overtake clients that write in batches.
+   * too few pages, the backup waits for the disk too often to keep up with fast writers.
    */
   maxPendingPages: 64,
 };
@@ -136,6 +137,7 @@ export async function* writeBackup(
     });
     pendingPages.push(page);
 
+    // Pages are sent in order. The loop waits for the disk only if too many pages are pending.
     while (isOldestPageSettled() || pendingPages.length > options.maxPendingPages) {
       const oldestPage = pendingPages.shift();
       if (oldestPage !== undefined) yield waitForDurableBytes(oldestPage);
@@ -169,7 +171,8 @@ async function* generatePages(
   try {
     yield context.writer.begin();
 
-    // The scan covers the records that exist now. The listener above picks up records that arrive later.
+    // The scan covers the records that exist now, which the version vector lists. The listener above picks up records
+    // that arrive later.
     const vectorAtStart = state.vector.clone();
     let cursor: Dot | null = null;
     do {
@@ -251,6 +254,7 @@ function encodeFinalParts(context: BackupContext, { driver, identity }: BackupDe
   const keysWithLostValue = omittedKeys.filter((key) => state.hasValue(key) && !hasReadableValue(key));
   const size = state.countKeys() - keysWithLostValue.length;
   const root = state.computeRootWithout(lostRecords);
+  // The signed note also states where this node's log of commits ends.
   const logEnd = state.log.end;
   const signedNote = writeStateNote({ size, root, timestamp: driver.getNow().wallMs, log: logEnd }, identity);
   parts.push(writer.end(signedNote));

@@ -28,8 +28,8 @@ export interface ChangeLogOptions {
 }
 
 /**
- * Both defaults are guesses. 8 MiB hold about ten seconds of changes at 3,000 small writes a second, and a client whose
- * connection breaks usually reconnects within seconds.
+ * Both defaults are guesses. At 3,000 small writes a second, 8 MiB hold about ten seconds of changes. That is enough,
+ * because a client whose connection breaks usually reconnects within seconds.
  */
 export const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { maxBytes: 8_388_608, retentionMs: 60_000 };
 
@@ -117,6 +117,7 @@ export class ChangeLog {
    * Records the changes of a flush. Call this method as soon as the flush has ended, before the state changes again.
    */
   onDurable(group: Pick<FlushGroup, 'findPreviousRecords' | 'listChangedKeys'>): void {
+    // Without watchers, changes are recorded only for as long as the last watcher may still return.
     if (!this.hasWatchers) {
       if (this.#lastWatcherLeftAtMs === null) return;
 
@@ -154,6 +155,7 @@ export class ChangeLog {
     // mutation point: is-unchanged
     if (snapshot.version === previousVersion) return;
 
+    // The view holds the key's records, and is null if there are none. A value that expires leaves an expiry tombstone.
     const isExpired = snapshot.view !== null && isExpiryTombstone(snapshot.view.winner);
     const entry = snapshot.version === null ? null : toReadEntry(snapshot);
     const change: KeyChange = { key, entry, isExpired };

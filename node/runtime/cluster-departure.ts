@@ -34,7 +34,7 @@ export interface ClusterDepartureDependencies {
 const POLL_INTERVAL_MS = 100;
 /** The longest time to wait until the other members have this node's data. The value is a guess. */
 const HANDOVER_TIMEOUT_MS = 30_000;
-/** The longest time to wait until the members acknowledge an announcement. */
+/** The longest time to wait until the members acknowledge a record that announces this node's departure. */
 const ACKNOWLEDGEMENT_TIMEOUT_MS = 5_000;
 const UNCONFIRMED_MESSAGE =
   'Too few other members confirmed that they have its data on disk. Check /ready on each node, and retry.';
@@ -73,8 +73,9 @@ export class ClusterDeparture {
    */
   async #handOverAndLeave(): Promise<string | null> {
     const { driver, core, clock } = this.#dependencies;
-    const { counted, activeView } = core.getMembersReport();
-    const otherMemberCount = Math.min(counted - 1, activeView?.length ?? Infinity);
+    // The member count includes this node. The active view is null in a small cluster.
+    const { counted: memberCount, activeView } = core.getMembersReport();
+    const otherMemberCount = Math.min(memberCount - 1, activeView?.length ?? Infinity);
     if (otherMemberCount === 0)
       return 'It knows no other member that could keep its data. Add or start another node first.';
 
@@ -84,7 +85,8 @@ export class ClusterDeparture {
     // A member first has the data in memory, and then confirms that the data is on its disk.
     const membersWithData = new Set<NodeId>();
     const membersWithDataOnDisk = new Set<NodeId>();
-    // The serial number (the position in this node's store) of the last record that must be handed over.
+    // The serial number (the position in this node's store) of the last record that must be handed over. It is read
+    // once, after the first pause in the loop.
     let lastSerial: number | null = null;
 
     while (membersWithDataOnDisk.size < majority) {
@@ -118,9 +120,9 @@ export class ClusterDeparture {
   /**
    * Lists the members whose last report shows that they have all of this node's data, at least in memory.
    *
-   * An equal Merkle root proves that. While other members accept writes, however, the roots are never equal. A member
-   * therefore also qualifies if it is known to have this node's records beyond `lastSerial`. Only a greater serial
-   * shows that the member's report is recent.
+   * An equal Merkle root proves that. While other members accept writes, however, the roots are never equal. A member's
+   * `stableSerial` then serves as the proof: the member has all of this node's records up to that serial number. It
+   * must be greater than `lastSerial`, because only a greater number shows that the member's report is recent.
    */
   #listMembersWithAllData(lastSerial: number): readonly NodeId[] {
     const { core } = this.#dependencies;
@@ -134,8 +136,9 @@ export class ClusterDeparture {
   /**
    * Writes the signed record which states that this node has left.
    *
-   * A store that refuses the record may still write it later, and the members then remove this node. After such a
-   * failure, the node must never accept writes again. It therefore retries until it succeeds or is stopped.
+   * If the store throws an error, the outcome is uncertain: the store may still write the record later, and the members
+   * would then remove this node. After such an attempt, the node must never accept writes again. It therefore retries
+   * until it succeeds or is stopped.
    *
    * @returns false if the record was certainly not written
    */
@@ -147,7 +150,7 @@ export class ClusterDeparture {
           need: 'majority',
           timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,
         });
-        // With too few acknowledgements, the record is still on this node's disk.
+        // The reason `acks` means that too few members acknowledged the record. It is on this node's disk nevertheless.
         const isWritten = outcome.ok || outcome.reason === 'acks';
         if (isWritten) return true;
         if (!hasUncertainAttempt) return false;
@@ -160,8 +163,9 @@ export class ClusterDeparture {
   }
 
   /**
-   * Makes members confirm that their data is on disk, because the state that a member reports may be ahead of its disk.
-   * This node writes one more record, and a member acknowledges that record only after all its earlier flushes.
+   * Makes members confirm that their data is on disk, because a member also reports data that it has only in memory.
+   * For this purpose, this node writes a record which announces that it is leaving. A member acknowledges that record
+   * only after it has flushed the record and all earlier data.
    *
    * @returns the members that signed an acknowledgement, or null if fewer than `requiredCount` other members did
    */

@@ -4,12 +4,20 @@
  * (protocol/state/quotas.ts). Without the reserve, a flush that finds no space would be retried until it succeeds, and
  * would block all later writes, including deletes (see group-commit.ts).
  *
+ * A delete needs space too, because it writes a record called a tombstone, which is garbage-collected later.
+ *
  * The store is an LMDB database: a B-tree in one file that consists of pages. That file never shrinks, and every
  * transaction needs space after the last page (see storage/preallocation.ts). A delete frees only pages inside the
- * file, and no disk space. The reserve therefore shrinks with the number of pages in use, so that writes are accepted
- * again and reuse the free pages.
+ * file, and no disk space. So that deletes still let the node accept writes again, the reserve shrinks when fewer pages
+ * hold data. The new writes then reuse the free pages.
  *
- * A delete needs space too, because it writes a tombstone, which is garbage-collected later.
+ * A measurement (`DiskSpace`) has these fields:
+ *
+ * - `roomBytes` is the space that is left after the file's last page.
+ * - `usedBytes` is the size of the file up to the end of that page.
+ * - `liveBytes` is the part of `usedBytes` that holds data, and `leafBytes` is the part of that in leaf pages.
+ *
+ * The *spare* space is the room that is left beyond the reserve.
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, DiskSpace } from '../ports.ts';
@@ -73,11 +81,13 @@ const RECORD_OVERHEAD_BYTES = 1_024;
 
 /** A measurement expires after this time, because other programs and members' deletes also take disk space. */
 const MAX_MEASUREMENT_AGE_MS = 100;
-/** The store counts as near its limit when the unmeasured writes may take this fraction of the spare space. */
+/**
+ * The store counts as near its limit when the writes since the last measurement may take this share of the spare space.
+ */
 const NEAR_LIMIT_RATIO = 1 / 4;
 /**
- * Refused records are requested again when the spare space reaches `HEADROOM_FRACTION` of the store's size or this
- * limit, whichever is less. The value is a guess.
+ * Refused records are requested again only when there is some headroom, so that they are not refused again at once. The
+ * headroom is `HEADROOM_FRACTION` of the store's size, but at most this limit. The value is a guess.
  */
 const MAX_REQUIRED_HEADROOM_BYTES = 64 * MIB;
 
@@ -96,7 +106,7 @@ export class DiskReserve implements DiskQuota {
   /** Whether the store was near its limit at the last check. */
   #isNearLimit = false;
   /**
-   * The size class of the smallest member's record that was refused and has not been requested again, or null if there
+   * The size of the smallest record from a member that was refused and has not been requested again, or null if there
    * is none. A `small` record fits into one page.
    */
   #smallestRefusedSize: 'small' | 'large' | null = null;
@@ -133,7 +143,8 @@ export class DiskReserve implements DiskQuota {
   }
 
   /**
-   * Supplies the driver. The constructor cannot take it, because the driver needs the core, which needs the reserve.
+   * Supplies the driver, which runs the protocol core and flushes its changes. The constructor cannot take it, because
+   * the driver needs the core, which needs the reserve.
    */
   setDriver(driver: FlushWaiter): void {
     this.#driver = driver;
@@ -141,7 +152,8 @@ export class DiskReserve implements DiskQuota {
 
   /** Sets space aside for a member's record, and returns false if the record does not fit. */
   tryReserve(record: IncomingEntry): boolean {
-    // Like deletes, the cluster's own keys may use the reserve, so that a full node still learns who is a member.
+    // The node keeps the cluster's own data, such as its membership, under keys for which `isReserved` is true. Like
+    // deletes, those keys may use the disk reserve, so that a full node still learns who is a member.
     const canUseReserve = isReserved(record.key);
     const bytes = this.#estimateBytesIfFitting([record], canUseReserve);
     if (bytes === null) {
@@ -150,6 +162,7 @@ export class DiskReserve implements DiskQuota {
       return false;
     }
 
+    // The core's step is synchronous, so the microtask runs after the step has accepted all of its records.
     const isFirstRecordOfStep = this.#currentStepBytes === 0 && bytes > 0;
     if (isFirstRecordOfStep) {
       queueMicrotask(() => {
@@ -203,7 +216,7 @@ export class DiskReserve implements DiskQuota {
 
   /**
    * Stops counting the records of a step as pending once they are on disk. This method runs after the step has ended,
-   * when the group commit has received those records.
+   * so those records are already queued for a flush.
    */
   async #releaseStepBytesAfterFlush(): Promise<void> {
     const bytes = this.#currentStepBytes;
@@ -226,7 +239,8 @@ export class DiskReserve implements DiskQuota {
     if (clock.getMonotonicMs() - this.#measuredAtMs > MAX_MEASUREMENT_AGE_MS) this.#measure();
     if (this.#lastMeasurement === null) return 0;
 
-    // Far from the limit, assume that every key exists. This upper bound saves a measurement and the key lookups.
+    // The upper bound assumes that every key exists already, which costs the most space. Far from the limit, that bound
+    // is good enough, and saves a measurement and the key lookups.
     const upperBoundBytes = estimateDiskBytes(entries, () => true);
     const nearLimitBytes = computeSpareBytes(this.#lastMeasurement) * NEAR_LIMIT_RATIO;
     this.#isNearLimit = this.#unmeasuredBytes + upperBoundBytes >= nearLimitBytes;
@@ -250,6 +264,7 @@ export class DiskReserve implements DiskQuota {
   #measure(): DiskSpace | null {
     this.#lastMeasurement = this.#dependencies.measureSpace();
     this.#measuredAtMs = this.#dependencies.clock.getMonotonicMs();
+    // Only the pending entries can be missing from the new measurement.
     this.#unmeasuredBytes = this.#pendingBytes;
     return this.#lastMeasurement;
   }

@@ -18,7 +18,10 @@ export interface DnsDiscoveryDependencies {
   readonly getLocalAddresses: () => ReadonlySet<string>;
   /** Is called with the address of each other node, after every lookup. */
   readonly onAddressFound: (address: string) => void;
-  /** The names of the settings that make this node listen on IPv4 only. They appear in a failure message. */
+  /**
+   * The names of the settings that make this node listen on IPv4 only, or an empty list if it listens on IPv6 too. They
+   * appear in a failure message.
+   */
   readonly ipv4OnlySettings: readonly string[];
 }
 
@@ -90,7 +93,8 @@ export class DnsDiscovery {
     const remoteAddresses = addresses.filter((address) => !localAddresses.has(address));
     const peerAddresses = selectOneIpFamily(remoteAddresses).toSorted();
 
-    // Members that have only IPv6 cannot reach a node that listens only on IPv4.
+    // `peerAddresses` contains IPv6 addresses only if the other members have no IPv4 addresses. Such members cannot
+    // reach a node that listens only on IPv4.
     const { ipv4OnlySettings } = this.#dependencies;
     if (ipv4OnlySettings.length > 0 && peerAddresses.some(isIPv6)) {
       this.#failure = `resolves to IPv6 only, but this node listens on IPv4 only (${ipv4OnlySettings.join(', ')})`;

@@ -6,9 +6,11 @@
  * driver passes every input to the core, and performs the effects with the clock, the store and the lungs (the node's
  * two transports, libp2p and HTTP).
  *
- * Effects that contain records or confirm a write go through the group commit, which holds them back until all earlier
- * changes are on disk. Heartbeats, polls, connection resets, timers and events contain no records, and are performed at
- * once.
+ * The group commit writes the changes of many steps to disk in one flush. It holds back each effect that contains
+ * records or confirms a write, until all earlier changes are on disk. Heartbeats, polls, connection resets, timers and
+ * events contain no records, and are performed at once.
+ *
+ * A flush that nobody is waiting for may be deferred for a while. To *expedite* a flush is to end that delay.
  *
  * The folder holds the code that runs the core in a real process. Read these files next:
  *
@@ -128,7 +130,7 @@ export class Driver {
    * keep every request that they refer to alive.
    */
   readonly #pendingWrites = new Map<number, { write: PendingWrite | null }>();
-  /** The callbacks of the members' requests that have no response yet, by exchange id. */
+  /** The callbacks of the members' unanswered requests, by exchange id. An exchange is a request with its response. */
   readonly #replyCallbacks = new Map<number, ReplyCallback>();
   /** The exchange ids of the requests that brought records. A response confirms that those records are durable. */
   readonly #exchangesWithRecords = new Set<number>();
@@ -209,6 +211,7 @@ export class Driver {
     }
 
     if (persistEffect === null || this.#changeListeners.size === 0) return;
+    // `before` has the previous state of each key that the step has changed.
     const changedKeys = persistEffect.before.map(([key]) => key);
     for (const listener of this.#changeListeners) listener(changedKeys);
   }
@@ -372,13 +375,15 @@ export class Driver {
   #perform(effect: Effect, input: Input): void {
     switch (effect.type) {
       case 'persist': {
-        // Records that arrive by gossip are already on their author's disk, so only a watcher would wait for them.
+        // The flush may be deferred for records that arrive by gossip, because they are already on their author's disk.
+        // The exception is a client that watches changes, which would have to wait for them.
         const canDeferFlush = input.type === 'gossip' && this.#dependencies.hasWatchers?.() !== true;
         this.#groupCommit.persist(effect, canDeferFlush);
         return;
       }
       case 'reply':
-        // A reply that a later input causes, such as a member's acknowledgement, belongs to an earlier write.
+        // This is the reply to a client's write. If another kind of input has caused it, such as a member's
+        // acknowledgement, then the write itself happened in an earlier step.
         if (input.type === 'write') this.#groupCommit.performWhenDurable(effect);
         else this.#groupCommit.replyToEarlierWrite(effect);
         return;
@@ -393,10 +398,11 @@ export class Driver {
         this.#sendHeartbeat(effect);
         return;
       case 'view':
+        // The view is the set of members with which this node keeps P2P links.
         this.#performOnLung('p2p', effect);
         return;
       case 'poll':
-        // Like a heartbeat, a poll contains this node's Merkle root.
+        // A poll contains this node's Merkle root, so it expedites the flush just as `#sendHeartbeat` does.
         this.#groupCommit.expediteFlush();
         this.#performOnLung('http', effect);
         return;
@@ -407,6 +413,7 @@ export class Driver {
         this.#setTimer(effect.timer, effect.afterMs);
         return;
       case 'emit':
+        // The core has garbage-collected tombstones (the records of deletes). Tests can pause or crash that flush.
         if (effect.event.type === 'collected') this.#groupCommit.markPurge();
         this.#dependencies.emit(effect.event);
         return;
@@ -414,16 +421,17 @@ export class Driver {
   }
 
   #sendHeartbeat(effect: HeartbeatEffect): void {
-    // Members assume that the state behind a heartbeat's Merkle root is on disk. The root may therefore be ahead of the
-    // disk by one flush at most.
+    // Members assume that the state behind a heartbeat's Merkle root is on disk. The flush is expedited, so that the
+    // root is ahead of the disk by one flush at most.
     this.#groupCommit.expediteFlush();
     if (this.failure === null) {
       this.#performOnLung('p2p', effect);
       return;
     }
 
-    // While the store refuses writes, the heartbeat has the root of the state on disk. It has no version vector (the
-    // summary of the records that this node has seen), because the vector would include unflushed records.
+    // The beacon is the heartbeat's summary of the state. While the store refuses writes, it has the root of the state
+    // on disk. It has no version vector (the set of writes that this node has seen), because the vector would include
+    // unflushed records.
     const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
     this.#performOnLung('p2p', { ...effect, beacon });
   }
@@ -448,6 +456,7 @@ export class Driver {
         this.#performOnLung('p2p', { ...effect, bytes: encodeAcknowledgement(effect) });
         return;
       case 'relay':
+        // A relay forwards acknowledgements towards the author of a batch. The lung sends it like an acknowledgement.
         this.#performOnLung('p2p', { type: 'acknowledge', peer: effect.peer, bytes: encodeRelayed(effect) });
         return;
       case 'send-request':
@@ -488,7 +497,10 @@ export class Driver {
     else if (effect.type === 'send-request') this.#reportUnsentRequest(effect, 'not_durable');
   }
 
-  /** Reports to the core that a request has failed. Like a lung, it does so in a later turn of the event loop. */
+  /**
+   * Reports to the core that a request has failed. The report comes in a later turn of the event loop, as a lung's
+   * would.
+   */
   #reportUnsentRequest({ peer, lung, exchange }: RequestEffect, reason: string): void {
     setImmediate(() => this.dispatch({ type: 'request-failed', peer, lung, exchange, reason }));
   }
@@ -538,8 +550,9 @@ export class Driver {
         this.dispatch({ type: 'timer', timer });
       };
 
-      // The timer that garbage-collects tombstones (the records of deletes) first waits for the disk. Collection would
-      // otherwise outrun the disk, and clients' writes would wait in flushes with thousands of tombstones.
+      // The timer `collect` garbage-collects tombstones, and first waits for the disk. Otherwise the collected
+      // tombstones would pile up faster than the disk removes them, and the resulting large flushes would delay
+      // clients' writes.
       const flushResult = timer === 'collect' ? this.waitForFlush() : true;
       const mustWaitForFlush = typeof flushResult !== 'boolean';
       if (mustWaitForFlush) void flushResult.then(() => setImmediate(fire));

@@ -19,8 +19,8 @@ const MAX_KEY_CHARS_IN_ERROR = 80;
 const entryCache = new WeakMap<SignedRecord, ReadEntry>();
 
 /**
- * Returns the entry for a key's live records, as `toReadEntry` does for a snapshot. This function is faster for a
- * record without siblings that has been read before.
+ * Returns the entry for a key's live records. The result is the same as that of `toReadEntry`, but this function is
+ * faster for a record without siblings that has been read before.
  */
 export function getEntryFromRecords(key: string, liveRecords: readonly SignedRecord[]): ReadEntry | null {
   const onlyRecord = liveRecords.length === 1 ? liveRecords[0] : undefined;
@@ -37,6 +37,7 @@ export function toReadEntry({ view, version }: KeySnapshot): ReadEntry | null {
   if (view === null) return null;
 
   const { winner } = view;
+  // This leaves out the tombstones of expired values, which no client has written.
   const siblings = listCompetingRecords(view.siblings);
   assertValueIsIntact(winner);
   siblings.forEach(assertValueIsIntact);

@@ -21,9 +21,9 @@ import type { Clock } from '../ports.ts';
 /** The limits on the inboxes and on their processor time. */
 export interface FairSchedulerOptions {
   /**
-   * The processor time for all inboxes in one turn of the event loop. Default 20 ms, which the last step of a task may
-   * exceed by 10 ms. A longer slice would delay heartbeats. With 4 ms, nodes under batch writes took seconds to
-   * converge.
+   * The processor time for all inboxes in one turn of the event loop. The default is 20 ms. A running step of a task is
+   * not interrupted, so it may overrun the slice by 10 ms. A longer slice would delay heartbeats, and a much shorter
+   * slice slows down replication under load.
    */
   readonly sliceMs: number;
   /**
@@ -36,8 +36,8 @@ export interface FairSchedulerOptions {
    */
   readonly maxWaitingBytes: number;
   /**
-   * The maximum number of unfinished tasks for each `QueueName`, across all senders. Each task may hold 4 MiB of
-   * records. The default of 16 is a guess, and equals the number of members in a fully connected cluster.
+   * The maximum number of unfinished tasks for each `QueueName`, across all senders. This limits memory, because each
+   * task may hold 4 MiB of records. The default of 16 is a guess.
    */
   readonly maxActiveTasks: number;
 }
@@ -64,7 +64,7 @@ export interface FairSchedulerDependencies {
  */
 export type Task<T = void> = Generator<void | Promise<void>, T, void>;
 
-/** Lets a task make its processor time count more. */
+/** Lets a task use up the time slice faster, which leaves more time for clients' requests. */
 export interface TaskCost {
   /** The factor by which the task's time counts against the time slice. It starts at 1, and the task may raise it. */
   weight: number;
@@ -106,8 +106,8 @@ interface Inbox {
   /** Whether the active task is waiting for a promise. */
   isPaused: boolean;
   /**
-   * The processor time that the inbox has used. The value starts at the scheduler's virtual time and not at 0, so that
-   * a sender gains no credit while it is idle.
+   * The processor time that the inbox has used. A new inbox starts level with the busy inboxes (see `#virtualTimeMs`)
+   * and not at 0. Otherwise a sender that was idle could take over the scheduler until it had caught up.
    */
   usedCpuMs: number;
 }
@@ -132,7 +132,10 @@ export class FairScheduler {
   readonly #inboxes = new Map<string, Inbox>();
   #totalWaitingBytes = 0;
   readonly #activeTaskCounts: Record<QueueName, number> = { gossip: 0, questions: 0, replies: 0 };
-  /** The virtual time of fair queueing: the `usedCpuMs` that the most recently run inbox had before its step. */
+  /**
+   * The level of `usedCpuMs` that the busy inboxes have reached, which fair queueing calls the virtual time. It is the
+   * value that the most recently run inbox had before its step.
+   */
   #virtualTimeMs = 0;
   /** The usage in the current turn of the event loop, or null if nothing has run in this turn. */
   #turnUsage: TurnUsage | null = null;
@@ -296,7 +299,7 @@ export class FairScheduler {
     await promise;
     inbox.isPaused = false;
 
-    // Like an idle inbox, a paused inbox gains no credit.
+    // The inbox has fallen behind the others during its pause. Like a new inbox, it resumes level with them.
     inbox.usedCpuMs = Math.max(inbox.usedCpuMs, this.#virtualTimeMs);
     this.#runReadyTasks();
   }
@@ -324,6 +327,7 @@ export class FairScheduler {
  */
 export function startCallbackTask<T>(start: (onResult: (value: T) => void) => void): Task<T> {
   const { promise, resolve } = Promise.withResolvers<void>();
+  // The value is wrapped in an object, because the value itself may be null.
   let result: { readonly value: T } | null = null;
   start((value) => {
     result = { value };
@@ -331,6 +335,7 @@ export function startCallbackTask<T>(start: (onResult: (value: T) => void) => vo
   });
 
   function* waitForResult(): Task<T> {
+    // The loop yields at most once, because the result is set before the promise resolves.
     for (;;) {
       if (result !== null) return result.value;
       yield promise;

@@ -73,6 +73,7 @@ export class Intake {
         this.#handlePeerSeen(lung, event);
         return;
       case 'silent':
+        // An HTTP poll of the peer has failed.
         driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });
         return;
       case 'gossip':
@@ -115,13 +116,14 @@ export class Intake {
     const { driver, scheduler } = this.#dependencies;
     const dispatchToCore = (): void => driver.dispatch({ ...event, lung });
     if (lung === 'http') {
-      // The HTTP request has already cost more than the core's step will, so a limit would save little.
+      // Signs of life over HTTP bypass the scheduler. Limiting them would save little, because the HTTP request has
+      // already cost more than the core's step will.
       dispatchToCore();
       return;
     }
 
-    // Under load, the scheduler may drop the heartbeat. That is harmless, because the scheduler does so only if it has
-    // just accepted another urgent message from the same peer.
+    // Under load, the scheduler may drop the heartbeat. That is harmless, because the scheduler drops it only after it
+    // has just accepted another urgent message from the same peer, which is a sign of life too.
     scheduler.tryRunImmediately(event.peer, dispatchToCore);
   }
 
@@ -180,6 +182,7 @@ export class Intake {
     const batch = yield* this.#tryDecode(lung, peer, decodeBatchCooperatively(bytes));
     if (batch === null) return;
 
+    // `awaited` identifies a batch whose author waits for an acknowledgement. With null, the core sends none.
     const mergeWithoutAcknowledging = (records: readonly VerifiedRecord[]): void =>
       driver.dispatch({ type: 'gossip', peer, records, awaited: null });
     const mergedRecords: VerifiedRecord[] = [];
@@ -211,7 +214,10 @@ export class Intake {
     if (input !== null) this.#dependencies.driver.dispatch(input);
   }
 
-  /** Handles a peer's anti-entropy request, which may also bring records for this node. */
+  /**
+   * Handles a peer's anti-entropy request, which may also bring records for this node. `respond(null)` refuses the
+   * request.
+   */
   *#handleRequest(lung: LungName, event: LungEventByType<'request-received'>, cost: TaskCost): Task {
     const { driver } = this.#dependencies;
     const { peer, bytes, respond, isRequesterWaiting = () => true } = event;
@@ -227,8 +233,8 @@ export class Intake {
       return;
     }
 
-    // Verification may take a while, so the core is notified in advance. A push only delivers new records outside of
-    // any anti-entropy session, and needs no such notice.
+    // Verification may take a while, so the core learns in advance that the peer is comparing its state with this node.
+    // A push needs no such notice, because it only delivers new records.
     const offeredRecords = getMessageRecords(message);
     if (offeredRecords.length > 0 && !isPush(message))
       driver.dispatch({ type: 'request-arriving', peer, lung });

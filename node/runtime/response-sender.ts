@@ -1,10 +1,12 @@
 /**
  * Produces the responses to the anti-entropy requests of other cluster members. (In anti-entropy, two nodes compare
- * their states and exchange the records that differ.) intake.ts passes each verified request to this file, which gets
- * the reply from the protocol core and encodes it for the lung (the transport) that delivered the request.
+ * their states and exchange the records that differ.) intake.ts passes each verified request to this file. The protocol
+ * core computes the content of the response, which this file calls the reply. The reply is then encoded for the lung
+ * (the transport) that delivered the request.
  *
  * A member may request megabytes of records. The records are therefore looked up in slices of about a thousand and
- * encoded in pieces, and the main thread does other work in between. The member still receives a single response.
+ * encoded in pieces, and the main thread does other work in between. The member still receives a single response, which
+ * is called a page.
  *
  * A response stays in memory until the member has read it. The node therefore refuses requests from a member that
  * leaves too many responses unread (see ADR 43).
@@ -24,9 +26,9 @@ import { startCallbackTask, type TaskCost, type FairScheduler, type Task } from 
 /** The number of records that are looked up without a pause, which takes 5 to 15 ms. */
 const RECORDS_PER_SLICE = 1_000;
 /**
- * The scheduler counts the processor time for a response this many times, which leaves more time for clients. A
- * client's write needs several turns of the event loop. With a weight of 1, the clients of a node that was sending a
- * snapshot were measured to wait up to 200 ms. A higher weight slows down snapshots from a busy node.
+ * The scheduler multiplies the processor time of a response by this weight. It therefore pauses the work sooner, and
+ * clients' requests can run in between. With a weight of 1, clients waited up to 200 ms while a node was sending its
+ * whole state. A higher weight slows down such transfers from a busy node.
  */
 const RESPONSE_WEIGHT = 5;
 /** A member's requests are refused while it has more unread bytes than this, which is nine of the largest pages. */
@@ -62,7 +64,7 @@ export interface IncomingSyncRequest {
   readonly respond: (bytes: Uint8Array | null, onRead?: () => void) => void;
 }
 
-/** The reply to a `delta` request: one page of the records that the requester is missing. */
+/** The reply to a request of the type `delta`: one page of the records that the requester is missing. */
 type RecordPage = Extract<SyncResponse, { readonly type: 'missing' }>;
 
 /** Gets replies from the protocol core, encodes them and passes them to the lung. */
@@ -134,6 +136,7 @@ export class ResponseSender {
       const remainingBytes: number = sliceRequest.bytesMax - estimateRecordListBytes(reply.records);
       const isPageFull =
         remainingBytes <= 0 || page.records.length + RECORDS_PER_SLICE > MAX_RECORDS_PER_MESSAGE;
+      // `after` is the position from which the next slice continues, or null if no records are left.
       const hasMoreRecords = page.after !== null;
       if (!hasMoreRecords || isPageFull || !request.isRequesterWaiting()) return page;
 
@@ -219,9 +222,9 @@ export class ResponseSender {
 /**
  * Returns the page with the records of the next slice appended.
  *
- * The page keeps the version vector (the summary of the records that this node has seen) of its first slice. Changes
- * that happen between two slices then belong to the next page, like changes between two pages. The exception is a slice
- * with an empty vector, by which the core withholds its vector: the page then has an empty vector too.
+ * Each slice has a version vector, which summarises the records that this node has seen. The page keeps the vector of
+ * its first slice, because a later vector could include changes that the earlier slices have missed. The exception is a
+ * slice with an empty vector, by which the core withholds its vector. The page then has an empty vector too.
  */
 function appendSlice(page: RecordPage, slice: RecordPage): RecordPage {
   const vector = slice.vector.rangeCount === 0 ? slice.vector : page.vector;

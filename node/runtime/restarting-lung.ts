@@ -88,8 +88,11 @@ export class RestartingLung<L extends Lung> implements Lung {
   }
 
   /**
-   * Passes an address to the current lung, and remembers it for later lungs. An address that one member has reported
-   * for another member (`isSecondHand`) is only a short-lived hint, and is not remembered.
+   * Passes an address to the current lung, and remembers it for later lungs.
+   *
+   * @param isSecondHand Whether one member has reported the address for another member. Such an address is only a
+   *   short-lived hint, and is not remembered.
+   * @param source The member that reported the address, if any.
    */
   addAddress(address: string, isSecondHand = false, source?: NodeId): void {
     const hasRoom = this.#sourceByAddress.size < MAX_REMEMBERED_ADDRESSES;

@@ -20,7 +20,7 @@ if (process.platform === 'linux') setPriority(CURRENT_THREAD, NICENESS);
 parentPort?.on('message', (batch: ArrayBuffer) => {
   verifyBatch(batch);
 
-  // The message is a list of finished batches. The second argument transfers the buffer instead of copying it.
+  // The main thread expects a list of finished batches. The second argument transfers the buffer instead of copying it.
   parentPort?.postMessage([batch], [batch]);
 });
 

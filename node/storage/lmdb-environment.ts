@@ -24,16 +24,19 @@ export type Database = RootDatabase<Buffer, number>;
 export const HEADER_KEY = -1;
 /** The key of the text that identifies the version of the store's format. */
 export const FORMAT_KEY = -2;
-/** Older versions kept a journal beside LMDB. This key exists if such a version ended with writes in its journal. */
+/** Older versions kept a journal beside LMDB. This key exists if such a version stopped before emptying its journal. */
 export const JOURNAL_KEY = -4;
-/** The key of the newest page in the log of the commits that this node has signed (see stored-log.ts). */
+/**
+ * The node keeps a log of its commits, which are the groups of records that it has signed (see stored-log.ts). This is
+ * the key of the newest page of that log.
+ */
 export const NEWEST_LOG_PAGE_KEY = -5;
 /** The first key of the ring buffer that holds the older pages of that log. */
 export const LOG_RING_START_KEY = -(2 ** 30);
 
 /**
  * Makes the lmdb package return values without copying them. A value is then valid only until the next read. By
- * default, the package copies every value, so a start could create a million copies that become garbage at once.
+ * default, the package copies every value, so loading a million records would create a million short-lived copies.
  */
 const ZERO_COPY_ENCODER = {
   encode: (value: Buffer): Buffer => value,

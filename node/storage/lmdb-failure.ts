@@ -9,7 +9,7 @@ import { StorageFailedError } from '../errors.ts';
 
 /**
  * With less free space than this, an incomplete write is assumed to mean a full disk. The value is a guess, and is
- * about the size of the largest batches.
+ * about the size of the largest transactions.
  */
 const MIN_FREE_BYTES = 4_194_304;
 

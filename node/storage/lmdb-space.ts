@@ -16,6 +16,7 @@ export function measureDiskSpace(db: Database, file: string): DiskSpace | null {
     if (totalBlocks === 0) return null;
 
     const stats = readDatabaseStats(db);
+    // The used part of the file also contains pages that LMDB has freed. The live pages are those that hold data.
     const usedBytes = (stats.lastPageNumber + 1) * stats.pageSize;
     const livePageCount = stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
     // The file is extended in advance, so the part after its last page is available too.

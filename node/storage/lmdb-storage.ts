@@ -61,8 +61,9 @@ const STORE_FORMAT = 'aethel-store/10';
 const MAX_FORMAT_CHARS_IN_ERROR = 80;
 
 /**
- * The header of a new store that replaces a lost store. Its control total makes every load report the loss. The node
- * must not rely on the sequence number and the clock in this header.
+ * The header of a new store that replaces a lost store. A header's *control total* is the number of records that the
+ * store should hold, and the sum of their checksums. The special total in this header makes every load report the loss.
+ * The sequence number and the clock in `meta` are only placeholders.
  */
 const HEADER_AFTER_LOSS = encodeStoredHeader({
   meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null },
@@ -77,7 +78,10 @@ export interface LmdbStorageOptions {
   readonly maySetAside?: boolean;
   /** Whether the directory is known to have had a store, so that a missing store means lost data. Default false. */
   readonly isStoreExpected?: boolean;
-  /** Receives reports of damage to the commit log (see stored-log.ts). By default, nothing is logged. */
+  /**
+   * Receives reports of damage to the commit log, which lists the groups of records that this node has signed (see
+   * stored-log.ts). By default, nothing is logged.
+   */
   readonly logger?: Logger;
 }
 
@@ -103,7 +107,7 @@ export class LmdbStorage implements Storage, BatchWriter {
   /** Resolves when the last queued batch has been written or has failed. */
   #writeQueueTail: Promise<unknown> = Promise.resolve();
   #lastFailure: StorageFailedError | null = null;
-  /** Whether a load has found records that differ from those written last. The commit log may then have gaps too. */
+  /** Whether the commit log may have gaps. That is assumed once a load has found that the control total is wrong. */
   #mayLackCommits = false;
   /** The result of the last complete load, or undefined if there has been none. */
   #lastLoadSummary: LoadSummary | undefined;
@@ -133,8 +137,8 @@ export class LmdbStorage implements Storage, BatchWriter {
     const absoluteDir = resolvePath(dir);
     const { maySetAside = false, isStoreExpected = false, logger = null } = options;
 
-    // Locking creates the directory. A missing directory is therefore checked first, so that a refused start does not
-    // leave a new directory in place of the lost one.
+    // Locking would create a missing directory. If the store was expected there, `checkStore` throws, so it runs first.
+    // A refused start then leaves no new directory in place of the lost one.
     if (!maySetAside && !existsSync(absoluteDir))
       await checkStore(absoluteDir, { maySetAside, isStoreExpected });
 
@@ -204,6 +208,7 @@ export class LmdbStorage implements Storage, BatchWriter {
     return this.#enqueue({ ...batch, put });
   }
 
+  /** Removes the damaged records that the last load has found, and stores `meta` in the header. */
   dropDamaged(meta: StoreMeta): Promise<void> {
     // If a log with missing commits were continued, the node could sign two different Merkle roots for the same log
     // length. The node starts a new log instead.

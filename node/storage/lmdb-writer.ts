@@ -1,7 +1,10 @@
 /**
  * Writes batches of records to the LMDB database for lmdb-storage.ts. Each batch becomes one transaction, which also
- * updates the commit log (stored-log.ts) and the store's header. The header holds the caller's metadata and the control
- * total, which is the count and checksum of all records (see control-total.ts).
+ * updates two other things:
+ *
+ * - The commit log, which lists the groups of records (commits) that this node has signed (see stored-log.ts).
+ * - The store's header. It holds the caller's metadata and the control total, which is the count and checksum of all
+ *   records (see control-total.ts).
  *
  * A record's key in the database is its serial number, called its "serial".
  */
@@ -55,13 +58,14 @@ export class LmdbWriter {
   #hasLastWriteFailed = false;
   /** The store's header. It is null if the store is new, and undefined if it must be read from the database. */
   #cachedHeader: StoreHeader | null | undefined = undefined;
-  /** The greatest serial in use. */
+  /** The greatest serial in use, or -1 if there is none. */
   #maxSerial = -1;
   /**
-   * An upper bound for the end of the last page in use. It avoids querying LMDB's statistics, which costs as much as
-   * writing ten records. Infinity forces a query.
+   * An upper bound for the file offset at which the pages in use end. Querying LMDB for the exact offset costs as much
+   * as writing ten records, so the bound is used for as long as it suffices. Infinity forces a query.
    */
   #usedBytesUpperBound = Infinity;
+  /** LMDB's page size. The initial value is a guess, which the first query replaces. */
   #pageBytes = 4_096;
 
   constructor(db: Database, dir: string) {
@@ -131,8 +135,9 @@ export class LmdbWriter {
   }
 
   /**
-   * Returns the space that the transaction needs in the data file. LMDB is queried for its exact size only if the file
-   * is too short for the estimate.
+   * Returns the space that the transaction needs in the data file. The first estimate is based on
+   * `#usedBytesUpperBound`. Only if the file is too short for that estimate is LMDB queried for the exact number of
+   * used bytes.
    */
   #computeRequiredSpace(transactionSize: TransactionSize): RequiredSpace {
     const estimate = this.#estimateRequiredSpace(transactionSize);
@@ -169,12 +174,13 @@ export class LmdbWriter {
   #planWrite(batch: StoreBatch, previousHeader: StoreHeader | null, loadSummary?: LoadSummary): WritePlan {
     const recordUpdates = new Map<number, Buffer | null>();
     for (const serial of loadSummary?.damagedSerials ?? []) recordUpdates.set(serial, null);
-    // The total of a load already excludes the damaged records.
+    // `intactTotal` already excludes the damaged records, so they need not be subtracted.
     let total = loadSummary?.intactTotal ?? previousHeader?.total ?? EMPTY_CONTROL_TOTAL;
 
     const planUpdate = (serial: number, newValue: Buffer | null): void => {
       assertValidSerial(serial);
       const oldValue = this.#findCurrentValue(serial, recordUpdates);
+      // The old value may have been damaged since it was written, so its original checksum is what must be subtracted.
       if (oldValue !== null) total = subtractFromTotal(total, recoverOriginalChecksum(serial, oldValue));
       if (newValue !== null) total = addToTotal(total, getStoredChecksum(newValue));
 

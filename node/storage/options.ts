@@ -5,9 +5,9 @@
 
 export const STORAGE_OPTIONS = {
   /**
-   * The number of full pages that are kept in the log of the commits that this node has signed (stored-log.ts). Each
-   * page holds 64 commits in 4 KiB, so the default of 4096 keeps 262,144 commits in 16 MiB. Changing the value makes
-   * all log pages of existing stores unreadable, except the newest page.
+   * How many full pages the commit log keeps (stored-log.ts). That log lists the commits (groups of records) that this
+   * node has signed. Each page holds 64 commits in 4 KiB, so the default keeps 262,144 commits in 16 MiB. Changing the
+   * value makes all log pages of existing stores unreadable, except the newest page.
    */
   maxLogPages: 4_096,
   /** After this many commits, the node reads the newest log page, in order to report damage to the log. Default 256. */
@@ -15,7 +15,7 @@ export const STORAGE_OPTIONS = {
 
   /**
    * The amount by which the database file is extended at once (preallocation.ts). Default 1 MiB, which is enough for
-   * about 90 transactions of 32 records and wastes little space in a small store.
+   * about 90 transactions of 32 records. A larger step would waste space if the store has few records.
    */
   preallocationStepBytes: 1_048_576,
   /**
@@ -34,9 +34,9 @@ export const STORAGE_OPTIONS = {
   stateCheckIntervalMs: 500,
 
   /**
-   * Replicas that share a volume each take one slot (a state directory) of it, see slots.ts. This is how long a
-   * starting replica waits before it takes a free slot with another replica's state, in case that replica is starting
-   * too. Default 3 s, because replicas that start together take their slots within a second or two of each other.
+   * Replicas that share a volume each take one slot (a state directory) of it, see slots.ts. A free slot may hold the
+   * state of another replica, which may be just about to start. A starting replica waits this long before it takes such
+   * a slot. Default 3 s, because replicas that start together take their slots within a second or two of each other.
    */
   slotGracePeriodMs: 3_000,
   /** The pause between two checks of the slots while a replica waits. Default 50 ms. */

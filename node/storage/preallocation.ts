@@ -24,13 +24,14 @@ import { STORAGE_OPTIONS } from './options.ts';
 const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocationStepBytes);
 
 /**
- * The space that an entry takes besides its value, rounded up. It covers the entry's header, key and offset, and the
- * page header that a large value needs for its own pages.
+ * The space that an entry of the database takes besides its value, rounded up. It covers the entry's header, key and
+ * offset. It also covers a page header, because a large value is stored on pages of its own, called overflow pages.
  */
 const ENTRY_OVERHEAD_BYTES = 48;
 /**
- * The database pages that one page of the commit log may change: two overflow pages for its bytes, a leaf page and its
- * neighbour, and three branch pages.
+ * The commit log (stored-log.ts) is divided into log pages, and each log page is one value in the database. Writing a
+ * log page may change this many database pages: two overflow pages that hold its bytes, a leaf page and its neighbour,
+ * and three branch pages.
  */
 const DATABASE_PAGES_PER_LOG_PAGE = 7;
 /** The maximum depth of LMDB's B-tree. A deeper tree would not fit on any disk. */
@@ -94,6 +95,7 @@ export class FilePreallocator {
   }
 }
 
+/** Returns the length that the file should have. For a small transaction, it includes a margin. */
 function computeTargetFileBytes({ usedBytes, needBytes }: RequiredSpace): number {
   return usedBytes + Math.max(needBytes, STORAGE_OPTIONS.minPreallocatedBytes);
 }
@@ -123,14 +125,15 @@ export function estimateMaxTransactionBytes(
 ): number {
   const usedPages = Math.ceil(usedBytes / pageBytes);
 
-  // Besides the pages for the new values, each existing key may copy its leaf page and a neighbouring leaf page.
+  // The new values need pages. In addition, updating an existing key may copy two pages: its leaf and a neighbouring
+  // leaf. No more pages can be copied than exist.
   const valuePages =
     countPagesForValues(appendedValueSizes, pageBytes) + countPagesForValues(updatedValueSizes, pageBytes);
   const copiedLeafPages = Math.min(2 * updatedValueSizes.length, usedPages);
   const leafPages = valuePages + copiedLeafPages;
 
-  // The leaf pages need branch pages above them. Each existing key may copy three branch pages, and the path from the
-  // root is always copied.
+  // The leaf pages need branch pages above them. Updating an existing key may also copy three branch pages. One path
+  // from the root to a leaf is always copied.
   const newBranchPages = Math.ceil(leafPages / MIN_LEAVES_PER_BRANCH);
   const maxExistingBranchPages = Math.ceil(usedPages / MIN_LEAVES_PER_BRANCH);
   const copiedBranchPages = Math.min(3 * updatedValueSizes.length, maxExistingBranchPages);

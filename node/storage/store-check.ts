@@ -40,12 +40,18 @@ const ERROR_LINE_PATTERN = /^\w*Error.*/m;
 const MAX_CHILD_MESSAGE_CHARS = 200;
 
 /**
- * The script of the child process. It reads every entry, compares the number of entries with LMDB's own count, and
- * verifies the checksum of the store's header.
+ * The script of the child process. It takes these steps:
  *
- * The script prints `opened` once the database is open, and ` whole` once all checks have passed. A crash before
- * `opened` is no evidence of damage, because LMDB can also crash when it lacks a permission or disk space. An error
- * with a positive code comes from the operating system, and is no evidence of damage either.
+ * 1. It opens the database, and prints `opened`. A crash before that is no evidence of damage, because LMDB can also
+ *    crash when it lacks a permission or disk space.
+ *
+ * 2. It reads every entry, and compares the number of entries with LMDB's own count.
+ *
+ * 3. It verifies the store's header. The header's first four bytes are a CRC-32 of its key and of its other bytes.
+ *
+ * 4. It prints ` whole`, which means that all checks have passed.
+ *
+ * An error with a positive code comes from the operating system, and is no evidence of damage. Any other error is.
  */
 const CHECK_SCRIPT = `
   const [, lmdb, path] = process.argv;
@@ -144,8 +150,9 @@ export function listSetAsideFiles(dir: string): readonly string[] {
  * Returns a description of any damage to the two meta pages, or null if they are consistent.
  *
  * LMDB uses the meta page with the greater transaction id. After a flipped bit in that id, LMDB could silently use the
- * older page, and lose an acknowledged write. Even transactions write the first page and odd transactions write the
- * second page, so the two ids must be consecutive. Only a flip that lowers the newer id by exactly two goes unnoticed.
+ * older page, and lose an acknowledged write. Transactions with an even id write the first page, and those with an odd
+ * id write the second page. So the first id must be even, and the two ids must be consecutive. Only a flip that lowers
+ * the newer id by exactly two goes unnoticed.
  */
 function checkMetaPages(file: string): string | null {
   const firstPage = readMetaPage(file, 0);
@@ -189,6 +196,7 @@ function checkEntriesInChildProcess(dir: string): Promise<string | null> {
 
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { env: {}, windowsHide: true }, (error, stdout, stderr) => {
+      // Once the script has reported success, a crash while it exits does not matter.
       const hasPassed = error === null || stdout === 'opened whole';
       if (hasPassed) {
         resolve(null);

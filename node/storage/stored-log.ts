@@ -22,7 +22,10 @@ import { STORAGE_OPTIONS } from './options.ts';
 import { NEWEST_LOG_PAGE_KEY, LOG_RING_START_KEY, type Database } from './lmdb-environment.ts';
 import { prependChecksum, getVerifiedContent } from './checksum.ts';
 
-/** Returns the values, by database key, that a transaction must write in order to append the entries to the log. */
+/**
+ * Returns the values, by database key, that a transaction must write in order to append the entries to the log. Each
+ * entry stands for one commit.
+ */
 export function computeLogUpdates(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
   const valuesByKey = new Map<number, Buffer>();
   if (entries.length === 0) return valuesByKey;
@@ -111,6 +114,7 @@ export class StoredCommitLog {
     const isDamaged = page === null && this.#db.doesExist(NEWEST_LOG_PAGE_KEY);
     const logName = isDamaged ? 'damaged' : (page?.logName ?? null);
 
+    // The log has ended if an intact log has been replaced or lost, or if its newest page has just become unreadable.
     const hasNameChanged = logName !== this.#lastLogName;
     const hadIntactLog = typeof this.#lastLogName === 'number';
     if (hasNameChanged && (hadIntactLog || isDamaged)) this.#reportEndOfLog('its newest page is damaged');

@@ -7,8 +7,7 @@ const THREAD_POOL_RESOURCES = ['GetAddrInfoReqWrap', 'GetNameInfoReqWrap', 'FSRe
  * Ends the process immediately with the given exit code.
  *
  * `process.exit` waits for every thread in the thread pool of Node.js, and a thread may be stuck in a system call.
- * Examples are a write to a disk that hangs, and `getaddrinfo` with a DNS server that never responds (10 s with glibc's
- * defaults, and as long again for each queued call).
+ * Examples are a write to a disk that hangs, and a DNS lookup whose server never responds, which takes 10 s.
  *
  * So if the pool has pending work, the process calls `execve` to replace itself with a program that only exits. The
  * kernel then ends the other threads at once, and the exit code is preserved.

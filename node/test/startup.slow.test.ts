@@ -213,7 +213,7 @@ describe('a node process', () => {
     expect(await node.ended(BUDGET_MS)).toBe(2);
     expect(node.output).toBe(
       'aethel: AETHEL_LOG_FILE: file/logs/node.log cannot be written (ENOTDIR); ' +
-        'choose a file that the node has permission to write\n',
+        'choose a file that the node may write\n',
     );
   });
 

@@ -18,8 +18,9 @@ import type { JsonSchema } from './schema-rows.ts';
 
 const FAULT_TABLE_HEADER = ['fault', 'needs', 'what it does', 'evidence that it took effect'];
 /**
- * The rows of the table that shows how each kind of cluster provides the capabilities that faults need. The columns are
- * the capability, any compose project, and the lattice in containers, as processes and in the simulator.
+ * The rows of the table that shows how each kind of cluster provides the capabilities that faults need. The five
+ * columns are: the capability, any compose project, the lattice in containers, the lattice as processes, and the
+ * lattice in the simulator.
  */
 const CAPABILITY_ROWS = [
   ['`cut`', 'nftables', 'nftables', 'proxies; a reset affects both ends', 'yes'],
@@ -107,6 +108,7 @@ function createScenarioRows(): readonly string[][] {
 /** Describes when a scenario runs as part of the gate, which is the set of scenarios that every change must pass. */
 function describeGateEntry({ isInQuickGate, backend }: (typeof GATE)[number]): string {
   if (isInQuickGate) return 'yes, also in the quick gate';
+  // The scenario is part of the gate only if the gate runs on this backend.
   if (backend) return `if ${backend}`;
   return 'yes';
 }
@@ -125,6 +127,8 @@ function createCheckerRows(): readonly string[][] {
     const checkers = listCheckers(LATTICE_SCHEMA, { claims, exceptions: {} });
     const condition = claimName === null ? 'always' : `with the claim ${formatInlineCode(claimName)}`;
 
+    // `claim` is the checker's own statement of what must be true, and `promises` are the ids of the related
+    // guarantees.
     for (const { name, claim, promises = [], needsRealNodes } of checkers) {
       if (rowByChecker.has(name)) continue;
 

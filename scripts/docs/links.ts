@@ -59,6 +59,7 @@ export function listStaleMentions(
   files: readonly string[],
   readFile: (file: string) => string,
 ): readonly string[] {
+  // The added slashes make sure that only whole names of files and folders match.
   const hasFile = (name: string): boolean => files.some((file) => `/${file}`.endsWith(`/${name}`));
   const hasAdr = (adrNumber: string): boolean =>
     files.some((file) => file.startsWith(`docs/adr/${adrNumber.padStart(4, '0')}-`));

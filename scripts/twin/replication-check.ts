@@ -1,7 +1,10 @@
 /**
- * Implements the check of `npm run twin -- --once`. The check passes if the two nodes are connected over the
- * peer-to-peer (P2P) transport, a write to node A appears on node B, and both nodes then have the same Merkle root (the
- * hash of a node's whole state).
+ * Implements the check of `npm run twin -- --once`. The script `twin` starts two local nodes, A and B. The check passes
+ * if:
+ *
+ * - the two nodes are connected over the peer-to-peer (P2P) transport,
+ * - a write to node A appears on node B, and
+ * - both nodes then have the same Merkle root, which is the hash of a node's whole state.
  */
 import { HttpNodeClient, NodeUnreachableError } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -36,8 +39,10 @@ export async function checkReplication(
   children: readonly NodeProcess[],
   signal: AbortSignal,
 ): Promise<ReplicationCheckResult> {
-  const clientA = new HttpNodeClient(() => getNodeUrl(settings.a), null, { timeoutMs: REQUEST_TIMEOUT_MS });
-  const clientB = new HttpNodeClient(() => getNodeUrl(settings.b), null, { timeoutMs: REQUEST_TIMEOUT_MS });
+  const apiToken = null;
+  const clientOptions = { timeoutMs: REQUEST_TIMEOUT_MS };
+  const clientA = new HttpNodeClient(() => getNodeUrl(settings.a), apiToken, clientOptions);
+  const clientB = new HttpNodeClient(() => getNodeUrl(settings.b), apiToken, clientOptions);
   const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: WAIT_TIMEOUT_MS, signal };
   // The value differs in each run, so that the data of an earlier run cannot satisfy the check.
   const testValue = new Date().toISOString();

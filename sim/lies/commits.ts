@@ -1,10 +1,11 @@
 /**
- * Implements the lies of table.ts with which a malicious member abuses commits (ADR 30).
+ * Simulates a malicious member that abuses commits (ADR 30). Each exported function implements one kind of
+ * misbehaviour, which table.ts lists as a "lie".
  *
  * A commit is a group of records that an author signs together, and each commit refers to the author's previous commit.
- * Every record carries a seal, which consists of the commit's signature, its number of records, and the path of hashes
- * that proves that the record belongs to it. The malicious member really signs its commits, so each lie has exactly one
- * flaw.
+ * Every record carries a seal, which proves that the record belongs to the commit. The seal consists of the commit's
+ * signature, its number of records, and a path of hashes. The malicious member really signs its commits, so each lie
+ * has exactly one flaw.
  */
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { AuthorLog } from '../../node/protocol/state/log/author-log.ts';
@@ -21,10 +22,16 @@ import type { LieDependencies, Falsifications } from '../message-falsifier.ts';
 import { computeFirstSequence } from './floods.ts';
 import { NONEXISTENT_ROOT } from './false-claims.ts';
 
-/** Creates an unsigned record. `context` lists the writes that the record replaces. */
+/**
+ * Creates an unsigned record. `context` lists the writes that the record replaces. Each write is identified by its dot,
+ * which is its author and sequence number.
+ */
 type DraftFactory = (key: string, value?: number, context?: readonly Dot[]) => DraftRecord;
 
-/** Several commits are forged, because a busy member may drop gossip, and no honest member resends a forgery. */
+/**
+ * One forged commit might never arrive, because a busy member may drop gossip, and no honest member resends a forgery.
+ * Several commits are therefore forged.
+ */
 const FORGED_COMMIT_COUNT = 5;
 
 /**
@@ -44,9 +51,11 @@ export function forgeSeals(flaw: 'path' | 'count', dependencies: LieDependencies
     const omittedRecord = createDraft(`${flaw}/unsent/${commitIndex}`);
     log.seal([genuineRecord, forgedRecord, omittedRecord]);
 
+    // This falsifies the record's seal in place.
     forgeRecord(flaw, forgedRecord);
     unsentBatches.push([genuineRecord], [forgedRecord]);
   }
+  // The simulator calls `forgeRecords` repeatedly, and spreads each returned batch by gossip.
   return { forgeRecords: () => unsentBatches.shift() ?? [] };
 }
 
@@ -108,12 +117,15 @@ export function withholdOwnCommits(dependencies: LieDependencies): Falsification
   const root = NONEXISTENT_ROOT;
   return {
     forgeRecords: () => unsentBatches.shift() ?? [],
+    // The private record is removed from all real messages. `falsifyResponse` adds it again for one requester.
     shouldHide: (record) => record.id === privateRecord.id,
+    // A beacon is the summary of its state that a node sends with each heartbeat.
     falsifyBeacon: (realBeacon) => {
       const vector = realBeacon.vector === null ? null : addChainToVector(realBeacon.vector);
       return { ...realBeacon, root, vector };
     },
     falsifyRequest: (realRequest) => {
+      // A `delta` request asks for missing records, and `missing` is its response. Only these two carry a vector.
       if (realRequest.type !== 'delta') return { ...realRequest, root };
       return { ...realRequest, root, vector: addChainToVector(realRequest.vector) };
     },
@@ -129,8 +141,8 @@ export function withholdOwnCommits(dependencies: LieDependencies): Falsification
 }
 
 /**
- * Never passes on a commit of another author if the commit begins at an odd sequence number. The member's version
- * vector and Merkle root still include those commits.
+ * Withholds about half of the other authors' commits, namely those that begin at an odd sequence number. The member's
+ * version vector and Merkle root still include those commits.
  */
 export function omitForeignCommits({ self }: LieDependencies): Falsifications {
   const isInOmittedCommit = (record: SignedRecord): boolean => {

@@ -20,7 +20,7 @@ import { formatCount, describeEvent, describeInput, describeOutcome } from './de
 const SEED = 1;
 /** The line between the commands of a block and their output. */
 const OUTPUT_SEPARATOR = '----';
-/** Each node is named by the letter at its host number. */
+/** The names of the simulated nodes, which are called hosts. Host 0 is A, host 1 is B, and so on. */
 const NODE_NAMES = 'ABCDEFGH';
 const ACK_TIMEOUT_MS = 1_000;
 /** The time that new nodes get to find each other and to start replicating over P2P. */
@@ -97,9 +97,11 @@ class TranscriptCluster {
         break;
       }
       case 'fill':
+        // `fill A prefix 100` makes node A write the value 1 to 100 numbered keys.
         this.#writeKeys(getTargetHost(), createNumberedKeys(secondArg, Number(thirdArg)), '1', undefined);
         break;
       case 'cut':
+        // `cut A|BC p2p+http` separates two groups of nodes on the listed transports, which are called lungs.
         this.#cutNetwork(firstArg, secondArg.split('+') as LungName[]);
         break;
       case 'heal':
@@ -156,8 +158,11 @@ class TranscriptCluster {
     this.#world.decideDelivery = this.#faults.decideDelivery;
     this.#hosts = createHosts(this.#world, {
       seed: SEED,
+      // The hosts have fast disks and exact clocks.
       hosts: Array.from({ length: nodeCount }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+      // Null links every host with every other host.
       topology: createTopology(SEED, nodeCount, null),
+      // Messages are passed as objects instead of being encoded, which is faster.
       wire: false,
       core: CORE_DEFAULTS,
       plantedBugs: {},
@@ -262,7 +267,9 @@ class TranscriptCluster {
   }
 }
 
-/** Removes the newest records from a stopped node's disk. Its metadata still claims that the node has seen them. */
+/**
+ * Removes the newest records from a stopped node's disk. The disk's metadata still claims that the node has seen them.
+ */
 function dropNewestRecords(host: Host, recordCount: number): void {
   const { records, meta } = host.createBackup();
   const remainingRecords = [...records].slice(0, -recordCount);

@@ -108,8 +108,9 @@ function createHostConfig(
   const isPathReplaced = (containerPath: string): boolean => Object.hasOwn(volumesByPath, containerPath);
   const binds = original.HostConfig.Binds ?? [];
 
-  // Podman lists an anonymous volume as a bind with a generated name. If the clone mounted the volume by that name, the
-  // volume would not be removed with the clone. A mount without a source creates a new anonymous volume instead.
+  // Podman lists an anonymous volume as a bind with a generated name. If the clone kept that bind, the volume would
+  // count as a named volume, and would not be removed with the clone. Each such bind is therefore turned into a mount
+  // without a source, which creates a new anonymous volume.
   const { anonymous: anonymousBinds = [], named: namedBinds = [] } = Object.groupBy(binds, (bind) =>
     ANONYMOUS_VOLUME_BIND.test(bind) ? 'anonymous' : 'named',
   );

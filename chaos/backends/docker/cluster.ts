@@ -62,9 +62,9 @@ export interface ProjectStartOptions {
    */
   readonly onBeforeStart?: () => Promise<void>;
   /**
-   * The services to start before all others. Set this option if firewall rules are already active, and must be loaded
-   * before the first connection to these services. The other services get their rules as soon as the engine reports
-   * their start.
+   * The services to start before all others. Set this option if a network fault is already active during the start. Its
+   * firewall rules are then loaded for these services before any other service can connect to them. The other services
+   * get their rules as soon as the engine reports their start.
    */
   readonly firstServices?: readonly string[] | undefined;
   /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
@@ -104,14 +104,17 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   readonly runId: string;
   /** The name of the Compose project. */
   readonly project: string;
-  /** The firewall rules of the active network faults. Each network namespace gets them through its owning container. */
+  /**
+   * The firewall rules of the active network faults. Several containers may share a network namespace, so the rules are
+   * loaded only into the container that owns the namespace.
+   */
   readonly rules: NetworkRules = new NetworkRules(() =>
     this.#allContainers.filter((container) => container.networkOwner === container),
   );
   readonly disks: Disks;
   /** The names by which faults refer to the nodes' ports, such as `http`. */
   abstract readonly portRoles: readonly string[];
-  /** The nodes of the target. */
+  /** The nodes of the target. Subclasses may change this list, whereas the getter `nodes` is read-only. */
   protected members: Node[] = [];
   /** The containers of the project that the target does not list as nodes. A partition must apply to them too. */
   #unlistedContainers: readonly ContainerNode[] = [];
@@ -152,7 +155,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   get network(): Network {
     const hooks = this.createNetworkHooks();
     const findUnsupportedReason: NetworkHooks['findUnsupportedReason'] = (spec) => {
-      // A partition that resets connections needs a kernel module that may be missing.
+      // A partition that resets connections needs a kernel module. `missing` has a message for each feature that the
+      // engine lacks.
       const needsReset = spec['how'] === 'reset';
       const engineReason = needsReset ? this.features.missing.reset : null;
       return engineReason ?? hooks.findUnsupportedReason?.(spec) ?? null;
@@ -198,12 +202,15 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    * @throws BadFileError if Compose fails, or the signal's reason if the start is aborted
    */
   protected async runComposeUp(options: ProjectStartOptions): Promise<void> {
+    // Ryuk is the clean-up container of the library testcontainers. It removes the run's containers if the lab is
+    // killed.
     const isRyukAvailable = await registerWithRyuk(this.engine, this.runId);
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
 
-    // If published ports are not reachable on the lab's loopback interface, the lab uses tunnels instead. TCP ports are
-    // then not published at all, because the engine may report them late, which makes testcontainers give up.
+    // The lab may be unable to reach published ports on its loopback interface, and then uses tunnels instead. In that
+    // case the TCP ports are not published at all. The engine may report published ports late, and testcontainers would
+    // then give up.
     const overrideFile = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
     try {
       const scaleEntries = Object.entries(options.scale ?? {});
@@ -329,10 +336,12 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     // After a failure, testcontainers removes the containers together with their logs, so the lab records the logs.
     const recordingStoppers = await Promise.all(this.members.map((node) => node.recordLogs()));
 
+    // This promise resolves with the error of the start, or with null if the start succeeds.
     const pendingFailure = environment.up().then(
       () => null,
       (error: unknown) => createComposeError(getErrorMessage(error)),
     );
+    // Until the start has ended, the loop checks periodically whether it must be cancelled.
     for (;;) {
       const outcome = await Promise.race([pendingFailure, delay(START_CHECK_INTERVAL_MS, 'waiting')]);
       if (outcome !== 'waiting') break;
@@ -348,14 +357,16 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /**
-   * Makes testcontainers give up if the start was aborted, or if a container keeps restarting. Testcontainers cannot be
-   * interrupted and would wait until its timeout, but it does give up when a container has exited.
+   * Kills containers in order to make testcontainers give up. That is necessary if the start was aborted, or if a
+   * container keeps restarting. Testcontainers cannot be interrupted and would wait until its timeout, but it does give
+   * up when a container has exited.
    */
   async #cancelStartIfNecessary(options: ProjectStartOptions): Promise<void> {
     const summaries = await this.#listProjectContainers({ includesStopped: false }).catch(() => []);
 
     for (const summary of summaries) {
       const isAborted = options.signal?.aborted === true;
+      // Without a wait strategy, testcontainers does not wait for a restarting container.
       const isStuckRestarting = options.createWaitStrategy !== undefined && summary.State === 'restarting';
       if (isAborted || isStuckRestarting) {
         const container = this.engine.container.getById(summary.Id);
@@ -451,6 +462,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
     this.#stopWatchingEvents?.();
     this.rules.close();
+    // After `abandon`, a node no longer creates or starts containers, which the removal below would miss.
     await Promise.allSettled(this.#allContainers.map((node) => node.abandon()));
 
     return removeRun(this.engine, this.runId, this.#reaper);

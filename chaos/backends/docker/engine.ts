@@ -27,9 +27,13 @@ export const REPLICA_NUMBER_LABEL = 'com.docker.compose.container-number';
 
 const MAX_PAUSE_ATTEMPTS = 3;
 
-/** How often `removeRun` looks for remaining resources. A container that was still being created appears late. */
+/**
+ * How often `removeRun` looks for remaining resources. It must look again, because a container that was still being
+ * created appears late.
+ */
 const MAX_REMOVAL_ROUNDS = 40;
 
+/** The layout of a frame of a container's output, which `decodeOutputFrames` describes. */
 const FRAME_HEADER_BYTES = 8;
 const FRAME_LENGTH_OFFSET = 4;
 
@@ -65,6 +69,7 @@ export async function connectEngine(): Promise<ContainerRuntimeClient> {
   // Testcontainers is loaded only here. Loading takes half a second, and a cluster of plain processes does not need it.
   const { getContainerRuntimeClient } = await import('testcontainers');
   const engine = await getContainerRuntimeClient().catch(async () => {
+    // If no engine was selected through DOCKER_HOST or a Docker context, testcontainers has tried the default sockets.
     if (selectedEngine !== null) throw createUnusableEngineError();
     throw toBackendUnavailableError(await diagnoseDefaultSockets(process.env));
   });
@@ -76,7 +81,8 @@ export async function connectEngine(): Promise<ContainerRuntimeClient> {
     throw createUnusableEngineError();
   }
 
-  // Podman has no BuildKit. The `docker` command would start BuildKit in a container, which cannot see Podman's images.
+  // BuildKit, Docker's image builder, is switched off for Podman. The `docker` command would start BuildKit in a
+  // container, where it cannot see Podman's images.
   if (await isPodman(engine)) process.env['DOCKER_BUILDKIT'] = '0';
 
   return engine;
@@ -219,8 +225,8 @@ export async function runToEnd(container: Container): Promise<ContainerResult> {
 }
 
 /**
- * Pauses a container, with retries. With cgroup v1, runc gives up after a moment if a process is in a long system call,
- * and leaves the container running.
+ * Pauses a container, with retries. With cgroup v1, a pause can fail if a process is in a long system call. The
+ * container runtime (runc) then gives up after a moment, and leaves the container running.
  */
 export async function pauseContainer(
   container: Container,
@@ -280,6 +286,7 @@ function toRunResource(
     // The engine reports a container's name with a leading slash.
     name: name.replace(/^\//, ''),
     runId: labels[RUN_LABEL] ?? '',
+    // `harness` is the process id of the lab, or 0 if the label is missing.
     harness: Number(labels[LAB_PID_LABEL] ?? 0),
     pidSpace: labels[PID_SPACE_LABEL] ?? null,
   };

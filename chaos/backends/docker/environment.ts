@@ -59,6 +59,7 @@ async function describeEngine(imageNames: readonly string[]): Promise<EngineDesc
   const pendingDescriptions = reportedNames.map(async (name) => {
     const image = await inspectImage(engine, name);
     if (image === null) return null;
+    // `source` is the hash of the inputs from which the image was built, if the image has that label.
     return { name, id: image.id, source: image.labels[SOURCE_HASH_LABEL] ?? '' };
   });
   const descriptions = await Promise.all(pendingDescriptions);

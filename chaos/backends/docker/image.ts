@@ -217,6 +217,7 @@ async function runDockerBuild(args: readonly string[], signal: AbortSignal | und
     child.on('error', reject);
     child.on('close', resolve);
   });
+  // If `docker` cannot be started or is aborted, there is no exit code.
   const exitCode = await pendingExitCode.catch(() => null);
   signal?.throwIfAborted();
   if (exitCode === 0) return;

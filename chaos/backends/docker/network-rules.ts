@@ -53,7 +53,10 @@ export interface NetworkNode {
   waitForRestart?(): Promise<void>;
 }
 
-/** Describes which rules a fault needs on each node, and what effect the rules have. */
+/**
+ * Describes which rules a fault needs on each node, and what effect the rules have. The rules of one fault on one node
+ * are called a *block*. The requirement object also serves as the identity of its fault.
+ */
 export interface RuleRequirement {
   /** Returns the rules that the node's namespace needs now, or null if the fault needs no rules there. */
   findBlock(node: NetworkNode, runningNodes: readonly NetworkNode[]): RuleBlock | null;
@@ -295,6 +298,7 @@ export class NetworkRules {
    * @returns null if there is nothing to probe, for example because only one node is running
    */
   async checkProbeMatrix(): Promise<EvidenceCheck | null> {
+    // The imported `checkProbeMatrix` may run the probes several times. This is the number of probes in the last run.
     let lastProbeCount = 0;
     const runProbes = async (): Promise<readonly ProbeResult[]> => {
       const results = await this.#probeAllPairs();
@@ -367,7 +371,8 @@ export class NetworkRules {
   async #loadRules(fault: ActiveFault, assignments: readonly RuleAssignment[]): Promise<number> {
     const nodeNameByAddress = new Map<string, string>();
     for (const node of this.runningNodes) {
-      // A node shares all its networks with itself, so this call lists all its addresses.
+      // Two nodes reach each other in their common networks. A node has all its networks in common with itself,
+      // so this call lists all its addresses.
       for (const address of listReachableAddresses(node, node)) nodeNameByAddress.set(address, node.name);
     }
 
@@ -407,10 +412,10 @@ export class NetworkRules {
   ): Promise<readonly NodeRuleState[]> {
     const nodes = this.runningNodes;
     const reads = nodes.map(async (node) => {
-      const neededBlock = requirement.findBlock(node, nodes);
-      const isAffected = neededBlock !== null || fault.loadedBlockByNode.has(node.name);
+      const requiredBlock = requirement.findBlock(node, nodes);
+      const isAffected = requiredBlock !== null || fault.loadedBlockByNode.has(node.name);
       if (!isAffected) return null;
-      return runInNamespace(node, (sidecar) => fault.readNodeState(node, sidecar, neededBlock));
+      return runInNamespace(node, (sidecar) => fault.readNodeState(node, sidecar, requiredBlock));
     });
     const readResults = await Promise.all(reads);
     const currentStates = readResults.filter((state) => state !== null);
@@ -665,18 +670,18 @@ class ActiveFault {
     return deletedAt;
   }
 
-  /** Reads the fault's table from a node. `neededBlock` is only passed through to the result. */
+  /** Reads the fault's table from a node. `requiredBlock` is only passed through to the result. */
   async readNodeState(
     node: NetworkNode,
     sidecar: Sidecar,
-    neededBlock: RuleBlock | null,
+    requiredBlock: RuleBlock | null,
   ): Promise<NodeRuleState> {
     const listing = await sidecar.readTable(this.tableName);
     this.updateCounters(node.name, sidecar, listing);
 
     return {
       node,
-      requiredBlock: neededBlock,
+      requiredBlock,
       loadedBlock: this.loadedBlockByNode.get(node.name) ?? null,
       listing,
       blockedTraffic: this.#computeTotalTraffic(node.name),

@@ -28,8 +28,9 @@ export function runWithProcessAccess(
 ): Promise<ContainerResult> {
   const { id, pid } = container;
 
-  // A process belongs to the container if the name of its control group contains the container's id. The main process
-  // is checked too: if the container has exited in the meantime, another process may have the same process id.
+  // A process belongs to the container if the name of its control group (/proc/PID/cgroup) contains the container's id.
+  // The script first checks the main process, because the container may have exited, and another process may have got
+  // its process id. It then finds all matching files, and cuts the process id out of each path.
   const findProcessesScript = `first=${pid}
 grep -qs ${id} /proc/$first/cgroup || { echo 'its processes are in no control group of their own'; exit 1; }
 pids=$(grep -ls ${id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;

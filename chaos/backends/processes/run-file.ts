@@ -1,7 +1,8 @@
 /**
  * Manages the lab's temporary directories, each of which contains a run file. The run file records the lab process that
  * owns the directory, and the ids of any node processes that it has started. If the lab is killed, `chaos clean` and
- * the reaper (../reaper.ts) use the file to find the processes and directories that are left.
+ * the reaper (a separate clean-up process, see ../reaper.ts) use the file to find the processes and directories that
+ * are left.
  */
 import {
   existsSync,
@@ -29,6 +30,7 @@ interface RunFile extends RunOwner {
 /** Records the process ids of the lab and of its nodes, so that `chaos clean` finds them if the lab is killed. */
 export function writeRunFile(directory: string, nodePids: readonly number[]): void {
   const content = {
+    // `harness` is the lab's process id. `pidSpace` identifies the machine and PID namespace in which that id is valid.
     harness: process.pid,
     pidSpace: PID_SPACE,
     nodes: nodePids,

@@ -42,7 +42,8 @@ interface Channel {
   /** The estimated memory that the queue uses. */
   queuedBytes: number;
   /**
-   * How many bytes have been delivered while each condition was active. The limit `closeAfter` refers to this count.
+   * How many bytes have been delivered while each condition was active. A condition may close the connection after a
+   * certain number of bytes (its field `closeAfter`).
    */
   readonly deliveredBytesByCondition: WeakMap<LinkCondition, number>;
   /** Ends the channel's current wait early, so that the channel computes again how long it must wait. */
@@ -61,7 +62,10 @@ const MAX_REQUEST_TEXT_BYTES = 8_192;
 /** Under a bandwidth limit, data is sent in this many pieces per second. */
 const RATE_LIMIT_PIECES_PER_SECOND = 20;
 
-/** The pause between the slices of a chunk. Without a pause, the receiver would read several slices at once. */
+/**
+ * A condition may cut each chunk into small slices. This is the pause between two slices. Without a pause, the receiver
+ * would read several slices at once.
+ */
 const SLICE_GAP_MS = 1;
 
 /** How long a peer may go on sending after the proxy has closed its connection. */
@@ -144,6 +148,7 @@ export class Pipe {
   reset(): void {
     this.#terminate((socket) => {
       // Node cannot reset a socket that is sending its FIN. It would leak the handle, and loop for ever at exit.
+      // `writableEnded` becomes true when the sending of the FIN begins, and `writableFinished` when it is complete.
       const isSendingFin = socket.writableEnded !== socket.writableFinished;
       if (isSendingFin || socket.connecting) socket.destroy();
       else socket.resetAndDestroy();
@@ -187,7 +192,8 @@ export class Pipe {
     socket.on('error', () => this.#enqueue(channel, 'reset'));
     socket.on('close', () => {
       const isServerSocketOpen = this.#serverSocket !== null && !this.#serverSocket.closed;
-      if (!this.#clientSocket.closed || isServerSocketOpen) return;
+      const areBothSocketsClosed = this.#clientSocket.closed && !isServerSocketOpen;
+      if (!areBothSocketsClosed) return;
 
       this.destroy();
       this.#dependencies.onClosed();
@@ -230,16 +236,18 @@ export class Pipe {
   }
 
   /**
-   * Creates a function that computes when an event may be delivered under the conditions that are active at the time of
-   * the call. During a silence, the result is Infinity. The function also notifies each delaying condition, once, that
-   * it has had an effect.
+   * Creates a function that computes when an event may be delivered. Each call of that function uses the conditions
+   * that are active at that moment. During a silence, the result is Infinity. The function also calls `onHit` once for
+   * each condition that delays the event, to report that the condition has had an effect.
    */
   #createDeliveryTimeCalculator(channel: Channel, { event, receivedAt }: QueueEntry): () => number {
-    // The jitter is picked once per event, so that the delivery time does not change from call to call.
+    // The jitter is picked once per event, so that the delivery time does not change from call to call. The factor lies
+    // between -1 and 1.
     const jitterFactor = 2 * Math.random() - 1;
     const notifiedConditions = new Set<LinkCondition>();
 
     return () => {
+      // Whether a condition counts as delaying is decided without jitter, hence the factor 0.
       const delayingConditions = this.#listConditions(channel).filter(
         (condition) => computeDelayMs(condition, event, 0) > 0,
       );
@@ -273,6 +281,7 @@ export class Pipe {
     }
 
     for (const [condition, action] of this.#pendingActions) {
+      // `action.at` is the direction of the chunk to which the action applies.
       if (action.at !== channel.direction || this.#isTerminated) continue;
 
       const startedAt = performance.now();
@@ -281,7 +290,7 @@ export class Pipe {
       condition.onHit?.();
 
       if (action.do === 'delay') {
-        // The delay ends early if the condition is lifted.
+        // The delay ends early if the condition is removed, because the deadline 0 is in the past.
         await this.#waitUntil(channel, () => (conditions.has(condition) ? startedAt + action.ms : 0));
       } else {
         this.#breakConnection(channel, chunk, action);
@@ -303,7 +312,7 @@ export class Pipe {
     this.#closeGracefully();
   }
 
-  /** Lets a condition choose an action for a request. The wait ends early if the condition is lifted. */
+  /** Lets a condition choose an action for a request. The wait ends early if the condition is removed. */
   async #waitForDecision(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
     if (condition.decideAction === undefined) return;
     if (this.#pendingActions.has(condition) || this.#isTerminated) return;
@@ -398,9 +407,8 @@ export class Pipe {
     if (this.#silence === null) return false;
     if (this.#silence === 'both') return true;
 
-    const isClientSilenced = this.#silence === 'dialler';
-    const isServerReceiver = channel.direction === 'toTarget';
-    return isClientSilenced ? !isServerReceiver : isServerReceiver;
+    const receivingSide = channel.direction === 'toTarget' ? 'target' : 'dialler';
+    return this.#silence === receivingSide;
   }
 
   #getSender(channel: Channel): net.Socket | null {
@@ -449,7 +457,7 @@ function isData(event: SocketEvent): event is Buffer {
   return typeof event !== 'string';
 }
 
-/** For a close or a reset, `length` is the length of the event's name, which is close enough to zero. */
+/** Estimates the memory of a queue entry. The strings `end` and `reset` count as a few bytes, which is harmless. */
 function estimateEntryBytes(event: SocketEvent): number {
   return event.length + ENTRY_OVERHEAD_BYTES;
 }

@@ -38,8 +38,9 @@ export type ProxyCommand = Configuration | Decision;
 interface Configuration {
   readonly rules: readonly ProxyRule[];
   /**
-   * Maps the first two bytes of a client's address to the first two bytes of the loopback address from which the proxy
-   * connects to the node on behalf of that client. A NAT rule then restores the client's address.
+   * Maps the first two bytes of a client's address to the first two bytes of a loopback address. The proxy connects to
+   * the node from that loopback address, whose last two bytes are the client's. A NAT rule then restores the client's
+   * first two bytes, so that the node sees the client's real address.
    */
   readonly masks: Readonly<Record<string, string>>;
 }
@@ -57,6 +58,7 @@ export type ProxyReport = ConfigurationResult | HitReport | DecisionRequest;
 
 /** The program sends exactly one result for each configuration. */
 interface ConfigurationResult {
+  /** This field only identifies the type of the message, so it is true even if there is an error. */
   readonly applied: true;
   /** Present if the configuration could not be applied. */
   readonly error?: string;
@@ -187,7 +189,9 @@ function toLoopbackAddress(clientAddress: string): string {
   return clientAddress.replace(/^\d+\.\d+/, (networkPrefix) => configuration.masks[networkPrefix] ?? '127.0');
 }
 
-/** Lifts and imposes conditions on a link, so that they match the rules of the current configuration. */
+/**
+ * Removes (`lift`) and adds (`impose`) conditions of a link, so that they match the rules of the current configuration.
+ */
 function updateConditions(link: Link, nodePort: number, clientAddress: string): void {
   const { proxy, conditionsByRuleId } = link;
   const matchingRules = configuration.rules.filter(

@@ -11,9 +11,9 @@
  * - During the silence, the proxy passes on neither data nor a close. It keeps the data, as the sender's kernel would.
  * - New connections are accepted, because a listener in user space cannot avoid that. They then receive nothing, so
  *   that the client times out.
- * - After the silence, new connections work at once. Old connections stay silent for about as long again, because TCP
- *   doubles the pause between its retransmissions (measured: 24 s after a partition of 30 s). Then they deliver their
- *   data or close.
+ * - After the silence, new connections work at once. Old connections resume only after a delay that is as long as the
+ *   silence was. Real connections behave similarly, because TCP doubles the pause between its retransmissions
+ *   (measured: a delay of 24 s after a partition of 30 s).
  */
 import net from 'node:net';
 import { once } from 'node:events';
@@ -112,13 +112,14 @@ export class TcpProxy {
 
   /** Applies a condition to all current and future connections, until `lift` is called with the same object. */
   impose(condition: LinkCondition): void {
-    // A condition with `fresh` needs new connections, so that their handshakes happen during the fault.
+    // `fresh` means that the clients must reconnect, so that their handshakes happen during the fault.
     if (condition.fresh === true) this.#destroyAllPipes();
 
     this.#conditions.add(condition);
     this.#applyConditions();
   }
 
+  /** Removes a condition that `impose` has applied. */
   lift(condition: LinkCondition): void {
     const wasImposed = this.#conditions.delete(condition);
     if (wasImposed) this.#applyConditions();
@@ -214,6 +215,7 @@ export class TcpProxy {
     const resetConditions = [...this.#conditions].filter((condition) => condition.reset);
     if (resetConditions.length === 0) return false;
 
+    // `onHit` notifies the condition's fault that it has affected traffic.
     for (const condition of resetConditions) condition.onHit?.();
     this.#counts.resets += 1;
     this.#pipes.delete(pipe);

@@ -6,7 +6,11 @@
  *
  * A step is a fault or an action, such as an operator's command. Overlapping steps form a round. A round begins when a
  * step starts while no other step is in progress, and it ends with a recovery after its last step has ended. After the
- * first failure of the system or of the lab, no further step begins, and the active faults are lifted (removed).
+ * first failure of the system or of the lab, no further step begins, and the active faults are lifted.
+ *
+ * To *lift* a fault is only to remove it. To *heal* a fault is to lift it, and to prove that it is gone. A step may
+ * have a *timing plan*, which fixes its start and its duration in advance. A fault without a plan lasts until it is
+ * healed.
  *
  * In this folder, ./schedule.ts defines the steps as data, and ./schedule-runner.ts runs each step at its time.
  *
@@ -63,10 +67,7 @@ export interface InjectedFault {
   readonly step: ScheduledFault;
   /** Describes how the backend implements the fault. */
   readonly mechanism: string;
-  /**
-   * When the fault began, in ms since the start of the run. If the injection failed, it is null, and `heal` reports
-   * why.
-   */
+  /** When the fault began, in ms since the start of the run. Null if the injection failed. `heal` then reports why. */
   readonly begunAt: number | null;
   /** Collects evidence that the fault is active now, without recording the evidence. */
   collectEvidence(): Promise<Evidence>;
@@ -145,6 +146,7 @@ const NODE_START_LIMIT_MS = 60_000;
 export class Nemesis {
   /** This signal is aborted at the first failure, or when the run is interrupted. */
   readonly signal: AbortSignal;
+  /** The context of the run, with its cluster, its history and its clock. */
   readonly lab: RunContext;
   readonly #workloads: readonly WorkloadClients[];
   readonly #options: NemesisOptions;
@@ -188,7 +190,7 @@ export class Nemesis {
    * Injects a fault, and resolves when the fault is active. If the injection fails, the fault is recorded as unproven,
    * and the run continues.
    *
-   * @param step the fault, with an id that no earlier step has used
+   * @param step the fault, with an id that no earlier step has used. `at` is its start, and `holdMs` its duration.
    * @param plan the timing of the step. Without a plan, the first step of a round begins `step.at` ms after the
    *   previous recovery, and the fault lasts until it is healed.
    * @throws ScenarioUnsupportedError if this cluster does not support the fault
@@ -280,14 +282,15 @@ export class Nemesis {
       const wasInjected = execution.begunAt !== null;
       if (error instanceof FaultError) this.#recordUnproven(execution, error, injectionStartedAt);
 
-      // In interactive use, the history must record the phase `lifted` only if lifting has really succeeded.
+      // The code below ignores some errors of `lift`. Interactive use must not, so that the caller can retry `heal`.
       if (this.#options.survivesFailures === true && wasInjected) return this.#healAfterFailure(execution);
 
       const isLifted = await fault.lift().then(
         () => true,
         () => false,
       );
-      // While a fault stays active, the system cannot be blamed for not recovering, so the run must end.
+      // Only a FaultError lets the run continue, and only if the fault is gone. While a fault stays active, the system
+      // cannot be blamed for not recovering.
       const isStillActive = wasInjected && !isLifted;
       if (!(error instanceof FaultError) || isStillActive) throw error;
 
@@ -338,6 +341,7 @@ export class Nemesis {
     const { history, reportProgress } = this.lab;
     const { step, fault, control } = execution;
 
+    // The phase `begun` marks the start of the injection, and `complete` the moment when the whole fault is in effect.
     const injectionTimes = await classifyErrors(fault.inject({ shouldProbe: this.#mayProbe(execution) }));
     const begunAt = this.#recordPhase(execution, 'begun', history.fromEpochMs(injectionTimes.beganAt));
     execution.begunAt = begunAt;
@@ -391,13 +395,14 @@ export class Nemesis {
     execution.isLastInRound ??= this.#endStep(round, endedAt);
     const { isLastInRound } = execution;
 
-    const checksAfterRecovery =
+    // A workload may require that the last proof of a round waits for the recovery.
+    const provesAfterRecovery =
       isLastInRound && this.#workloads.some((workload) => workload.verifiesHealAfterRecovery);
-    if (checksAfterRecovery) await round.recovery.promise.catch(() => undefined);
+    if (provesAfterRecovery) await round.recovery.promise.catch(() => undefined);
 
     const collectEvidence = (): Promise<Evidence> => {
       // Network probes would disturb a recovery that is being measured, or a later round.
-      const isBetweenRounds = checksAfterRecovery && round === this.#currentRound;
+      const isBetweenRounds = provesAfterRecovery && round === this.#currentRound;
       const areProbesHarmless = !isLastInRound || isBetweenRounds;
       return fault.heal({ shouldProbe: this.#mayProbe(execution) && areProbesHarmless });
     };

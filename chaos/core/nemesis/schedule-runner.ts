@@ -12,8 +12,8 @@ import type { Chapter, Schedule, ScheduledStep } from './schedule.ts';
 /** How often a waiting step checks whether the run has been aborted. */
 const ABORT_CHECK_INTERVAL_MS = 250;
 /**
- * How long the effects of a fault last after the fault has ended. If two faults are closer than this, the lab neither
- * probes the network nor measures times for them.
+ * How long the effects of a fault last after the fault has ended. If two faults are closer than this, their effects
+ * cannot be told apart. The lab then neither probes the network nor measures times for them.
  */
 const AFTERMATH_MS = 3_000;
 
@@ -48,9 +48,11 @@ export async function runChapters(
   workloads: readonly WorkloadClients[],
   schedule: Schedule,
 ): Promise<void> {
+  // `nemesis.lab` is the context of the run, with its history and its clock.
   const { history, reportProgress } = nemesis.lab;
   const chapters = planChapters(nemesis, schedule);
 
+  // A chapter's field `skipped` holds the reason why the chapter is skipped.
   const areAllSkipped = chapters.every(({ chapter }) => chapter.skipped !== undefined);
   const firstSkipReason = chapters[0]?.chapter.skipped;
   if (areAllSkipped && firstSkipReason !== undefined) throw new ScenarioUnsupportedError(firstSkipReason);
@@ -76,7 +78,8 @@ function planChapters(nemesis: Nemesis, schedule: Schedule): readonly ChapterWit
   for (const chapter of schedule.chapters ?? []) {
     const steps = schedule.steps.filter((step) => step.chapter === chapter.name);
     const skipReason = chapter.skipped ?? nemesis.findUnsupportedReason(steps) ?? undefined;
-    // Shrinking a failed schedule may have removed all steps of a chapter.
+    // A chapter without steps is left out. Such a chapter results from shrinking, which removes steps from a failed
+    // schedule.
     if (steps.length === 0 && skipReason === undefined) continue;
     plannedChapters.push({ chapter: { ...chapter, skipped: skipReason }, steps });
   }
@@ -113,6 +116,7 @@ class RoundRunner {
       stepEnd.then(unblockLaterSteps, unblockLaterSteps);
     }
 
+    // The steps' errors are ignored here, because a step that fails also aborts the run, and the next line then throws.
     await Promise.allSettled(this.#stepEnds.values());
     this.#nemesis.signal.throwIfAborted();
   }
@@ -130,7 +134,8 @@ class RoundRunner {
   }
 
   /**
-   * Waits for the step's time, for the end of the steps that should be over, and for the start of all earlier steps.
+   * Waits until the step may begin. Its planned time must have come, all steps that should be over must have ended, and
+   * all earlier steps must have begun. `step.at` is the planned time in ms since the start of the round.
    */
   async #waitForStart(step: ScheduledStep): Promise<void> {
     await this.#waitUntil(this.#startedAt + step.at);
@@ -142,7 +147,8 @@ class RoundRunner {
   }
 
   /**
-   * Marks the step as begun. The returned function waits for a fraction of the step's duration, and then for the end of
+   * Marks the step as begun, and returns the function that keeps ("holds") its fault in effect. That function waits
+   * until a fraction of the planned duration `holdMs` has passed, by default all of it. It then waits for the end of
    * the steps that are planned to lie within this step.
    */
   #startHold(step: ScheduledStep, begunAt: number): FaultHold {

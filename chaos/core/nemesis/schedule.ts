@@ -29,8 +29,8 @@ const COMMON_STEP_FIELDS = {
   /** How long the step lasts. */
   holdMs: DurationMs,
   /**
-   * The node that stands in for the leader in this step, because the actual leader is not known in advance. When the
-   * step begins, this node and the actual leader swap places.
+   * Set if the step refers to the leader. The actual leader is not known in advance, so the step is planned as if this
+   * node were the leader. When the step begins, `swapInActualLeader` corrects the node names in the step.
    */
   leader: z.string().max(100).optional(),
 };
@@ -72,6 +72,7 @@ export const Schedule = z
     /** The fields of the scenario that are specific to the target, such as the request rate of its clients. */
     settings: CustomFields,
     claims: RunClaims,
+    /** The claims that are switched off, each with the reason. */
     exceptions: Exceptions,
     /** The chapters in the order in which they run. If there are chapters, each step names its chapter. */
     chapters: z.array(Chapter).max(1_000).readonly().optional(),
@@ -100,7 +101,7 @@ export function listFaultSpecs({ steps }: Pick<Schedule, 'steps'>): readonly Fau
   return faultSteps.map((step) => step.spec);
 }
 
-/** Returns a copy of the step in which the planned leader and the actual leader have swapped places. */
+/** Returns a copy of the step in which the names of the planned leader and the actual leader are exchanged. */
 export function swapInActualLeader(step: ScheduledStep, actualLeader: string): ScheduledStep {
   const plannedLeader = step.leader ?? actualLeader;
   const swapNode = (node: string): string => {
@@ -112,6 +113,7 @@ export function swapInActualLeader(step: ScheduledStep, actualLeader: string): S
 
   const spec = { ...step.spec };
   if (spec.nodes !== undefined) spec.nodes = spec.nodes.map(swapNode);
+  // `isolated` lists the nodes that a partition cuts off from all others.
   if (spec.isolated !== undefined) spec.isolated = spec.isolated.map(swapNode);
   // The field `grudges` holds the drop rules of a partition: for each node, the nodes whose packets it drops.
   if (spec.grudges !== undefined) {

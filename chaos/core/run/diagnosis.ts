@@ -45,9 +45,11 @@ export class DiagnosisBuilder {
   readonly #linkFaults: LinkFault[] = [];
   /** The nodes that were affected by a fault other than a link fault. */
   readonly #affectedNodes = new Set<string>();
+  // Infinity until the first fault, so that every time counts as before that fault.
   #firstFaultAt = Infinity;
 
   add(op: Op): void {
+    // Clients have a number as their `process`. The field `f` names the operation, such as `write`.
     const isClientOperation = typeof op.process === 'number';
     if (isClientOperation && op.error !== undefined && op.time >= this.#firstFaultAt)
       countMessage(this.#failedCallsByPattern, `${op.f}: ${op.error}`, op.time);
@@ -90,6 +92,7 @@ export class DiagnosisBuilder {
       this.#linkFaults.push({ sources: sources ?? null, destinations: nodes });
       return;
     }
+    // A partition that cuts nodes off lists them in `isolated`. Other faults list their victims in `nodes`.
     for (const node of spec.isolated ?? nodes) this.#affectedNodes.add(node);
   }
 
@@ -122,7 +125,8 @@ export class DiagnosisBuilder {
       if (time >= this.#firstFaultAt) {
         if (!patternsBeforeFault.has(toMessagePattern(text))) countMessage(newGroups, text, time);
       } else if (patternsBeforeFault.size < MAX_PATTERNS) {
-        // If runs share a cluster, the log also contains the errors of earlier runs, which must not count as normal.
+        // If runs share a cluster, the log also contains the lines of earlier runs, which have negative times. Their
+        // errors must not count as normal messages.
         const isErrorOfEarlierRun = time < 0 && ERROR_WORDS.test(text);
         if (!isErrorOfEarlierRun) patternsBeforeFault.add(toMessagePattern(text));
       }

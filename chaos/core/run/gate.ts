@@ -39,7 +39,10 @@ export interface GateOptions
 
 /** The options of a gate that come directly from flags on the command line. */
 export interface GateFlags {
-  /** If the environment variable `CI` is set, the gate passes only if every unsupported scenario is in this list. */
+  /**
+   * The names of the scenarios that may be skipped because they are unsupported. The list matters only if the
+   * environment variable `CI` is set. Any other skipped scenario then prevents the gate from passing.
+   */
   readonly allowSkip?: readonly string[] | undefined;
   /** Splits the gate into `count` parts, and runs only the part with this `index`. The first part has the index 1. */
   readonly shard?: { readonly index: number; readonly count: number } | undefined;
@@ -53,7 +56,7 @@ export interface SeedOptions {
   readonly isSeedGiven?: boolean;
 }
 
-/** One run of a gate, which uses one cluster. */
+/** One run of a gate, which uses one cluster. A `GateEntry` is one scenario of the gate, together with its settings. */
 export interface PlannedRun extends GateEntry {
   /** The gate entries that the run covers: one for each chapter, or a single entry if the run has no chapters. */
   readonly parts: readonly GateEntry[];
@@ -112,6 +115,7 @@ export function planGateRuns(
   // The key of a group is the name of a shared cluster, or the entry itself if the entry needs its own cluster.
   const entriesByCluster = Map.groupBy(entriesInShard, (entry): GateEntry | string => {
     const roundCount = getRoundCount?.(entry.scenario) ?? 1;
+    // An entry whose steps are repeated never shares a cluster.
     if (roundCount > 1) return entry;
     return entry.cluster ?? entry;
   });
@@ -190,7 +194,8 @@ class GateRunner {
         const shouldContinue = await this.#runWithFollowUps(plannedRun, plannedRuns.slice(index + 1));
         if (!shouldContinue) return;
       } catch (error) {
-        // If the loss of the container engine caused the error, the results of the earlier runs are still reported.
+        // The loss of the container engine is not thrown if earlier runs have results, so that those results are
+        // reported.
         if (this.#attempts.length === 0) throw error;
         const environment = await target.describeEnvironment(backend);
         this.#isEngineLost = hasLostEngine({ backend, environment });
@@ -236,6 +241,7 @@ class GateRunner {
 
   async #runOnce(start: RunStart): Promise<GateAttempt> {
     const { run, observer } = this.#dependencies;
+    // `breaks` names the checkers that are expected to fail in this scenario.
     const knownFailures = start.run.breaks ?? [];
 
     observer?.onRunStarted(start);
@@ -256,6 +262,7 @@ class GateRunner {
   #recordAttemptedEntries(plannedRun: PlannedRun, results: RunResults): void {
     const reportedNames = listRunScenarios(results).map(({ name }) => name);
     for (const entry of plannedRun.parts) {
+      // A run without chapters uses the scenario of its only entry.
       const isWholeRun = entry.scenario === plannedRun.scenario;
       if (isWholeRun || reportedNames.includes(entry.scenario.name)) this.#attemptedEntries.add(entry);
     }

@@ -130,8 +130,9 @@ class ScenarioRunner {
   /** The log of each node, with secrets redacted. */
   readonly #logsByNode = new Map<string, string>();
   readonly #secrets: Secrets;
+  /** The evidence that each injected fault took effect. */
   readonly #proofs: Proof[] = [];
-  /** The reasons why the run ended early for which the target is not to blame. */
+  /** The reasons why the run ended early, other than failures of the target. */
   readonly #aborts: Abort[] = [];
   /** The target with its cluster, or null if the cluster has not started. */
   #openedTarget: OpenedTarget | null = null;
@@ -173,6 +174,7 @@ class ScenarioRunner {
     } finally {
       await this.#cleanUp();
     }
+    // An uncaught error also aborts the signal. The kind `harness` means that the lab itself has failed.
     if (signal.reason instanceof UncaughtError) this.#addAbort('harness', signal.reason.message);
     const wasInterrupted = wasStoppedBySignal && isInterrupted(signal);
 
@@ -197,11 +199,13 @@ class ScenarioRunner {
     // Until the cluster has started, the schedule assumes that the cluster supports every fault.
     const draftSchedule = createRunSchedule(this.#options);
     const clusterStart = target.open(this.#createOpenOptions(draftSchedule));
-    // The schedule is written only afterwards, because the target identifies its secrets while the cluster starts.
+    // The schedule is written only after the start has succeeded or failed. The target identifies its secrets while the
+    // cluster starts, and they must be redacted from the file.
     this.#openedTarget = await clusterStart.finally(() => this.#writeRunPlan(draftSchedule));
 
     const { cluster } = this.#openedTarget;
     if (cluster.time !== undefined) this.#history.useClock(cluster.time);
+    // Now that the cluster's capabilities are known, the final schedule is created.
     const injector = createInjector(target.faults, cluster);
     const schedule = createRunSchedule(this.#options, injector.findUnsupportedReason);
     this.#writeRunPlan(schedule);
@@ -229,7 +233,8 @@ class ScenarioRunner {
       claims: scenario.claims,
       exceptions: scenario.exceptions,
     });
-    this.#history.add(event, 0);
+    const runStartTime = 0;
+    this.#history.add(event, runStartTime);
   }
 
   #createOpenOptions(schedule: Schedule): OpenOptions {
@@ -309,9 +314,10 @@ class ScenarioRunner {
 
   /** Writes schedule.json. A setting that contains a secret is replaced completely. */
   #writeRunPlan(schedule: Schedule): void {
+    const replacesWholeStrings = true;
     const redactSettings = <Part extends Pick<Schedule, 'settings'>>(part: Part): Part => ({
       ...part,
-      settings: this.#secrets.redactJson(part.settings, true),
+      settings: this.#secrets.redactJson(part.settings, replacesWholeStrings),
     });
     const redactedSchedule = {
       ...redactSettings(schedule),
@@ -322,6 +328,7 @@ class ScenarioRunner {
     const runPlan: RunPlan = {
       version: RUN_FORMAT_VERSION,
       scenario: scenario.name,
+      // `says` is the description of the scenario.
       says: scenario.says,
       backend,
       nodes,
@@ -335,6 +342,7 @@ class ScenarioRunner {
   }
 
   #handleNodeExit({ node, ...exitDetails }: Death): void {
+    // An exit is excused if the target allows the node to exit and restart.
     if (exitDetails.isExcused !== true) this.#hasNodeCrashed = true;
     this.#options.reportProgress(`${node} exited unexpectedly`);
 
@@ -369,6 +377,7 @@ class ScenarioRunner {
     if (error instanceof BackendUnavailableError) throw error;
 
     if (error instanceof LimitExceededError) {
+      // The target has missed a time limit. `seen` is what the lab observed last.
       const { what, limitMs, seen } = error;
       this.#history.add(LAB_EVENTS.limit.createOp({ what, limitMs, seen: this.#secrets.redactJson(seen) }));
     } else if (error instanceof ScenarioUnsupportedError) {
@@ -377,6 +386,7 @@ class ScenarioRunner {
       const hasClusterStarted = this.#openedTarget !== null;
       this.#addAbort(hasClusterStarted ? 'inconclusive' : 'unsupported', formatError(error));
     } else if (error instanceof NotSteadyError) {
+      // The system did not reach the healthy state that the scenario needs.
       this.#addAbort('inconclusive', formatError(error));
     } else if (await this.#waitForCrashReport()) {
       // A crashed node caused the error. The history already records the crash as a failure of the target.

@@ -57,6 +57,7 @@ export class SharedCluster {
     const forwardAbort = (): void => this.#abortController.abort(signal.reason);
     signal.addEventListener('abort', forwardAbort);
 
+    // If the run throws, the verdict stays `error`.
     let verdict: Verdict = 'error';
     try {
       const completedRun = await runScenario({ ...options, target: { ...target, open } });

@@ -54,6 +54,7 @@ export function computeRunVerdict(findings: RunFindings): ExplainedVerdict {
   const failureReasons = checks.filter(({ verdict }) => verdict === 'fail').flatMap(describeCheck);
   if (interrupted) return { verdict: 'interrupted', reasons: [...leftoverReasons, ...failureReasons] };
 
+  // An abort of the kind `harness` means that the lab itself has failed.
   const errorReasons = [...listAbortMessages('harness'), ...leftoverReasons];
   const inconclusiveReasons = [
     ...listAbortMessages('inconclusive'),
@@ -95,6 +96,7 @@ export function listUnprovenReasons({
  * @param knownFailures the names of the checkers that are known to fail
  */
 export function applyKnownFailures(knownFailures: readonly string[], results: RunResults): ExplainedVerdict {
+  // `unproven` is the first reason why a fault of the run is not proven, or null if all faults are proven.
   const { verdict, checks, aborts, unproven } = results;
   const isPassOrFail = verdict === 'pass' || verdict === 'fail';
   if (knownFailures.length === 0 || !isPassOrFail) return { verdict, reasons: results.reasons };
@@ -121,8 +123,8 @@ export function applyKnownFailures(knownFailures: readonly string[], results: Ru
 }
 
 /**
- * Combines the verdicts of all scenarios of a gate. A run that was repeated does not count. An unsupported scenario
- * counts as inconclusive, unless the gate may skip it.
+ * Combines the verdicts of all scenarios of a gate. If a run had to be repeated, only the repetition counts. An
+ * unsupported scenario counts as inconclusive, unless the gate may skip it.
  */
 export function computeGateVerdict({
   runs,

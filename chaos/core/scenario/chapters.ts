@@ -23,10 +23,12 @@ interface PlannedChapter {
  * @param scenarios at least one scenario. The cluster starts with the settings of the first one that is not skipped.
  */
 export function combineAsChapters(name: string, scenarios: readonly Scenario[]): Scenario {
+  // A scenario's exceptions are the checkers that it switches off, each with a reason.
   const exceptions = Object.fromEntries(scenarios.flatMap((scenario) => Object.entries(scenario.exceptions)));
   const chapterNames = scenarios.map((scenario) => scenario.name);
   return {
     name,
+    // `says` is the description of the scenario.
     says: `runs these scenarios in sequence on one cluster: ${chapterNames.join(', ')}`,
     claims: {},
     exceptions,
@@ -64,8 +66,8 @@ function createCombinedSchedule(
 /** Creates the steps of one chapter. If the scenario does not fit the cluster, the chapter is marked as skipped. */
 function planChapter(scenario: Scenario, options: ScheduleOptions): PlannedChapter {
   const { name, claims } = scenario;
-  // The seed depends on the chapter's name instead of its position. Different chapters therefore affect different
-  // nodes, and a chapter affects the same nodes again when it is replayed alone.
+  // The seed depends on the chapter's name, so different chapters affect different nodes. It does not depend on the
+  // chapter's position, so a chapter affects the same nodes again when it is replayed alone.
   const seed = crc32(name, options.seed);
 
   try {

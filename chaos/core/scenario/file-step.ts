@@ -15,8 +15,9 @@ const DEFAULT_AFTER_MS = 2_000;
 /** A duration without a unit is in ms. A small number, as in `for: 6`, is refused because it probably means seconds. */
 const MIN_UNITLESS_DURATION_MS = 100;
 /**
- * The longest time over which the repetitions of a step may be spread. Even if the step is repeated for each of 20
- * nodes, it then ends within one day, which is the limit of a schedule.
+ * The longest time over which the repetitions of a step may be spread, which is one hour. The selector `each` repeats
+ * all of them for every node, and a cluster has at most 20 nodes. A step thus spans at most 20 hours, and fits into a
+ * schedule, which is limited to one day.
  */
 const MAX_REPETITION_SPAN_MS = 3_600_000;
 /** How many characters of an invalid step's keys an error message quotes. */
@@ -93,12 +94,15 @@ export function planFileSteps(steps: readonly FileStep[], context: PlanContext):
   for (const step of steps) {
     const firstStartMs = step.at ?? step.after ?? DEFAULT_AFTER_MS;
     const intervalMs = step.every ?? 0;
+    // There is one selection of nodes for each repetition. The selector `each` gives one per node each time.
     const selections = Array.from({ length: step.times }, () =>
       resolveSelector(step.selector, context),
     ).flat();
 
     for (const [repetition, { nodes, leader }] of selections.entries()) {
-      const beginsRound = step.at === undefined && (repetition === 0 || step.every === undefined);
+      const joinsCurrentRound = step.at !== undefined;
+      const followsPreviousRepetition = repetition > 0 && step.every !== undefined;
+      const beginsRound = !joinsCurrentRound && !followsPreviousRepetition;
       if (beginsRound) round += 1;
 
       plannedSteps.push({

@@ -151,7 +151,7 @@ export function createExceptSchema(target: Pick<TargetSchema, 'workloads'>) {
 
 /** Creates the JSON Schema of this target's scenario files, with which editors offer completion and validation. */
 export function createScenarioJsonSchema(target: TargetSchema): object {
-  /** x */
+  // A verb is the key that names the action of a step, such as `kill`.
   const verbSchemas = Array.from(collectVerbs(target), ([name, verb]) => createVerbStepSchema(name, verb));
   const fileSchema = createFileSchema(target, z.array(z.union(verbSchemas)));
   return z.toJSONSchema(fileSchema, { io: 'input' });

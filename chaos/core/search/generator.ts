@@ -1,6 +1,6 @@
 /**
- * Generates random faults for the `explore` command and for the scenario `random`. Faults are generated in batches of
- * a few rounds, where a round is one or two faults followed by a recovery.
+ * Generates random faults for the `explore` command and for the scenario `random`. Faults are generated in batches of a
+ * few rounds, where a round is one or two faults followed by a recovery.
  *
  * A variant is a kind of fault with fixed options (./variants.ts). Each batch uses only a random subset of the
  * variants, called a swarm, so that no variant can always hide the effect of another. Within the swarm, the generator
@@ -135,8 +135,9 @@ export class FaultGenerator {
   }
 
   /**
-   * Converts faults to the steps of a scenario file. Shrinking may have removed the first fault of a round, so the
-   * times are shifted to make the earliest remaining fault of each round begin after `CALM_MS`.
+   * Converts faults to the steps of a scenario file. The lab may have removed the first fault of a round while it
+   * shrank a failing schedule. The times are therefore shifted, so that the earliest remaining fault of each round
+   * begins after `CALM_MS`.
    */
   toSteps(faults: readonly GeneratedFault[]): readonly StepFields[] {
     return faults.map((fault) => {
@@ -145,6 +146,7 @@ export class FaultGenerator {
 
       const step: Record<string, unknown> = { [verb]: fault.who, ...fields };
       if (fault.port !== undefined) step['ports'] = [fault.port];
+      // A step without `at` begins a new round.
       if (fault !== firstOfRound) step['at'] = formatSeconds(CALM_MS + fault.at - firstOfRound.at);
       step['for'] = formatSeconds(fault.holdMs);
       return step;
@@ -152,9 +154,11 @@ export class FaultGenerator {
   }
 
   isPartition(choice: FaultChoice): boolean {
+    // `needs` names the capability of the cluster that a kind of fault uses. `cut` is the ability to cut links.
     return this.#getVariant(choice.kind).kind.needs === 'cut';
   }
 
+  /** Returns whether the fault makes sense only if several replicas of a service serve the clients. */
   needsReplicas(choice: FaultChoice): boolean {
     return this.#getVariant(choice.kind).needsReplicas === true;
   }
@@ -197,7 +201,7 @@ export class FaultGenerator {
       const areMostNodesStopped = !isFirstOnNetwork && ['all', 'majority'].includes(firstFault.who);
       if (areMostNodesStopped) return null;
 
-      // A network fault may overlap only with a fault of nodes, so that the effect of each fault can be proven.
+      // If two faults overlap, exactly one of them must be a network fault, so that the effect of each can be proven.
       candidates = swarm.filter(
         (choice) => isNetworkFault(this.#getVariant(choice.kind)) !== isFirstOnNetwork,
       );
@@ -330,6 +334,7 @@ function pickSecondFaultStart(
 
 /** Returns the roles and nodes that the variant can hit. Those most likely to cause a failure come first. */
 function listVictims(variant: Variant, layout: Layout): readonly string[] {
+  // `servers` are the nodes that serve clients, and `dependencies` are the nodes that they use, such as a database.
   const { nodes, servers, dependencies = [] } = layout;
   const { victims, needsReplicas = false } = variant;
   if (victims === 'dependencies') return dependencies;
@@ -339,8 +344,10 @@ function listVictims(variant: Variant, layout: Layout): readonly string[] {
   const roles = victims.filter((role) => {
     if (role === 'minority') return servers.length >= MIN_REPLICAS_FOR_MINORITY;
     if (hasReplicas) return true;
+    // Without replicas, only the role `all` is left. It is useful only if there are several nodes.
     return role === 'all' && !needsReplicas && nodes.length > 1;
   });
+  // A variant that needs replicas selects its victims only by role, and never by name.
   if (needsReplicas) return roles;
 
   const nodesWithDependenciesFirst = [...new Set([...dependencies, ...nodes])];

@@ -45,7 +45,8 @@ export async function shrinkRun(
 ): Promise<ShrinkResult> {
   const { failedCheckers, maxRuns, reportProgress, signal } = options;
   const originalSchedule = createRunSchedule(options);
-  // The reproducer tracks a single checker by its name. This combined name represents all the failed checkers.
+  // The reproducer, which does the shrinking, tracks a single checker by its name. It therefore gets a combined name,
+  // and that "checker" fails only if all the original checkers fail.
   const checker = failedCheckers.join(' and ');
 
   const runs: Run[] = [];
@@ -61,6 +62,7 @@ export async function shrinkRun(
   };
 
   const describe = (steps: readonly ScheduledStep[]): string => `${steps.length} steps`;
+  // This command does not repeat the smallest schedule to see how reliably it fails, so all counts of repeats are 0.
   const reproducer = new FailureReproducer({ repeats: 0, runAttempt: runSteps, describe, reportProgress });
   const originalFailure: Failure<ScheduledStep, Attempt> = {
     checker,
@@ -74,7 +76,7 @@ export async function shrinkRun(
   return { steps: smallestFailure.steps, runs, smallestRun: smallestFailure.attempt.run };
 }
 
-/** Returns the step with half of its duration, or null if that would be too short. */
+/** Returns the step with half of its duration (`holdMs`), or null if that would be too short. */
 function halveDuration(step: ScheduledStep): ScheduledStep | null {
   const halvedMs = step.holdMs / 2;
   return halvedMs < MIN_FAULT_DURATION_MS ? null : { ...step, holdMs: Math.round(halvedMs) };

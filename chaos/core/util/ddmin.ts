@@ -6,11 +6,11 @@
  */
 
 /**
- * Yields candidates, each of which is the current list without one chunk of items. The first chunks are half as long as
- * the list, and the last chunks are single items.
+ * Yields candidates, each of which is the current list without one chunk of items. In the first pass over the list, a
+ * chunk is half of the list. Each further pass halves the chunks, until they are single items.
  *
  * The caller tests each candidate. If the candidate still fails, the caller makes it the current list and passes `true`
- * to `next`. Otherwise, the caller passes `false`.
+ * to the generator's method `next`. Otherwise, the caller passes `false`.
  *
  * @param getItems returns the current list
  */

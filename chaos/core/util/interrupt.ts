@@ -17,6 +17,7 @@ export interface Interrupt {
 
 export function listenForInterrupts(): Interrupt {
   const controller = new AbortController();
+  // A closed output has no signal number, so it keeps this initial value and counts as Ctrl-C.
   let signalNumber: number = constants.signals.SIGINT;
 
   for (const signalName of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

@@ -1,6 +1,7 @@
 /**
  * Combines the faults of several nodes into one fault that affects all of them at once. The combined fault is in effect
- * when it has reached the last node, and it is proven only if it is proven on every node.
+ * when it has reached the last node. Its evidence (the checks that show its effect) passes only if it passes on every
+ * node.
  */
 import { createEvidence } from '../../core/fault.ts';
 import type { Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../core/fault.ts';
@@ -52,11 +53,13 @@ class CompositeFault implements Fault {
     return mergeEvidence(evidencePerPart);
   }
 
+  /** Removes all parts without checking that they are gone, and returns the time at which the last part ended. */
   async lift(): Promise<number> {
     const liftTimes = await waitForAll(this.#parts.map((part) => part.lift()));
     return Math.max(...liftTimes);
   }
 
+  /** Removes all parts, and collects evidence that they are gone. */
   async heal(options?: EvidenceOptions): Promise<Evidence> {
     const evidencePerPart = await waitForAll(this.#parts.map((part) => part.heal(options)));
     return mergeEvidence(evidencePerPart);

@@ -56,6 +56,10 @@ export class StepFault implements Fault {
     return createEvidence(checks, NO_DROPPED_PACKETS);
   }
 
+  /**
+   * Undoes the fault without checking the result, unless it has been undone already. Returns the time at which it was
+   * undone, in ms since the epoch.
+   */
   async lift(): Promise<number> {
     if (this.#liftedAt === null) {
       await this.#steps.lift();
@@ -64,6 +68,7 @@ export class StepFault implements Fault {
     return this.#liftedAt;
   }
 
+  /** Lifts the fault, and then waits until the checks confirm that it is gone. Returns the results of those checks. */
   async heal(): Promise<Evidence> {
     await this.lift();
 

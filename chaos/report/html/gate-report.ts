@@ -44,7 +44,8 @@ export function renderGateReport(gate: CompletedGate): string {
 }
 
 function renderTableSection({ title, note, header, rows }: ReportTable, translations: Translations): Markup {
-  // A column whose header has an explanation shows the status of a tested property, and has a style of its own.
+  // Some columns show the status of one tested property each, and have a style of their own. Only their headers have an
+  // explanation, which is how they are recognised here.
   const columnClasses = header.map((cell) => (cell.explanation === undefined ? '' : 'property'));
   const headerCells = header.map((cell, column) =>
     renderHeaderCell(cell, columnClasses[column] ?? '', translations),
@@ -87,8 +88,10 @@ function renderBodyCell(cell: TableCell, columnClass: string, translations: Tran
   let content = renderTranslated(cell.text, translations);
   if (cell.run !== undefined) {
     const runDirectory = encodeURIComponent(path.basename(cell.run.directory));
+    // A chapter is the part of a run's report that belongs to one of several scenarios.
     const anchor = cell.chapter === undefined ? '' : `#${cell.chapter}`;
     content = html`<a href="${runDirectory}/report.html${anchor}">${content}</a>`;
   }
+  // The tone, such as `unsure`, selects the colour of the text.
   return html`<td class="${columnClass} t-${cell.tone ?? 'none'}">${content}</td>`;
 }

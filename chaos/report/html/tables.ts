@@ -1,6 +1,6 @@
 /**
  * Renders the three tables in a run's HTML report: the measured times, the results of the checked claims, and the
- * evidence that each fault took effect and was healed.
+ * evidence that each fault took effect and was healed. The report has each text in English and in Portuguese.
  */
 import type { Violation } from '../../core/checker.ts';
 import type { Proof, RunResults, TargetTexts } from '../../core/run/results.ts';
@@ -86,6 +86,7 @@ function renderOmittedNote(count: number): Markup {
 function renderBudgetBar(durationMs: number | null, budgetMs: number | null): Markup | null {
   if (budgetMs === null) return null;
 
+  // A null duration means that the awaited event never happened, so the bar is full.
   const usedFraction = (durationMs ?? Infinity) / budgetMs;
   const widthPercent = Math.min(100, Math.round(usedFraction * 100));
   const statusClass = isWithinBudget(durationMs, budgetMs) ? '' : 'over';
@@ -185,7 +186,7 @@ function renderStatistics(valuesByName: Readonly<Record<string, number>>): Marku
 function renderViolation(violation: Violation, timeline: Timeline): Markup {
   const { what: description, at: detectedAt } = violation;
 
-  // A lost write is detected only at the end of the run, when the time of the write itself is more useful. So if the
+  // A lost write is detected only at the end of the run, but the time of the write itself is more useful. So if the
   // description contains the key of a write, the button shows the time at which that write was acknowledged.
   const words = new Set(description.split(/[,:]? /));
   const mentionedWrite = timeline.writes.find(({ key }) => words.has(key));
@@ -244,6 +245,7 @@ function renderProofRows(proof: Proof): readonly Markup[] {
 }
 
 function renderProofCheckRow({ claim, holds: hasPassed }: Proof['evidence']['checks'][number]): Markup {
+  // A failed check is shown as unsure, because it makes the run inconclusive rather than failed.
   const cssClass = hasPassed ? 't-good' : 't-unsure';
   const result = hasPassed ? renderBilingual('yes', 'sim') : renderBilingual('no', 'não');
   return html`<tr>

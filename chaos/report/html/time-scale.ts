@@ -20,8 +20,13 @@ export interface TimeScale {
 }
 
 /** Creates a scale for the period between two times. The period is extended to at least 1 ms. */
-export function createTimeScale(startTime: number, to: number, left: number, right: number): TimeScale {
-  const durationMs = Math.max(1, to - startTime);
+export function createTimeScale(
+  startTime: number,
+  requestedEndTime: number,
+  left: number,
+  right: number,
+): TimeScale {
+  const durationMs = Math.max(1, requestedEndTime - startTime);
   const endTime = startTime + durationMs;
   const width = right - left;
 

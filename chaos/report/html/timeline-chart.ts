@@ -187,7 +187,10 @@ function renderChapter(context: ChartContext, chapter: RecordedChapter): Markup 
     ${content}`;
 }
 
-/** Renders a chart of the time after the last chapter, or returns null if there is no such time or no chapter. */
+/**
+ * Renders a chart of the time after the last chapter, in which the clients read the final state. Returns null if there
+ * is no such time or no chapter.
+ */
 function renderFinalReads(context: ChartContext, chapters: readonly RecordedChapter[]): Markup | null {
   const lastChapter = chapters.at(-1);
   const runEnd = context.timeline.to;
@@ -357,6 +360,7 @@ function renderBands(
   const labelEndsByRow = new Map<NodeRow, number>();
 
   return bands.map((band) => {
+    // A band without a list of nodes affects all nodes.
     const affectedRows = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
     const left = scale.toX(band.from);
     const width = computeBandWidth(band, scale);
@@ -367,6 +371,7 @@ function renderBands(
 
     const labelWidth = CHARACTER_WIDTH * getLabelLength(band.label, translations);
     const labelLeft = roundCoordinate(Math.min(left + LABEL_OFFSETS.fault.padding, PLOT_RIGHT - labelWidth));
+    // A row without a label so far is free from its start, which -Infinity stands for.
     const labelRow = affectedRows.find((row) => (labelEndsByRow.get(row) ?? -Infinity) < labelLeft);
 
     let label: Markup | null = null;
@@ -385,7 +390,7 @@ function renderBands(
   });
 }
 
-/** Returns the width of a fault's band. The band of a fault that was never lifted extends to the end of the scale. */
+/** Returns the width of a fault's band. The band of a fault that was never healed extends to the end of the scale. */
 export function computeBandWidth(band: FaultBand, scale: TimeScale): number {
   const endTime = band.to ?? scale.endTime;
   return roundCoordinate(Math.max(MIN_BAND_WIDTH, scale.toX(endTime) - scale.toX(band.from)));
@@ -439,6 +444,7 @@ function renderMarks(
 
 /** Returns a mark's label, prefixed with the name of its node unless the label already begins with that name. */
 function formatMarkTooltip({ node, label }: TimelineMark): string {
+  // An empty name means that the mark belongs to no node.
   const needsNodePrefix = node !== '' && !label.startsWith(`${node}: `);
   return needsNodePrefix ? `${node}: ${label}` : label;
 }

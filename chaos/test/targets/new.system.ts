@@ -34,7 +34,7 @@ it('leaves nothing when it is interrupted', async () => {
   const interruption = new AbortController();
   const engine = await connectEngine();
   const reportProgress = (line: string): void => {
-    if (line.startsWith('asking')) {
+    if (line.startsWith('detecting the protocol')) {
       interruption.abort(new Error('stop'));
     }
   };

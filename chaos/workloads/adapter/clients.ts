@@ -13,7 +13,8 @@
  *
  * Without an adapter, a node instead gets one client that repeats the target's health probe.
  *
- * An operation's outcome is `ok`, `fail` (it certainly had no effect) or `info` (its effect is unknown).
+ * An operation's field `f` names its kind, such as `add` or `cas` (compare-and-swap). Its outcome is `ok`, `fail` (it
+ * certainly had no effect) or `info` (its effect is unknown).
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -112,7 +113,10 @@ export class AdapterClients {
   readonly #baselineByNode = new Map<string, readonly AdapterOperation[]>();
   /** For each kind of operation that was tried, when its latest success was invoked, or -1 if it never succeeded. */
   readonly #lastSuccessAtByKind = new Map<AdapterOperation['f'], number>();
-  /** For each node, the latest time at which a fault may have made it lose the values of its registers. */
+  /**
+   * For each node, the latest time at which a fault may have made it lose the values of its registers. The time is
+   * Infinity while a fault is announced but not yet in the history, so that no read counts as later than the fault.
+   */
   readonly #lastFaultAtByNode = new Map<string, number>();
   /** For each pair of a node and a register, when the latest successful read was invoked. */
   readonly #lastReadAtByNodeAndRegister = new Map<string, number>();
@@ -204,6 +208,7 @@ export class AdapterClients {
         this.#hasWrittenFirstValue = await adapter.write(call, 'v0');
         if (!this.#hasWrittenFirstValue) return null;
       }
+      // As in every update, the new value is the key's own name.
       await adapter.write(call, 'key-0').catch(() => false);
       return adapter.read(call);
     };
@@ -225,8 +230,8 @@ export class AdapterClients {
   }
 
   /**
-   * Announces a fault on these nodes. A node may restart before the fault appears in the history, so until it appears,
-   * the clients only read the node's registers.
+   * Announces a fault on these nodes. A node may restart before the fault appears in the history, and a write could
+   * then hide a value that the node has lost. So until the fault appears, the clients only read the node's registers.
    */
   expectFault(nodeNames: readonly string[]): void {
     this.#lastHealedAt ??= -Infinity;
@@ -291,7 +296,7 @@ export class AdapterClients {
     };
   }
 
-  /** Returns a copy of the readback without secrets, which is safe to record in the history. */
+  /** Returns a copy of a readback (a node's final state) without secrets, which is safe to record in the history. */
   redactReadback(readback: Readback): Readback {
     if (readback.registers === null) return { ...readback };
     return { ...readback, registers: mapValues(readback.registers, (value) => this.#redactValue(value)) };
@@ -314,6 +319,8 @@ export class AdapterClients {
       (write) => write.outcome === 'ok' && !firstNode.presentKeys.has(write.key),
     );
     if (hasLostKey) return false;
+
+    // The final values of the registers must also account for the acknowledged writes to them.
     if (listUnconfirmedRegisterWrites(this.#registerOperations, readbacks).length > 0) return false;
 
     return otherNodes.every((otherNode) => isDeepStrictEqual(otherNode, firstNode));
@@ -444,6 +451,7 @@ export class AdapterClients {
     const { random } = this.#dependencies;
     const recentValues = this.#recentValuesByRegister.get(key) ?? [];
     const randomChoice = random();
+    // A compare-and-swap expects either the oldest remembered value, which is outdated, or the newest.
     const expectedValue = random() < OUTDATED_CAS_PROBABILITY ? recentValues.at(-1) : recentValues.at(0);
     const value = `v${this.#generateId()}`;
     const compareAndSwap = adapter.cas?.bind(adapter);
@@ -506,7 +514,7 @@ export class AdapterClients {
     );
   }
 
-  /** Sends the health probe. After the first fault, it succeeds only with a status class that was seen before. */
+  /** Sends the health probe. Once faults have begun, it succeeds only with a status class that was seen before them. */
   #sendProbe(node: ServerNode): Promise<AdapterOperation> {
     return this.#performOperation(node, { f: 'probe', key: '', value: null }, async (call) => {
       const statusClass = (await this.#dependencies.sendProbe?.(call)) ?? null;

@@ -36,6 +36,7 @@ export function createSuccessAfterFaultConditions(
   requiredKinds?: readonly AdapterOperation['f'][],
 ): readonly CoverageCondition[] {
   const lastHealedAt = observations.lastHealedAt ?? -Infinity;
+  // The field `f` is the kind of an operation, such as `read` or `write`.
   const operationsByKind = Map.groupBy(observations.operations, (operation) => operation.f);
 
   const conditions: CoverageCondition[] = [];

@@ -1,7 +1,10 @@
 /**
  * The clients of a user's workloads (see ./types.ts). They call the user's functions throughout a run, and record each
- * call in the run's history. At the end, they record the final list of the submitted items and the results of the
- * user's checks, which ./checkers.ts then evaluates.
+ * call in the run's history.
+ *
+ * A workload may have items, such as orders or jobs. Its function `submit` creates an item, and its function `list`
+ * reports which items the system has, and how often it has processed each. At the end of a run, the clients record that
+ * list and the results of the user's checks, which ./checkers.ts then evaluates.
  */
 import { z } from 'zod';
 import type { Cluster, ClusterNode } from '../../core/cluster.ts';
@@ -24,6 +27,7 @@ export interface CustomClientsOptions {
   readonly checkNames: readonly string[];
   /** Calls one of the user's functions. */
   readonly invoke: FunctionInvoker;
+  /** The properties that the run checks, by name. A claim may have a time limit, its budget. */
   readonly claims: RunClaims;
   /** How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. */
   readonly successLimitMs: number;
@@ -50,8 +54,8 @@ interface CallStatus {
 }
 
 /**
- * How long a final check is retried, unless its claim sets another limit. The value is a guess, based on queues
- * retrying their work within seconds.
+ * How long a final check is retried, unless its claim sets another limit. The value is a guess. It assumes that a
+ * message queue retries failed work within seconds.
  */
 export const DEFAULT_SETTLE_LIMIT_MS = 20_000;
 const DEFAULT_CLIENT_COUNT = 4;
@@ -107,6 +111,7 @@ export class CustomClients implements WorkloadClients {
     const { workloads, successLimitMs } = this.#options;
     for (const workload of workloads) this.#startClients(workload);
 
+    // The time 0 is the start of the run, so any success counts.
     const callProblem = await this.#waitForNoProblem(successLimitMs, async () =>
       this.#describeFailingCalls(0),
     );
@@ -152,7 +157,10 @@ export class CustomClients implements WorkloadClients {
       );
   }
 
-  /** Stops the clients and waits for their open calls. A call is aborted once it exceeds the limit of `calls-end`. */
+  /**
+   * Stops the clients and waits for their open calls. A call is aborted once it exceeds the budget of the claim
+   * `calls-end`.
+   */
   async stop(): Promise<void> {
     const { history, signal, time } = this.#context;
     const callLimitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? DEFAULT_SETTLE_LIMIT_MS;
@@ -220,6 +228,7 @@ export class CustomClients implements WorkloadClients {
     const callName = `${workload.name}.${functionName}`;
     const input = { id: generateCallId(cluster), client: clientIndex };
 
+    // `f` is the history's name for the function that is called.
     const { invokedAt, complete } = history.invoke({ f: callName, value: input, node: node?.name });
     const callController = new AbortController();
     this.#openCalls.set(callController, invokedAt);
@@ -380,7 +389,8 @@ export class CustomClients implements WorkloadClients {
   ): Promise<InvocationResult> {
     let url: string;
     try {
-      // The direct endpoint is looked up even if it is not used, because the lookup throws if the node is not running.
+      // The stable endpoint is preferred, because it stays the same when the node restarts. The direct endpoint is
+      // looked up in any case, because that lookup throws if the node is not running.
       const directEndpoint = node?.endpoint();
       const endpoint = node?.getStableEndpoint?.() ?? directEndpoint;
       url = `http://${endpoint?.host}:${endpoint?.port}`;

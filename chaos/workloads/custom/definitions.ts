@@ -33,6 +33,10 @@ const CallName = z
 /** The name `adapter` belongs to the lab's built-in workload. */
 const WorkloadName = Name.regex(/^(?!adapter$)/, 'the name "adapter" is reserved. Choose another name');
 
+/**
+ * A workload has named `calls`, or the pair `submit` and `list`, or both. `submit` sends an item such as an order to
+ * the system, and `list` returns all items, so that the lab can detect lost items.
+ */
 const WorkloadOutline = z
   .strictObject({
     clients: z.int().min(1).max(MAX_CLIENTS).optional(),
@@ -66,6 +70,7 @@ const OutlineSchema = z.strictObject({
  */
 export function parseDefinitions(sources: readonly UserFunctions[], target: TargetSchema): Definitions {
   const outlines = sources.map(parseOutline);
+  // The kinds of extension are `workloads`, `checks` and `faults`.
   const listNames = (kind: (typeof EXTENSION_KINDS)[number]): readonly string[] =>
     outlines.flatMap((outline) => Object.keys(outline[kind]));
 
@@ -114,6 +119,7 @@ function requireUnusedNames(
     ...permanentCheckers.map((checker) => checker.name),
   ];
   const usedFaultNames = [
+    // Verbs are the keywords that name the action of a step in a scenario file.
     ...collectVerbs(target).keys(),
     ...target.faults.map((faultKind) => faultKind.name),
     ...RESERVED_STEP_KEYS,

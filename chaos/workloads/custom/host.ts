@@ -1,7 +1,8 @@
 /**
- * Hosts a user's functions (workloads, checks and faults, see ./types.ts) in the process that has defined them, which
- * is either a test's process or the lab's own. The lab never holds the functions themselves. It knows only their
- * outline, and calls them by name with plain JSON, so that the same code works in both cases.
+ * Hosts a user's extensions, which are functions that implement workloads, checks and faults (see ./types.ts). The
+ * functions stay in the process that has defined them, which is either a test's process or the lab's own. The lab knows
+ * only their names and settings, and calls them by name with plain JSON. The same code therefore works for both
+ * processes.
  */
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { parseJsonOrKeepText } from '../../core/util/json.ts';

@@ -23,9 +23,12 @@ import { ABANDONED_CALL_RESULT } from './host.ts';
 import type { FunctionInvoker, ExtensionsOutline } from './host.ts';
 import type { UserFunctions } from './module.ts';
 
-/** The default limit of the claim `calls-end`. It is a guess, based on proxies such as nginx giving up after 60 s. */
+/**
+ * The claim `calls-end` states that every call ends within a time limit, and this is its default. The value is a guess,
+ * based on proxies such as nginx, which give up after 60 s.
+ */
 const DEFAULT_CALL_LIMIT_MS = 60_000;
-/** The default of `successLimitMs`. The value is a guess. */
+/** How long the lab waits by default for every kind of call to succeed. The value is a guess. */
 const DEFAULT_SUCCESS_LIMIT_MS = 30_000;
 
 /**
@@ -42,12 +45,15 @@ export function addUserExtensions(
   sources: readonly UserFunctions[],
   successLimitMs = DEFAULT_SUCCESS_LIMIT_MS,
 ): Pick<TargetSchema, 'workloads' | 'faults'> {
-  // The user's names must also differ from the claims that the custom workload itself provides.
+  // Each of the user's checks becomes a claim, so its name must differ from all built-in claims. Some built-in claims
+  // belong to the workloads that this file adds. Adding those workloads without any checks makes their claims known to
+  // the validation.
   const targetWithAllClaims = { ...target, ...addCustomWorkload(target, []) };
   const definitions = parseDefinitions(sources, targetWithAllClaims);
   const { workloads, checks: checkNames, faults: faultNames } = definitions;
 
-  // A fault is created from a cluster alone, so it looks up the signal of that cluster's current run here.
+  // The user's faults need the abort signal of the current run, but the lab passes only the cluster to a fault. `open`
+  // below therefore stores the signal in this map when a run begins, and each fault looks it up by its cluster.
   const runSignalByCluster = new WeakMap<Cluster, AbortSignal>();
 
   const runtimeFields: Partial<TargetWorkload> = {
@@ -129,6 +135,7 @@ function createDefaultClaims({ workloads, checks }: Definitions): RunClaims {
   const claims: Record<string, RunClaims[string]> = {};
   if (workloads.length > 0) claims['calls-end'] = DEFAULT_CALL_LIMIT_MS;
 
+  // Such a workload submits items to the system and lists them afterwards, so the lab can check each item.
   if (workloads.some((workload) => workload.hasItems)) {
     claims['no-lost-items'] = true;
     claims['no-duplicates'] = true;
@@ -139,7 +146,10 @@ function createDefaultClaims({ workloads, checks }: Definitions): RunClaims {
   return claims;
 }
 
-/** Returns the nodes that serve clients. Nodes that were added by scaling the target always do. */
+/**
+ * Returns the nodes that serve clients. These are the servers of the target's default layout, and all nodes that were
+ * added by scaling the target.
+ */
 function listServers(target: TargetSchema, cluster: Cluster): Cluster['nodes'] {
   const defaultLayout = target.createLayout(null);
   return cluster.nodes.filter(({ name }) => {
@@ -154,6 +164,7 @@ function listServers(target: TargetSchema, cluster: Cluster): Cluster['nodes'] {
  */
 function createCombinedInvoker(sources: readonly UserFunctions[], cluster: Cluster): FunctionInvoker {
   return (invocation, signal) => {
+    // The path locates the function among the user's definitions, such as `['checks', 'stock']`.
     const [kind, name = ''] = invocation.path as [keyof ExtensionsOutline, string?];
     const source = sources.find(({ outline }) => Object.hasOwn(outline[kind], name)) as UserFunctions;
     const invoke = source.createInvoker(cluster);

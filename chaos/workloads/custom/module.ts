@@ -41,6 +41,7 @@ export async function importUserModule(file: string): Promise<UserModule> {
   const module = (await importModule(file)) as ModuleExports & { readonly default?: ModuleExports };
   const allExports = { ...module.default, ...module };
   const { adapter, ...extensions } = allExports;
+  // The outline has the names and settings of the exported workloads, checks and faults, without their code.
   const outline = createOutline(extensions);
 
   // Unknown exports are refused, because a misspelt `checks` would otherwise let a run pass without those checks.

@@ -1,6 +1,6 @@
 /**
- * The labels that Docker Compose puts on its containers. The gate uses them to find the nodes of a Compose project, and
- * to number the containers that it adds.
+ * The labels that Docker Compose puts on its containers. The chaos tests use them to find the nodes of a Compose
+ * project, and to number the containers that they add.
  */
 
 export const PROJECT_LABEL = 'com.docker.compose.project';

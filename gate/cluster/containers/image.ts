@@ -1,7 +1,7 @@
 /**
- * Names and builds the Docker images of the container backend (./cluster.ts). The node image is the product under test.
- * The guest image adds the gate's own source to that image, so that a container can run a test program such as a
- * malicious member.
+ * Names and builds the Docker images for tests that run the nodes in containers (./cluster.ts). The node image is the
+ * product under test. The guest image adds the source of the tests to the node image, so that a container can run a
+ * test program such as a malicious cluster member.
  */
 import { createHash } from 'node:crypto';
 import path from 'node:path';
@@ -15,7 +15,10 @@ export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
 /** The name of the node image that is built from this repository. */
 export const NODE_IMAGE = getNodeImageName();
 
-/** The files and directories from which the node image is built. They are the ones that .dockerignore includes. */
+/**
+ * The files and directories from which the node image is built. They match the files that .dockerignore lets into the
+ * build.
+ */
 export const NODE_IMAGE_INPUTS = [
   'Dockerfile',
   '.dockerignore',
@@ -64,8 +67,8 @@ export async function ensureNodeImage(
 }
 
 /**
- * Builds the guest image on top of the checkout's node image, so `ensureNodeImage` must be called first. The added
- * source always comes from this repository, and not from `checkout`.
+ * Builds the guest image on top of the checkout's node image, so `ensureNodeImage` must be called first. `checkout`
+ * only selects that node image. The source of the tests always comes from this repository.
  */
 export async function ensureGuestImage(
   engine: ContainerRuntimeClient,

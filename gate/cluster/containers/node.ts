@@ -52,7 +52,7 @@ const ABANDONED_REASON = 'the lab stopped waiting for the node';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   /** The roles of the ports on which a fault may find no traffic to affect. */
-  readonly idlePorts = IDLE_PORT_ROLES;
+  readonly idlePortRoles = IDLE_PORT_ROLES;
   /** Lets faults shift the node's wall clock, and read the clock back to verify the shift. */
   readonly clock = createFakedClock(this, () =>
     fetchNodeTime({ url: this.url, apiToken: this.#cluster.apiToken }),

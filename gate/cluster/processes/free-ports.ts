@@ -43,7 +43,8 @@ export async function reserveFreePorts(count: number): Promise<readonly number[]
 }
 
 async function tryReserve(port: number): Promise<boolean> {
-  // The lock is taken first. Testing a TCP port occupies it briefly, which could make another caller's node fail.
+  // The lock is taken before the TCP port is tested, because the test occupies the port briefly. If another caller had
+  // reserved the port, its node could fail to listen at that moment.
   const lock = createSocket('udp4').unref();
   lock.bind(port, '127.0.0.1');
   const isLocked = await once(lock, 'listening').then(

@@ -70,10 +70,14 @@ function createFault({ kind }: FaultSpec, rule: PacketRule, simulator: Simulator
   const countDroppedPackets = (): number => simulator.droppedPacketCount - droppedBeforeInjection;
   const gatherEvidence = (shouldBeActive: boolean): Evidence => {
     const checks = rule.check(shouldBeActive, countDroppedPackets);
+    // The simulator does not count the dropped bytes.
     return createEvidence(checks, { count: countDroppedPackets(), bytes: 0 });
   };
 
-  /** Deactivates the rule, and returns the time at which that first happened. It may be called repeatedly. */
+  /**
+   * Deactivates the rule, and returns the time at which that first happened. It may be called repeatedly. The fault's
+   * method `heal` does the same, and then also collects the evidence that the fault is gone.
+   */
   const lift = async (): Promise<number> => {
     for (const deactivate of deactivators) deactivate();
     deactivators = [];

@@ -42,7 +42,8 @@ export class Oracle extends SimulationChecks implements HostObserver {
    *
    * @param promiseId The id of the violated guarantee, such as `P1`, or null if the code under test or the simulator
    *   threw an error.
-   * @param text Describes the violation. The first host that the text mentions is reported as the dead node.
+   * @param text Describes the violation. The first host that the text mentions is reported as the dead node. If it
+   *   mentions none, the first node is reported.
    */
   override fail(kind: Violation['kind'], promiseId: PromiseId | null, text: string): void {
     if (this.violations.length > 0) return;
@@ -54,6 +55,7 @@ export class Oracle extends SimulationChecks implements HostObserver {
     );
     const firstMentionedNode = /\bnode\d+/.exec(textWithNodeNames)?.[0];
     const message = `the simulator detected a violation of guarantee ${promiseId}: ${textWithNodeNames}`;
+    // The field `said` normally holds the last output of the dead process.
     this.#onDeath({ node: firstMentionedNode ?? formatNodeName(0), exitCode: 1, said: message });
   }
 

@@ -8,7 +8,7 @@ import type { Time } from 'aethel-chaos/plugin';
 import { EPOCH_MS } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
 
-/** If no wait resolves, the simulation yields to other code after this much virtual time. */
+/** The simulation yields to other code at least once in this much virtual time, even if no wait has resolved. */
 const MAX_TIME_SLICE_MS = 1_000;
 
 export class VirtualTime implements Time {
@@ -16,7 +16,7 @@ export class VirtualTime implements Time {
   #isStopped = false;
   /** Whether a wait has resolved since the simulation last yielded, so that the waiting code must run next. */
   #hasResolvedWait = false;
-  /** Time does not advance until this promise resolves. It is null if time has never been paused. */
+  /** Resolves when the latest pause (see `pauseDuring`) has ended. It is null if time has never been paused. */
   #pauseEnded: Promise<unknown> | null = null;
   /** The error that an event of the simulation has thrown, or null if there was none. */
   #failure: Error | null = null;

@@ -28,13 +28,16 @@ export const budgetsChecker: Checker = {
 };
 
 /**
- * Strict timing needs this many samples of each kind of measurement, and allows one miss among that many samples. A
- * node whose 99th percentile equals the budget then fails 1.7 % of runs. A node that misses the budget in a quarter of
- * its samples fails 98 % of runs.
+ * Strict timing needs this many samples of each kind of measurement, and allows one miss among that many samples. This
+ * separates good from bad nodes well. A node that misses the budget in 1 % of its samples fails only 1.7 % of runs. A
+ * node that misses it in 25 % of its samples fails 98 % of runs.
  */
 export const MIN_STRICT_SAMPLES = 20;
 
-/** A measurement that has a budget. It began at `from` and lasted `ms`, which is null if it never ended. */
+/**
+ * A measurement that has a budget. `what` is its name. It began at `from` and lasted `ms`, which is null if it never
+ * ended.
+ */
 type BudgetedMeasurement = InferOp<typeof LAB_EVENTS.measured>['value'] & {
   readonly budgetMs: number;
   readonly recordedAt: number;
@@ -44,8 +47,10 @@ class BudgetsCheckerState implements CheckerState {
   readonly #measurements: BudgetedMeasurement[] = [];
   /** The durations that have a budget, but that the run could not measure. */
   readonly #skippedMeasurements: InferOp<typeof LAB_EVENTS.unmeasured>['value'][] = [];
+  /** Measures time without the periods in which the machine was starved of CPU time. */
   readonly #clock = new UnstarvedClock();
   readonly #nodeNames: readonly string[];
+  /** Derives from the history which nodes could reach each other, and which time limits apply to the run. */
   readonly #reachability: Reachability;
 
   constructor(nodeNames: readonly string[], reachability: Reachability) {
@@ -74,7 +79,8 @@ class BudgetsCheckerState implements CheckerState {
       `${metBudgetCount} of ${measurements.length} measured times were within their budgets`,
     );
 
-    // Each skipped measurement is an unmet condition, which makes a pass inconclusive.
+    // `requireCoverage` makes a pass inconclusive if one of its conditions is false. Each skipped measurement is such a
+    // false condition.
     const skippedConditions = this.#skippedMeasurements.map(
       ({ what: name, why: reason }): CoverageCondition => [false, `not measured: ${name} (${reason})`],
     );
@@ -106,7 +112,7 @@ class BudgetsCheckerState implements CheckerState {
     const { from, ms: durationMs, budgetMs, recordedAt } = measurement;
     if (durationMs === null) {
       // The awaited event never happened. That is a failure, unless the machine was too short of CPU time to decide.
-      // In that case `exceedsLimit` makes the finding inconclusive.
+      // `exceedsLimit` is called first for its side effect: if it cannot decide, it makes the finding inconclusive.
       return (
         this.#clock.exceedsLimit(from, recordedAt, budgetMs) || !this.#clock.isTooStarved(from, recordedAt)
       );

@@ -8,9 +8,10 @@
  * - A write gets the longer limit of a recovery if other nodes must relay it, or if the cluster is still recovering
  *   from a fault.
  * - A write that is still within its limit when the two nodes are disconnected counts neither as delivered nor as late.
- * - A node that has lost its state must first fetch a store of any size. Until the cluster has recovered, only the
- *   checker `limits` bounds that time.
- * - A node that was down when the writer was admitted rejects the writer until another member forwards the admission.
+ * - A node that has lost its state is exempt until the cluster has recovered. It must first fetch all records, which
+ *   may take any time.
+ * - A node is exempt if it was down when the writer was admitted to the cluster. It rejects the writer until another
+ *   member forwards the admission.
  */
 import { CallTracker, FAULT_EVENT, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
@@ -56,15 +57,17 @@ interface Delivery {
 
 class WriteDeliveryCheckerState implements CheckerState {
   readonly #nodeNames: readonly string[];
+  /** Derives from the faults in the history which nodes are connected in each period. */
   readonly #reachability: Reachability;
+  /** Measures time without the periods in which the machine was starved of CPU time. */
   readonly #clock = new UnstarvedClock();
   readonly #callTracker = new CallTracker();
   readonly #writes: TrackedWrite[] = [];
   /** The time at which each key became readable on each node, by the key and then by the node's name. */
   readonly #arrivalTimesByKey = new Map<string, Map<string, number>>();
   /**
-   * The last time at which the clients were certainly still looking for writes. They look until the final reads begin,
-   * and the latest arrival, fault or timeout in the history is the last evidence of that.
+   * The last time at which the clients were certainly still checking whether the writes had arrived. The history does
+   * not record when they stop, so this is the time of its latest arrival, fault or timeout.
    */
   #observedUntil = 0;
 
@@ -79,10 +82,12 @@ class WriteDeliveryCheckerState implements CheckerState {
 
     const completedCall = this.#callTracker.add(op);
     for (const { key, node, invokedAt, endedAt, outcome } of listKeyWrites(completedCall)) {
+      // Keys with this prefix are written only once.
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#writes.push({ key, writer: node, invokedAt, acknowledgedAt: endedAt });
     }
 
+    // A `seen` event reports that a key has become readable on a node. A `limit` event reports that a step timed out.
     if (LATTICE_EVENTS.seen.is(op)) this.#recordArrival(op.value, op.node, op.time);
     if (LATTICE_EVENTS.seen.is(op) || FAULT_EVENT.is(op) || LAB_EVENTS.limit.is(op))
       this.#observedUntil = Math.max(this.#observedUntil, op.time);
@@ -106,6 +111,8 @@ class WriteDeliveryCheckerState implements CheckerState {
     const wasLateDuringCut = deliveries.some(({ violation, wasEverCut }) => violation !== null && wasEverCut);
     const promises = acrossCutCount > 0 || wasLateDuringCut ? ['P2', 'P4'] : ['P2'];
 
+    // A pass is meaningful only if a write has crossed a cut, unless no cut was long enough to expect that.
+    // `requireCoverage` makes a pass inconclusive if one of its conditions is false, and gives the text as the reason.
     const hasTestedCuts = acrossCutCount > 0 || !periods.some((period) => this.#mustWritesCrossCut(period));
     const findingWithCoverage = requireCoverage(
       { ...finding, promises },
@@ -151,6 +158,7 @@ class WriteDeliveryCheckerState implements CheckerState {
     periodsSinceWrite: readonly ConnectivityPeriod[],
   ): Delivery {
     const { key, writer, acknowledgedAt } = write;
+    // The time is Infinity if the write never arrived.
     const arrivedAt = this.#arrivalTimesByKey.get(key)?.get(reader) ?? Infinity;
 
     // The wait ends when the write arrives, when the two nodes are disconnected, or when the observation ends.

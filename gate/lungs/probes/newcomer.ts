@@ -23,7 +23,7 @@ export async function startNewcomerProbe(context: GateContext, member: Member): 
   };
 
   /**
-   * Reads the keys, and records the results if the node is ready or has denied a key.
+   * Reads the keys, and records the results if the node is ready or has responded with 404 for a key.
    *
    * @returns True if results were recorded, which ends the probe. Null makes `poll` try again.
    */
@@ -43,7 +43,8 @@ export async function startNewcomerProbe(context: GateContext, member: Member): 
   let hasRecordedResults = false;
   return {
     onHealed: async () => {
-      // This control shows that an empty node that cannot fetch any data is not ready.
+      // The wipe has been healed, but another fault may still isolate the node. The node then cannot fetch any data,
+      // and must not be ready. This probe is a control, which shows that the test can see a node that is not ready.
       const isIsolated = reachability.computeSnapshot(history.now()).isIsolated(member.node.name);
       if (isIsolated) {
         const readyStatus = await fetchStatusCode('/ready');
@@ -58,12 +59,13 @@ export async function startNewcomerProbe(context: GateContext, member: Member): 
       const result = await checkKeys();
       hasRecordedResults = result !== null;
     },
+    // This hook runs later, while the run waits for the cluster to recover from all faults.
     onRecovering: async () => {
       if (hasRecordedResults) return;
 
       const result = await poll(checkKeys, { ...READY_POLL_TIMING, signal });
       hasRecordedResults = result !== null;
-      // A node that never becomes ready fails the probe.
+      // A node that never becomes ready must fail the probe, so a wrong result is recorded for it.
       if (!hasRecordedResults) recordProbe({ what: 'GET /ready', wanted: ['200'], found: '503' });
     },
   };

@@ -2,12 +2,15 @@
  * Defines the probes that test that a node that was restored from an old copy of its disk does not overwrite a write
  * that it has forgotten (guarantee P5 in docs/DESIGN.md). The test has four steps, which all use one key:
  *
- * 1. Before the fault `backup`, the node writes 100.
+ * 1. The node writes 100. The fault `backup` then copies its disk.
  * 2. After that fault, the node writes 0.
  * 3. The fault `restore` takes the node back to the value 100. While the node is cut off from the other nodes, it
  *    writes 90 and then 80.
  * 4. After the recovery, every node must show both 0 and 80 as conflicting values, because neither write knew of the
  *    other.
+ *
+ * Each observation is recorded as a probe, with the acceptable results (`wanted`) and the actual result (`found`). A
+ * control probe only shows that the test was set up correctly. If it fails, the checker is inconclusive.
  *
  * @see https://github.com/basho/riak_kv/issues/679
  */
@@ -81,14 +84,12 @@ async function readValues(context: GateContext, reader: Member, writer: Member):
   const entry = EntryResponse.safeParse(body).data;
   if (entry === undefined) return status;
 
+  // `entry` has the winner of the conflict, and its siblings are the other values.
   const values = [entry, ...entry.siblings].map(({ value }) => JSON.stringify(value));
   return values.sort().join(', ');
 }
 
-/**
- * Writes the member's key, and returns whether the write was acknowledged. The write is recorded as a control, so a
- * failed write makes the checker inconclusive.
- */
+/** Writes the member's key, records the status as a control probe, and returns whether the write was acknowledged. */
 async function writeValue(context: GateContext, member: Member, value: number, query = ''): Promise<boolean> {
   const { status } = await sendProbeRequest(
     context,

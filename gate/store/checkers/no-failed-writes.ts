@@ -2,9 +2,10 @@
  * Checks that every write of a test client succeeds, on every node. Scenarios switch this checker on if their steps
  * must not disturb clients at all.
  *
- * Three kinds of failure do not count. These are refusals that depend on the key's state (which the checkers in
- * ../model/ evaluate), failures of writes that wait for other nodes, and refusals of callers that may lack the right to
- * write.
+ * Three kinds of failure do not count:
+ * - refusals that depend on the key's state, which the checkers in ../model/ evaluate
+ * - failures of writes that wait for other nodes
+ * - refusals of callers that may lack the right to write
  */
 import { CallTracker, createFinding, createUnknownFinding } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
@@ -61,6 +62,7 @@ class NoFailedWritesCheck implements CheckerState {
 
 function isFailureAllowed({ call }: KeyWrite): boolean {
   const status = call.status ?? 0;
+  // `w` is how many members must store the write before the node responds.
   const waitsForOtherNodes = call.w !== undefined;
   // `caller` is set only if the client used other credentials than the gate's main token.
   const isOtherCallerDenied = call.caller !== undefined && ACCESS_DENIED_STATUSES.includes(status);

@@ -15,7 +15,7 @@
  * - Every returned value was written, and is not certainly replaced.
  * - Every value that the node certainly has is returned, unless that value may have been replaced or may have expired.
  *
- * At the end of a run, every node must have each write that some node kept until the cluster's next recovery.
+ * At the end of a run, every node must have each write that no fault can have destroyed.
  *
  * Each written value is identified by a unique label. All times are milliseconds on the history's clock.
  *
@@ -44,7 +44,9 @@ export interface KeyRead extends CallInterval {
 /** Shows that the node had the write at some moment in the interval. */
 export interface WriteEvidence extends CallInterval {
   readonly write: KeyWrite;
-  /** This is set if the evidence rests only on the write's option `w`, which guarantees copies on several nodes. */
+  /**
+   * This is set if the evidence rests only on the write's option `w`, the number of nodes that had to store the write.
+   */
   readonly isImpliedByAcks?: true;
 }
 
@@ -79,8 +81,8 @@ interface ReadContext {
 /** Nodes use the wall clock, whereas the history uses a monotonic clock. The two may disagree by this much. */
 const CLOCK_TOLERANCE_MS = 50;
 /**
- * How long after its time-to-live a value may still be returned, counting only time without faults. The nodes take
- * turns at removing an expired value, and every node has had its turn within this time (ADR 59).
+ * How long after its time-to-live a value may still be returned, counting only time without faults. If one node fails
+ * to remove an expired value, the next node takes over. Every node has had its turn within this time (ADR 59).
  */
 const MAX_EXPIRY_DELAY_MS = 10_000;
 
@@ -88,7 +90,8 @@ const EMPTY_LIST = [] as const;
 const NO_WRITES: ReadonlySet<KeyWrite> = new Set();
 
 export class KeyModel {
-  // A long run has 100,000 keys, so these arrays grow with `concat`. `push` would reserve 16 spare slots in each array.
+  // A long run has 100,000 keys, so this array and the next grow with `concat`. `push` would reserve 16 spare slots in
+  // each array.
   writes: readonly KeyWrite[] = EMPTY_LIST;
   /** The evidence that comes from reads. */
   #observations: readonly WriteEvidence[] = EMPTY_LIST;
@@ -171,8 +174,8 @@ export class KeyModel {
     const replacedWrites = new Set<KeyWrite>();
     this.#replacedWritesCache.set(write, replacedWrites);
 
-    // A delete by prefix skips a key that appears to have no value. It therefore does not certainly replace a value
-    // that another delete may be hiding.
+    // A delete by prefix skips a key that appears to have no value. A key appears so if a concurrent delete has won the
+    // conflict, and hides the value. The delete by prefix does not certainly replace such a value.
     const isPrefixDelete = write.call.prefix !== undefined;
     const possibleHiders = isPrefixDelete
       ? this.#listPossibleWrites(write).filter((other) => other !== write)
@@ -194,15 +197,16 @@ export class KeyModel {
   mayReplace(later: KeyWrite, earlier: KeyWrite, faults: FaultModel): boolean {
     if (later === earlier || later.endedAt < earlier.invokedAt) return false;
 
-    // If the later write required the key to have no value, its node can have had an earlier value only if something
-    // had removed that value.
+    // A conditional write `expects` the key to have a certain value, or no value (null). If it expected no value, its
+    // node can have had the earlier write only if a delete or an expiry had removed that write's value.
     const expectedLabel = later.call.expects;
     if (expectedLabel === null) {
       const otherWrites = this.#listPossibleWrites(later).filter((write) => write !== later);
       if (!otherWrites.some(canLeaveKeyEmpty)) return false;
     }
 
-    // If both writes required the same old value, the later write's node cannot have had the earlier write.
+    // If both writes expected the same old value, the earlier write would have made the later write's condition fail.
+    // So the later write's node cannot have had the earlier write.
     const expectSameValue = typeof expectedLabel === 'string' && expectedLabel === earlier.call.expects;
     if (expectSameValue) return false;
 
@@ -245,7 +249,8 @@ export class KeyModel {
   #findMissingValue(context: ReadContext, faults: FaultModel): ReadAnomaly | null {
     const { read, possibleWrites, returnedWrites, priorEvidence, allEvidence } = context;
 
-    // A write that has replaced a value must be returned itself, unless that write is a delete or may have expired.
+    // These writes can explain why a value is absent. A replacing write must normally be returned itself, unless it is
+    // a delete or may have expired.
     const possibleReplacements = possibleWrites.filter(
       (write) => returnedWrites.includes(write) || isDelete(write) || mayHaveExpired(write, read, faults),
     );
@@ -258,6 +263,7 @@ export class KeyModel {
       if (this.#mayBeOmittedAsConflictLoser(write, context, faults)) continue;
       if (possibleReplacements.some((replacement) => this.mayReplace(replacement, write, faults))) continue;
 
+      // A returned write is concurrent with the missing write if the missing write cannot have replaced it.
       const isConflict = returnedWrites.some(
         (returnedWrite) => !this.mayReplace(write, returnedWrite, faults),
       );

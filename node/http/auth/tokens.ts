@@ -29,8 +29,8 @@ export interface Rights {
 }
 
 /**
- * The entries of the token file. The key of a token is its id. The key of a client certificate is its subject (see
- * `toCertificateSubject`), and such an entry has no salt or hash.
+ * The entries of the token file, which lists both tokens and client certificates. This map has each token under its id.
+ * It has each certificate under its subject, such as `CN=alice`, and a certificate's entry has no salt or hash.
  */
 export type ApiTokens = ReadonlyMap<string, ApiToken>;
 

@@ -63,8 +63,8 @@ const REQUIRE_DESCRIPTION =
   'Without this header, the node serves those requests and adds `Aethel-Cut-Off: true`.';
 
 /**
- * The optional request headers. Each header can cause one specific problem. A call supports the header if the call's
- * entry in calls.ts lists that problem.
+ * The optional request headers. Each header can cause one specific problem. calls.ts does not list these headers, so a
+ * call is taken to support a header if the call lists the header's problem.
  */
 const OPTIONAL_REQUEST_HEADERS = [
   { name: 'Idempotency-Key', problem: 'idempotency-key-reused', description: IDEMPOTENCY_KEY_DESCRIPTION },
@@ -174,7 +174,7 @@ function buildOperation(call: ApiCall): OpenApiOperation {
   };
   if (call.description !== undefined) operation.description = call.description;
 
-  // In OpenAPI, the empty requirement makes the token optional. Whether it is needed depends on the node's settings.
+  // Whether a token is needed depends on the node's settings. In OpenAPI, the alternative `{}` makes it optional.
   const mayNeedToken = listPossibleProblems(call).includes('unauthorized');
   if (mayNeedToken) operation.security = [{}, { apiToken: [] }];
 
@@ -248,7 +248,10 @@ function describeConditionalHeader(call: ApiCall, headerName: 'If-Match' | 'If-N
   );
 }
 
-/** Describes one status of a call, which is a response without JSON, a regular JSON response, or a problem. */
+/**
+ * Describes one status of a call. For a response without JSON, `call.responses` has only a description. For a regular
+ * JSON response, it has a schema. Any other status is a problem.
+ */
 function buildResponse(call: ApiCall, status: number): JsonObject {
   const schemaOrDescription = call.responses[status];
   const headersField = buildResponseHeadersField(call, status);

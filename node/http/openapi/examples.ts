@@ -83,6 +83,7 @@ export const EXAMPLES: Readonly<Record<string, CallExample>> = {
       next_after: null,
     },
   },
+  // A lung is one of a node's two transports. The node has been told to use HTTP, but has not switched yet.
   switchLung: { response: { success: true, forced_mode: 'HTTP', sync_mode: 'P2P' } },
   certifyMembers: { response: { success: true, admitted: 5 } },
 };

@@ -10,6 +10,7 @@ import { MAX_KEY_BYTES } from '../schemas.ts';
 
 /** Identifies the format of the cursor. */
 const CURSOR_PREFIX = 'k1.';
+/** Throws on invalid UTF-8. `ignoreBOM` keeps a leading byte order mark, which would be part of the key. */
 const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Returns the `next_cursor` for a page that ends with this key. */

@@ -4,8 +4,8 @@
  *
  * - An object has two members with the same name. JSON.parse keeps only the last member.
  * - A number does not fit into a double. JSON.parse rounds the number.
- * - A member's name is a single escape sequence, such as "\n". V8 in Node.js 24 and 26 misreads such a name as "\\"
- *   after it has seen the name "\\" at the same position in another object (nodejs/node#63785).
+ * - A member's name is a single escape sequence, such as "\n". JSON.parse in Node.js 24 and 26 can misread such a name
+ *   as a backslash. This happens if an earlier object had the name "\\" at the same position (nodejs/node#63785).
  *
  * The reader refuses the first two cases, and reads the third case correctly. An error message identifies the offending
  * value with a JSON pointer (RFC 6901).
@@ -103,8 +103,8 @@ class ExactJsonReader {
   #readString(): string {
     const start = this.#position;
     this.#position = findEndOfString(this.#text, start);
-    // JSON.parse returns a copy. A plain slice would keep the whole body in memory for as long as the string is in use,
-    // for example as a cached key.
+    // JSON.parse decodes the escape sequences, and returns a copy. A plain slice would keep the whole body in memory
+    // for as long as the string is in use, for example as a cached key.
     return JSON.parse(this.#text.slice(start, this.#position)) as string;
   }
 

@@ -10,9 +10,11 @@ export interface JsonScanResult {
   /** The total number of members in all objects, including members with duplicate names. */
   readonly memberCount: number;
   /**
-   * Whether the text must be parsed with `readExactJson` instead of JSON.parse. That is the case if the text contains a
-   * number that a double cannot hold, a negative zero, or a member name with an escape sequence. This file calls these
-   * "risky tokens".
+   * Whether the text must be parsed with `readExactJson` instead of JSON.parse. That is the case if the text has one of
+   * these risky tokens:
+   * - a number that a double cannot hold
+   * - a negative zero, whose sign JSON.stringify drops
+   * - a member name with an escape sequence, which a bug in V8 can misread (see exact-json-reader.ts)
    */
   readonly needsExactReader: boolean;
 }

@@ -11,7 +11,9 @@ import { passesCheck } from '../auth/access-recheck.ts';
 import { createStoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
 
-/** The client of a watch or a backup is disconnected if it reads nothing for this many heartbeat intervals. */
+/**
+ * The routes that stream a watch or a backup disconnect a client that reads nothing for this many heartbeat intervals.
+ */
 export const MAX_STALLED_HEARTBEATS = 4;
 
 /** Without these headers, proxies would delay events in order to buffer or compress them. */
@@ -42,12 +44,13 @@ export class EventStreams {
     const { admission, authorizeOperator, closingSignal } = this.#context;
     if (closingSignal.aborted) throw createStoppingProblem({ mayBeWritten: false });
 
-    // Operators may also use the reserved part of the pool.
+    // A part of the pool is reserved for operators, so that ordinary clients cannot lock them out.
     const isOperator = passesCheck(() => authorizeOperator(request));
     const isAdmitted = admission.tryAcquireUntilResponseEnds(this.#poolName, response, isOperator);
     if (isAdmitted) return;
 
     const poolOptions = admission.limits.pools[this.#poolName];
+    // An owner of places in the pool is an IP address.
     const { perOwner, reserved } = getPoolShares(poolOptions);
     const unreservedCapacity = poolOptions.capacity - reserved;
     const detail =

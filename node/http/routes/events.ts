@@ -47,8 +47,9 @@ function streamEvents(
   };
   const statusJson = JSON.stringify(toStatusResponse(api.getStatus()));
 
-  // The variable stays undefined for a HEAD request, which never subscribes.
+  // The subscription is made in the last line. For a HEAD request, the function returns before that.
   let unsubscribe: (() => void) | undefined = undefined;
+  // Clients ignore comments. This one only keeps an idle connection open.
   const sendHeartbeat = (): void => send(encodeComment('still here'));
   const onClose = (): void => unsubscribe?.();
   const isStreaming = streams.startStream(request, response, sendHeartbeat, onClose);

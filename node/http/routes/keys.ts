@@ -1,9 +1,13 @@
 /**
  * The routes that read and write keys: one at a time, in batches, and by prefix. app.ts mounts them.
  *
- * A write passes these steps. Its rights and headers are checked. It waits until there is memory for its body
- * (admission/backpressure.ts). If it repeats an earlier request, it gets the earlier response (idempotency-cache.ts).
- * It waits for the guarantees that the client has requested (consistency.ts). Finally, writes.ts passes it to the node.
+ * A write passes these steps:
+ *
+ * - The client's rights and the request's headers are checked.
+ * - The write waits until there is memory for its body (admission/backpressure.ts).
+ * - If it repeats an earlier request, it gets the earlier response (idempotency-cache.ts).
+ * - It waits for the guarantees that the client has requested (consistency.ts).
+ * - Finally, writes.ts passes it to the node.
  *
  * The other files in this folder contain the remaining routes of the API and the helpers that the routes share.
  * context.ts lists what every route receives from the app.
@@ -67,8 +71,12 @@ import {
   performWrite,
 } from './writes.ts';
 
-/** The size limit for the body of `delete-prefix`. Its two keys fit even if every byte is escaped in JSON. */
+/**
+ * The size limit for the body of `delete-prefix`. Its fields `prefix` and `after` fit even if every byte is escaped.
+ */
 const MAX_DELETE_PREFIX_BODY_BYTES = 8_192;
+/** The number of entries in the write of one key. The backpressure reserves memory for each entry of a write. */
+const SINGLE_ENTRY_COUNT = 1;
 const JSON_CONTENT_TYPE = 'application/json; charset=utf-8';
 /** One UTF-16 code unit of a JavaScript string takes at most this many bytes in UTF-8. */
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
@@ -156,6 +164,7 @@ class KeyReader {
 
     const sendEntry = (entry: ReadEntry | null, proof: ProofDocument | null): void => {
       const proofField = proof === null ? '' : formatProofField(proof);
+      // An entry with the value null is a deleted key.
       if (entry === null || entry.value === null) throw createKeyNotFoundProblem(entry, proofField);
       if (ifMatchTags !== null && !matchesEtag(ifMatchTags, entry.version)) {
         throw createVersionMismatchProblem(request, entry.version);
@@ -191,10 +200,12 @@ class KeyReader {
     // A node that has just started must catch up with the cluster before it may claim that a key is absent.
     await api.waitUntilCaughtUp('absence');
 
+    // The number of concurrent proofs is limited. The lease is this request's permission to compute one.
+    const proofCount = 1;
     const lease = await admission.acquire(
       'proofs',
       request,
-      1,
+      proofCount,
       'The node is computing too many proofs at once. Wait a moment, and retry.',
     );
     try {
@@ -229,7 +240,7 @@ class KeyWriter {
     assertNotDotSegment(key);
     const precondition = parsePrecondition(request);
 
-    return this.#backpressure.admitWriteWithBody(request, 1, (json) => {
+    return this.#backpressure.admitWriteWithBody(request, SINGLE_ENTRY_COUNT, (json) => {
       const entry = createPutEntry(key, validateBody(json, PutRequest), json, limits);
       return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
     });
@@ -243,7 +254,7 @@ class KeyWriter {
     const precondition = parsePrecondition(request);
 
     // An entry with the value null is a delete.
-    return this.#backpressure.admitWriteWithoutBody(request, 1, () =>
+    return this.#backpressure.admitWriteWithoutBody(request, SINGLE_ENTRY_COUNT, () =>
       this.#writeSingleEntry(request, response, { key, value: null }, precondition, ackDemand),
     );
   }
@@ -253,7 +264,7 @@ class KeyWriter {
     const { writablePrefixes, ackDemand } = this.#checkWriteRequest(request);
     const precondition = parsePrecondition(request);
 
-    return this.#backpressure.admitWriteWithBody(request, 1, (json) => {
+    return this.#backpressure.admitWriteWithBody(request, SINGLE_ENTRY_COUNT, (json) => {
       const entry = toWriteEntry(validateBody(json, EntryRequest), json, this.#context.limits);
       assertKeyIsWritable(writablePrefixes, entry.key);
       return this.#writeSingleEntry(request, response, entry, precondition, ackDemand);
@@ -290,6 +301,7 @@ class KeyWriter {
     const keyRange = intersectKeyRanges(createPrefixRange(prefix), remainingKeys);
 
     const deleteNextBatch = async (): Promise<SerializedResponse> => {
+      // The node must have fetched all records since its start, or it would overlook keys.
       await api.waitUntilCaughtUp('all');
       const page = await api.listKeys(keyRange, MAX_BATCH_ENTRIES);
       // A key that another client has deleted in the meantime is skipped, so that it does not fail the batch.
@@ -348,6 +360,7 @@ class KeyWriter {
 
       const isConditional = precondition !== null;
       const text = formatSingleWriteResponse(writtenEntry, outcome, isConditional);
+      // If the client uses a session, this header lets its later requests wait for this write on any node.
       const headers = buildSessionHeader(this.#context.api, request, outcome.written);
 
       const isDelete = entry.value === null;
@@ -455,8 +468,8 @@ function assertValidKey(key: string, limits: RouteLimits): void {
 
 /**
  * Refuses to write the keys `.` and `..`. Clients that follow the URL standard treat them as relative path segments,
- * even when they are encoded as `%2E`, so those clients could never read such a key. If another node has replicated
- * such a key anyway, listings show the key and a batch can delete it.
+ * even when they are encoded as `%2E`, so those clients could never read such a key. Such a key may still arrive from
+ * another node. Listings then show the key, and a batch can delete it.
  */
 function assertNotDotSegment(key: string): void {
   if (key !== '.' && key !== '..') return;

@@ -59,6 +59,7 @@ export function createSwaggerUiRouter({ admission }: RouteContext): Router {
       return cachedContent;
     };
 
+    // `admission.sendPage` limits the memory that unsent responses take. It calls `loadContent` when there is room.
     router
       .route(`/docs/${fileName}`)
       .get(rejectQueryParameters, (_request, response) =>

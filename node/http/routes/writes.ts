@@ -58,7 +58,7 @@ export function parseAckDemand(
 
   if (query.signatures === '1') {
     // Signed acknowledgements also list the versions of other clients' writes. A version is a hash of key and value, so
-    // it would let this client test guesses about those writes.
+    // it would let this client test guesses about those writes. The client must therefore be allowed to read all keys.
     assertCanReadAllKeys(request);
     return { ...parseQuorum(quorum), timeoutMs, withSignatures: true };
   }
@@ -93,9 +93,9 @@ export async function performWrite(
   const outcome = await api.write(entries, precondition, ackDemand, parseDeadline(request));
   if (outcome.ok) return outcome;
 
-  // Two failures still return session tokens (see consistency.ts), so that the client's later reads see their effect.
-  // A write with too few acknowledgements has been stored. A delete that finds no value may be the retry of a delete
-  // that succeeded.
+  // A session token (see consistency.ts) makes the client's later reads wait for its write. Two kinds of failure return
+  // such tokens too, because they may have had an effect. A write with too few acknowledgements has been stored. A
+  // delete that finds no value may be the retry of a delete that succeeded.
   const lacksAcknowledgements = outcome.reason === 'acks';
   const mayBeRetriedDelete = outcome.reason === 'not-found' && entries.length === 1;
   const effectiveEntries = lacksAcknowledgements || mayBeRetriedDelete ? entries : [];

@@ -12,8 +12,8 @@ import { Digest, EpochMs, JsonValue, Key, KeyRangeBound, PeerId } from './fields
 export const MAX_BATCH_ENTRIES = 1000;
 
 /**
- * How long a write waits by default for other members of the cluster to acknowledge it. The value is an estimate,
- * chosen to be longer than two failovers from the P2P transport to HTTP.
+ * How long a write waits by default for other members of the cluster to acknowledge it. The value is an estimate. It
+ * leaves enough time for the node to fail over from the P2P transport to HTTP twice.
  */
 export const DEFAULT_ACK_TIMEOUT_MS = 5000;
 const MAX_ACK_TIMEOUT_MS = 60_000;
@@ -116,7 +116,10 @@ export const RestoreRequest = z.strictObject({
 });
 export type RestoreRequest = z.infer<typeof RestoreRequest>;
 
-/** The body of a request with which an operator acknowledges a gap in the audit log. */
+/**
+ * The body of a request with which an operator acknowledges a gap in the audit log, which is a place where lines are
+ * missing or changed.
+ */
 export const GapRequest = z.strictObject({
   gap: z
     .string()
@@ -138,7 +141,10 @@ export const StatusQuery = z.strictObject({
     .optional(),
 });
 
-/** The query of all routes that write. `w` is the write concern, and `timeout_ms` limits the wait for it. */
+/**
+ * The query of all routes that write. `w` states how many members must store the write, and `timeout_ms` limits the
+ * wait for them.
+ */
 export const WriteQuery = z.strictObject({
   w: z
     .string()
@@ -253,7 +259,9 @@ export const WatchQuery = z.strictObject({
 });
 export type WatchQuery = z.infer<typeof WatchQuery>;
 
-/** The query of a backup download. `held` names the records that the client has from an interrupted download. */
+/**
+ * The query of a backup download. `held` names the records that the client already has from an interrupted download.
+ */
 export const BackupQuery = z.strictObject({
   held: z
     .string()

@@ -92,6 +92,7 @@ const ProofResponse = z.object({
   path: z
     .object({
       version: z.literal(1),
+      // Unlike the siblings of a record, these are hashes: those of the neighbouring subtrees on each level.
       siblings: z.array(z.array(Sha256Hex)),
       entries: z.array(z.object({ path: Sha256Hex, ids: z.array(Sha256Hex) })),
     })
@@ -109,6 +110,7 @@ const proofField = ProofResponse.optional().describe(
 export const EntryResponse = z.object({
   success: z.literal(true),
   ...entryFields,
+  // This identifies the responding node's store, and changes whenever that store loses records.
   incarnation: Incarnation,
   proof: proofField,
 });
@@ -164,6 +166,10 @@ const RecordSummaryResponse = z
   );
 export type RecordSummaryResponse = z.infer<typeof RecordSummaryResponse>;
 
+/**
+ * The records that a write has replaced. Their values are included only up to a total size: 64 KiB for one key, and
+ * about 1 MiB for a whole batch. Further records come without `value`.
+ */
 const replacedField = z
   .array(
     z.object({
@@ -193,6 +199,7 @@ const conditionField = z
 export const Acknowledgements = z
   .array(
     z.object({
+      // A record's version is its hash, and identifies the record.
       versions: z
         .array(z.string().regex(/^[0-9a-f]{64}$/))
         .describe('The records that were acknowledged together, in the signed order.'),

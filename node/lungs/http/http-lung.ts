@@ -140,6 +140,7 @@ export class HttpLung implements Lung {
     );
     duplicateIdDetector?.setListeners(
       (peer) => this.#endpointRegistry.probePeerSoon(peer),
+      // The event `twin` reports a duplicate identity, which means two processes with the same node key.
       (duplicate) => this.#emit({ type: 'twin', ...duplicate }),
     );
     for (const url of urls) this.#endpointRegistry.add(url, 'configured');
@@ -172,7 +173,7 @@ export class HttpLung implements Lung {
       case 'send-request':
         return this.#startExchange(effect);
       case 'reset':
-        // Destroying the agent closes all sockets to the peer.
+        // The endpoint's HTTP agent holds all sockets to the peer, so destroying the agent closes them.
         this.#endpointRegistry.findEndpoint(effect.peer)?.agent.destroy();
         return;
       case 'publish':
@@ -191,6 +192,7 @@ export class HttpLung implements Lung {
    *   and causes no warning if it is invalid.
    */
   addAddress(address: string, isReportedByPeer = false): void {
+    // The second argument is the origin of the address: `told` by another member, or `found` by this node.
     this.#endpointRegistry.add(address, isReportedByPeer ? 'told' : 'found');
   }
 
@@ -254,7 +256,8 @@ export class HttpLung implements Lung {
     const status = await this.#fetchJson(peer, STATUS_PATH);
     if (status === null) return null;
 
-    // Loopback URLs are taken only from a peer that is itself reached over loopback, and other URLs only from others.
+    // A peer on another machine may report loopback URLs, which would lead to the wrong machine from here. A URL is
+    // therefore used only if it is of the same kind, loopback or not, as the peer's own URL.
     const isPeerOnLoopback = isLoopbackUrl(endpoint.url);
     return parseMemberUrls(status).map((member) => {
       const isUsable = isLoopbackUrl(member.url) === isPeerOnLoopback;
@@ -273,6 +276,7 @@ export class HttpLung implements Lung {
       target: path,
       timeoutMs: this.#responseTimeoutMs,
     });
+    // `run` registers the request, so that `stop` can abort it. It does not return the task's result.
     const { promise: outcomePromise, resolve } = Promise.withResolvers<RequestOutcome>();
     this.#runningRequests.run(request, async () => {
       resolve(await this.#sendProbe(endpoint, request));
@@ -403,6 +407,7 @@ export class HttpLung implements Lung {
         if (isRegistered) this.#endpointRegistry.recordResponse(endpoint, outcome);
         return null;
       case 'misdirected':
+        // Another member has responded at this URL. A new probe finds out which member that is.
         if (isRegistered) {
           this.#endpointRegistry.recordFailure(endpoint, outcome);
           this.#endpointRegistry.probe(endpoint);

@@ -11,8 +11,8 @@ export const IDENTITY_PATH = '/api/lattice/p2p/identity';
 export const STATUS_PATH = '/api/lattice/p2p/status';
 
 /**
- * The header with the number of records in the sender's state. The suffixes of the state flags that are set follow the
- * number, as in `120;healing`.
+ * The header with the number of records in the sender's state. Each state flag that is set adds a suffix after the
+ * number, as in `120;healing`. The flags report why the sender's state may be incomplete.
  */
 export const RECORD_COUNT_HEADER = 'aethel-records';
 
@@ -29,7 +29,7 @@ type StateFlagName = (typeof FLAG_SUFFIXES)[number][0];
 export type StateFlags = Readonly<Partial<Record<StateFlagName, boolean>>>;
 
 /**
- * The header with the sender's wall clock, in ms since the epoch. The time is not smoothed, because receivers compare
+ * The header with the sender's wall clock, in ms since the epoch. It is the raw system time, because receivers compare
  * it with their own clocks and must notice when the sender's clock is changed.
  */
 export const WALL_CLOCK_HEADER = 'aethel-wall';

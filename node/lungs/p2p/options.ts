@@ -42,8 +42,10 @@ export interface P2pTuning {
   readonly minRedialDelayMs: number;
   /**
    * The longest delay between two dials of an address. It bounds how long the end of a long network outage goes
-   * unnoticed. The default is 1,000 ms, which is about the interval at which TCP repeats a SYN packet. Only the dials
-   * that verify a connected member's claim to an address are less frequent (see peers/address-book.ts).
+   * unnoticed. The default is 1,000 ms, which is about the interval at which TCP repeats a SYN packet.
+   *
+   * There is one exception. If a connected member claims to have an address, the dials that verify this claim are less
+   * frequent (see peers/address-book.ts).
    */
   readonly maxRedialDelayMs: number;
   /**
@@ -74,15 +76,15 @@ export interface P2pTuning {
   readonly maxAddresses: number;
   /**
    * The maximum number of addresses that are kept from the reports of one member. A further address replaces the oldest
-   * address from that member. If the total limit is reached, the member that has reported the most addresses loses one.
-   * The default of 32 is enough for two full responses to an address lookup.
+   * address from that member. If `maxAddresses` is reached, the member that has reported the most addresses loses one.
+   * The default is 32, which is twice as many addresses as a member sends in one response.
    */
   readonly maxAddressesPerSource: number;
   /** The maximum number of addresses that are accepted when a peer announces where it listens. The default is 4. */
   readonly maxAddressesPerPeer: number;
   /**
    * The interval of gossipsub's heartbeat, in which it maintains its mesh of forwarding peers. The default is 1,000 ms.
-   * With 200 ms, an idle node cost one seventh more.
+   * With 200 ms, the cost of an idle node rose by one seventh.
    *
    * Two repairs wait for the next heartbeat: adding a peer to the mesh if its subscription arrived late, and reopening
    * a gossip stream that a link has lost. In the meantime, new records are still sent directly to every linked member.
@@ -90,8 +92,8 @@ export interface P2pTuning {
   readonly gossipHeartbeatMs: number;
   /**
    * A new connection is closed unless gossip works in both directions within this time. Each such failure doubles the
-   * time. The default is 750 ms, because libp2p's identify protocol and opening a stream took 100 to 450 ms on an
-   * overloaded machine. With an initial value of 3,000 ms, a link came up 3 s late in one of three restarts.
+   * time. The default is 750 ms, because setting up gossip on a connection took 100 to 450 ms on an overloaded machine.
+   * A higher value delays the next attempt: with 3,000 ms, one in three restarts had a link that came up 3 s late.
    */
   readonly minGossipTimeoutMs: number;
   /** The upper limit for doubling `minGossipTimeoutMs`. The default of 3,000 ms is enough for several handshakes. */
@@ -102,8 +104,9 @@ export interface P2pTuning {
    */
   readonly streamTimeoutMs: number;
   /**
-   * If a connected peer dials again, its old connection counts as alive if data has arrived on that connection within
-   * this time, or during the new handshake. The default of 1,000 ms covers a few heartbeats.
+   * If a connected peer dials again, this node must decide whether the old connection is still alive. It counts as
+   * alive if it has received data within this time, or during the new handshake. The default of 1,000 ms covers a few
+   * of the heartbeats that members send to each other.
    */
   readonly livenessWindowMs: number;
   /**

@@ -1,7 +1,8 @@
 /**
  * The failure detector. It marks each peer as `unknown`, `alive`, `suspect` or `dead`, depending on when the last
  * message from that peer arrived. It does so separately for each lung, which is one of the node's two transports: P2P
- * with its heartbeats, and HTTP with its polls.
+ * with its heartbeats, and HTTP with its polls. A lung "reaches" a peer while the peer's messages keep arriving over
+ * it.
  *
  * This is the only code that evaluates silence on a link. Its results decide which lung serves a peer
  * (reachability.ts), which connection is reset (contact.ts), and which member is reported as down in a large cluster
@@ -10,6 +11,9 @@
  * The timeouts depend on the kind of peer. A neighbour sends every heartbeat to this node, whereas other peers send
  * heartbeats only occasionally. A peer is "served by HTTP" if P2P gossip does not reach it. Such a peer is polled
  * continuously with long polls, whereas other peers get only occasional keep-alive polls.
+ *
+ * Despite its name, the option `suspicionMs` is the silence after which a P2P link is dead. The link already becomes
+ * suspect after the shorter `suspectMs`.
  *
  * Silence is measured on the scaled clock of local-health.ts, which runs slower while this node is overloaded. This
  * node's own slowness therefore never makes a peer suspect.
@@ -77,7 +81,10 @@ export class FailureDetector {
   /** For each lung, the number of peers for which `countsAsReached` is true. */
   readonly #reachedCounts: Record<LungName, number> = { p2p: 0, http: 0 };
   #createdLinkCount = 0;
-  /** Whether any peer has ever been a non-neighbour. `#reachedCounts` may then include peers with old evidence. */
+  /**
+   * Whether any peer has ever been a non-neighbour. A non-neighbour stays `alive` despite a long silence, so
+   * `#reachedCounts` may then be too high.
+   */
   #hasHadNonNeighbours = false;
   #nonNeighbourGraceMs: NonNeighbourGrace = { p2p: 0, http: 0 };
 
@@ -124,8 +131,9 @@ export class FailureDetector {
     if (peer === undefined) return;
     const link = this.#getOrCreateLink(peer, 'http');
 
-    // A peer is polled as soon as its P2P link becomes suspect. The timeout equals the time from suspect to dead on
-    // P2P, so a peer that is cut off on both lungs stops counting as reached on both at the same moment.
+    // A peer is polled as soon as its P2P link becomes suspect. The poll's timeout is the time that the P2P link takes
+    // to go from suspect to dead. If the peer is cut off on both lungs, both lungs then stop reaching it at the same
+    // moment.
     const minTimeoutMs = this.#options.suspicionMs - this.#getP2pSuspectMs(peer);
 
     // A distant peer gets a multiple of its round-trip time, if that is longer. The shortest recent round trip is used,
@@ -181,6 +189,7 @@ export class FailureDetector {
         shortestScaledMs = Math.min(shortestScaledMs, this.#getScaledMsUntilTimeout(peer, lung, link));
       }
     }
+    // The factor converts the scaled time to real time.
     return shortestScaledMs * this.#localHealth.slowdownFactor;
   }
 
@@ -246,9 +255,9 @@ export class FailureDetector {
     const { lastSeenAt } = this.getLinkHealth(id, 'p2p');
     if (lastSeenAt === null) return true;
 
-    const { overdueAfterHeartbeats, idleHeartbeatMs, beatMs } = this.#options;
+    const { overdueAfterHeartbeats, idleHeartbeatMs, beatMs: normalHeartbeatMs } = this.#options;
     const isPeerIdle = this.#peers.get(id)?.isIdle === true;
-    const heartbeatIntervalMs = isPeerIdle ? idleHeartbeatMs : beatMs;
+    const heartbeatIntervalMs = isPeerIdle ? idleHeartbeatMs : normalHeartbeatMs;
     return now - lastSeenAt > overdueAfterHeartbeats * heartbeatIntervalMs;
   }
 
@@ -258,6 +267,7 @@ export class FailureDetector {
     if (isAliveOrSuspect(this.getLinkHealth(id, 'p2p'))) return false;
 
     const { resetSilentLinkAfterHeartbeats, beatMs } = this.#options;
+    // The multiplier lengthens the limit while this node is overloaded.
     const maxSilentMs = resetSilentLinkAfterHeartbeats * beatMs * this.#localHealth.multiplier;
     return this.#peers.getP2pLinkAgeMs(id, now) > maxSilentMs;
   }
@@ -286,14 +296,15 @@ export class FailureDetector {
     const silentMs = this.#localHealth.scaledNow - link.lastSeenScaledMs;
     switch (lung) {
       case 'p2p': {
+        // The time 0 means that `setNeighbour` has never restarted the measurement of this link's silence.
         const hasAlwaysBeenNeighbour = peer.isNeighbour && link.neighbourSinceScaledMs === 0;
         return hasAlwaysBeenNeighbour || silentMs < this.#options.suspicionMs;
       }
       case 'http': {
         if (!peer.isNeighbour) return false;
 
-        // The long limit applies only while P2P reaches the peer. A new neighbour that P2P has not reached yet
-        // therefore needs a recent HTTP message.
+        // While P2P reaches a peer, it gets only keep-alive polls, so a long silence on HTTP is normal. Any other peer
+        // needs a recent HTTP message. That includes a new neighbour that P2P has not reached yet.
         const getsOnlyKeepAlivePolls = this.#isRecentlyReached(peer, 'p2p') && !peer.isServedByHttp;
         const maxSilentMs = getsOnlyKeepAlivePolls ? this.#options.httpDeadMs : this.#options.httpSuspectMs;
         return silentMs < maxSilentMs;
@@ -404,6 +415,7 @@ export class FailureDetector {
     const oldContribution = countsAsReached(lung, oldState) ? 1 : 0;
     const newContribution = countsAsReached(lung, newState) ? 1 : 0;
     this.#reachedCounts[lung] += newContribution - oldContribution;
+    // `always` asserts an invariant. `sometimes` only marks a case that the tests should reach, for a coverage report.
     always(this.#reachedCounts[lung] >= newContribution, 'a lung counts every member that it reaches');
 
     sometimes(oldState === 'suspect' && newState === 'alive', 'a suspect is heard again');

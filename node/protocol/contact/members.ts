@@ -2,14 +2,17 @@
  * Remembers every known member of the cluster, and how long each member has been silent. The table is saved in the
  * store, so it survives restarts.
  *
- * The table has two uses. A member "counts" towards the quorum of writes with `w=majority` or `w=all` until it has been
- * silent for `absenceMs`. And the garbage collection of tombstones (the records of deletes) waits for a member until it
- * has been silent for `graceMs`.
+ * The table has two uses:
  *
- * Silence is measured in "running time", which advances only while this node runs, and by at most
- * `MAX_RUNNING_TIME_PER_STEP_MS` per step. A wrong clock, a night with all machines switched off or a frozen process
- * therefore cannot make a member absent. To stop counting a member too late is safe. To stop too early would let a
- * minority act as a majority (ADR 28).
+ * - A member "counts" towards the quorum of writes with `w=majority` or `w=all` until it has been silent for
+ *   `absenceMs`. It is then "absent".
+ * - The garbage collection of tombstones (the records of deletes) waits for a member until it has been silent for
+ *   `graceMs`.
+ *
+ * Silence is measured in "running time", which advances only while this node runs. In each step (the handling of one
+ * input by the protocol core), it advances by at most `MAX_RUNNING_TIME_PER_STEP_MS`. A wrong clock, a night with all
+ * machines switched off or a frozen process therefore cannot make a member absent. To stop counting a member too late
+ * is safe. To stop too early would let a minority act as a majority (ADR 28).
  */
 import { always, sometimes } from '../assertions.ts';
 import type { MemberCountChange, MemberCountReason } from '../events.ts';
@@ -109,7 +112,9 @@ export class MemberTable {
     this.#lastAdvancedAt = monotonicMs;
   }
 
-  /** Records that a message from this node has arrived. An unknown node becomes a member only if admission is open. */
+  /**
+   * Records that a message from the given node has arrived. An unknown node becomes a member only if admission is open.
+   */
   markSeen(id: NodeId, wallMs: number): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) {
@@ -117,18 +122,22 @@ export class MemberTable {
       return;
     }
 
-    // This node may have known the member only from its admission by another member. The first contact must be stored.
+    // The wall time is 0 if this node has known the member only from its admission. The first contact must be stored.
     const isFirstContact = entry.lastSeenWallMs === 0 && wallMs > 0;
     if (isFirstContact) this.#markChanged();
 
     this.#resetSilence(entry);
     entry.lastSeenWallMs = wallMs;
 
+    // `sometimes` only marks a rare case for the coverage report. The reason `met` makes the member count again.
     sometimes(!entry.isCounted, 'an absent member returns');
     if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
   }
 
-  /** Ends the member's silence, because a new record that the member signed has arrived through other nodes. */
+  /**
+   * Ends the member's silence, because a new record that the member signed has arrived through other nodes. The time at
+   * which the member was last seen directly stays unchanged.
+   */
   markSeenIndirectly(id: NodeId): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) this.markSeen(id, entry.lastSeenWallMs);
@@ -199,6 +208,7 @@ export class MemberTable {
 
     for (const [id, entry] of this.#entries) this.#checkSilence(id, entry, isPresumedUp);
 
+    // `always` asserts an invariant.
     const countedEntries = [...this.#entries.values()].filter((entry) => entry.isCounted);
     always(
       countedEntries.length === this.#countedMemberCount,
@@ -257,7 +267,10 @@ export class MemberTable {
     return { members: [...this.listKnownMembers()], membersRevision: this.#version + this.#silenceVersion };
   }
 
-  /** Lists the members that are currently silent, starting with the member that has been silent longest. */
+  /**
+   * Lists the members that have not been seen recently, starting with the member that has been silent longest. Despite
+   * the method's name, the list includes members that have been silent for less than `absenceMs`.
+   */
   listAbsentMembers(wasSeenRecently: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
     const absentMembers: AbsentMember[] = [];
     for (const { id, silentMs, lastSeenAtMs, counts } of this.listKnownMembers()) {
@@ -287,7 +300,8 @@ export class MemberTable {
     // mutation point: is-absent
     const isAbsent = this.#getSilentMs(entry) > this.#options.absenceMs;
 
-    // No node monitors an absent member, so the lack of reports about such a member does not mean that it is up.
+    // A member is presumed to be up if nobody reports it as down. No node monitors an absent member, so for such a
+    // member the lack of reports means nothing.
     if (!isAbsent && isPresumedUp(id)) {
       this.#resetSilence(entry);
       if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
@@ -297,6 +311,7 @@ export class MemberTable {
     if (isAbsent) {
       this.#changeCounting(id, entry, 'silent');
     } else if (this.#getStoppedForMs(id, entry) > this.#options.stoppedMs) {
+      // The reason `resting` means that the member announced its shutdown and has not returned.
       this.#changeCounting(id, entry, 'resting');
     }
   }
@@ -368,7 +383,10 @@ export class MemberTable {
     return Math.min(SILENCE_PERSIST_INTERVAL_MS, this.#options.absenceMs / MIN_PERSISTS_PER_ABSENCE_PERIOD);
   }
 
-  /** Periodically has the members' silence written to the store, so that a restart does not reset it to zero. */
+  /**
+   * Periodically requests that the members' silence is written to the store, so that a restart does not reset it to
+   * zero.
+   */
   #persistSilenceIfDue(): void {
     const intervalMs = this.#persistIntervalMs;
     if (this.#runningMs - this.#lastPersistCheckRunningMs < intervalMs) return;
@@ -397,6 +415,7 @@ export class MemberTable {
   #getStoppedForMs(id: NodeId, entry: MemberEntry): number {
     if (!this.#stoppedMembers.has(id)) return 0;
 
+    // `lastSeenRunningMs` is negative if the member was last seen before this process started.
     const silentBeforeStartMs = Math.max(0, -entry.lastSeenRunningMs);
     // Without a majority, this node cannot know whether the member has restarted on the other side of a partition.
     if (!this.#hasSeenMajority) return silentBeforeStartMs;

@@ -4,11 +4,16 @@
  *
  * The comments use these terms:
  * - A lung is one of the node's two transports. A node sends heartbeats over P2P (libp2p), and polls over HTTP.
+ * - A silent link first becomes suspect, and then dead.
  * - A neighbour is a peer that gets every heartbeat. The other peers get heartbeats in rotation.
- * - A keep-alive poll is an occasional poll of a peer that P2P gossip reaches. It keeps the HTTP lung ready for
- *   failover.
+ * - A node's active view is the set of members with which it keeps links in a large cluster (view.ts).
+ * - Gossip sends new records to all members over P2P.
+ * - A keep-alive poll is an occasional poll of a peer that gossip reaches. It keeps the HTTP lung ready for failover.
  * - A long poll goes to a peer that gossip does not reach. The peer delays its response until its state changes.
  * - A tick is the periodic step in which the node checks its timeouts and does background work.
+ *
+ * Several comments refer to `suspicionMs` of `DetectorOptions`. It is the silence after which a P2P link is dead, and
+ * its default is 1000 ms.
  */
 
 const DAY_MS = 86_400_000;
@@ -26,8 +31,8 @@ export interface ContactOptions {
    */
   readonly wakeUpTickDelayMs: number;
   /**
-   * The heartbeat interval of a P2P link. With the default of 250 ms and a `suspicionMs` of 1000, a link that silently
-   * drops all packets was measured to be detected in 1.01 to 1.05 seconds.
+   * The heartbeat interval of a P2P link. The default is 250 ms. In a measurement with the defaults, a node detected a
+   * link that silently dropped all packets after 1.01 to 1.05 seconds.
    */
   readonly beatMs: number;
   /**
@@ -42,9 +47,9 @@ export interface ContactOptions {
    */
   readonly idleAfterMs: number;
   /**
-   * An idle node sends its heartbeat early, to align it with a peer's heartbeat, if at most this fraction of its
-   * interval remains. The default is 0.6. The value must exceed 0.5, or two nodes could keep alternating without ever
-   * aligning.
+   * Idle nodes align their heartbeats, so that each node wakes up only once per interval. When a peer's heartbeat
+   * arrives, an idle node sends its own heartbeat early if at most this fraction of its interval remains. The default
+   * is 0.6. The value must exceed 0.5. Otherwise two nodes that are half an interval apart would never align.
    */
   readonly maxAlignmentFraction: number;
   /**
@@ -58,9 +63,9 @@ export interface ContactOptions {
    */
   readonly keepAlivePollMs: number;
   /**
-   * The number of polls of neighbours for each poll of a non-neighbour. The default is 4. A poll and its response cost
-   * an idle node 2 to 4 ms, and no data transfer depends on the HTTP health of a non-neighbour. Raising the value makes
-   * the reported status of non-neighbours less current.
+   * All neighbours together get this many times as many polls as all other peers together. The default is 4. The other
+   * peers are polled rarely because each poll costs an idle node 2 to 4 ms, and no data transfer depends on the result.
+   * Raising the value makes their reported status less current.
    */
   readonly neighbourPollRatio: number;
   /**
@@ -74,9 +79,9 @@ export interface ContactOptions {
    */
   readonly longPollPauseMs: number;
   /**
-   * This is added to the pause between long polls while the authors of new records send them to this node directly, so
-   * that polls only have to find lost records. The default is 450 ms, which is below `longPollWaitMs`. Raising it
-   * delays lost records.
+   * The authors of new records may send them to this node directly. Long polls then only have to find the records that
+   * were lost on the way, so this time is added to the pause between long polls. The default is 450 ms, which is below
+   * `longPollWaitMs`. Raising it delays the lost records.
    */
   readonly extraLongPollPauseMs: number;
   /**
@@ -109,8 +114,8 @@ export interface ContactOptions {
    */
   readonly maxMissedTurns: number;
   /**
-   * A peer that reports that it monitors this node is treated as a neighbour for this many idle heartbeat intervals.
-   * The default of 3 is longer than that peer may be silent.
+   * If a peer reports that it treats this node as a neighbour, this node does the same in return, for this many idle
+   * heartbeat intervals. The default of 3 is longer than the silence after which the peer's link is dead.
    */
   readonly mutualMonitoringHeartbeats: number;
   /**
@@ -119,22 +124,24 @@ export interface ContactOptions {
    */
   readonly temporaryMonitoringHeartbeats: number;
   /**
-   * The minimum time between two spot checks. In a spot check, a node treats one more member as a neighbour for
-   * `temporaryMonitoringHeartbeats`, if their states differ. That member is in another zone or outside the active view
-   * (view.ts). The default of 30000 ms is an estimate, and costs a tenth of a permanent neighbour. Raising it delays
-   * the repair if no neighbour delivers the missing records.
+   * The minimum time between two spot checks. A spot check picks a member whose state differs from this node's, and
+   * which is in another zone or outside the active view. That member is treated as a neighbour for
+   * `temporaryMonitoringHeartbeats` intervals, so that the difference gets repaired.
+   *
+   * The default of 30000 ms is an estimate. With it, the spot checks cost a tenth as much as one permanent neighbour.
+   * Raising it delays the repair if no neighbour delivers the missing records.
    */
   readonly spotCheckIntervalMs: number;
   /**
    * The largest cluster, including this node, in which every member links with every other member. In a larger cluster,
-   * a node links only with its active view (view.ts). The default of Infinity is for simulations, and real nodes use 16
-   * (ADR 67). Raising it reduces the hops of a write, but makes joining the cluster more expensive.
+   * a node links only with its active view. The default of Infinity is for simulations, and real nodes use 16 (ADR 67).
+   * Raising it lets writes reach the members in fewer hops, but makes joining the cluster more expensive.
    */
   readonly fullMeshMax: number;
   /**
-   * How long a node waits for the address of a neighbour before it also links with other members. The default is 5000
-   * ms, because a node without load has tried all addresses by then. Lowering it creates links that are soon closed
-   * again.
+   * How long a node waits to learn the address of a neighbour before it also links with other members. The default is
+   * 5000 ms. By then, a node that is not overloaded has tried all addresses that it knows. Lowering it creates links
+   * that are soon closed again.
    */
   readonly addressWaitMs: number;
   /**
@@ -155,8 +162,10 @@ export interface ContactOptions {
   readonly graceMs: number;
   /**
    * A member that is silent for this long no longer counts towards write quorums. Only the time during which this node
-   * runs is counted. The default is 7 days. The value must exceed the longest network partition that the cluster has to
-   * survive, because after a longer partition each side has a majority of its own.
+   * runs is counted. The default is 7 days.
+   *
+   * The value must exceed the longest network partition that the cluster has to survive. In a longer partition, each
+   * side would stop counting the other side, and would then have a majority of its own.
    */
   readonly absenceMs: number;
   /**
@@ -257,8 +266,9 @@ export const RTT_HISTORY_LENGTH = 8;
 // ── neighbours.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The number of hash rings that select neighbours. A node has two neighbours on each ring, so each additional ring
- * costs the heartbeats of two more peers.
+ * The number of hash rings that select neighbours. Each ring arranges all members in a different order, and a node's
+ * neighbours are the two members next to it on each ring. Each additional ring therefore costs the heartbeats of two
+ * more peers.
  */
 export const RING_COUNT = 3;
 
@@ -268,8 +278,9 @@ export const MAX_PEERS_FOR_FULL_MONITORING = 8;
 // ── bridges.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The number of neighbour pairs that connect two zones. With two pairs, one pair remains if a member fails or is
- * malicious. Each pair costs up to 8 heartbeats per second.
+ * A bridge is a pair of neighbours in different zones, and a zone is a site or rack. This many bridges connect any two
+ * zones. With two bridges, one remains if a member fails or is malicious. Each bridge costs up to 8 heartbeats per
+ * second.
  */
 export const BRIDGES_PER_ZONE_PAIR = 2;
 
@@ -285,8 +296,9 @@ export const MAX_UNLINKED_PEERS = 256;
 // ── members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * At most this much of the time between two steps of the core counts as time during which the node was running. One
- * minute exceeds the longest heartbeat interval that can be configured.
+ * A node measures the silence of members only while it runs. A long gap between two steps of the protocol means that
+ * the process was not running, so at most this much of a gap is counted. One minute exceeds the longest heartbeat
+ * interval that can be configured.
  */
 export const MAX_RUNNING_TIME_PER_STEP_MS = 60_000;
 
@@ -297,8 +309,8 @@ export const MAX_RUNNING_TIME_PER_STEP_MS = 60_000;
 export const SILENCE_CHECK_INTERVAL_MS = 1_000;
 
 /**
- * The minimum time between two writes of the members' silence to the store. This causes one flush per minute, and only
- * while a member is silent. A restart forgets at most this much silence.
+ * The node saves how long each member has been silent, and this is the minimum time between two saves. Saving causes
+ * one flush per minute, and only while a member is silent. A restart forgets at most this much silence.
  */
 export const SILENCE_PERSIST_INTERVAL_MS = 60_000;
 
@@ -311,9 +323,9 @@ export const MAX_KNOWN_MEMBERS = 4_096;
 // ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Makes two peers take turns in sending keep-alive polls. A node polls one interval after it last received an HTTP
- * message from the peer. After its own poll, it waits this many intervals, so that the peer polls first. The margin
- * exceeds the jitter of both nodes.
+ * Makes two peers take turns in sending keep-alive polls. A node normally polls one interval after the peer's last HTTP
+ * message. After its own poll, it waits this many intervals instead, so that the peer polls first. The extra quarter of
+ * an interval exceeds the jitter of both nodes together.
  */
 export const INTERVALS_AFTER_OWN_POLL = 1.25;
 

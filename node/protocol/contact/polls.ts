@@ -23,6 +23,7 @@ import type { Reachability } from './reachability.ts';
 import type { NeighbourSelector } from './neighbour-selector.ts';
 
 export interface PollSchedulerDependencies {
+  /** The current step of the protocol core. It provides the time, sets timers and collects the effects to perform. */
   readonly step: Step;
   readonly rng: () => number;
   readonly peers: PeerTable;
@@ -64,7 +65,8 @@ export class PollScheduler {
     peer.pollSentAt = step.now;
     peer.keepAlivePollDueAt = null;
 
-    // The wait is shortened by the extra pause between long polls, so that silence is detected just as fast.
+    // A long poll and the pause after it should together take the same time as usual, so that silence is detected just
+    // as fast. Any extra pause is therefore subtracted from the wait.
     const isLongPoll = allowLongPoll && this.#qualifiesForLongPoll(id);
     const waitMs = isLongPoll
       ? this.#options.longPollWaitMs - this.#dependencies.getExtraLongPollPauseMs()
@@ -152,6 +154,7 @@ export class PollScheduler {
     const isAnyPollDue = httpPeers.some((id) => isPollDueWithin(id, timeUntilHeartbeatMs));
     if (!isAnyPollDue) return;
 
+    // The jitter moves a poll in either direction, so its range is twice its share of the longest interval.
     const jitterRangeMs = 2 * KEEP_ALIVE_JITTER * INTERVALS_AFTER_OWN_POLL * this.#options.keepAlivePollMs;
     for (const id of httpPeers) {
       if (isPollDueWithin(id, timeUntilHeartbeatMs + jitterRangeMs)) this.sendPoll(id);
@@ -159,8 +162,9 @@ export class PollScheduler {
   }
 
   /**
-   * The interval between two polls of one non-neighbour. It grows with the number of non-neighbours, so that by default
-   * all of them together cost a quarter of what the neighbours cost.
+   * The interval between two polls of one non-neighbour. It grows with the number of non-neighbours, so that their
+   * total rate of polls is limited. The neighbours together are polled `neighbourPollRatio` times as often as the
+   * non-neighbours together.
    */
   get nonNeighbourPollIntervalMs(): number {
     const { keepAlivePollMs, neighbourPollRatio } = this.#options;

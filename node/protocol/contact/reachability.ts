@@ -2,6 +2,8 @@
  * Decides which lung currently reaches which peer. A lung is one of the node's two transports: P2P, which carries
  * gossip and is preferred, or HTTP, which is the fallback. All other modules of the protocol core rely on these
  * decisions.
+ *
+ * The failure detector rates each link to a peer as `unknown`, `alive`, `suspect` or `dead`.
  */
 import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -17,6 +19,7 @@ interface ModeState {
 }
 
 export interface ReachabilityDependencies {
+  /** The current step of the protocol core, which provides the time. */
   readonly step: Step;
   readonly peers: PeerTable;
   readonly detector: FailureDetector;
@@ -48,9 +51,9 @@ export class Reachability {
   }
 
   /**
-   * Returns whether HTTP must carry the data for this peer. That applies only to neighbours, which are the closely
-   * monitored peers. It is the case if gossip does not reach the peer, or if P2P has recovered so recently that the
-   * mode is still HTTP.
+   * Returns whether HTTP must carry the data for this peer. HTTP serves only neighbours, which are the closely
+   * monitored peers. It serves a neighbour in two cases: gossip does not reach the neighbour, or P2P has recovered so
+   * recently that the mode is still HTTP.
    */
   isServedByHttp(id: NodeId): boolean {
     if (!this.#dependencies.detector.isNeighbour(id) || !this.mayUse('http')) return false;
@@ -103,6 +106,7 @@ export class Reachability {
     const excludedState = excludedPeer === null ? 'unknown' : this.#getLinkState(excludedPeer, 'p2p');
     const isExcludedPeerReached = excludedState === 'alive' || excludedState === 'suspect';
 
+    // The count includes the peers that are alive or suspect, so it may include the excluded peer.
     const reachedCount = this.#dependencies.detector.countReachedPeers('p2p');
     return reachedCount > (isExcludedPeerReached ? 1 : 0);
   }

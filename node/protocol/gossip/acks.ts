@@ -5,7 +5,7 @@
  *
  * Gossip delivers the records to all members in batches. Each batch has a number, with which a member acknowledges the
  * whole batch at once (ADR 33). A member that gossip does not reach gets a direct request instead (ack-requests.ts).
- * After a delay, so does every member that has not acknowledged the write yet.
+ * After a delay, every member that has not acknowledged the write yet gets a direct request too.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -36,7 +36,10 @@ export interface WriteAwaitingAcks {
   readonly directRequestsDueAt: number;
   /** The members for which a direct request has been queued. */
   readonly requestedMembers: Set<NodeId>;
-  /** In a large cluster, the next time at which requests go to members that this node is not in contact with. */
+  /**
+   * The next time at which requests go to passive members. These exist only in a large cluster, and are the members
+   * that this node is not in contact with.
+   */
   passiveRequestsDueAt: number;
 }
 
@@ -101,7 +104,10 @@ export class AckTracker {
     return this.#pendingWrites.size === 0;
   }
 
-  /** Whether pending writes have unpublished records, and no earlier batch is still waiting for acknowledgements. */
+  /**
+   * Whether gossip should publish its next batch without the usual pause. This is the case if pending writes have
+   * unpublished records, and no earlier batch is still waiting for acknowledgements.
+   */
   get needsImmediateBatch(): boolean {
     return this.#unpublishedRecords.size > 0 && this.#batchesByNumber.size === 0;
   }
@@ -118,6 +124,7 @@ export class AckTracker {
     now: number,
     gossipWaitMs = GOSSIP_ACK_WAIT_MS,
   ): void {
+    // `always` asserts an invariant.
     always(!this.#pendingWrites.has(writeNumber), 'a write waits only once');
     const { requiredAcks, requiredZones, written, records, signatures } = requirements;
 
@@ -176,6 +183,7 @@ export class AckTracker {
         "a waiting write's records are counted once when they are published",
       );
       write.batchNumbers.add(batchNumber);
+      // `sometimes` only marks a rare case for the coverage report.
       sometimes(write.batchNumbers.size > 1, 'a write waits for the acknowledgements of several batches');
       writeNumbers.add(writeNumber);
     }
@@ -245,7 +253,10 @@ export class AckTracker {
     }
   }
 
-  /** Returns the writes whose acknowledgements are overdue. A write is returned again after `GOSSIP_ACK_WAIT_MS`. */
+  /**
+   * Returns the writes whose acknowledgements are overdue, so that the caller can send requests to passive members. A
+   * write is returned again after `GOSSIP_ACK_WAIT_MS`.
+   */
   collectOverdueWrites(now: number): readonly (readonly [writeNumber: number, write: WriteAwaitingAcks])[] {
     const overdueWrites: [number, WriteAwaitingAcks][] = [];
     for (const [writeNumber, write] of this.#pendingWrites) {

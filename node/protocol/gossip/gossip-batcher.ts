@@ -64,6 +64,7 @@ export class GossipBatcher {
     if (remainingPauseMs > 0) return { batch: null, timeUntilNextBatchMs: remainingPauseMs };
 
     const batch = this.#queue.dequeue(this.#options.maxBatchBytes);
+    // Records remain in the queue only if they did not fit into the batch.
     const isBatchFull = this.#queue.length > 0;
     this.#lastBatchAt = now;
     this.#pauseMs = isBatchFull
@@ -81,8 +82,9 @@ export class GossipBatcher {
     const clusterRecordCount = this.#recentClusterRecords.estimateCount(now);
     if (clusterRecordCount <= this.#options.maxRecordsWithoutPause) return 0;
 
-    // An overloaded machine can process only a limited number of batches from all authors together. If four authors
-    // write equally much, each of them must therefore pause four times as long as a single author would.
+    // Every node must process the batches of all authors together. The pause for overload is therefore weighted by the
+    // inverse of this node's share of the writes. For example, if four authors write equally much, each pauses four
+    // times as long as a single author would.
     const localRecordCount = Math.max(1, this.#recentLocalRecords.estimateCount(now));
     const overloadWeight = clusterRecordCount / localRecordCount;
     return computeSendPauseMs(this.#options, clusterRecordCount, healthMultiplier, overloadWeight);

@@ -43,6 +43,7 @@ interface ModeState {
 }
 
 export interface GossipDependencies {
+  /** Supplies the current time, and collects the effects (messages, timers and events) that the core will perform. */
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
@@ -105,7 +106,7 @@ interface ReceivedBatch {
   /** The peer that sent or forwarded the batch. */
   readonly peer: NodeId;
   readonly records: readonly SignedRecord[];
-  /** Identifies the batch if its author waits for acknowledgements. */
+  /** Set if the batch's author waits for acknowledgements. It names the author (`by`) and the batch's `number`. */
   readonly awaited?: AwaitedBatch | null;
 }
 
@@ -165,7 +166,7 @@ export class Gossip {
     return this.#dependencies.step.now - this.#lastDeliveryAt < RECENT_DELIVERY_WINDOW_MS;
   }
 
-  /** Stops assuming that records arrive without polling, because the changed health of a peer may have ended that. */
+  /** Stops assuming that records arrive without polling. The peer whose health has changed may have delivered them. */
   handlePeerHealthChange(): void {
     this.#lastDeliveryAt = Number.NEGATIVE_INFINITY;
   }
@@ -197,6 +198,7 @@ export class Gossip {
         this.#lastDeliveryAt = now;
         break;
       case 'sync':
+        // The records come from anti-entropy.
         this.announce(records, sender);
         break;
     }
@@ -260,6 +262,7 @@ export class Gossip {
     const { recordCount, members } = this.#fallbackPushes;
     if (recordCount === 0) return;
 
+    // `hedged` is the event's name for these fallback pushes.
     this.#dependencies.step.emit({ type: 'hedged', records: recordCount, members: members.size });
     this.#fallbackPushes = { recordCount: 0, members: new Set() };
   }
@@ -313,6 +316,7 @@ export class Gossip {
     if (!reachability.mayUse('p2p')) this.#batcher.clear();
     if (this.#acks.needsImmediateBatch) this.#batcher.skipPause();
 
+    // The health multiplier grows with this node's overload.
     const { batch, timeUntilNextBatchMs } = this.#batcher.takeDueBatch(step.now, step.health.multiplier);
     if (batch !== null) {
       const batchNumber = this.#acks.registerBatch(batch);
@@ -371,6 +375,7 @@ export class Gossip {
     const signature = signAcknowledgement(records, refusedCount);
     const { by: author, number: batchNumber } = awaited;
     const mustBeForwarded = partialView.isLargeCluster() && !reachability.hasHealthyP2pLink(author);
+    // This node's own signature is queued for forwarding as if another node had relayed it.
     if (mustBeForwarded) {
       this.handleRelayedAcks({
         peer: self,
@@ -418,7 +423,8 @@ export class Gossip {
     step.setTimer(`acks:${request}`, timeoutMs);
 
     // Members without a P2P link get a direct request at once. Passive members are excluded, because other nodes
-    // forward the gossip to them. A request would also keep them in contact, so every later write would send one too.
+    // forward the gossip to them. Besides, a request would keep a passive member in contact, and every later write
+    // would then send it a request too.
     for (const id of listPeerIds()) {
       const needsDirectRequest =
         isCountedMember(id) && !reachability.hasHealthyP2pLink(id) && !partialView.isPassive(id);
@@ -506,6 +512,7 @@ export class Gossip {
       this.handleAckRequestFailure(id);
       return;
     }
+    // `sometimes` only marks a case that the tests should reach, for a coverage report. `always` asserts an invariant.
     sometimes(response.refused > 0, 'a member refuses a record that a write waits for');
 
     // If no write needs the acknowledgement any more, its signature need not be verified.
@@ -558,6 +565,10 @@ export class Gossip {
     step.addEffect({ type: 'reply', request, outcome });
   }
 
+  /**
+   * Verifies and counts the signatures that a relay has forwarded. A relay loses its trust by forwarding bad
+   * signatures.
+   */
   #countRelayedAcks(relay: NodeId, batchNumber: number, signatures: RelayedAcks['signatures']): void {
     for (const { member, signature } of signatures) {
       if (!this.#acks.isRelayTrusted(relay, batchNumber)) return;
@@ -588,7 +599,11 @@ export class Gossip {
     this.handleAckRequestFailure(id);
   }
 
-  /** Computes how long a write with this time limit waits for acknowledgements of the gossip before direct requests. */
+  /**
+   * Computes how long a write waits for members to acknowledge its gossip. After that, it sends them direct requests.
+   *
+   * @param timeoutMs The time limit of the write.
+   */
   #computeGossipAckWaitMs(timeoutMs: number): number {
     const { step, partialView } = this.#dependencies;
     const halfTimeoutMs = timeoutMs / 2;
@@ -599,6 +614,7 @@ export class Gossip {
       return Math.min(step.scaleByLoad(GOSSIP_ACK_WAIT_MS), maxWaitMs);
     }
 
+    // In a large cluster, acknowledgements are relayed, so a different wait applies. Without gossip, none can arrive.
     if (!this.#canGossip(null)) return 0;
     return Math.min(step.scaleByLoad(this.#options.relayedAckWaitMs), halfTimeoutMs);
   }

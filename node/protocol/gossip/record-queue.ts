@@ -64,6 +64,7 @@ export class RecordQueue {
     }
     if (dropCount > 0) this.#records.splice(0, dropCount);
 
+    // `always` asserts an invariant. `sometimes` only marks a rare case for the coverage report.
     always(this.#records.length <= maxQueuedRecords, 'a queue of records stays within its limit');
     sometimes(dropCount > 0, 'a full queue drops records');
   }

@@ -18,6 +18,7 @@ export function computeSendPauseMs(
   healthMultiplier: number,
   overloadWeight = 1,
 ): number {
+  // At a low rate, the first pause is negative. The second pause is never negative, so neither is the result.
   const pauseForRateMs = options.pausePerRecordMs * (recentRecordCount - options.maxRecordsWithoutPause);
   const pauseForOverloadMs = options.pausePerOverloadPointMs * (healthMultiplier - 1) * overloadWeight;
   return Math.min(options.maxPauseMs, Math.max(pauseForRateMs, pauseForOverloadMs));

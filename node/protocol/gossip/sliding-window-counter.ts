@@ -1,9 +1,12 @@
 /** Measures the recent write rate, from which the gossip module derives the pause between its messages. */
 
 /**
- * Estimates the number of events in the last `windowMs`, in constant memory. Time is divided into fixed windows. The
- * estimate is the count of the current window, plus the fraction of the previous window's count that corresponds to its
- * overlap with the last `windowMs`. Points in time are in ms on the monotonic clock.
+ * Estimates the number of events in the last `windowMs`, in constant memory. Points in time are in ms on the monotonic
+ * clock.
+ *
+ * Time is divided into fixed windows. The last `windowMs` cover the current window so far, and the end of the previous
+ * window. For example, if 30 % of the current window has passed, the estimate is the count of the current window plus
+ * 70 % of the count of the previous window.
  */
 export class SlidingWindowCounter {
   readonly #windowMs: number;

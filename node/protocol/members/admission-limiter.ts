@@ -6,8 +6,9 @@ import type { NodeId } from '../ids.ts';
 import { NEWCOMER_RETENTION_MS, MAX_WAITING_NEWCOMERS, type MembershipOptions } from './options.ts';
 
 /**
- * A token bucket for admissions. During the founding period, which begins with this node's first admission, a larger
- * fixed allowance applies instead of the bucket. All times are on the monotonic clock.
+ * Limits admissions with a token bucket. The bucket does not apply during the founding period, in which a new cluster
+ * forms. That period begins with this node's first admission, and allows a fixed number of admissions. All times are on
+ * the monotonic clock.
  */
 export class AdmissionLimiter {
   readonly #options: MembershipOptions;
@@ -36,6 +37,7 @@ export class AdmissionLimiter {
    */
   tryAcquire(newcomer: NodeId, turnsAhead: number, nowMs: number): boolean {
     const { foundingPeriodMs, maxFounders, turnMs } = this.#options;
+    // Before the first admission, this is 0, because the founding period begins with this call.
     const msSinceFounding = nowMs - (this.#foundingStartMs ?? nowMs);
     const isFounding = msSinceFounding < foundingPeriodMs;
 

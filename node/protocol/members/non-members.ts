@@ -4,9 +4,9 @@
  * that admits members), the rule excludes every node that the operator has not admitted. Otherwise it excludes the
  * nodes that this node has revoked.
  *
- * A member that was just revoked gets a short grace period, during which the revocation can still reach it. It then
- * stops accepting writes that no other node would take. A node that is recovering a lost member list grants no grace
- * period, because the revocations that it receives are old.
+ * A member that was just revoked gets a short grace period, so that it can still learn of its revocation. It then stops
+ * accepting writes from clients, which no other node would replicate. A node that is recovering a lost member list
+ * grants no grace period, because the revocations that it receives are old.
  */
 import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
@@ -71,6 +71,7 @@ export class NonMembers {
     const { step, contact, requestTick, hasMemberList } = this.#dependencies;
 
     const previousGraceCount = this.#peersInGracePeriod.size;
+    // The first rule revokes nobody, because it only states who was excluded already.
     const grantsGracePeriod = this.#isAllowed !== null && hasMemberList();
     if (grantsGracePeriod) {
       for (const id of contact.listPeerIds()) {
@@ -133,7 +134,8 @@ export class NonMembers {
   }
 
   #rejectLink({ peer, lung, state }: LinkInput): void {
-    // A P2P connection that was opened before the peer was excluded can still be reported as a new link afterwards.
+    // A P2P connection that was opened before the peer was excluded can still be reported as a new link afterwards. The
+    // effect `reset` closes it.
     if (lung === 'p2p' && state === 'up') this.#dependencies.step.addEffect({ type: 'reset', peer, lung });
 
     if (lung === 'http') {

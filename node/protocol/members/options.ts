@@ -1,6 +1,9 @@
 /**
  * Defines the options and limits of cluster membership: who may become a member, how fast members are admitted, and
  * when a member is considered to be down. A value that is described as an estimate was not derived from a measurement.
+ *
+ * A certificate is a signed record that admits a node. A node that cannot reach a member publishes a *suspicion*, which
+ * is a record too. A member that is in fact running *refutes* the suspicion with another record.
  */
 import type { NodeId } from '../ids.ts';
 
@@ -66,9 +69,9 @@ export interface MembershipOptions {
    */
   readonly minSuspicionWriteIntervalMs: number;
   /**
-   * The minimum time since its last such record before this node refutes a suspicion that only one member holds. This
-   * is not urgent, because a single suspicion does not mark a member as down. The default of 30000 ms is an estimate. A
-   * lower value lets one malicious member make all members write more often.
+   * The longer interval that replaces `minSuspicionWriteIntervalMs` if only one member suspects this node. Refuting a
+   * single suspicion is not urgent, because it does not mark this node as down. The default of 30000 ms is an estimate.
+   * A lower value lets one malicious member make all members write more often.
    */
   readonly refuteSingleSuspicionAfterMs: number;
   /**
@@ -109,9 +112,9 @@ export const NEWCOMER_RETENTION_MS = 30_000;
 // ── roster.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A warning names a member that has admitted at least this many nodes that were never seen, because those nodes may be
- * fake. The value is an estimate. It can be low because nodes that start together see each other soon after they have
- * admitted each other.
+ * A malicious member may admit fake nodes, which no other member ever sees. This node warns about a member that has
+ * admitted at least this many unseen nodes. The value is an estimate. A low value causes few false warnings, because
+ * real nodes are seen soon after their admission.
  */
 export const MIN_SUSPICIOUS_ADMISSIONS = 3;
 /** The minimum time between two events that report a refused newcomer. */
@@ -120,8 +123,8 @@ export const REFUSAL_EVENT_INTERVAL_MS = 60_000;
 // ── trust-closure.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The search for members visits at most this factor times `maxMembers` nodes, including the members that have left. The
- * value is an estimate.
+ * Limits the search through the certificates that finds the members. The search visits at most `VISITED_NODES_FACTOR *
+ * maxMembers` nodes. The factor leaves room for the nodes that have left the cluster. The value is an estimate.
  */
 export const VISITED_NODES_FACTOR = 4;
 
@@ -129,8 +132,7 @@ export const VISITED_NODES_FACTOR = 4;
 
 /**
  * The delay before the connections of a revoked member are closed, during which the revocation can still reach that
- * member. The value is an estimate. It lies between the few milliseconds that gossip takes and the 1.5 seconds that the
- * node is allowed for handling a lost connection.
+ * member. The value is an estimate. It is well above the few milliseconds that gossip takes.
  */
 export const NON_MEMBER_GRACE_MS = 300;
 

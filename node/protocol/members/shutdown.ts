@@ -1,8 +1,8 @@
 /**
  * Defines the shutdown notice, a signed record in which a member announces that it has stopped, or that it has left the
- * cluster permanently. The other members then require fewer acknowledgements for a majority. They must not do so just
- * because a member has fallen silent, because that could turn the minority side of a network partition into a majority
- * (ADR 28).
+ * cluster permanently. The other members then leave that member out when they compute how many acknowledgements make a
+ * majority. A member that has merely fallen silent still counts. Otherwise, the minority side of a network partition
+ * could consider itself a majority (ADR 28).
  *
  * The notice has a reserved key, which only the member itself may write (state/reserved.ts):
  *

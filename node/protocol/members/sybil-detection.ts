@@ -3,8 +3,8 @@
  * this node has never received a message (an unseen member) may be fake. This file finds the members that are
  * responsible for many unseen members, so that the roster (roster.ts) can name them in a warning.
  *
- * Fake members can admit further nodes, so the search follows chains of admissions. It reads each admission at most
- * four times.
+ * Fake members can admit further nodes, so the search follows chains of admissions. The node at which a chain begins is
+ * called its source. The search takes linear time in the number of admissions.
  */
 import type { NodeId } from '../ids.ts';
 
@@ -22,7 +22,7 @@ export interface AdmissionGraph {
   readonly getNodesAdmittedBy: (admitter: NodeId) => Iterable<NodeId>;
 }
 
-/** Stands for the source of a member that was reached from more than one source. */
+/** Replaces the source of a member if chains from more than one source lead to that member. */
 const SEVERAL_SOURCES = null;
 
 /** The node at which the chains of admissions to a member begin. */
@@ -41,6 +41,7 @@ export function findSuspiciousAdmitters(
   const { seenMembers, unseenMembers } = graph;
   const seenSourceByMember = traceSources(seenMembers, graph);
   const gatewayByMember = traceSources(findGateways(graph), graph);
+  // These two functions return null if no chain leads to the member, or if chains from several sources do.
   const findSoleSeenSource = (id: NodeId): NodeId | null => seenSourceByMember.get(id) ?? null;
   const findSoleGateway = (id: NodeId): NodeId | null => gatewayByMember.get(id) ?? null;
 
@@ -95,6 +96,7 @@ function traceSources(
       const previousSource = sourceByMember.get(member);
       if (previousSource === SEVERAL_SOURCES || previousSource === source) continue;
 
+      // A member is queued at most twice: when it is first reached, and when a second source reaches it.
       const newSource = previousSource === undefined ? source : SEVERAL_SOURCES;
       sourceByMember.set(member, newSource);
       queue.push({ admitter: member, source: newSource });

@@ -22,7 +22,7 @@ export class CurrentMode {
   readonly #step: Step;
   readonly #options: ModeOptions;
   #state: ModeState = INITIAL_MODE_STATE;
-  /** The evidence on which the last decision was based. */
+  /** The numbers of members that each lung reached at the last decision. */
   #evidence: ModeEvidence = { p2pReachedCount: 0, httpReachedCount: 0 };
   /** When the current mode began, in ms since the epoch. Null before `start` is called. */
   #modeStartMs: number | null = null;
@@ -57,7 +57,8 @@ export class CurrentMode {
    * @returns The switch to another mode, or null if the mode stays the same.
    */
   evaluate(evidence: ModeEvidence): ModeSwitch | null {
-    // Most steps do not change the evidence, and then there is usually nothing to decide.
+    // Most steps do not change the evidence. There is then nothing to decide, unless the state is unsteady, which means
+    // that the mere passing of time can change it.
     const { p2pReachedCount, httpReachedCount } = this.#evidence;
     const isEvidenceUnchanged =
       p2pReachedCount === evidence.p2pReachedCount && httpReachedCount === evidence.httpReachedCount;
@@ -68,6 +69,7 @@ export class CurrentMode {
     const { state, reason } = computeModeTransition(this.#state, evidence, this.#step.now, this.#options);
     this.#state = state;
     this.#assertInvariants(state, evidence);
+    // There is a reason only if the mode has changed.
     if (reason === null) return null;
 
     this.#modeStartMs = this.#step.wallMs;
@@ -76,24 +78,23 @@ export class CurrentMode {
   }
 
   #assertInvariants(state: ModeState, evidence: ModeEvidence): void {
+    const { mode, forced: forcedMode } = state;
+    const { p2pReachedCount, httpReachedCount } = evidence;
+
+    // `always` asserts a condition. Each message states the rule that the condition expresses.
+    always(mode !== 'P2P' || p2pReachedCount > 0, 'the mode is P2P only while gossip reaches a member');
+    always(mode !== 'HTTP' || httpReachedCount > 0, 'the mode is HTTP only while HTTP reaches a member');
+
+    const isForced = forcedMode !== null;
+    always(!isForced || mode === forcedMode || mode === 'NONE', 'a forced lung excludes the other one');
+
+    const isAnyMemberReached = p2pReachedCount + httpReachedCount > 0;
     always(
-      state.mode !== 'P2P' || evidence.p2pReachedCount > 0,
-      'the mode is P2P only while gossip reaches a member',
-    );
-    always(
-      state.mode !== 'HTTP' || evidence.httpReachedCount > 0,
-      'the mode is HTTP only while HTTP reaches a member',
-    );
-    always(
-      state.forced === null || state.mode === state.forced || state.mode === 'NONE',
-      'a forced lung excludes the other one',
-    );
-    always(
-      state.forced !== null ||
-        state.mode !== 'NONE' ||
-        evidence.p2pReachedCount + evidence.httpReachedCount === 0,
+      isForced || mode !== 'NONE' || !isAnyMemberReached,
       'the mode is NONE only while no lung reaches a member',
     );
+
+    // `sometimes` only marks a rare case for the coverage report. A flap is a stay in P2P that ends after a short time.
     sometimes(state.flapCount > 1, 'P2P flaps');
   }
 

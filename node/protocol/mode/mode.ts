@@ -159,6 +159,7 @@ function getSwitchReason(
     case 'HTTP':
       return 'p2p_silent_http_answers';
     case 'NONE':
+      // Without a forced lung, the mode is NONE only if P2P reaches no member, so `undecided` is only a fallback.
       return evidence.p2pReachedCount === 0 ? 'both_lungs_silent' : 'undecided';
   }
 }

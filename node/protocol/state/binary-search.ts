@@ -9,6 +9,7 @@ export function findFirstIndex(start: number, end: number, predicate: (index: nu
   let low = start;
   let high = end;
   while (low < high) {
+    // The shift divides by two, and rounds down.
     const middle = (low + high) >>> 1;
     if (predicate(middle)) high = middle;
     else low = middle + 1;

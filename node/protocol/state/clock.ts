@@ -18,7 +18,9 @@ export interface Timestamp {
   readonly counter: number;
 }
 
-/** The greatest counter that a clock produces. The next value marks the deletion of an expired record (expiry.ts). */
+/**
+ * The greatest counter that a clock produces. The counter 0xffff is reserved for deletes of expired values (expiry.ts).
+ */
 export const MAX_CLOCK_COUNTER = 0xfffe;
 export const ZERO_TIMESTAMP: Timestamp = { wallMs: 0, counter: 0 };
 
@@ -59,9 +61,9 @@ export function isTooFarAhead(timestamp: Timestamp, wallMs: number, maxLeadMs: n
 }
 
 /**
- * Returns the timestamp for a local write that replaces the given records. After the clock has been reset, it may be
- * behind their timestamps, and a write with a lower timestamp would lose against them. The result is therefore also
- * greater than their timestamps, except for timestamps that are too far ahead to be trusted.
+ * Returns the timestamp for a local write that replaces the given records. A write with a lower timestamp than these
+ * records would lose against them. The clock is normally ahead of them, but may be behind after it has been reset. The
+ * result is therefore also greater than the records' timestamps, except for those that are too far ahead to be trusted.
  */
 export function computeTimestampAfter(
   clock: Timestamp,

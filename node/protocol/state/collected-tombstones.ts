@@ -48,7 +48,10 @@ export class CollectedTombstones {
     return this.#store?.count ?? 0;
   }
 
-  /** Returns the collected tombstones of a key in rank order (merge.ts), which generally puts the newest first. */
+  /**
+   * Returns the collected tombstones of a key in the order in which merge.ts ranks records. That order generally puts
+   * the newest first.
+   */
   getByKey(key: string): readonly SignedRecord[] {
     if (this.#store === null || this.#store.count === 0) return NO_TOMBSTONES;
     return this.#store.getLiveRecords(key);
@@ -83,25 +86,28 @@ export class CollectedTombstones {
   }
 
   /**
-   * Forgets old tombstones, and returns their serial numbers. When the store exceeds its limit, a batch of the oldest
-   * tombstones is chosen. Forgetting the whole batch at once would take too long, so each call forgets only a few of
-   * its tombstones, or as many as it takes to get within the limit.
+   * Forgets old tombstones, and returns their serial numbers.
+   *
+   * When the store exceeds its limit, a batch of the oldest tombstones is chosen. Forgetting the whole batch at once
+   * would take too long, so the work is spread over many calls. A call stops once it has forgotten its share of the
+   * batch and the store is within its limit.
    */
   forgetOldest(): readonly number[] {
     const store = this.#store;
     if (store === null) return [];
 
     const forgottenSerials: number[] = [];
-    for (const index of this.#list.iterateOffsets()) {
-      const serial = this.#list.getSerial(index);
+    for (const listOffset of this.#list.iterateOffsets()) {
+      const serial = this.#list.getSerial(listOffset);
       const isInBatch = serial <= this.#batchEndSerial;
       const continuesBatch = isInBatch && forgottenSerials.length < TOMBSTONES_FORGOTTEN_PER_CALL;
       if (!continuesBatch && !this.#exceedsLimit(store)) break;
+      // The store exceeds its limit, and the previous batch is used up, so a new batch begins.
       if (!isInBatch) this.#batchEndSerial = this.#findEndOfNextBatch(store);
 
       forgottenSerials.push(serial);
-      this.newestForgottenWallMs = Math.max(this.newestForgottenWallMs, this.#list.getWallMs(index));
-      this.remove(this.#list.getId(index));
+      this.newestForgottenWallMs = Math.max(this.newestForgottenWallMs, this.#list.getWallMs(listOffset));
+      this.remove(this.#list.getId(listOffset));
     }
     return forgottenSerials;
   }
@@ -111,9 +117,9 @@ export class CollectedTombstones {
     const targetCount = Math.floor(Math.min(this.#maxCount, count) * (1 - FORGET_FRACTION));
 
     let remainingCount = count;
-    for (const index of this.#list.iterateOffsets()) {
+    for (const listOffset of this.#list.iterateOffsets()) {
       remainingCount -= 1;
-      if (remainingCount <= targetCount) return this.#list.getSerial(index);
+      if (remainingCount <= targetCount) return this.#list.getSerial(listOffset);
     }
     return this.#batchEndSerial;
   }

@@ -1,12 +1,13 @@
 /**
  * Computes and queries the context of a record. The context states which earlier records of the same key the record
  * replaces. Records are identified by their dot, which is their author and sequence number, so a context is a sorted
- * list of ranges of dots. merge.ts uses contexts to decide which records of a key survive.
+ * list of ranges of dots. A range holds one author's numbers that are greater than `after` (default 0) and at most
+ * `sequence`. merge.ts uses contexts to decide which records of a key survive.
  *
- * A plain version vector would state "all writes of this author up to this sequence number". That would be false for an
- * author that was restored from an old backup, which would claim to replace writes that it has lost. Every start of a
- * node leaves a gap in its sequence numbers (own-sequence.ts), and lost writes lie in such gaps. A range therefore ends
- * at a gap, so that each run of a node is treated like a separate author (ADR 3).
+ * A plain version vector would state "all writes of this author up to this sequence number". With that, an author that
+ * was restored from an old backup would claim to replace writes that it has lost. But every start of a node leaves a
+ * gap in its sequence numbers (own-sequence.ts), and lost writes lie in such gaps. A range ends at a gap, and so never
+ * includes lost writes (ADR 3).
  *
  * @see https://github.com/basho/riak_kv/pull/1070 (per-key actor epochs)
  */
@@ -17,11 +18,14 @@ import { createDotRange, RECORD_LIMITS, type DotRange, type SignedRecord } from 
 /**
  * A wildcard that stands for all authors in a context. The `sequence` of its range is a time in ms since the epoch, and
  * the context replaces all records of the key with a timestamp up to that time. No real author can have this id,
- * because the all-zero Ed25519 key is a point of small order, for which no signature is accepted.
+ * because it encodes the all-zero Ed25519 key, for which no signature is accepted.
  */
 export const ALL_AUTHORS = toNodeId(new Uint8Array(PUBLIC_KEY_BYTES));
 
-/** The fields of a record that are needed to compute the context of a write that replaces the record. */
+/**
+ * The fields of a record that are needed to compute the context of a write that replaces it. `stamp` is the record's
+ * timestamp.
+ */
 export type ReplacedRecord = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
 
 /**
@@ -62,7 +66,7 @@ export function computeContext(
 /** Creates a context that replaces every record of the key that is not newer than the newest of these records. */
 function createWildcardContext(replacedRecords: readonly ReplacedRecord[]): readonly DotRange[] {
   const timesMs = replacedRecords.map((record) => record.stamp.wallMs);
-  // The range may not be empty, so it ends at 1 or later.
+  // A range starts after 0 and must not be empty, so it ends at 1 or later.
   return [{ author: ALL_AUTHORS, sequence: Math.max(1, ...timesMs) }];
 }
 
@@ -75,6 +79,7 @@ function listReplacedRanges(record: ReplacedRecord): readonly DotRange[] {
     return { author: ALL_AUTHORS, sequence: Math.min(range.sequence, maxWildcardMs) };
   });
 
+  // This range contains only the record's own dot.
   const ownDotRange = createDotRange(record.dot, record.dot.sequence - 1);
   return [...cappedContext, ownDotRange];
 }
@@ -96,6 +101,7 @@ export function compactAuthorRanges(
 ): readonly DotRange[] {
   const firstAuthorIndex = context.findIndex((range) => range.author === author);
   const lastAuthorIndex = context.findLastIndex((range) => range.author === author);
+  // The last `maxRanges - 1` ranges of the author stay as they are, and all earlier ones become one range.
   const lastJoinedIndex = lastAuthorIndex + 1 - maxRanges;
   if (lastJoinedIndex <= firstAuthorIndex) return context;
 
@@ -119,6 +125,7 @@ export function isRangeInContext(context: readonly DotRange[], lastDot: DotRange
     return range.author === author && range.sequence >= sequence;
   };
 
+  // The ranges are sorted and do not overlap, so only the first one that reaches `lastDot` can contain the numbers.
   const candidateIndex = findFirstIndex(0, context.length, endsAtOrAfterLastDot);
   const candidate = context[candidateIndex];
   return candidate?.author === author && (candidate.after ?? 0) <= after;

@@ -14,7 +14,8 @@ import type { LiveDots } from './memory/live-dots.ts';
 import type { VersionVector } from './version-vector.ts';
 
 /**
- * Removes old dead ranges from the vector if it certainly has more than `maxDeadRanges` of them.
+ * Removes old dead ranges from the vector if it has more than `maxDeadRanges` of them. The number of dead ranges is
+ * estimated from below, so nothing is removed unless the limit is certainly exceeded.
  *
  * @param liveRecords The records that have not been replaced: their number, and an index of their dots (their authors
  *   and sequence numbers).
@@ -38,6 +39,7 @@ export function forgetDeadRanges(
   }));
   const authorsByMostDead = authors.toSorted((a, b) => b.deadCount - a.deadCount);
 
+  // The target is somewhat below the limit, so that the next new range does not exceed the limit again.
   const targetDeadCount = Math.floor(maxDeadRanges * (1 - FORGET_FRACTION));
   let remainingToForget = deadRangeCount - targetDeadCount;
   for (const { author, deadCount } of authorsByMostDead) {
@@ -45,7 +47,7 @@ export function forgetDeadRanges(
 
     // The search for the first live sequence number returns a negative number if the range contains none.
     const isDead = (from: number, to: number): boolean => liveDots.findFirstSequence(author, from, to) < 0;
-    // One call takes at most half of an author's dead ranges.
+    // An author loses at most half of its dead ranges each time that this function runs.
     const maxToForget = Math.min(remainingToForget, Math.ceil(deadCount / 2));
     remainingToForget -= vector.forgetOldestRanges(author, maxToForget, isDead);
   }

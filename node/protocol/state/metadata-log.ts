@@ -7,8 +7,8 @@
  * once the addenda have grown to its size. On average, a flush therefore writes twice the size of its addendum,
  * regardless of the number of members and gaps.
  *
- * An addendum contains nothing about the members. The time for which each member has been silent is stored only once a
- * minute, as it is on an idle node (contact/members.ts).
+ * An addendum contains nothing about the members, so a change of the members requires the full metadata. To keep that
+ * rare, contact/members.ts updates the stored time since each member was last seen only once a minute.
  */
 import { MAX_SMALL_METADATA_BYTES, MAX_SMALL_METADATA_MEMBERS } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
@@ -55,11 +55,12 @@ export class MetadataLog {
     const fullMetadata = encodeMetadata(current);
     const isSmallCluster = current.members.length <= MAX_SMALL_METADATA_MEMBERS;
     if (isSmallCluster && fullMetadata.length <= this.#maxSmallMetadataBytes) {
+      // Small metadata gets no addenda, so the next flush must write it in full again.
       this.#previousMetadata = null;
       return { metadata: fullMetadata };
     }
 
-    // The format of version 1.0 requires a number before further addenda, so an empty addendum supplies that number.
+    // Version 1.0 of the node expects the addenda to begin with a number, so an empty addendum supplies that number.
     const emptyAddendum = encodeAddendum(this.#updateCount, current.lastCommitHash, new VersionVector());
     const metadata = Buffer.concat([fullMetadata, emptyAddendum]);
     this.#fullMetadataBytes = metadata.length;
@@ -69,9 +70,11 @@ export class MetadataLog {
 
   /** Encodes the change since the previous flush. Returns null if a field has changed that addenda do not contain. */
   #tryEncodeAddendum(current: CurrentMetadata, previous: CurrentMetadata): Uint8Array | null {
+    // These two fields change with the list of members, and when the record of a delete is garbage-collected.
     if (current.membersRevision !== previous.membersRevision) return null;
     if (current.newestForgottenWallMs !== previous.newestForgottenWallMs) return null;
 
+    // `requiredDots` is the part of the version vector that has to be stored.
     const newDots = current.requiredDots.subtract(previous.requiredDots);
     return encodeAddendum(this.#updateCount, current.lastCommitHash, newDots);
   }

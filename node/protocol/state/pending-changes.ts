@@ -16,7 +16,7 @@ export interface RecordChanges {
   readonly remove: readonly number[];
   /**
    * The previous records of the changed keys, which readers must see until the changes are on disk. There is one entry
-   * for each change, oldest first. A map would not pay off, because most batches of changes are never searched.
+   * for each change, oldest first. This is a list and not a map, because readers seldom have to search it.
    */
   readonly before: readonly PreviousKeyState[];
 }
@@ -39,7 +39,8 @@ export class PendingChanges {
     const pendingPut = this.#putsBySerial.get(serial);
     this.#putsBySerial.delete(serial);
 
-    // A repair overwrites a damaged copy, so in that case the disk has the record although a put is pending.
+    // A record with a pending put is normally not on disk yet. The exception is a repair, which overwrites a damaged
+    // copy.
     const isOnDisk = pendingPut === undefined || pendingPut.isRepair === true;
     // mutation point: remove-from-disk
     if (isOnDisk) this.#removedSerials.add(serial);
@@ -58,8 +59,9 @@ export class PendingChanges {
       before: this.#previousStates,
     };
 
-    // The collections are replaced instead of being cleared, to save memory. V8 links each outgrown hash table of a map
-    // to its successor, so one table in the old generation of the heap would keep all later tables alive.
+    // The collections are replaced instead of being cleared, to save memory. V8 links each discarded hash table of a
+    // map to the table that replaces it. Once the garbage collector treats one of these tables as long-lived, that
+    // table keeps all later tables alive.
     this.#putsBySerial = new Map();
     if (this.#removedSerials.size > 0) this.#removedSerials = new Set();
     this.#previousStates = [];

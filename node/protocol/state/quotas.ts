@@ -1,6 +1,7 @@
 /**
- * Checks for the replica (replica.ts) whether new records fit. There are three limits: a quota for the memory, a quota
- * for the size of the store (quota.ts implements both), and the free space on the store's disk.
+ * Checks whether new records fit into the replica (replica.ts), which is this node's copy of the data. There are three
+ * limits: a quota for the memory, a quota for the size of the store, and the free space on the store's disk. quota.ts
+ * implements the two quotas.
  */
 import { getUnsealedLength } from './former-record.ts';
 import { DEADLINE_BYTES } from './options.ts';
@@ -16,7 +17,10 @@ import type { QuotaUsage } from './write.ts';
 export interface DiskQuota {
   /** Sets space aside for a member's record that is not a delete. Returns false if the record does not fit. */
   tryReserve(record: SignedRecord): boolean;
-  /** Returns whether refused records may be requested again. If it returns true, the core does request them. */
+  /**
+   * Returns whether enough space is free to request records again that were refused for lack of space. The core makes
+   * those requests if the result is true.
+   */
   hasHeadroom(): boolean;
 }
 
@@ -39,6 +43,7 @@ export class Quotas {
   readonly #storeQuota: Quota;
   readonly #diskQuota: DiskQuota | null;
   readonly #records: LiveRecords['records'];
+  /** The expiry times of the records that expire. */
   readonly #deadlines: LiveRecords['deadlines'];
 
   constructor(liveRecords: LiveRecords, options: QuotaOptions) {
@@ -52,8 +57,10 @@ export class Quotas {
       const deadlineBytes = record.expiresAt === undefined ? 0 : DEADLINE_BYTES;
       return records.estimateMemoryCost(record) + deadlineBytes;
     };
+    // The cluster keeps its own data under reserved keys. Each quota grants those keys some extra space.
     const getReservedBytes = (): number => records.reservedKeyBytes;
     this.#memoryQuota = new Quota(maxMemoryBytes, estimateMemoryBytes, getReservedBytes);
+    // In the store, a record counts with its unsealed length, which excludes its signature and proof.
     this.#storeQuota = new Quota(maxStoreBytes, getUnsealedLength, getReservedBytes);
   }
 
@@ -85,6 +92,7 @@ export class Quotas {
 
   /** Returns whether a record from another member fits. If so, and it is not a delete, reserves disk space. */
   tryAdmitRecord(record: SignedRecord, getLiveRecords: LiveRecordLookup): boolean {
+    // Tombstones are the records of deletes. A quota extends its limit by the space that they take (see quota.ts).
     const { tombstoneUsage } = this.#records;
     if (!this.#memoryQuota.canMerge(this.memory.bytes, record, getLiveRecords, tombstoneUsage.memoryBytes))
       return false;

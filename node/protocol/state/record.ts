@@ -38,7 +38,7 @@ import {
 import { computeSha256, writeDigest } from './memory/digest-buffers.ts';
 import { verifySignature } from './signature.ts';
 
-/** Identifies one write by its author and the author's sequence number. */
+/** Identifies one write by its author and the author's sequence number. The term comes from dotted version vectors. */
 export interface Dot {
   readonly author: NodeId;
   /** A number from 1 to 2^53-1. */
@@ -84,8 +84,8 @@ export interface SignedRecord extends LatticeRecord {
    */
   readonly signedStatement?: SignedStatement;
   /**
-   * The cached result of `toStoredForm` (stored-form.ts). Records that arrived in a message have it. `bytes` is then a
-   * view of the end of this buffer.
+   * The record as the store keeps it, which is the cached result of `toStoredForm` (stored-form.ts). Records that
+   * arrived in a message have it. `bytes` is then a view of the end of this buffer.
    */
   readonly storedForm?: Buffer;
 }
@@ -167,7 +167,8 @@ export function signRecord(
   const record = createDraftRecord(fields, limits);
   const { id, dot, bytes: body } = record;
 
-  // The commit's Merkle tree has this record as its only leaf, and a hash of zeros means "no previous commit".
+  // A commit has a Merkle tree with one leaf for each record. This record is the only leaf, so its path to the root is
+  // empty. A hash of zeros means "no previous commit".
   const leafCount = 1;
   const leafIndex = 0;
   const emptyPath = new Uint8Array(0);
@@ -182,6 +183,7 @@ export function signRecord(
   );
   const signature = sign(statement);
 
+  // A seal consists of a header and the path. The path is empty here, so the header is the whole seal.
   record.bytes = new Uint8Array(body.length + SEAL_HEADER_BYTES);
   record.bytes.set(body);
   const commitHead = { leafCount, previousHash: previousCommitHash, signature };
@@ -347,6 +349,7 @@ export function verifyRecord(record: SignedRecord): VerifiedRecord | null {
 
 /** Returns whether the signature was made by the author that the statement names. */
 export function verifySignedStatement({ message, signature }: SignedStatement): boolean {
+  // A statement begins with the fixed text `COMMIT_DOMAIN`, which is followed by the author's public key.
   const authorOffset = COMMIT_DOMAIN.length;
   const authorPublicKey = message.subarray(authorOffset, authorOffset + PUBLIC_KEY_BYTES);
   // mutation point: check-signature
@@ -387,6 +390,7 @@ function readDot(reader: ByteReader): Dot {
 function validateDotAndContext(dot: Dot, context: readonly DotRange[]): void {
   if (dot.sequence < 1) throw new CodecError('sequence below 1');
 
+  // The initial value is a placeholder, whose empty author sorts before every real author.
   let previousRange = { author: '', sequence: 0 };
   for (const range of context) {
     const { author, sequence, after = 0 } = range;

@@ -1,13 +1,15 @@
 /**
- * Creates and verifies Ed25519 signatures with libsodium. All code must use these functions and not Node's own, because
- * OpenSSL accepts signatures of certain weak keys (points of small order) that libsodium refuses. If nodes used both
- * libraries, they would disagree about which records are valid, and their states would diverge.
+ * Creates and verifies Ed25519 signatures with libsodium. All code must use these functions, and not those of Node.js,
+ * which are based on OpenSSL. OpenSSL accepts signatures of certain weak keys (points of small order) that libsodium
+ * refuses. If nodes used both libraries, they would disagree about which records are valid, and their states would
+ * diverge.
  */
 import sodium from 'sodium-native';
 import { toNodeId, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
 
 export const SEED_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
+/** libsodium's secret key is the seed followed by the public key. */
 const SECRET_KEY_BYTES = 64;
 
 /** A node's id and keys. Anybody who holds the seed can act as that node. */

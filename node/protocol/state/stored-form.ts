@@ -5,9 +5,10 @@
  *     32 bytes    the record's id
  *     the rest    the record's canonical encoding (record.ts)
  *
- * The two hashes are stored so that a node does not have to compute them for a million records at startup. A collected
- * tombstone (a delete that was garbage-collected, see collected-tombstones.ts) has the value 3 in the flags byte of its
- * encoding.
+ * The two hashes are stored so that a node does not have to compute them for a million records at startup.
+ *
+ * A tombstone is the record of a delete. After it has been garbage-collected, the store may still keep it with a
+ * special mark (see collected-tombstones.ts). It is then called a collected tombstone.
  *
  * A stored form is not validated when it is read. This node verified the record before storing it, and the store's
  * checksum protects the bytes. At startup, the fields are read in place and few objects are created, because V8 never
@@ -29,10 +30,14 @@ import {
 } from './record.ts';
 import { isReserved } from './reserved.ts';
 
-/** The value of the flags byte that marks a collected tombstone. It occurs only in the store. */
+/**
+ * The value of the flags byte that marks a collected tombstone. It occurs only in the store. Despite its name, that
+ * byte holds exactly one value, and is not a set of bits.
+ */
 const COLLECTED_FLAG = 3;
 
 // These are the sizes and offsets of fields in the canonical encoding. The dot is the author and the sequence number.
+// The timestamp consists of the wall-clock time and a counter.
 const SEQUENCE_BYTES = 8;
 const WALL_MS_BYTES = 6;
 const COUNTER_BYTES = 2;

@@ -2,9 +2,10 @@
  * Chooses new timestamps for the records that this node wrote while its clock was far ahead. Other members refuse such
  * records, so the replica (replica.ts) writes them again once the clock is correct.
  *
- * The true time of such a write is unknown, but it cannot be earlier than the records that were stored before it. A
- * record's serial number gives this order. Each record gets the lowest timestamp that is consistent with the order, so
- * that a recent concurrent write wins against it.
+ * The true time of such a write is unknown, but the write happened after all records that were stored before it. A
+ * record's serial number, which is its position in the store, gives this order. Each record gets the lowest timestamp
+ * that is consistent with the order. In a conflict the greater timestamp wins, so the corrected record does not win
+ * against a more recent write.
  */
 import type { NodeId } from '../ids.ts';
 import { findFirstIndex } from './binary-search.ts';
@@ -28,8 +29,15 @@ interface TimestampCorrection {
   readonly timestamp: Timestamp;
 }
 
-/** A node's sequence numbers begin at its start time in microseconds (own-sequence.ts). */
+/**
+ * A record's dot consists of its author and its sequence number. At each start, a node continues its sequence numbers
+ * from the current time in microseconds (own-sequence.ts). A sequence number therefore reveals roughly when the process
+ * started.
+ */
 const SEQUENCES_PER_MS = 1_000;
+
+/** Makes the functions of clock.ts ignore the wall clock, when it is passed as the current time. */
+const IGNORE_WALL_CLOCK = 0;
 
 /**
  * Selects the oldest of this node's records whose timestamps are too far ahead, and computes their new timestamps. The
@@ -83,8 +91,8 @@ function readOldestRecords(candidates: readonly LazyRecord[], maxRecords: number
 }
 
 /**
- * For each selected record, finds the greatest credible timestamp among the records that were stored between the
- * previous selected record and this one.
+ * For each selected record, finds the greatest timestamp among the records that were stored between the previous
+ * selected record and this one. Timestamps that are too far ahead are ignored.
  *
  * @param selectedRecords Must be sorted by serial number.
  */
@@ -97,14 +105,16 @@ function findPrecedingTimestamps(
   const greatestTimestamps = selectedRecords.map(() => ZERO_TIMESTAMP);
 
   for (const { serial, stamp: timestamp } of allRecords) {
+    // Find the first selected record that was stored after this record.
     const isStoredLater = (index: number): boolean => (selectedSerials[index] ?? 0) > serial;
     const nextIndex = findFirstIndex(0, selectedSerials.length, isStoredLater);
     if (nextIndex >= selectedSerials.length || isTooFarAhead(timestamp)) continue;
 
+    // `advanceClock` returns the greatest of its arguments.
     greatestTimestamps[nextIndex] = advanceClock(
       greatestTimestamps[nextIndex] ?? ZERO_TIMESTAMP,
       timestamp,
-      0,
+      IGNORE_WALL_CLOCK,
     );
   }
   return greatestTimestamps;
@@ -126,14 +136,16 @@ function computeEarliestTimestamps(
   let greatestSoFar = ZERO_TIMESTAMP;
 
   for (const [index, { record }] of selectedRecords.entries()) {
-    greatestSoFar = advanceClock(greatestSoFar, precedingTimestamps[index] ?? ZERO_TIMESTAMP, 0);
+    const precedingTimestamp = precedingTimestamps[index] ?? ZERO_TIMESTAMP;
+    greatestSoFar = advanceClock(greatestSoFar, precedingTimestamp, IGNORE_WALL_CLOCK);
 
     // A start time in the future means that the clock was already wrong at the start, so that time is ignored.
     const processStartMs = Math.floor(record.dot.sequence / SEQUENCES_PER_MS);
-    const credibleStartMs = processStartMs <= wallMs ? processStartMs : 0;
+    const credibleStartMs = processStartMs <= wallMs ? processStartMs : IGNORE_WALL_CLOCK;
 
+    // The lower bound is the later of `greatestSoFar` and the start time. The record comes directly after it.
     const lowerBound = advanceClock(greatestSoFar, ZERO_TIMESTAMP, credibleStartMs);
-    earliestTimestamps.push(computeNextTimestamp(lowerBound, 0));
+    earliestTimestamps.push(computeNextTimestamp(lowerBound, IGNORE_WALL_CLOCK));
   }
   return earliestTimestamps;
 }

@@ -58,8 +58,8 @@ interface AuthorRange {
  * Vectors are cloned for every message, and the clones rarely change. Cloning is therefore copy-on-write.
  * The first change after cloning copies the map of authors, and the first change to an author copies its ranges.
  *
- * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts). An author's `SequenceSet` is such a
- * list, which is split in two if it is long (sequences.ts). All clones share the old ranges, and copy only the recent
+ * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts). An author's `SequenceSet` is such
+ * a list, which is split in two if it is long (sequences.ts). All clones share the old ranges, and copy only the recent
  * ranges.
  */
 export class VersionVector {

@@ -3,7 +3,8 @@
  * HTTP, use this encoding.
  *
  * Every message starts with a version byte (currently 4), a kind byte and the sender's 32-byte Merkle root. The fields
- * of its kind follow. Numbers are varints unless stated otherwise, and each list starts with its length.
+ * of its kind follow, and messages.ts explains their meaning. Numbers are varints (integers of variable length) unless
+ * stated otherwise, and each list starts with its length.
  *
  *     kind            fields
  *     1 delta         vector, optional dot, bytesMax, records
@@ -172,6 +173,7 @@ function* writeResponseCooperatively(writer: ByteWriter, response: SyncResponse)
  * @returns The refusal, or null if the request has the current version or is not an anti-entropy message at all.
  */
 export function encodeVersionRefusal(encodedRequest: Uint8Array): Uint8Array | null {
+  // A missing byte becomes 0, which is neither a version nor a kind.
   const [version = 0, kind = 0] = encodedRequest;
   const hasPlausibleVersion = version > 0 && version <= MAX_PLAUSIBLE_VERSION;
   const isSyncMessage = hasPlausibleVersion && Object.values<number>(KIND).includes(kind);
@@ -292,8 +294,8 @@ function* readResponseCooperatively(
 /** Reads an acknowledgement, which must be either empty or exactly one signature. */
 function readAcknowledgement(reader: ByteReader): Uint8Array {
   const acknowledgement = reader.readBlock(SIGNATURE_BYTES);
-  if (acknowledgement.length % SIGNATURE_BYTES !== 0)
-    throw new CodecError(`acknowledgement of ${acknowledgement.length} bytes`);
+  const hasValidLength = acknowledgement.length === 0 || acknowledgement.length === SIGNATURE_BYTES;
+  if (!hasValidLength) throw new CodecError(`acknowledgement of ${acknowledgement.length} bytes`);
   return acknowledgement;
 }
 
@@ -374,6 +376,7 @@ function readOptionalDot(reader: ByteReader): Dot | null {
 /** Writes ascending positions as the gaps between them. For example, the positions 0, 1, 5 become 0, 0, 3. */
 function writePositions(writer: ByteWriter, positions: readonly number[]): void {
   writer.writeVarint(positions.length);
+  // The start value makes the first gap equal to the first position.
   let previousPosition = -1;
   for (const position of positions) {
     writer.writeVarint(position - previousPosition - 1);
@@ -381,6 +384,7 @@ function writePositions(writer: ByteWriter, positions: readonly number[]): void 
   }
 }
 
+/** Reads the gaps that `writePositions` has written, and converts them back to positions. */
 function readPositions(reader: ByteReader): readonly number[] {
   let position = -1;
   return readList(reader, MAX_RECORDS_PER_MESSAGE, () => {

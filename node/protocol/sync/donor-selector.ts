@@ -162,7 +162,8 @@ export class DonorSelector {
       if (session.start.peer === id || donorRoot !== root) continue;
       if (this.#isDonorTooSlow(session, null)) continue;
 
-      const mayDeliverMore = session.incomingDots === null || session.incomingDots.rangeCount > 0;
+      const { incomingDots } = session;
+      const mayDeliverMore = incomingDots === null || incomingDots.rangeCount > 0;
       if (mayDeliverMore) return true;
     }
     return false;

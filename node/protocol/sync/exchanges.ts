@@ -19,7 +19,7 @@ import type { Session } from './session.ts';
 
 /** Why a request was sent. */
 export type RequestPurpose =
-  /** The request is part of an anti-entropy session. */
+  /** The request is part of a session, in which two nodes compare their states and repair the difference. */
   | { readonly kind: 'session'; readonly session: Session }
   /** The request delivers new records to a member that gossip does not reach. */
   | { readonly kind: 'push' }
@@ -27,7 +27,7 @@ export type RequestPurpose =
   | { readonly kind: 'ack' }
   /** The request fetches records whose bytes the local store has lost. */
   | { readonly kind: 'repair' }
-  /** The request fetches the certificates of a lost member list. */
+  /** The request fetches the certificates (the signed records that admit or revoke members) of a lost member list. */
   | { readonly kind: 'certificates' };
 
 export type PendingExchange = RequestPurpose & {
@@ -76,6 +76,7 @@ export class Exchanges {
 
   /** Sends records to a peer without requesting any in return. */
   sendRecords(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
+    // Every request carries the Merkle root of this node's state. `want` lists the ids of the requested records.
     const root = this.#dependencies.state.getRoot();
     this.sendRequest(peer, lung, { type: 'transfer', root, want: [], records }, { kind });
   }
@@ -114,6 +115,7 @@ export class Exchanges {
     const { step } = this.#dependencies;
     const pageSize = this.#pageSizes.get(peer)?.[lung];
     const sizeLimitReport = pageSize?.onFailure(exchange.requestPayload, failure, step.now) ?? null;
+    // The event reports that the failures point to a limit on the size of messages to this peer.
     if (sizeLimitReport !== null) step.emit({ type: 'limited', peer, lung, ...sizeLimitReport });
     return exchange;
   }
@@ -136,7 +138,10 @@ export class Exchanges {
     return false;
   }
 
-  /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
+  /**
+   * Call this when a dead lung reaches the peer again. The recovery shows that an outage caused the earlier failures,
+   * and not the size of the messages.
+   */
   onLungRecovered(id: NodeId, lung: LungName): void {
     this.#pageSizes.get(id)?.[lung].onLungRecovered();
   }
@@ -152,6 +157,7 @@ export class Exchanges {
       get maxPushBytes() {
         return pageSize.maxPushBytes;
       },
+      // A dot identifies a record by its author and sequence number.
       get unwantedDots() {
         return unwantedRecords.dots;
       },

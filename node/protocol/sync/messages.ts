@@ -67,7 +67,7 @@ export type SyncRequest<R extends SignedRecord = SignedRecord> =
     }
   /** Requests the content of each listed subtree that has a different digest on the responder. */
   | { readonly type: 'compare'; readonly root: Digest; readonly subtrees: readonly Subtree[] }
-  /** Requests records by id, and delivers records. If `want` is empty, the request is a push of new records. */
+  /** Requests records by id, and delivers records. A request that only delivers records is called a push. */
   | {
       readonly type: 'transfer';
       readonly root: Digest;
@@ -90,7 +90,10 @@ export type SyncResponse<R extends SignedRecord = SignedRecord> =
       readonly vector: VersionVector;
       /** The dot after which the next page starts, or null if this is the last page. */
       readonly after: Dot | null;
-      /** How many dots the requester still lacks beyond this page, including dots whose records have been replaced. */
+      /**
+       * How many dots the requester still lacks beyond this page. The count includes writes that newer records have
+       * replaced.
+       */
       readonly left: number;
       readonly records: readonly R[];
     }
@@ -116,7 +119,10 @@ export type SyncResponse<R extends SignedRecord = SignedRecord> =
       readonly answered: number;
       /** How many of the request's records the responder has refused. It has stored the other records durably. */
       readonly refused: number;
-      /** The zero-based positions of the request's records that newer records had already replaced on the responder. */
+      /**
+       * Identifies the request's records that were outdated, because the responder had newer records that replace them.
+       * Each number is an index into the request's `records`.
+       */
       readonly covered: readonly number[];
       /**
        * The responder's signed statement that it has stored the records of a push (see ../state/acknowledgement.ts). It
@@ -135,7 +141,7 @@ export type SyncResponse<R extends SignedRecord = SignedRecord> =
 export interface OfferedRecordsOutcome {
   /** How many records were refused. */
   readonly refused: number;
-  /** The positions, in ascending order, of the records that newer records had already replaced. */
+  /** The indexes of the outdated records, which newer records had already replaced. They are in ascending order. */
   readonly covered: readonly number[];
 }
 

@@ -55,6 +55,6 @@ export function needsSpace(record: FormerRecord): boolean {
 /** Returns the key of the record's category. The record's `dot` consists of its author and its sequence number. */
 function getCategory({ dot, context }: SignedRecord): string {
   const isNewKey = context.length === 0;
-  const overwriteCategory = `${dot.author} again`;
-  return isNewKey ? dot.author : overwriteCategory;
+  // The suffix "again" marks the author's overwrites.
+  return isNewKey ? dot.author : `${dot.author} again`;
 }

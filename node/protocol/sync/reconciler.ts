@@ -9,6 +9,9 @@
  * after a lung (one of the node's two transports, libp2p or HTTP) has failed or recovered. If both nodes see that their
  * roots differ, only one of them starts a session. A session that does not help makes the next one wait longer.
  *
+ * A session can do two things. A "delta" exchanges the records that the version vectors show as missing. A "full
+ * comparison" also finds differences that the vectors do not show, by descending the two Merkle tries.
+ *
  * Read messages.ts next for the protocol, then session.ts for the requester's side and responder.ts for the other side.
  * initial-sync.ts and recovery.ts decide when a node has caught up after a start or after a loss of records.
  */
@@ -40,10 +43,12 @@ import { Session, type SessionStart } from './session.ts';
 import { DonorSelector, type SyncTask } from './donor-selector.ts';
 
 export interface ReconcilerDependencies {
+  /** The current step of the protocol core. It provides the time, and emits events. */
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
   readonly replica: Replica;
+  /** Sends the requests of sessions. */
   readonly exchanges: Exchanges;
   readonly reach: {
     /** Returns the lung over which the peer can be reached, or null if it cannot be reached. */
@@ -68,6 +73,7 @@ export interface ReconcilerDependencies {
     markPeerFreeOfRefusedRecords(id: NodeId): void;
     isPeerFreeOfRefusedRecords(id: NodeId): boolean;
   };
+  /** The progress of fetching the member list and lost records (see recovery.ts). */
   readonly recovery: { readonly hasMemberList: boolean; needsRecordsFrom(id: NodeId): boolean };
   /** Announces the records that a session has fetched to the other members, which may lack them too. */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
@@ -90,6 +96,7 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
+  /** Decides which peer sends which records if several peers have the records that this node lacks. */
   readonly #donorSelector: DonorSelector;
   readonly pruner: SupersededPruner;
 
@@ -125,6 +132,7 @@ export class Reconciler {
     const { vector } = replica;
     const root = replica.getRoot();
 
+    // A beacon has room for few authors. Only a small, fully linked cluster may use the higher limit.
     const isSmallCluster = this.#dependencies.isFullMesh() && this.#peers.size < MAX_BEACON_WRITERS;
     const maxAuthors = isSmallCluster ? MAX_BEACON_AUTHORS : MAX_BEACON_WRITERS;
     const isVectorShortEnough = vector.authorCount <= maxAuthors && vector.rangeCount <= MAX_BEACON_RANGES;
@@ -150,18 +158,21 @@ export class Reconciler {
 
   /**
    * Whether this node has the author's writes in this inclusive range of sequence numbers, or the writes that replaced
-   * them. Only the author itself is trusted to report that a record was replaced before it was sent.
+   * them. A record that was replaced early may never arrive. It counts only if a session with the author itself has
+   * covered it, because no other peer is trusted on this.
    */
   hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean {
     const { replica, refusals } = this.#dependencies;
     const peer = this.#peers.get(author);
+    // This node has all writes that the author had made when their two roots were last equal.
     const firstUncertainSequence = Math.max(firstSequence, (peer?.peerSequenceAtEqualRoots ?? 0) + 1);
     const unseenDots = VersionVector.fromRange(author, firstUncertainSequence, lastSequence).subtract(
       replica.vector,
     );
     if (unseenDots.rangeCount === 0) return true;
 
-    // Refused records count as pulled although this node lacks them, so `hasPulled` is reliable only without refusals.
+    // A dot counts as "pulled" once a session has covered it. That includes records that this node has refused and
+    // therefore lacks, so `hasPulled` is reliable only if there are no refusals.
     return refusals.dots.rangeCount === 0 && peer?.exchangedDots.hasPulled(unseenDots) === true;
   }
 
@@ -191,6 +202,7 @@ export class Reconciler {
 
     peer.isHealing = isHealing ?? false;
     peer.beaconAt = step.now;
+    // A falling record count reveals a "mass collection", in which a node garbage-collects many tombstones at once.
     peer.massCollection.onPeerRecordCount(records, replica, step.now);
     if (vector !== null) {
       peer.exchangedDots.onPeerVector(vector, root);
@@ -226,7 +238,10 @@ export class Reconciler {
     peer.backoffMs = this.#options.minSessionBackoffMs;
   }
 
-  /** While the roots differ, uses the version vectors to determine which of this node's records the peer has. */
+  /**
+   * While the roots differ, uses the version vectors to determine which of this node's records the peer has. A record
+   * that the peer has is called stable, and only a stable tombstone may be collected.
+   */
   #updateStabilityFromVectors({ id, rootsDifferSince, stability, exchangedDots }: PeerSyncState): void {
     const { step, replica, refusals, isNeighbour, isFullMesh } = this.#dependencies;
 
@@ -236,10 +251,11 @@ export class Reconciler {
     const shouldUseVectors = isNeighbour(id) ? hasWaitedForEqualRoots : isFullMesh();
     if (!shouldUseVectors) return;
 
-    // Refused records count as pulled until `retryRefusedRecords` is called, and one of them may conflict with a
-    // tombstone that would otherwise be collected.
+    // Refused records count as pulled until `retryRefusedRecords` is called. One of them may conflict with a tombstone,
+    // so no tombstone may become stable while there are refusals.
     if (refusals.dots.rangeCount > 0) return;
 
+    // Some dots count as pulled only because the roots were once equal. That is too uncertain for this purpose.
     const hadAssumedDots = exchangedDots.forgetAssumedDots();
     if (hadAssumedDots) this.#sessions.get(id)?.markIncomplete();
     stability.onDifferentRoots(replica, exchangedDots, step.now);
@@ -274,8 +290,8 @@ export class Reconciler {
   }
 
   /**
-   * Records that the peer is running a session with this node. This node then starts its own session only if it lacks
-   * more records than the peer would push.
+   * Records that the peer is running a session with this node, in which the peer pushes records. This node then starts
+   * its own session only if it lacks too many records for such a push.
    *
    * @param request The peer's request, or null while the records in the request are still being verified.
    */
@@ -304,8 +320,8 @@ export class Reconciler {
   }
 
   /**
-   * Call this when the peer lacks a tombstone although the version vectors show no difference. The comparison has to
-   * deliver the tombstone before this node collects it again.
+   * Schedules a full comparison with the peer soon. Call this when the peer lacks a tombstone although the version
+   * vectors show no difference. The comparison has to deliver the tombstone before this node garbage-collects it.
    */
   requestFullComparison(id: NodeId): void {
     const peer = this.#peers.get(id);
@@ -376,6 +392,7 @@ export class Reconciler {
     const { replica, step } = this.#dependencies;
     session.lastResponseAt = step.now;
 
+    // If this node revives a tombstone, its root changes, and the session must send that new root to the peer.
     if (response.type === 'transferred' && this.#shouldReviveTombstones(session.start)) {
       for (const record of response.records) {
         const wasRevived = replica.replacementChecker.revive(record);
@@ -390,7 +407,8 @@ export class Reconciler {
   }
 
   /**
-   * Ends the session, unless the failed request was only a prefetch of the next page.
+   * Ends the session, unless the failed request was only a prefetch, which requests the next page of records in
+   * advance.
    *
    * @param wasTooLarge True if the request was refused for its size. A new session with smaller requests may then start
    *   at once.
@@ -420,8 +438,11 @@ export class Reconciler {
   }
 
   /**
-   * Whether this node runs sessions with the peer at all. It normally does so only with neighbours, because the known
-   * root of any other member is stale, and that member's own neighbours send it what it lacks.
+   * Whether this node runs sessions with the peer at all. It normally does so only with neighbours. The known root of
+   * any other member is stale, and that member's own neighbours send it what it lacks.
+   *
+   * There are two exceptions: the peer delays the collection of tombstones, or this node needs the peer to recover lost
+   * records.
    */
   #isSyncPartner(peer: PeerSyncState): boolean {
     const { step, replica, recovery, isNeighbour, isFullMesh } = this.#dependencies;
@@ -431,8 +452,10 @@ export class Reconciler {
   }
 
   /**
-   * Whether this node should restore collected tombstones that the peer sends. A peer whose requests do not reach this
-   * node cannot find out that this node has collected them. Restoring them makes the roots equal, after which both
+   * Whether this node should restore the tombstones that it has garbage-collected and that the peer still sends.
+   *
+   * Normally the peer learns in its own session that they were collected. That fails if the peer's requests do not
+   * reach this node, and the sessions are then stuck. Restoring the tombstones makes the roots equal, after which both
    * nodes can collect them.
    */
   #shouldReviveTombstones(start: SessionStart): boolean {
@@ -454,6 +477,7 @@ export class Reconciler {
     const isBackingOff = now < peer.nextSessionAllowedAt;
     if (isBackingOff && replica.vector.rangeCount > MAX_BEACON_RANGES) return null;
 
+    // `deliveryMs` is how long gossip may take to deliver a record. It is longer while this node is overloaded.
     const deliveryMs = step.scaleByLoad(this.#options.deliveryMs);
     const isGossipKeepingUp = peer.gossipProgress.checkIsKeepingUp(
       { now, rootsDifferSince, beaconAt: peer.beaconAt, deliveryMs },
@@ -473,6 +497,7 @@ export class Reconciler {
       isOneOffSession || peer.fullComparison.isDue(now, rootsDifferSince, isComparedFrequently);
     const needsComparison = isComparisonDue && !peer.massCollection.isInProgress(replica, now);
 
+    // While this node may be far behind, a comparison would fetch the records that gossip is already delivering.
     const canRunComparisonAlone = needsComparison && !peer.gossipProgress.mayBeBehind;
     if (!needsDelta && !canRunComparisonAlone) return null;
 
@@ -498,8 +523,9 @@ export class Reconciler {
   }
 
   /**
-   * The successor is always compared frequently (see full-comparison.ts). The same applies if only comparisons can show
-   * what the peer has, because its version vector is unknown or this node has no space for its records.
+   * Whether full comparisons with the peer should be frequent (see full-comparison.ts). This applies to one peer in any
+   * case, which is this node's successor. It also applies if only comparisons can show what the peer has, because its
+   * version vector is unknown or this node has no space for its records.
    */
   #needsFrequentComparisons(peer: PeerSyncState): boolean {
     return (
@@ -509,7 +535,10 @@ export class Reconciler {
     );
   }
 
-  /** Whether no reachable neighbour lies between this node and the candidate, on a ring that is sorted by id. */
+  /**
+   * Whether the candidate is this node's successor, which is the next reachable neighbour on a ring that is sorted by
+   * id.
+   */
   #isSuccessor(candidate: NodeId): boolean {
     const { self, reach, isNeighbour } = this.#dependencies;
     const wrapsAround = candidate <= self;
@@ -520,7 +549,15 @@ export class Reconciler {
     return true;
   }
 
-  /** Returns null while the peer is running its own session, unless this node lacks more than the peer would push. */
+  /**
+   * Returns what this node should do about its difference with the peer. Returns null while the peer is running its own
+   * session, unless the task is `fetch`. The tasks are:
+   *
+   * - `fetch`: This node lacks many records, and starts a session at once.
+   * - `leave`: The peer lacks many records, so this node leaves it to the peer to start a session.
+   * - `wait`: Other peers are already delivering the records that this node lacks.
+   * - `either`: The difference is small or unknown, so either node may start the session.
+   */
   #chooseTask(peer: PeerSyncState): SyncTask | null {
     const suggestedTask = this.#donorSelector.chooseTask(peer);
     const task = suggestedTask === 'either' && peer.isFarAhead ? 'fetch' : suggestedTask;
@@ -539,9 +576,10 @@ export class Reconciler {
   #checkShouldWaitForPeer(peer: PeerSyncState, task: SyncTask, lung: LungName): boolean {
     const { step, replica } = this.#dependencies;
     const isPeerFarBehind = task === 'leave';
-    // The peer does not know of a difference for which this node has requested a comparison.
+    // If this node has requested a comparison, the peer does not know of the difference, and will not start a session.
     const hasRequestedComparison = peer.fullComparison.isRequested(peer.rootsDifferSince ?? step.now);
-    // A peer that cannot send requests has no means to replace a slow source of records, so it is not monitored.
+    // A catch-up monitor watches whether a peer that is far behind gets its records from other nodes. A peer that
+    // cannot send requests has no means to replace a slow source of records, so it is not monitored.
     const canPeerSendRequests =
       lung === 'p2p' || step.now - (peer.lastRequestAt ?? -Infinity) < NO_REQUEST_TIMEOUT_MS;
 
@@ -550,8 +588,8 @@ export class Reconciler {
     if (isPeerFarBehind && canPeerSendRequests)
       peer.catchUpMonitor ??= new CatchUpMonitor(peer.exchangedDots.computeMissingOnPeer(replica.vector));
 
-    // Unless a link has just changed, which makes the session urgent, the peer has seen the difference for as long as
-    // this node has. If the peer has still sent no request, it gets only the short wait.
+    // The peer has seen the difference for as long as this node has, unless a link has just changed (`isUrgent`). If
+    // the peer has still sent no request, it gets only the short wait of the task `either`.
     const hasPeerMissedItsTurn = isPeerFarBehind && !canPeerSendRequests && !peer.isUrgent;
     const waitMs = this.#getWaitForPeerMs(peer.id, hasPeerMissedItsTurn ? 'either' : task);
     peer.waitingForPeerSince ??= step.now;
@@ -610,6 +648,7 @@ export class Reconciler {
     };
     const session = new Session(start, this.#options.session);
 
+    // `always` asserts an invariant. `sometimes` only marks a rare case for the coverage report.
     always(!this.#sessions.has(id), 'a node has one session with a member at a time');
     always(this.#sessions.size < this.#options.maxSessions, 'the number of sessions is limited');
     sometimes(this.#sessions.size > 0, 'a node has sessions with several members at once');
@@ -673,7 +712,7 @@ export class Reconciler {
     peer.hasUnfinishedSession = failure !== null;
     peer.stability.onSessionEnd(step.now);
 
-    // The monitor would mistake the records that this session has pushed for records from another node.
+    // The catch-up monitor would mistake the records that this session has pushed for records from another node.
     if (!session.isPushLeftToPeer) peer.catchUpMonitor = null;
 
     // If the session has left records to other sessions, the next check has to come soon, because they may fail.

@@ -75,7 +75,10 @@ interface StageRequirement {
 /** The members whose certificates or records this node has received. */
 type Contributions = ReadonlyMap<NodeId, { readonly isIntact: boolean }>;
 
-/** A contact with an invited member lasts for only a few seconds, so invitations are repeated at this interval. */
+/**
+ * To invite a member is to open a contact with it. That contact lasts for only a few seconds, so invitations are
+ * repeated at this interval.
+ */
 const INVITE_INTERVAL_MS = 1_000;
 
 /**
@@ -84,6 +87,7 @@ const INVITE_INTERVAL_MS = 1_000;
  */
 export function computeRecoveryQuorum(otherMemberCount: number): number {
   const othersInMajority = Math.floor((otherMemberCount + 1) / 2);
+  // A majority leaves out the remaining members. Any set that is larger than that remainder overlaps the majority.
   return Math.min(otherMemberCount, otherMemberCount - othersInMajority + 1);
 }
 
@@ -92,7 +96,8 @@ export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'ac
   const { precondition, acks, shutdown } = write;
   if (precondition !== null) return true;
 
-  // A shutdown notice waits for members only so that it reaches them before the process ends.
+  // With `shutdown`, the write is this node's notice that it is stopping. It waits for members only so that it reaches
+  // them before the process ends.
   if (acks === null || shutdown !== undefined) return false;
 
   const waitsForOtherMembers = acks.need !== 1;
@@ -132,6 +137,7 @@ export class Recovery {
   }
 
   get #hasOperator(): boolean {
+    // The authority is the signer of the certificates. It is the operator if there is one, and otherwise this node.
     return this.#dependencies.authority !== this.#dependencies.self;
   }
 
@@ -146,7 +152,8 @@ export class Recovery {
     this.#startedAtMs = step.wallMs;
     this.#plan = plan;
 
-    // The certificates come from the local disk. The sender and the transport only label the events about refusals.
+    // The certificates come from the local disk, so the sender and the transport are placeholders. They appear only in
+    // the events that report refused records.
     // mutation point: saved-certificates
     const refusedCount = mergeRecords(savedCertificates, self, 'http');
     if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refusedCount === 0;
@@ -164,6 +171,10 @@ export class Recovery {
     if (this.#hasOperator && isNewcomer) this.#hasMemberList = false;
   }
 
+  /**
+   * Processes a peer's beacon, which is the summary of its state in each heartbeat. `records` is the peer's number of
+   * records, and `isHealing` means that the peer has lost records itself.
+   */
   onBeacon(id: NodeId, { records, isHealing = false, isCatchingUp = false }: Beacon): void {
     if (!this.#isRecovering) return;
 
@@ -179,9 +190,9 @@ export class Recovery {
   }
 
   /**
-   * Merges the certificates among the records that a peer sends during the first stage. Fetching certificates is not
-   * enough, because a node of release 2.0 omits the records that it is pushing from its responses, so a fetch could
-   * miss a revocation.
+   * Merges the certificates among the records that a peer sends during the first stage. This is needed in addition to
+   * fetching. A peer of release 2.0 leaves a record out of its responses while it is pushing that record, so a fetch
+   * alone could miss a revocation.
    */
   onUntrustedRecords(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): void {
     this.#certificateFetcher.mergeCertificates(id, lung, records);
@@ -195,6 +206,7 @@ export class Recovery {
   /** Whether a peer's request may be a fetch of certificates. The response to such a request must omit no record. */
   mayBeCertificateFetch(id: NodeId, request: SyncRequest): boolean {
     const authority = this.#hasOperator ? this.#dependencies.authority : id;
+    // A fetch of certificates requests a page of records that starts within the records of the authority.
     return request.type === 'delta' && request.after?.author === authority;
   }
 
@@ -204,9 +216,9 @@ export class Recovery {
   }
 
   /**
-   * Returns the outcome to report to a node that has sent new records. A recovering node stores the records but reports
-   * them as refused. Senders of all versions then request the acknowledgement again later, and do not suspect that this
-   * node has failed.
+   * Returns the outcome to report to a node that has sent new records. A recovering node stores the records, but
+   * reports them as refused, so that they do not count as acknowledged. Senders of all versions understand a refusal.
+   * They request the acknowledgement again later, and do not suspect that this node has failed.
    */
   withholdAcknowledgementIfRecovering(
     outcome: OfferedRecordsOutcome,
@@ -250,6 +262,7 @@ export class Recovery {
     for (const { id, root, beaconAt } of listPeers()) {
       if (root === null) continue;
       const source = this.#sources.get(id);
+      // A peer without a source entry has sent no heartbeat. It can only make outgoing connections.
       if (source === undefined) this.#certificateFetcher.checkOutboundOnlyPeer(id, root);
       else if (wasSeenRecently(id))
         this.#certificateFetcher.refresh(id, { root, beaconAt, isIntact: source.isIntact });
@@ -261,11 +274,13 @@ export class Recovery {
 
     // A list that lacks this node is older than the node's admission, and may lack revocations too.
     if (this.#hasOperator && !roster.isMember) return;
-    // A node that has the addresses of peers must get a list from at least one peer, even if it knows no members.
+    // `seedNodeCount` is the number of peer addresses in the settings and in DNS. A node with such addresses must get a
+    // list from at least one peer, even if it knows no members.
     const expectsPeers = requirement.members.length === 0 && step.seedNodeCount > 0;
     if (expectsPeers && contributions.size === 0) return;
     if (!isSatisfied(requirement, contributions)) return;
 
+    // `sometimes` only marks a case that the tests should reach, for a coverage report.
     sometimes(true, 'a node recovers the member list from its peers');
     this.#hasMemberList = true;
     roster.enforcePendingList();
@@ -299,7 +314,8 @@ export class Recovery {
     }
     if (!this.needsRecordsFrom(peer.id)) return;
 
-    // A session counts a refused record as fetched although this node lacks it, so refusals are checked separately.
+    // A sync with the peer counts a refused record as fetched, although this node lacks it. The fetched dots must
+    // therefore have nothing in common with the refused dots.
     const fetchedVector = source.progress.findFetchedVector(peer);
     const hasAllRecords = fetchedVector !== null && fetchedVector.intersect(refusals.dots).rangeCount === 0;
     if (hasAllRecords) this.#fetchedMembers.set(peer.id, source);
@@ -330,7 +346,8 @@ export class Recovery {
     const members = this.#getFormerMembers(null).filter((id) => this.#canContribute(id));
     if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, requiredCount: 1 };
 
-    // A single peer may be a revoked member that presents only its own admission and that of this node.
+    // The only known member may have been revoked, and may present only its own admission and that of this node. If the
+    // addresses suggest a larger cluster, a second member must therefore supply its list too.
     const expectedPeerCount = step.seedNodeCount - roster.removedCount;
     if (members.length === 1 && expectedPeerCount > 1)
       return { members, requiredCount: 2, isIncomplete: true };
@@ -372,8 +389,8 @@ export class Recovery {
    * is then the best estimate of the cluster's size.
    *
    * Without an operator, this node's own certificates name only the members that it admitted itself, so the full
-   * estimate is used. An operator's certificates name all members. However, a single peer may be a revoked member that
-   * presents only some of them, so up to two peers are still expected.
+   * estimate is used. An operator's certificates name all members, so the estimate is hardly needed. It is still used
+   * up to a count of two, because a single peer may be a revoked member that presents only some of the certificates.
    */
   #estimateMemberListRequirement(): StageRequirement {
     const { step, roster, getCountingMembers } = this.#dependencies;
@@ -409,8 +426,9 @@ export class Recovery {
   }
 
   /**
-   * Lists the members that may have formed a quorum with this node. Members that joined after the loss cannot have done
-   * so, but they can be excluded only if a current member list has survived.
+   * Lists the members that may have formed a quorum with this node. If a current member list has survived the loss,
+   * these are exactly the members on that list. Otherwise all present members are included too, because this node
+   * cannot tell which of them joined after the loss.
    */
   #getFormerMembers(plan: RecoveryPlan | null): readonly NodeId[] {
     if (plan?.isMemberListCurrent === true) return plan.formerMembers;

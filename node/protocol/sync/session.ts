@@ -37,17 +37,23 @@ export interface SessionStart {
   readonly startedAt: number;
   /** This node's Merkle root at that time, and the root that the peer had last reported. */
   readonly roots: { readonly local: Digest; readonly remote: Digest };
+  /** The dots that the two nodes have exchanged so far, and the peer's version vector if it is known. */
   readonly exchangedDots: ExchangedDots;
   readonly limits: TransferLimits;
+  /** This session's share of the work, if sessions with several peers run at the same time. */
   readonly share: SessionShare;
   /** True if the previous session ended with the same two roots, and made no progress. */
   readonly isStuck: boolean;
   /**
-   * Present if a full comparison is due (see full-comparison.ts). `at_once` skips the delta, because gossip is
-   * delivering the records that the delta would fetch.
+   * Present if a full comparison is due (see full-comparison.ts). With `after_delta`, the descent follows the delta.
+   * With `at_once`, the delta is skipped, because gossip is delivering the records that the delta would fetch.
    */
   readonly fullComparison?: 'at_once' | 'after_delta';
-  /** Returns whether either node is garbage-collecting many tombstones (see mass-collection.ts). Default: never. */
+  /**
+   * Returns whether either node is garbage-collecting many tombstones, which are the records of deletes. The session
+   * then avoids the descent, which would transfer tombstones that are about to be removed (see mass-collection.ts).
+   * Default: neither node is.
+   */
   readonly isMassCollecting?: () => boolean;
 }
 
@@ -85,8 +91,8 @@ export class Session {
   /** The result of the descent, or null unless a descent has finished without skipping any record. */
   finishedComparison: ComparisonResult | null = null;
   /**
-   * True if one more request must show the peer that the roots have become equal, because the peer cannot send requests
-   * to this node.
+   * The caller sets this if this node's root has changed, and the peer cannot send requests to find that out. Once the
+   * roots are equal, the session then sends one more request, which shows the new root to the peer.
    */
   mustSendRoot = false;
   roundTrips = 0;
@@ -122,7 +128,10 @@ export class Session {
     return this.#delta.getOutgoingDots(replica);
   }
 
-  /** The dots that the peer is expected to deliver, or null if the peer's version vector is not known yet. */
+  /**
+   * The dots that the delta still expects from the peer, or null if the peer's version vector is not known yet. The set
+   * is empty once the descent has begun.
+   */
   get incomingDots(): VersionVector | null {
     return this.#descent === null ? this.#delta.incomingDots : NO_DOTS;
   }
@@ -153,8 +162,10 @@ export class Session {
   }
 
   /**
-   * Call this when this node refuses one of the peer's records. The refused record may replace a local record that the
-   * peer no longer lists, so no local record is removed at the end of this session.
+   * Call this when this node refuses one of the peer's records.
+   *
+   * After a descent, this node may remove local records that the peer no longer lists. The refused record may be the
+   * replacement of such a record, so this session then removes no local records.
    */
   onRecordRefused(): void {
     this.transfers.hasSkippedRecords = true;
@@ -163,8 +174,8 @@ export class Session {
   }
 
   /**
-   * Call this when records that this session did not request are needed after all. The session then does not mark their
-   * dots as exchanged.
+   * Call this if the session has deliberately not requested some records, and they turn out to be needed. The session
+   * then does not mark their dots as exchanged.
    */
   markIncomplete(): void {
     this.#delta.hasSkippedRecords = true;
@@ -230,6 +241,7 @@ export class Session {
 
   /** Forgets a failed prefetch. The page is requested again once the current page has been processed. */
   onPrefetchFailed(): void {
+    // `always` asserts an invariant, which its second argument states.
     always(this.hasPendingPrefetch, 'only a request that was sent ahead is forgotten');
     this.#pendingRequestCount -= 1;
   }
@@ -259,7 +271,8 @@ export class Session {
   /** Reports the delta as a snapshot if it fetches most of the state. The exchange itself stays the same. */
   #detectSnapshot(response: SyncResponse & { type: 'missing' }, replica: Replica): void {
     const receivedCount = response.records.length + this.#earlyRecordCount;
-    const totalMissingCount = receivedCount + response.left;
+    const countBeyondThisPage = response.left;
+    const totalMissingCount = receivedCount + countBeyondThisPage;
     const previousRecordCount = replica.countRecords() - receivedCount;
     if (totalMissingCount > Math.max(this.#options.snapshotThreshold, previousRecordCount))
       this.#setStrategy('snapshot', 'far_behind');
@@ -288,6 +301,7 @@ export class Session {
   #chooseFirstStrategy(replica: Replica): void {
     this.#serialAtStart = replica.lastSerial;
 
+    // If the version vectors already agree, a delta would find nothing.
     if (this.#delta.areVectorsInSync(replica) && !this.#isMassCollecting())
       this.#startDescent('vectors_settled');
     else if (this.#delta.isVectorTooLong(replica)) this.#startDescent('vector_too_long');
@@ -300,8 +314,8 @@ export class Session {
     if (this.#isMassCollecting()) return null;
     if (this.#delta.isExhausted(replica)) return 'vectors_do_not_explain';
 
-    // If the peer reports no version vector, the delta has pushed nothing, and has not shown which records the peer has
-    // (see stability.ts).
+    // Without the peer's version vector, the delta has pushed nothing, and has not shown which records the peer has.
+    // Only a full comparison can show that (see stability.ts).
     const needsFullComparison =
       this.start.fullComparison !== undefined || this.start.exchangedDots.peerVector === null;
     if (needsFullComparison && !this.hasDelegatedRecords(replica)) return 'full_comparison';
@@ -326,6 +340,7 @@ export class Session {
 
   #setStrategy(strategy: SyncStrategy, reason: string): void {
     this.#currentChoice = { strategy, reason };
+    // `sometimes` marks a rare case for the coverage report, and does nothing at run time.
     sometimes(strategy === 'snapshot', 'a node fetches a snapshot');
     sometimes(
       reason === 'vectors_do_not_explain',

@@ -1,7 +1,8 @@
 /**
- * Measures how fast an anti-entropy session receives large records. Only a few such records arrive per second, so
- * `DonorSelector` measures their progress in bytes rather than in records. Only recent records count, so that a fast
- * start does not hide a later stall.
+ * Measures how fast large records arrive in an anti-entropy session, in which a node fetches the records that it lacks
+ * from a peer. `DonorSelector`, which chooses that peer, uses the result. Only a few large records arrive per second,
+ * so their progress is measured in bytes rather than in records. Only recent records count, so that a fast start does
+ * not hide a later stall.
  */
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
@@ -9,7 +10,7 @@ import { THROUGHPUT_WINDOW_MS, LARGE_RECORD_BYTES } from './options.ts';
 
 interface Arrival {
   readonly arrivedAt: number;
-  /** The record's author and sequence number. */
+  /** A dot identifies a write by its author and its sequence number. A `VersionVector` is a set of dots. */
   readonly dot: Dot;
   readonly sizeBytes: number;
 }

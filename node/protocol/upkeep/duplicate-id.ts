@@ -9,6 +9,7 @@ import type { Step } from '../step.ts';
 
 /** Stops this node's writes if an older process has the same identity. */
 export class DuplicateIdGuard {
+  /** The current step of the protocol core, which collects the events that this class emits. */
   readonly #step: Step;
   readonly #self: NodeId;
   #writeStopReason: string | null = null;
@@ -24,8 +25,9 @@ export class DuplicateIdGuard {
   }
 
   /**
-   * Handles the discovery of a second process with the identity of some member, which may be this node. Inputs and
-   * events call such a process a `twin`.
+   * Handles the discovery of a second process with the identity of the member `peer`, which may be this node. Inputs
+   * and events call such a process a `twin`. `instance` identifies that process, and `sinceMs` is since when it has had
+   * the identity. `isOlder` means that it started before this process.
    */
   onDuplicateDetected({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
     const isOwnIdentity = peer === this.#self;

@@ -23,7 +23,7 @@ export interface RecordFilterResult {
   readonly newRecords: readonly SignedRecord[];
   /** How many records were refused for now. */
   readonly refused: number;
-  /** The positions, in ascending order, of the records that newer records had already replaced. */
+  /** The positions in the input, in ascending order, of the records that newer records had already replaced. */
   readonly covered: readonly number[];
 }
 
@@ -31,25 +31,29 @@ export interface RecordFilterDependencies {
   /** Whether this node is in contact with the given node, or counts it as a member. */
   readonly isKnownNode: (id: NodeId) => boolean;
   /**
-   * Called when a peer has sent a deleted value, which shows that the peer lacks the tombstone (the record of the
-   * delete) that this node had already garbage-collected.
+   * Called when a peer has sent a value that was deleted. The peer evidently lacks the tombstone (the record of the
+   * delete), although this node had already garbage-collected that tombstone.
    */
   readonly onPeerLacksTombstone: (id: NodeId) => void;
 }
 
-/** Every new record of a conflict is reported up to this many records. After that, only each doubling is reported. */
+/**
+ * A conflict is reported each time it grows, until it has this many records. A larger conflict is reported only when
+ * its size is a power of two.
+ */
 const MAX_ALWAYS_REPORTED_CONFLICT_SIZE = 4;
 
 /** Merges the records that peers send, and remembers the records that it refuses. */
 export class RecordFilter {
+  /** The current step of the protocol's state machine. It provides the time, and collects the emitted events. */
   readonly #step: Step;
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly siblingLimiter: SiblingLimiter;
   readonly #dependencies: RecordFilterDependencies;
   /**
-   * Since when refused records have been blocking the collection of tombstones, in milliseconds on the monotonic clock.
-   * Null if they are not blocking it.
+   * Since when refused records have been blocking the garbage collection of tombstones, in milliseconds on the
+   * monotonic clock. Null if they are not blocking it.
    */
   #collectionBlockedSince: number | null = null;
 
@@ -89,6 +93,7 @@ export class RecordFilter {
 
       const exceedsAuthorLimit = this.#wouldExceedAuthorLimit(record.dot.author);
       const outcome = exceedsAuthorLimit ? 'full' : this.#replica.merge(record, this.#step.wallMs);
+      // `sometimes` marks a rare case for the coverage report, and does nothing at run time.
       sometimes(outcome === 'ahead', 'a record from the future is refused');
       sometimes(outcome === 'full', 'a record is refused for lack of room');
       sometimes(outcome === 'crowded', 'a record is refused because its key has too many siblings');
@@ -109,15 +114,18 @@ export class RecordFilter {
           refusedCount += 1;
           this.#refuseForLackOfSpace(record, outcome, sender, lung);
           break;
+        // A newer record has already replaced this record.
         case 'covered':
           replacedPositions.push(position);
           break;
+        // This node already has the record.
         case 'known':
           break;
       }
     }
 
-    // Merging a deleted value restores its collected tombstone, because the sender still needs that tombstone.
+    // If the sender has sent a deleted value, it still needs the tombstone. If this node had already garbage-collected
+    // that tombstone, the merge has revived it.
     const revivedTombstones = this.#replica.replacementChecker.drainRevived();
     if (revivedTombstones.length > 0) this.#dependencies.onPeerLacksTombstone(sender);
     newRecords.push(...revivedTombstones);
@@ -134,19 +142,21 @@ export class RecordFilter {
     const hasSpaceAgain = this.#refusals.lacksSpace && this.#replica.quotas.hasHeadroom();
     if (hasSpaceAgain) this.#refusals.forgetSpaceRefusals();
 
-    // A retry passes a time far in the future, which expires all refusals except those for lack of space.
+    // When a retry is due, the refusals get a time far in the future. That expires all of them, except the refusals for
+    // lack of space.
     const expiryTimeMs = this.#advanceRetryTimer() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
     const hasExpiredRefusals = this.#refusals.expire(expiryTimeMs);
     return hasExpiredRefusals || hasSpaceAgain;
   }
 
   /**
-   * Returns true whenever refusals have blocked the collection of tombstones for another retry interval. Only a new
-   * request can show whether the refused records still exist.
+   * Returns true once per retry interval, for as long as refusals block the garbage collection of tombstones. The
+   * refused records may no longer exist by then, but only a new request can show that.
    */
   #advanceRetryTimer(): boolean {
     const { now } = this.#step;
-    const isCollectionBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.rangeCount > 0;
+    const hasRefusedRecords = this.#refusals.dots.rangeCount > 0;
+    const isCollectionBlocked = this.#replica.tombstoneCount > 0 && hasRefusedRecords;
     if (!isCollectionBlocked) {
       this.#collectionBlockedSince = null;
       return false;
@@ -183,7 +193,8 @@ export class RecordFilter {
     lung: LungName,
   ): void {
     if (cause === 'crowded') {
-      // The limiter may not know the key yet, because the conflict may date from before this node's start.
+      // The sibling limiter resolves oversized conflicts. It may not know this key yet, because the conflict may date
+      // from before this node's start. With `stub`, large values are not read from disk.
       const liveRecords = this.#replica.getLiveRecords(record.key, 'stub');
       this.siblingLimiter.track(record.key, liveRecords.length);
     }
@@ -197,6 +208,7 @@ export class RecordFilter {
     const liveRecords = this.#replica.getLiveRecords(key, 'stub');
     if (liveRecords.length < 2) return;
 
+    // The tombstone of an expired value is a live record too, but does not count towards a conflict.
     const conflictSize = listCompetingRecords(liveRecords).length;
     const isPowerOfTwo = Number.isInteger(Math.log2(conflictSize));
     const isReportedSize = conflictSize <= MAX_ALWAYS_REPORTED_CONFLICT_SIZE || isPowerOfTwo;

@@ -1,7 +1,9 @@
 /**
  * The scrub slowly reads all large values from the store, over and over, in order to find damage in values that no
- * client reads. Otherwise every member could lose its copy of such a value without noticing. `RecordBodies` marks each
- * damaged value as lost, and repair.ts then fetches the value from another member.
+ * client reads. Otherwise every member could lose its copy of such a value without noticing. One round through all
+ * values is called a pass.
+ *
+ * `RecordBodies` marks each damaged value as lost, and repair.ts then fetches the value from another member.
  */
 import type { RecordBodies } from '../state/memory/record-bodies.ts';
 import type { Replica } from '../state/replica.ts';
@@ -9,6 +11,7 @@ import type { Step } from '../step.ts';
 import { SCRUB_KEY_COST_BYTES, MIN_SCRUB_VALUE_COST_BYTES, type UpkeepOptions } from './options.ts';
 
 export interface ScrubDependencies {
+  /** Provides the current monotonic time, and emits events. */
   readonly step: Step;
   /** Iterates over the keys of the store and their large records. */
   readonly records: Replica['largeRecords'];
@@ -28,8 +31,8 @@ export class Scrub {
   /** How many bytes may be read now. The budget is negative after a key has cost more than remained. */
   #budgetBytes = 0;
   /**
-   * The monotonic time from which the budget grows, which is in the future during a pause. Null until the first tick in
-   * which the store has large values.
+   * The monotonic time from which the budget grows. During the pause between two passes, this time is in the future. It
+   * is null until the scrub first finds large values in the store.
    */
   #budgetGrowsFrom: number | null = null;
 
@@ -38,7 +41,10 @@ export class Scrub {
     this.#options = options;
   }
 
-  /** Checks the next values, and reports all damage that the scrub or readers have found. Call this in every tick. */
+  /**
+   * Checks the next values, and reports all damage that the scrub or other reads have found. Call this in every tick,
+   * which is the node's periodic step for background work.
+   */
   advance(): void {
     const { step, records, bodies } = this.#dependencies;
     if (records.hasLargeRecords) this.#checkNextValues();

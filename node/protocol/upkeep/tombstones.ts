@@ -2,9 +2,10 @@
  * Garbage-collects tombstones, which are the records of deletes. A tombstone is collected only once every member has
  * it, including the offline members, because a member that lacks the tombstone may still have the deleted value.
  *
- * The collection runs in rounds that follow the wall clock, so all members collect at the same moments. Each member
- * collects only the tombstones that it knew to be safe half a round earlier. Otherwise the first member to know would
- * collect alone. Its state would then differ, and it would fetch the tombstone again from the other members.
+ * All members should collect a tombstone at the same moment. A member that collected it alone would have a different
+ * state, and would fetch the tombstone again from the others. The collection therefore runs in rounds that follow the
+ * wall clock. In the middle of a round, each member notes which tombstones every member has. It collects them in the
+ * first half of the next round. The delay gives the other members time to learn the same.
  *
  * In a large cluster, a node knows only the states of its neighbours (the few members that it is linked with). It
  * therefore collects tombstones by their age, so that all members still collect them at the same time (ADR 67).
@@ -15,12 +16,17 @@ import type { Step } from '../step.ts';
 import type { UpkeepOptions } from './options.ts';
 
 export interface TombstoneCollectorDependencies {
+  /** The current step of the protocol core. It provides the time, sets timers and emits events. */
   readonly step: Step;
   readonly replica: Replica;
-  /** Lists the members that a collection has to wait for, which are all that were seen within the grace period. */
+  /**
+   * Lists the members that a collection has to wait for. These are the members that were seen within the grace period,
+   * which is the time for which tombstones are kept for an offline member.
+   */
   readonly members: { listMembersInGracePeriod(): Iterable<NodeId> };
   /**
-   * Returns the serial number (a position in the local store) up to which the member has all of this node's records.
+   * Returns the member's *stable serial*. A serial number is a position in the local store, and the member has all of
+   * this node's records up to its stable serial.
    */
   readonly getStableSerial: (id: NodeId) => number;
   /** Removes a batch of the tombstones that a peer has already collected, and returns whether more are queued. */
@@ -33,7 +39,7 @@ export interface TombstoneCollectorDependencies {
   };
 }
 
-/** `graceMs` is the grace period, for which tombstones are kept for an offline member. */
+/** `graceMs` is the length of the grace period. */
 type TombstoneCollectorOptions = UpkeepOptions & { readonly graceMs: number };
 
 /** The advice on how to free space names at most this many members. */
@@ -67,7 +73,7 @@ export class TombstoneCollector {
     if (hasMoreToPrune) step.setTimer('collect', collectPauseMs);
     if (replica.tombstoneCount === 0) return;
 
-    // The start of a round's second half determines what the first half of the next round may collect.
+    // Time is counted in half rounds. A second half only notes the stable serial, and a first half collects up to it.
     const stableSerial = this.#computeStableSerial();
     const halfRoundIndex = Math.floor((2 * step.wallMs) / collectEveryMs);
     const isFirstHalf = halfRoundIndex % 2 === 0;
@@ -157,6 +163,8 @@ export class TombstoneCollector {
     const isLargeCluster = view.activeMembers !== null;
     if (!isLargeCluster) return roundStartMs - collectAfterMs;
 
+    // A large cluster keeps tombstones for the whole grace period, unless all members have been online for long enough
+    // to have received them.
     const haveAllMembersCaughtUp = view.allMembersUpForMs >= minAllOnlineMs;
     const minAgeMs = haveAllMembersCaughtUp ? Math.min(largeClusterCollectAfterMs, graceMs) : graceMs;
     return roundStartMs - minAgeMs;

@@ -13,6 +13,10 @@ import type { RuleBlock } from '../nft.ts';
 import { hasRegularTraffic, listPeerPairs, listAffectedPorts } from './rule-fault.ts';
 import type { CounterCheck, RulePlan } from './rule-plan.ts';
 
+/**
+ * Creates the plan for a partition. The plan states which rules each node needs, and how the lab verifies that they
+ * work. For that, the lab reads the rules' packet counters, and makes connection attempts, called probes.
+ */
 export function createPartitionPlan(spec: CutSpec): RulePlan {
   const actionDescription = spec.how === 'drop' ? 'drop' : 'reject with tcp reset';
 
@@ -27,6 +31,7 @@ export function createPartitionPlan(spec: CutSpec): RulePlan {
       countHits: (nodeState) => nodeState.blockedTraffic.packets,
     },
     checkCounters: (rules, nodeStates) => checkAllPartitionedPairs(spec, rules.runningNodes, nodeStates),
+    // If the counters show no blocked packets, one round of probes generates some.
     probeRounds: 1,
   };
 }
@@ -39,8 +44,9 @@ function isSenderBlocked(spec: CutSpec, receiver: NetworkNode, sender: NetworkNo
 }
 
 /**
- * The drop rules name only the nodes of the system under test. An isolated node must also be cut off from the other
- * containers of the Compose project, which are called unlisted.
+ * Returns whether `node` is isolated and `peer` is unlisted. An unlisted peer is a container of the Compose project
+ * that is not a node of the system under test. The drop rules do not name such containers, so `spec.isolated` lists the
+ * nodes that must be cut off from them too.
  */
 function isIsolatedFromUnlisted(spec: CutSpec, node: NetworkNode, peer: NetworkNode): boolean {
   const isolatedNodeNames = spec.isolated ?? [];
@@ -67,7 +73,10 @@ function findPartitionRules(
   return pairs.length === 0 ? null : { kind: 'pairs', action: spec.how, pairs };
 }
 
-/** Returns the outcome that a connection attempt must have, or null if the partition does not affect the attempt. */
+/**
+ * Returns the outcomes that a connection attempt may have, or null if the partition does not affect the attempt. The
+ * outcome `silent` means that the client gets no response.
+ */
 function findExpectedOutcomes(
   spec: CutSpec,
   client: NetworkNode,
@@ -78,7 +87,8 @@ function findExpectedOutcomes(
 
   if (isSenderBlocked(spec, server, client)) return spec.how === 'drop' ? ['silent'] : ['refused'];
 
-  // If only the client blocks the server's reply, any reset goes to the server. The client sees no response.
+  // Here the request arrives, but the client blocks the server's reply. Even if the client rejects the reply, the reset
+  // goes to the server, so the client sees no response.
   if (isSenderBlocked(spec, client, server)) return ['silent'];
 
   return null;

@@ -12,8 +12,9 @@ import type { CounterCheck, RulePlan } from './rule-plan.ts';
 const MIN_PACKETS = 50;
 
 /**
- * How many rounds of probes the lab sends if the nodes' own traffic has not proven the loss rate. Each round connects
- * twice to every other node, and each connection causes three to four packets.
+ * How many rounds of probes (connection attempts) the lab makes if the nodes' own traffic has not proven the loss rate.
+ * The probes must cause about `MIN_PACKETS` packets. Each round connects twice to every other node, and each connection
+ * causes three to four packets.
  */
 const PROBE_ROUNDS = 6;
 
@@ -23,6 +24,7 @@ const PROBE_ROUNDS = 6;
  */
 const MAX_STANDARD_DEVIATIONS = 4;
 
+/** Returns the plan of the fault: the rules that each node needs, and how the lab verifies their effect. */
 export function createLossPlan(spec: LossSpec): RulePlan {
   const { nodes: nodeNames, percent } = spec;
   const isLinkAffected = (a: NetworkNode, b: NetworkNode): boolean =>
@@ -31,16 +33,19 @@ export function createLossPlan(spec: LossSpec): RulePlan {
   return {
     kind: 'loss',
     mechanism: `drop ${percent} % of the packets on ${describePorts(spec)} at random at ${nodeNames.join(', ')}`,
+    // A block is the group of rules that this fault needs on one node. Null means that the node needs none.
     findBlock: (node, runningNodes) => {
       if (!nodeNames.includes(node.name)) return null;
       const pairs = listPeerPairs(node, runningNodes, (peer) => listAffectedPorts(spec, node, peer));
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
+    // Returns the outcomes that a connection attempt may have, or null if the fault does not affect the attempt.
     findExpectedReach: (from, to, port) => {
       const isProbeAffected = isLinkAffected(from, to) && listAffectedPorts(spec, from, to).includes(port);
       // An affected connection attempt either succeeds, or loses a packet and gets no response in time.
       return isProbeAffected ? ['open', 'silent'] : null;
     },
+    // The lab also requires that the fault affects ("hits") packets of the system under test, and not only probes.
     traffic: {
       isExpectedBetween: (a, b) => isLinkAffected(a, b) && hasRegularTraffic(spec, a, b),
       countHits: (nodeState) => nodeState.blockedTraffic.packets,

@@ -75,7 +75,7 @@ function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | nul
 
 /**
  * Extends a partition so that an isolated node is also cut off from the user's test. The test's connections pass
- * through local proxies, which either reset them or delay their data for ever.
+ * through local proxies. A proxy cuts a connection either by resetting it or by delaying its data for ever.
  */
 function extendPartitionToEndpoints(
   plan: RulePlan,
@@ -83,11 +83,13 @@ function extendPartitionToEndpoints(
   endpoints: readonly StableEndpoint[],
 ): RulePlan {
   const blockingCondition = spec.how === 'reset' ? { reset: true } : { latencyMs: FOREVER_MS };
+  // `to` is the node that a connection goes to, and `role` is the name of the port.
   const selectCondition: LinkConditionSelector = ({ to, role }) => {
     const isIsolated = spec.isolated?.includes(to) === true;
     return isIsolated && coversPort(spec, role) ? blockingCondition : null;
   };
 
   const endpointPlan = createLinkPlan(plan, selectCondition, endpoints);
+  // The proxies perform only a part of the fault. The nftables rules of the original plan do the rest.
   return { ...plan, proxyPart: { ...endpointPlan.proxyPart, isWholeFault: false } };
 }

@@ -24,8 +24,8 @@ export interface RulePlan extends RuleRequirement {
     nodeStates: readonly NodeRuleState[],
   ): Promise<readonly EvidenceCheck[]>;
   /**
-   * How many rounds of connection attempts the lab makes to generate traffic if a counter check fails. The default is
-   * 0, for faults whose measurements cause enough traffic.
+   * A counter check can fail merely because there was no traffic. The lab then generates traffic with up to this many
+   * rounds of connection attempts. The default is 0, which suits faults whose `measureEffect` causes enough traffic.
    */
   readonly probeRounds?: number;
   /** Runs additional checks after the fault has been lifted. */
@@ -50,7 +50,10 @@ export interface ProxyPart {
  * packets proves nothing about the system.
  */
 export interface TrafficExpectation {
-  /** Returns whether the fault affects the link between two nodes, on a port that is never idle for long. */
+  /**
+   * Returns whether the fault should find traffic between two nodes. That requires that it affects their link on a port
+   * that is never idle for long.
+   */
   isExpectedBetween(a: NetworkNode, b: NetworkNode): boolean;
   /** Returns how many packets the fault's rules have affected on one node. */
   countHits(nodeState: NodeRuleState): number;

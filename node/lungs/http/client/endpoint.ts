@@ -11,8 +11,8 @@ import type { LongPollPolicy } from './long-poll-policy.ts';
 import { isLoopbackHost, type SocketPool } from './proxies.ts';
 
 /**
- * The state of one base URL. `MemberClient` updates `session`, `backoffMs` and `isStalled`, and `readBeacon` updates
- * `recordCount`. `EndpointRegistry` maintains the other fields.
+ * The state of one base URL. The class `MemberClient` updates `session`, `backoffMs` and `isStalled`. The function
+ * `readBeacon` updates `recordCount`. The class `EndpointRegistry` maintains the other fields.
  */
 export interface Endpoint extends SocketPool {
   /** The base URL, without a trailing slash. */
@@ -42,7 +42,7 @@ export interface Endpoint extends SocketPool {
   isProbeRunning: boolean;
   /** Cancels the next probe. It is null if no probe is scheduled. */
   cancelScheduledProbe: (() => void) | null;
-  /** Whether it has already been logged that a server without the cluster's key responds at the URL. */
+  /** Whether this node has already logged that the server at the URL lacks the cluster's key. */
   isRefusalLogged: boolean;
   /** Whether the last response came from another process that uses this node's identity. */
   hasDuplicateIdentity: boolean;

@@ -51,9 +51,10 @@ export function createGetRequest(
 }
 
 /**
- * Converts a response of the state route to a beacon, which is the summary of a member's state. The member's record
- * count is also stored in the endpoint, because a later response with status 304 may omit the count.
+ * Converts a response of the state route to a beacon, which is the summary of a member's state.
  *
+ * @param endpoint What this node knows about the member's URL. The member's record count is stored there, because a
+ *   later response with status 304 may omit the count.
  * @param expectedRoot The Merkle root that the request sent in If-None-Match, if any.
  * @returns Null unless the response has status 200 and contains a root, or confirms `expectedRoot` with status 304.
  */
@@ -100,9 +101,10 @@ function createBeacon(root: Digest, recordCount: number, response: Authenticated
     root,
     records: recordCount,
     wallMs: response.wallMs,
-    // An HTTP response does not reveal whether the member monitors this node, or whether the member is idle.
+    // An HTTP response does not reveal whether the member monitors this node (`isWatching`) or is idle (`isResting`).
     isWatching: false,
     isResting: false,
+    // These are other flags, which describe the member's store.
     ...response.flags,
     vector: null,
   };
@@ -156,7 +158,10 @@ export function wasRefusedAsTooLarge(outcome: RequestOutcome): boolean {
   return outcome.kind === 'failed' && outcome.isTooLarge === true;
 }
 
-/** Returns how a failure points to an oversized request or response, or null if nothing suggests that cause. */
+/**
+ * Returns whether a request may have failed because of the size of a message. The result is `refused` if a proxy
+ * refused the request as too large, `cut` if the exchange was cut off midway, and null otherwise.
+ */
 export function findSizeFailure(outcome: RequestOutcome): SizeFailure {
   if (wasRefusedAsTooLarge(outcome)) return 'refused';
   if (outcome.kind === 'failed' && outcome.wasCutOff) return 'cut';

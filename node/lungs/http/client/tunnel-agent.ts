@@ -11,8 +11,8 @@ import type { Socket } from 'node:net';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 
 /**
- * The time allowed for establishing a tunnel, including the TLS handshake. The request itself times out much earlier,
- * so the only purpose of this limit is to close the socket.
+ * The time allowed for establishing a tunnel, including the TLS handshake. The request that needs the tunnel has its
+ * own, much shorter timeout. This limit only ensures that the socket is closed in the end.
  */
 const TUNNEL_TIMEOUT_MS = 10_000;
 
@@ -35,6 +35,7 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
     // The library passes `connectOpts` to the socket that it opens to the proxy.
     this.connectOpts.signal = abortController.signal;
 
+    // The status stays 0 until the proxy has responded.
     let proxyStatus = 0;
     request.once('proxyConnect', (proxyResponse: { readonly statusCode: number }) => {
       proxyStatus = proxyResponse.statusCode;
@@ -48,8 +49,8 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
         );
       }
 
-      // After an abort, the socket emits its error only when `once` has stopped listening. Without this listener, that
-      // error would be unhandled.
+      // An abort makes `once` below stop listening, and the socket emits its error only after that. Without this
+      // listener, that error would be unhandled.
       socket.on('error', () => undefined);
       await once(socket, 'secureConnect', { signal: abortController.signal });
       return socket;

@@ -33,7 +33,10 @@ const SESSION_RETENTION_MS = SESSION_LIFETIME_MS + 60_000;
 /** The minimum time between two searches for expired sessions. */
 const EXPIRY_CHECK_INTERVAL_MS = 60_000;
 
-/** The number of requests that may arrive out of order. A client uses at most eight connections at a time. */
+/**
+ * A client numbers its requests, so that the server can reject a replayed request. This many requests may arrive out of
+ * order. That is ample, because a client uses at most eight connections at a time.
+ */
 const REPLAY_WINDOW_SIZE = 256;
 
 /** The keys and the replay protection of one established session. */
@@ -44,8 +47,8 @@ export class ServerSession {
   /** The monotonic time at which the session was established. */
   readonly startedAtMs: number;
   /**
-   * Each request number maps to one slot, which is its remainder modulo the window size. A slot holds the lowest number
-   * that it still accepts, which is one more than the last number that it has accepted.
+   * Remembers which request numbers have been used. The slot of a number is that number modulo the window size. Each
+   * slot holds the lowest number that it still accepts, which is one more than the last number that it has accepted.
    */
   readonly #replayWindow = new Uint32Array(REPLAY_WINDOW_SIZE);
 
@@ -134,7 +137,7 @@ export class ServerSessions {
     const session = this.#sessions.get(mapKey) ?? this.#finishHandshake(mapKey, message3);
     if (session === null) return null;
 
-    // A valid session is deleted and inserted again, which marks it as the most recently used session.
+    // The session is deleted here, and inserted again if it is still valid. That marks it as the most recently used.
     this.#sessions.delete(mapKey);
     const isPskStillAccepted = this.#listAcceptedPsks().some((psk) => areBytesEqual(psk, session.psk));
     if (!isPskStillAccepted) return null;

@@ -26,6 +26,7 @@ export class BodyReader {
       availableCount += chunk.length;
     }
 
+    // If no chunk was added, the buffered bytes are used without a copy.
     const availableBytes = chunks.length === 1 ? this.#bufferedBytes : Buffer.concat(chunks);
     this.#bufferedBytes = availableBytes.subarray(byteCount);
     return availableBytes.subarray(0, byteCount);

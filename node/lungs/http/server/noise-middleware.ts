@@ -5,6 +5,9 @@
  * Every request of a member arrives as an outer `POST /api/lattice/sync`, whose body holds either a handshake message
  * or an encrypted inner request. The routes after this middleware see only the inner request. That request is either a
  * GET of the node's state, identity or status, or a POST with a synchronization message for sync-route.ts.
+ *
+ * The handshake has three messages. The client sends message 1 alone, and this server responds with message 2. The
+ * client then sends message 3 inside its first encrypted request. A long request is encrypted in several parts.
  */
 import type { Request, RequestHandler, Response } from 'express';
 import {
@@ -96,12 +99,17 @@ const MAX_REQUEST_BYTES = computeMaxEncryptedBytes(MAX_EXCHANGE_BYTES);
 /** The number of TCP ports. Every valid port is smaller. */
 const PORT_COUNT = 65_536;
 
-/** The minimum time between two events about refused non-members. Such nodes retry once a second. */
+/**
+ * The minimum time between two events about refused non-members. Without it, there would be an event for each of their
+ * retries, which happen once a second.
+ */
 const NON_MEMBER_REPORT_INTERVAL_MS = 60_000;
 
 /** Creates the middleware. Mount it before all routes that members call. Other requests pass through unchanged. */
 export function createNoiseMiddleware(dependencies: MemberRoutesDependencies): RequestHandler {
   const { self, sign, getKeys, clock, sink, onBytes } = dependencies;
+
+  // A PSK is a pre-shared key of the Noise handshake. It is derived from the cluster key.
   // mutation point: member-keys
   const listPsks = (): readonly Uint8Array[] => listAcceptedKeys(getKeys()).map((key) => key.psk);
   const credentials = createHandshakeCredentials({ id: self, sign });
@@ -116,6 +124,7 @@ export function createNoiseMiddleware(dependencies: MemberRoutesDependencies): R
     const reader = new BodyReader(request);
     const [bodyType = 0] = await reader.read(1);
     if (bodyType === BODY_TYPE.handshake) {
+      // The traffic metrics count a handshake in the category `probe`.
       response.once('close', () => byteCounter?.count(socket, 'probe'));
       // Reading one extra byte reveals a message that is too long.
       const message1 = await reader.read(MESSAGE_1_BYTES + 1);
@@ -190,6 +199,7 @@ async function authenticateRequest(
   const sessionId = await reader.read(SESSION_ID_BYTES);
   const numberBytes = Buffer.from(await reader.read(REQUEST_NUMBER_BYTES));
   const message3 = bodyType === BODY_TYPE.firstRequest ? await reader.read(MESSAGE_3_BYTES) : null;
+  // `numberBytes` is shorter if the body has ended too early.
   const session = numberBytes.length === REQUEST_NUMBER_BYTES ? sessions.find(sessionId, message3) : null;
   if (session === null) return 'unknown-session';
 
@@ -238,6 +248,7 @@ async function readDecryptedBody(
       if (part === null || part.length === 0) return 'request-timeout';
 
       const isAuthentic = decrypter.decryptNextPart(part);
+      // The refusal `other-body` means that this part does not belong to the authenticated request.
       if (!isAuthentic) return 'other-body';
     }
     return decrypter.body;
@@ -266,6 +277,7 @@ function reportSender(
   );
   if (sender === self) return;
 
+  // A request reveals neither a round-trip time nor a beacon (a summary of the sender's state).
   const peerSeenEvent = { type: 'peer-seen', peer: sender, rttMs: null, beacon: null } as const;
   const wallMs = parseIntegerHeader(getHeader(WALL_CLOCK_HEADER));
   sink(wallMs === null ? peerSeenEvent : { ...peerSeenEvent, wallMs });
@@ -295,7 +307,10 @@ function replaceWithInnerRequest(request: Request, { method, target, headers }: 
   request.headers = { host: request.headers.host, ...headers };
 }
 
-/** Validates the head of a decrypted message. Returns null unless it describes a request that members may send. */
+/**
+ * Validates the head of a decrypted message, which is the inner request without its body. Returns null unless it
+ * describes a request that members may send.
+ */
 function parseInnerRequest(head: unknown): InnerRequest | null {
   if (typeof head !== 'object' || head === null) return null;
   if (!('method' in head) || !('target' in head)) return null;
@@ -325,7 +340,10 @@ function isAllowedGetTarget(target: string): boolean {
   return [STATE_PATH, IDENTITY_PATH, STATUS_PATH].includes(target) || LONG_POLL_TARGET_PATTERN.test(target);
 }
 
-/** Returns the category under which the metrics count a request. Of the GET requests, only polls are conditional. */
+/**
+ * Returns the category under which the metrics count a request. A GET with If-None-Match is a periodic poll of the
+ * state, and any other GET counts as a `probe`.
+ */
 function getTrafficKind({ method, headers }: InnerRequest): TrafficKind {
   if (method === 'POST') return 'exchange';
   return headers['if-none-match'] === undefined ? 'probe' : 'poll';

@@ -38,8 +38,8 @@ export interface ReceivedGossipMessage {
 }
 
 /**
- * Frames up to this size are sent even to a slow peer, because gossipsub does not repeat its control messages GRAFT and
- * PRUNE. No data record fits in such a small frame.
+ * Messages up to this size are sent even to a slow peer. They may be the control messages GRAFT and PRUNE, which change
+ * the mesh and which gossipsub does not repeat. A message with a data record is always larger.
  */
 const MAX_CONTROL_MESSAGE_BYTES = 160;
 
@@ -82,8 +82,8 @@ export function forwardToPeers(
  * records later through anti-entropy, which compares the states of two nodes and repairs the difference. Call this
  * function before libp2p starts.
  *
- * A stream carries one window of 256 KiB per round trip, and clients can write faster than that. gossipsub would queue
- * all of the excess and then close the stream, so a bulk load would cause a failover to the HTTP transport.
+ * A stream carries at most 256 KiB per round trip, and clients can write faster than that. gossipsub would queue all of
+ * the excess and then close the stream. Loading a lot of data would thus cause a failover to the HTTP transport.
  */
 export function dropGossipForSlowPeers(gossip: GossipSub, maxBacklogBytes: number): void {
   const streams = getInternals(gossip).streamsOutbound;
@@ -106,9 +106,9 @@ export function dropGossipForSlowPeers(gossip: GossipSub, maxBacklogBytes: numbe
 /**
  * Empties gossipsub's caches of message ids whenever the system clock is set back.
  *
- * gossipsub expires the ids by the wall clock, oldest first, and stops at the first id that is still valid. After the
- * clock is set back, that id would block the expiry of all later ids until the clock has caught up. Emptying the caches
- * may let a message arrive twice, which is harmless.
+ * gossipsub expires the ids by the wall clock, in the order of their arrival, and stops at the first id that is still
+ * valid. After the clock is set back, the existing ids stay valid until the clock has caught up. Meanwhile they would
+ * block the expiry of all later ids. Emptying the caches may let a message arrive twice, which is harmless.
  */
 export function clearCachesWhenClockGoesBack(gossip: GossipSub): void {
   const { seenCache, publishedMessageIds, score } = getInternals(gossip);

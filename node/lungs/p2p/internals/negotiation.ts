@@ -7,8 +7,8 @@
  *
  * - When it negotiates the encryption. Here private-network/greeting.ts allows only one fixed text.
  * - When it negotiates the stream multiplexer (muxer). `requireEarlyMuxer` makes this negotiation unnecessary.
- * - At the start of each stream. `guardNegotiation` checks the negotiation of the stream's protocol, and the response
- *   of libp2p's identify protocol.
+ * - At the start of each stream. `guardNegotiation` checks the negotiation of the stream's protocol. It also checks the
+ *   response of "identify", the protocol with which libp2p peers describe themselves.
  *
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
@@ -56,11 +56,14 @@ export function guardNegotiation(stream: MuxedStream, protocols: readonly string
   let messageCount = 0;
 
   const isLastMessage = (text: string): boolean => {
+    // The negotiation of an inbound stream ends when the peer names a supported protocol.
     if (stream.direction === 'inbound') return protocols.some((protocol) => text === `${protocol}\n`);
-    // The response of identify is length-prefixed too, so an identify stream stays guarded.
+    // On an outbound stream, it ends with the peer's second message. An identify stream is the exception and stays
+    // guarded, because its response is length-prefixed too.
     return messageCount === PROTOCOL_CHOICE_MESSAGES && !text.includes(IDENTIFY_PROTOCOL_PREFIX);
   };
 
+  // The guard parses a copy of the data, and passes the data on unchanged unless it finds a problem.
   stream.onData = (data) => {
     unparsedBytes = Buffer.concat([unparsedBytes, data.subarray()]);
 
@@ -96,6 +99,7 @@ function parseFirstMessage(bytes: Buffer): { readonly text: string; readonly res
   if (isTwoBytePrefix && secondByte >= CONTINUATION_BIT) throw new FrameError('a length prefix is too long');
 
   const prefixBytes = isTwoBytePrefix ? 2 : 1;
+  // The first byte holds the low digit of the length, and the second byte holds the high digit.
   const messageBytes = isTwoBytePrefix ? firstByte - CONTINUATION_BIT + secondByte * VARINT_BASE : firstByte;
   const end = prefixBytes + messageBytes;
   if (bytes.length < end) return null;

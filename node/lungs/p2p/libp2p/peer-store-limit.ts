@@ -1,10 +1,10 @@
 /**
- * Limits the size of libp2p's peer store. libp2p adds an entry for every identity that connects or is dialled, and
- * drops an expired entry only when that entry is read. The node keeps addresses in its own address book, so only the
- * entries of connected peers matter.
+ * Limits the size of libp2p's peer store. The store would otherwise grow without limit: libp2p adds an entry for every
+ * identity that connects or is dialled, and drops an expired entry only when that entry is read. The node keeps
+ * addresses in its own address book, so only the entries of connected peers matter.
  *
  * An entry cannot be deleted as soon as its peer disconnects, because libp2p reads the entry at that moment in order to
- * notify gossipsub.
+ * notify its gossip protocol (gossipsub).
  */
 import type { PeerId, Libp2pStack } from './types.ts';
 

@@ -60,7 +60,7 @@ const OVERLOAD_TIMEOUT_FACTOR = 5;
 
 /**
  * libp2p's timeout for a dial. A dial waits first for the peer's response, and then for the handshake. The value allows
- * the node's longest timeout (see overload.ts) for each of the two waits, plus a margin.
+ * the node's longest timeout (see ../../overload.ts) for each of the two waits, plus a margin.
  */
 const LIBP2P_DIAL_TIMEOUT_MS = 40_000;
 

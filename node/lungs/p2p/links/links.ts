@@ -1,18 +1,18 @@
 /**
  * Tracks the connected peers, and decides when a connection is ready to carry data. A ready connection is called a
- * link. A peer is linked when all of the following are true:
+ * link, and a linked peer is "up". A peer is linked when all of the following are true:
  *
  * - The peer is subscribed to the cluster's gossip topic.
  * - Gossipsub, libp2p's broadcast protocol, has an outbound stream to the peer.
- * - Large messages pass on that connection (see mtu-probe.ts).
+ * - Large messages pass on that connection. The MTU probe tests this (see mtu-probe.ts).
  *
- * If a peer takes too long to get there, or loses its gossip stream, its connection is aborted so that a new connection
- * is dialled. Gossipsub would not reopen a stream on the old connection.
+ * If a peer takes too long to become linked, or loses its gossip stream, its connection is aborted so that a new
+ * connection is dialled. Gossipsub would not reopen a stream on the old connection.
  *
- * Gossip typically fails when a peer briefly has two connections. Gossipsub may have had its stream on the connection
- * that closed. It may also learn of the closed connection after the new one, and then forget both. Waiting does not
- * help in these cases, so the timeout is short at first. The timeout grows with each failed connection, because the
- * peer's machine may merely be overloaded.
+ * Gossip typically fails when a peer briefly has two connections, and one of them closes. Gossipsub may have had its
+ * stream on the closed connection. Or it may learn of the close only after the new connection has opened, and then
+ * forget both connections. Waiting does not help in these cases, so the timeout is short at first. The timeout grows
+ * with each failed connection, because the peer's machine may merely be overloaded.
  *
  * The other files in this folder limit handshakes (handshake-limiter.ts), admit connections (connection-gate.ts) and
  * record when peers were last seen (last-seen-tracker.ts).
@@ -59,11 +59,11 @@ interface ConnectedPeer {
   readonly connections: Set<Connection>;
   /** The monotonic time at which the first connection opened. */
   readonly openedAtMs: number;
-  /** The state of the test for large messages, for each connection on which gossip works. */
+  /** The state of the MTU probe for each connection on which gossip works. `asked` means that it has not passed yet. */
   readonly mtuProbes: Map<Connection, 'asked' | 'passed'>;
   /** The monotonic time at which the current wait, either for gossip or for the MTU probe, began. */
   waitStartedAtMs: number;
-  /** The lower limit for the timeout of the current wait. */
+  /** The lower limit for the timeout of the current wait. It is 0 until an MTU probe starts. */
   minTimeoutMs: number;
   isUp: boolean;
   /** Why this node aborted the connections, or null if it has not aborted them. */
@@ -77,10 +77,7 @@ interface FailureCounts {
   readonly mtuFailures: number;
 }
 
-/**
- * The number of peers whose failures are remembered, chosen as twice the size of the address book. A forgotten peer
- * starts again with the shortest timeout.
- */
+/** The number of peers whose failures are remembered. A forgotten peer starts again with the shortest timeout. */
 const MAX_FAILED_PEERS = 1024;
 
 /**
@@ -90,8 +87,8 @@ const MAX_FAILED_PEERS = 1024;
 const CHECK_INTERVAL_MS = 25;
 
 /**
- * The MTU probe may take this many times as long as gossip took to start working. The factor is an estimate, based on
- * the fact that the start of gossip includes handshakes, which take more than one round trip.
+ * The MTU probe may take this many times as long as gossip took to start working. The factor is an estimate. The probe
+ * takes two round trips, and the start of gossip takes several, so even a distant peer gets enough time.
  */
 const MTU_TIMEOUT_FACTOR = 3;
 
@@ -102,7 +99,7 @@ export class Links {
   readonly #dependencies: LinksDependencies;
   readonly #options: LinksOptions;
   readonly #peers = new Map<NodeId, ConnectedPeer>();
-  /** The peer whose latest failure is the oldest comes first. */
+  /** The failures of each peer, in the order of each peer's latest failure. The oldest comes first. */
   readonly #failures = new Map<NodeId, FailureCounts>();
   readonly #listenerRemovers: (() => void)[] = [];
   #cancelCheck: (() => void) | null = null;
@@ -312,10 +309,7 @@ export class Links {
     this.#dependencies.onUp(peer, connection.remoteAddr.toString());
   }
 
-  /**
-   * Starts the test of whether large messages pass. The probe takes two round trips, whereas gossip took several round
-   * trips to start. Allowing three times as long as gossip took therefore gives even a distant peer enough time.
-   */
+  /** Starts the test of whether large messages pass, and begins a new wait for its result. */
   #startMtuProbe(state: ConnectedPeer, connection: Connection): void {
     const now = this.#dependencies.clock.getMonotonicMs();
     state.waitStartedAtMs = now;

@@ -96,12 +96,17 @@ interface Entry {
   redialDelayMs: number;
   /** When the endpoint became worth dialling, which is when it was added or when its member disconnected. */
   wantedSince: number;
-  /** Until this time, this node waits for the member at the endpoint to dial first. */
+  /**
+   * Until this time, this node waits for the member at the endpoint to dial first. The initial -Infinity means no wait.
+   */
   yieldUntil: number;
   /** A random number that orders endpoints that are due together, so that not all nodes dial the same endpoint. */
   readonly tieBreaker: number;
   isDialing: boolean;
-  /** Whether `allowExploratoryDial` has permitted one dial, although no wanted member is known to be there. */
+  /**
+   * Whether `allowExploratoryDial` has permitted one dial to discover who is at the endpoint, although no wanted member
+   * is known to be there.
+   */
   isExplorationAllowed: boolean;
 
   /** The number of failed dials since a member last responded at the endpoint, or since the endpoint was added. */
@@ -120,7 +125,7 @@ interface Claim {
   renewedAt: number;
   /** The member that is claimed to be there. It is null if the source named nobody, or if a dial refuted the claim. */
   peer: NodeId | null;
-  /** The number of dials that may still test this claim while the entry is assigned to a different member. */
+  /** The number of dials that may still test this claim while `Entry.peer` names a different member. */
   remainingDials: number;
   /** Whether the source made the claim by announcing where it listens. A later announcement can then withdraw it. */
   isAnnounced: boolean;
@@ -135,12 +140,15 @@ const REDIAL_BACKOFF_FACTOR = 1.5;
 const RESPONSE_TIME_MARGIN = 1.5;
 
 /**
- * After this many timeouts, which take about ten minutes, an endpoint that responded in the past is tried with the
- * longer timeouts again.
+ * An endpoint that has responded before is dialled with the timeout that was sufficient then. After this many timeouts,
+ * which take about ten minutes, the longer timeouts are tried again.
  */
 const MAX_TIMEOUTS_BEFORE_ESCALATION = 600;
 
-/** The number of dials that an unconfirmed report is worth. It allows one dial with each timeout except the longest. */
+/**
+ * The number of dials that are spent on an unconfirmed claim. Successive dials use longer timeouts, and three dials try
+ * each timeout except the longest.
+ */
 const MAX_UNCONFIRMED_DIALS = 3;
 
 const MAX_OWN_ENDPOINTS = 1024;
@@ -152,9 +160,9 @@ const MAX_OWN_ENDPOINTS = 1024;
 const YIELD_MS = 600;
 
 /**
- * The first claim about an endpoint delays the verification dial by this long. Most claims are true, and the extra
- * handshake would compete with the first handshakes of a starting cluster. The value is an estimate, chosen to exceed
- * the time during which the connection gate (links/connection-gate.ts) may replace a new connection.
+ * After the first claim about an endpoint, the verification dial waits this long. Most claims are true, and the extra
+ * handshake would compete with the first handshakes of a starting cluster. The value is an estimate. It exceeds the
+ * time during which links/connection-gate.ts may still replace a new connection.
  */
 const CLAIM_GRACE_PERIOD_MS = 3_000;
 
@@ -222,11 +230,13 @@ export class AddressBook {
       const claim = this.#recordClaim(existing, source, claimedPeer, now);
       if (existing.origin === 'told') existing.origin = origin;
 
+      // A claim changes nothing if it names the entry's member, or if it names nobody and the member is confirmed.
       const isConsistent =
         claimedPeer === null ? existing.confirmedPeer !== null : claimedPeer === existing.peer;
       if (isConsistent) return 'known';
 
-      // The peer id is removed from the address, because a dial fails if a different member responds.
+      // The claim raises doubt about who is there. The peer id is removed from the stored address, because a dial with
+      // an id fails if a different member responds.
       if (existing.origin !== 'configured') existing.text = parsed.endpoint;
 
       if (claimedPeer === null) {
@@ -234,11 +244,15 @@ export class AddressBook {
         return 'known';
       }
 
-      // The endpoint may have a new owner. No ordinary dial would reveal that, because the endpoint is not dialled
-      // while its previous owner is unwanted or connected.
+      // The claim names a different member, so the endpoint may have a new owner. No ordinary dial would reveal that,
+      // because the endpoint is not dialled while its previous owner is unwanted or connected.
       existing.firstClaimedAt ??= now;
-      if (existing.peer === null || !this.#isWanted(existing.peer)) existing.peer = claimedPeer;
-      else if (existing.text === parsed.endpoint) claim.remainingDials = MAX_UNCONFIRMED_DIALS;
+      if (existing.peer === null || !this.#isWanted(existing.peer)) {
+        existing.peer = claimedPeer;
+      } else if (existing.text === parsed.endpoint) {
+        // The entry keeps its wanted owner, and a few dials test the claim. That needs an address without a peer id.
+        claim.remainingDials = MAX_UNCONFIRMED_DIALS;
+      }
       return 'known';
     }
 
@@ -275,6 +289,7 @@ export class AddressBook {
       // The peer is both the source of the claim and the member that is claimed to be at the endpoint.
       this.add(endpoint, 'found', now, peer, peer);
       const claim = this.#entries.get(endpoint)?.claims.get(peer);
+      // Only a claim that this announcement has created may be withdrawn by a later announcement.
       if (!hadClaim && claim !== undefined) claim.isAnnounced = true;
     }
   }
@@ -465,9 +480,9 @@ export class AddressBook {
   }
 
   /**
-   * Allows one dial to an address at which no wanted member is known to be. The candidates are the addresses whose
-   * member is unknown, and the configured addresses of disconnected members. The candidate with the fewest failures is
-   * chosen.
+   * Allows one dial to an address at which no wanted member is known to be, in order to discover who is there. The
+   * candidates are the addresses whose member is unknown, and the configured addresses of disconnected members. The
+   * candidate with the fewest failures is chosen.
    */
   allowExploratoryDial(isConnected: ConnectionPredicate): void {
     const candidates = [...this.#entries.values()].filter((entry) => {
@@ -571,6 +586,7 @@ export class AddressBook {
     const claimedEntries = [...this.#entries.values()].filter((entry) => entry.claims.has(source));
     claimedEntries.sort((a, b) => getRenewalTime(a) - getRenewalTime(b));
 
+    // The negative index keeps the newest `maxAddressesPerSource` entries out of this list.
     const excessEntries = claimedEntries.slice(0, -this.#options.maxAddressesPerSource);
     for (const entry of excessEntries) entry.claims.delete(source);
     this.#dropUnclaimedEntries();
@@ -631,6 +647,7 @@ export class AddressBook {
 
     // According to the claims, no dial is needed. The only remaining reason for a dial is to verify those claims.
     if (entry.remainingVerifications === 0 || entry.firstClaimedAt === null) return null;
+    // Verification ignores the claims, so only the confirmed member can make the dial unnecessary.
     if (!this.#isPeerMissing(entry, entry.confirmedPeer, isConnected)) return null;
 
     const gracePeriodEndsAt = entry.firstClaimedAt + CLAIM_GRACE_PERIOD_MS;
@@ -712,6 +729,7 @@ export class AddressBook {
    */
   #tryEvictEntry(newOrigin: AddressOrigin, newSource: Source): boolean {
     const removableEntries = [...this.#entries.values()].filter(isRemovable);
+    // Undefined means that the new address need not compete. Null would be a source.
     const competingSource = newOrigin === 'told' ? newSource : undefined;
     const entryToEvict = findEntryToEvict(removableEntries, competingSource);
     if (entryToEvict === undefined) return false;
@@ -755,6 +773,7 @@ function findEntryToEvict(entries: readonly Entry[], competingSource: Source | u
 
   if (competingSource !== undefined) {
     const currentSize = entriesBySource.get(competingSource)?.length ?? 0;
+    // The groups become more equal only if the largest group has at least two entries more than the competing source.
     if (largestGroupSize <= currentSize + 1) return undefined;
   }
 
@@ -805,9 +824,8 @@ function compareByFailureCount(a: Entry, b: Entry): number {
 }
 
 /**
- * Returns the member that the entry is assumed to belong to when dials are scheduled. A dial to the entry waits for
- * that member's other dials and for its head start. While verification dials remain, claims are ignored, so only a
- * confirmed member counts.
+ * Returns the member that the entry is assumed to belong to when dials are scheduled. While verification dials remain,
+ * claims are ignored, so only a confirmed member counts.
  */
 function getPresumedOwner(entry: Entry): NodeId | null {
   return entry.remainingVerifications > 0 ? entry.confirmedPeer : entry.peer;

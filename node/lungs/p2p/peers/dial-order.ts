@@ -23,11 +23,13 @@ export function shouldDialSecond(ownEndpoints: readonly string[], remoteEndpoint
   const isRemoteLoopback = isLoopback(remoteEndpoint);
   const candidates = ownEndpoints.filter((endpoint) => isLoopback(endpoint) === isRemoteLoopback);
 
-  // The rule applies only if it is clear which address of this node the other node would dial.
+  // A node on a loopback address would dial this node's loopback address, and any other node would not. The rule
+  // applies only if that leaves exactly one address.
   const [ownEndpoint] = candidates;
   if (ownEndpoint === undefined || candidates.length > 1) return false;
   if (ownEndpoint === remoteEndpoint) return false;
 
+  // The addresses are sorted, so that both nodes compute the same hash.
   const isOwnSmaller = ownEndpoint < remoteEndpoint;
   const smaller = isOwnSmaller ? ownEndpoint : remoteEndpoint;
   const larger = isOwnSmaller ? remoteEndpoint : ownEndpoint;

@@ -57,8 +57,8 @@ interface UnacceptedDial {
 const LOG_TAG = 'LATTICE_P2P';
 
 /**
- * This is longer than a machine needs to accept a connection. After this time the remote machine is assumed to be
- * absent, and the dial no longer counts as costly.
+ * A running machine accepts a connection within this time. If it takes longer, the machine is assumed to be absent, and
+ * the dial is assumed to use no processor time.
  */
 const EXPECTED_ACCEPT_MS = 100;
 
@@ -68,7 +68,10 @@ const PACKET_LOST_AFTER_MS = 250;
 /** While the number of dials is restricted, the loop sleeps at least this long, unless a dial ends earlier. */
 const MIN_SLEEP_WHEN_BUSY_MS = 100;
 
-/** An address may be due and still have to wait for another dial to its peer. This pause prevents a busy loop. */
+/**
+ * An address may be due and still have to wait for another dial to its peer. This pause keeps the loop from spinning
+ * meanwhile.
+ */
 const MIN_SLEEP_MS = 10;
 
 /** Dials the addresses that are due, and reports the outcome of each dial to the address book. */
@@ -120,6 +123,7 @@ export class Dialer {
     const { addressBook, clock, isConnected, countLinks } = this.#dependencies;
     const healthMultiplier = this.#dependencies.getHealthMultiplier();
     const now = clock.getMonotonicMs();
+    // A claim is a member's report of an address. The address book forgets an address when its last claim has expired.
     addressBook.expireClaims(now, isConnected);
 
     // Addresses that have never responded get fewer dials once this node has enough links.
@@ -149,15 +153,18 @@ export class Dialer {
   /**
    * Restarts the dials that have not been accepted, because some part of the network has just recovered.
    *
-   * The first packet of a dial that began during the outage is lost, and the kernel resends it only after a second. An
-   * address never has two consecutive dials abandoned. Otherwise a peer that keeps reconnecting could prevent this node
-   * from ever reaching a distant member.
+   * The first packet of a dial that began during the outage is lost, and the kernel resends it only after a second. It
+   * is faster to abandon such a dial and to start a new one.
+   *
+   * An address never has two consecutive dials abandoned. A peer that keeps reconnecting causes many calls of this
+   * method, which could otherwise abandon every dial to a distant member before it is accepted.
    */
   handleNetworkRecovery(): void {
     const { clock, getHealthMultiplier } = this.#dependencies;
     const now = clock.getMonotonicMs();
 
     for (const [address, dial] of this.#unacceptedDials) {
+      // A dial that has only just begun may still succeed, so it is left alone until its packet counts as lost.
       const abandonAtMs = dial.startedAtMs + scaleDurationMs(PACKET_LOST_AFTER_MS, getHealthMultiplier());
       clock.setTimer(Math.max(0, abandonAtMs - now), () => {
         const isStillUnaccepted = this.#unacceptedDials.get(address) === dial;
@@ -269,6 +276,7 @@ export class Dialer {
         if (!this.#isRunning) break;
 
         logger.debug('dial failed', { tag: LOG_TAG, address: address.text, reason: outcome.reason });
+        // A dial to an already connected peer fails, but has shown that the address is reachable.
         if (circumstances.hasReachedConnectedPeer) this.#unreachableLog.recordSuccess(address.text);
         else if (address.origin === 'configured')
           this.#unreachableLog.recordFailure(address.text, outcome.reason);

@@ -5,14 +5,17 @@
  * The check prevents an attack on the cipher of the private network, which is the outer encryption with the cluster key
  * (see pnet.ts). That cipher has no authentication, and the sender chooses the nonce. libp2p's protocol negotiation
  * (multistream-select) waits, responds or closes depending on each byte that it reads. An attacker without the key
- * could use those reactions to learn the key stream of any nonce, byte by byte. This file therefore compares the
- * greeting as a whole.
+ * could use those reactions to guess the key stream of any nonce, one byte at a time. This file therefore reacts only
+ * after all 28 bytes have arrived, so an attacker would have to guess all of them at once.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { createHandshakeFailure } from '../libp2p/errors.ts';
 import type { ConnectionProtector } from '../libp2p/types.ts';
 
-/** The header of multistream-select, followed by the only encryption protocol that a member proposes or accepts. */
+/**
+ * The header of multistream-select, followed by the only encryption protocol that a member proposes or accepts. Each of
+ * the two lines begins with a byte that holds its length.
+ */
 export const GREETING = Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n');
 
 /** A socket that is wrapped in the private network's encryption. */

@@ -3,11 +3,11 @@
  * all P2P connections. The other files in this folder implement the cipher (pnet.ts), derive its key (keys.ts) and
  * check the first bytes of each connection (greeting.ts).
  *
- * A node has its own cluster key, with which it dials. During a key rotation it also accepts a second key. The keys may
- * change while the node runs (see ADR 40):
+ * A node dials with one cluster key, which is called `own`. During a key rotation it also accepts connections with a
+ * second key, which is called `accepted`. The keys may change while the node runs (see ADR 40):
  *
  * - Connections that use a key that was removed are closed immediately.
- * - If a key is demoted from own to accepted, the node closes the connections that it dialled with that key, so that
+ * - If the own key becomes the accepted key, the node closes the connections that it dialled with that key, so that
  *   they are dialled again with the new key. It closes them at random times, so that most connections stay up at any
  *   moment.
  */
@@ -17,9 +17,9 @@ import type { protect as Protect } from './pnet.ts';
 import type { ProtectorProvider, RawConnection } from '../libp2p/types.ts';
 
 /**
- * The period over which a node spreads the replacement of the connections that it dialled. A connection is back after
- * 60 to 100 ms, or after 2 s on a busy machine. With a period of 3 s on a busy machine, each of five nodes had no
- * connection at all for 2 s.
+ * The period over which a node spreads the replacement of the connections that it dialled. On a busy machine, it can
+ * take 2 s to dial a connection again. The period must be several times as long, or a node would be without any
+ * connection for a while, as happened with a period of 3 s.
  */
 const REPLACEMENT_PERIOD_MS = 8_000;
 

@@ -4,8 +4,8 @@
  *
  * The author of a message sends it directly to every member of the cluster to which it is connected, and lists those
  * members in front of the message. A receiver can then see whether any of its own peers still needs the message. If all
- * members are connected to each other, no node forwards anything. Without the list, five nodes would send each message
- * up to sixteen times. The format is:
+ * members are connected to each other, no node forwards anything. Without the list, each receiver would forward the
+ * message to all of its other peers. The format is:
  *
  *   1 byte        the number of recipients
  *   4 bytes each  a short id for each recipient, which is the end of its public key

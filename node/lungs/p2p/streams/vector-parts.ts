@@ -3,9 +3,14 @@
  * `VectorSender` or `VectorReceiver` for each stream.
  *
  * A version vector is the set of dots that a node has seen, where a dot is a record's author and sequence number. The
- * vector is stored as ranges of sequence numbers for each author. A stream never loses data, so each heartbeat needs to
- * carry only the dots that the earlier heartbeats lacked. Once the receiver has caught up, that is one range for each
- * author that is currently writing.
+ * vector is stored as ranges of sequence numbers for each author.
+ *
+ * A stream never loses data, so each heartbeat needs to carry only the dots that the earlier heartbeats lacked. Such a
+ * part is called an addition. Once the receiver has caught up, an addition has one range for each author that is
+ * currently writing.
+ *
+ * The imported `MAX_BEACON_…` limits apply to the beacon, which is the summary of a node's state in each heartbeat.
+ * `MAX_BEACON_WRITERS` limits the authors in one part. The other two limits apply to the whole vector.
  */
 import { FrameError } from '../../../errors.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
@@ -14,7 +19,7 @@ import { MAX_BEACON_AUTHORS, MAX_BEACON_RANGES, MAX_BEACON_WRITERS } from '../..
 /** A vector with at most this many ranges is always sent whole. */
 const MAX_WHOLE_VECTOR_RANGES = 64;
 
-/** With this many ranges and `MAX_BEACON_WRITERS` authors, a part takes at most 3,713 bytes. */
+/** The most ranges in one part. Even with `MAX_BEACON_WRITERS` authors, a part then takes at most 3,713 bytes. */
 const MAX_PART_RANGES = 96;
 
 /**
@@ -24,8 +29,9 @@ const MAX_PART_RANGES = 96;
 const MAX_MERGED_RANGES = 2 * MAX_BEACON_RANGES;
 
 /**
- * By default, an honest member sends four additions per second. A limit is needed because merging an addition may take
- * 0.4 ms, and the node's fair scheduler (see ADR 43) does not account for that time.
+ * Merging an addition may take 0.4 ms, and the scheduler that shares the node's time among peers (see ADR 43) does not
+ * account for that time. The rate of additions is therefore limited. By default, an honest member sends four per
+ * second.
  */
 const MAX_ADDITIONS_PER_SECOND = 100;
 const RATE_WINDOW_MS = 1_000;
@@ -52,7 +58,8 @@ export class VectorSender {
     const isAddition = sentDots !== null && shouldSendAddition(sentDots, vector);
     const unsentDots = isAddition ? vector.subtract(sentDots) : vector;
 
-    // Every author has at least one range, so limiting the ranges also limits the number of authors in the part.
+    // A part is cut off by its number of ranges, but its number of authors is limited too. Every author has at least
+    // one range, so a part with at most `MAX_BEACON_WRITERS` ranges cannot have more authors than that.
     const maxRanges = unsentDots.authorCount > MAX_BEACON_WRITERS ? MAX_BEACON_WRITERS : MAX_PART_RANGES;
     if (unsentDots.rangeCount <= maxRanges) {
       this.#sentDots = vector.clone();
@@ -70,6 +77,7 @@ export class VectorSender {
 function shouldSendAddition(sentDots: VersionVector, vector: VersionVector): boolean {
   const isTooLargeToSendWhole = vector.rangeCount > MAX_WHOLE_VECTOR_RANGES;
   const hasRoomAtReceiver = sentDots.rangeCount + MAX_PART_RANGES <= MAX_MERGED_RANGES;
+  // An addition cannot remove dots, so the vector must still contain everything that was sent.
   return isTooLargeToSendWhole && hasRoomAtReceiver && sentDots.isSubsetOf(vector);
 }
 

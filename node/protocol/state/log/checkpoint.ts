@@ -3,7 +3,8 @@
  * of commits (commit-log.ts). Clients get checkpoints from the HTTP API, and can use them to verify that the node never
  * rewrites its log (ADR 30).
  *
- * The format is the C2SP checkpoint of transparency logs. The signed text has three lines:
+ * The format is the C2SP checkpoint of transparency logs, which calls a text with its signature a "note". The text has
+ * three lines:
  *
  *     aethel/log/v1/<peer id>/<log name>      the origin line, which is also used as the name of the signing key
  *     <number of commits>

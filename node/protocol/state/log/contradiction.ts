@@ -8,7 +8,8 @@
  * - The node signed two different commits that include the same sequence number.
  * - The node signed a commit whose sequence numbers do not come after those of the commit that it names as previous.
  *
- * Records, commit statements and state notes are first converted to a common form, `CommitClaim`, and then compared.
+ * Three kinds of signed message can be compared: a record, a commit's statement (the bytes that the author signs), and
+ * a state note (a node's summary of its state). Each is first converted to the common form `CommitClaim`.
  */
 import { toNodeId, type NodeId } from '../../ids.ts';
 import { hashCommitStatement, isCommitStatement, decodeCommitStatement } from './commit.ts';
@@ -35,10 +36,11 @@ export interface CommitClaim {
 }
 
 /**
- * Returns the claim that a state note (a node's signed summary of its state) makes about the node's last commit.
- * Returns null if the note does not mention a commit.
+ * Returns the claim that a state note makes about the node's last commit, or null if the note does not mention a
+ * commit.
  */
 export function extractClaimFromNote(note: StateNote): CommitClaim | null {
+  // `log` holds the node's last sequence number, and the hash of its last commit (`head`).
   const { peerId, log } = note;
   if (log === null) return null;
 
@@ -54,6 +56,7 @@ export function extractClaimFromNote(note: StateNote): CommitClaim | null {
 /** Returns the claim that the author made by signing the record's commit. */
 export function extractClaimFromRecord(record: VerifiedRecord): CommitClaim {
   const { author, sequence } = record.dot;
+  // The seal holds the record's index within its commit, and the number of records in the commit (`leafCount`).
   const seal = readRecordSeal(record);
   const firstSequence = sequence - seal.index;
   const lastSequence = firstSequence + seal.leafCount - 1;
@@ -65,7 +68,7 @@ export function extractClaimFromRecord(record: VerifiedRecord): CommitClaim {
 
 /**
  * Returns the evidence that the author used the record's sequence number in a commit. The evidence is the commit's
- * statement followed by its signature, which is 187 bytes, encoded as hex.
+ * statement followed by its signature. These 187 bytes are encoded as hex.
  */
 export function formatCommitEvidence(record: SignedRecord): string {
   const { message, signature } = getSignedStatement(record);

@@ -15,8 +15,12 @@
  *
  *     heldBytes ≤ 12/11 × liveBytes + 1.5 × slabBytes
  *
- * Compaction terminates because every round gains memory. The most wasteful slab wastes more than a twelfth of its
- * size, whereas the unusable end of a slab is smaller than that, because larger blocks get a slab of their own.
+ * Here `heldBytes` is the size of all slabs, `liveBytes` is the size of the frames in use, and `slabBytes` is the size
+ * of one slab.
+ *
+ * Compaction terminates because every round gains memory. The freed slab wasted more than a twelfth of its size. Moving
+ * its blocks can create new waste, namely the end of a slab into which the next block does not fit. That end is less
+ * than a twelfth of the slab, because any larger block gets a slab of its own.
  *
  * Compaction copies at most eleven bytes for each byte that it gains, and about five if blocks are released at random.
  * To avoid this cost, a new block reuses a released frame of the same size if the allocator remembers one. Overwriting
@@ -244,6 +248,7 @@ export class BlockAllocator {
       const frameBytes = computeFrameBytes(length);
 
       if (isLive) {
+        // `allocate` counts the block as live a second time, so the old copy is subtracted below.
         const newPosition = this.allocate(length);
         const blockOffset = frameOffset + FRAME_HEADER_BYTES;
         const frameEnd = frameOffset + frameBytes;

@@ -22,11 +22,17 @@ const PREFIX_BYTES = 1;
 const ID_COUNT_BYTES = 2;
 /** In the input of the hash, each entry consists of its path, the number of its ids, and its single id. */
 const ENTRY_BYTES = PATH_AND_ID_BYTES + ID_COUNT_BYTES;
-/** Words are written in the byte order in which the processor read them, which reproduces the original bytes. */
+/**
+ * The source holds its bytes as 32-bit words, which a little-endian processor has read. Writing the words in the same
+ * byte order reproduces the original bytes.
+ */
 const IS_LITTLE_ENDIAN = true;
 
 const hashInput = new DataView(new ArrayBuffer(PREFIX_BYTES + MAX_BUCKET_ENTRIES * ENTRY_BYTES));
-/** Has a view of the start of `hashInput` for each possible number of entries, so that hashing allocates no view. */
+/**
+ * Element n is a view of the part of `hashInput` that n entries fill. The views are created in advance, so that hashing
+ * allocates none.
+ */
 const hashInputsByEntryCount = Array.from(
   { length: MAX_BUCKET_ENTRIES + 1 },
   (_, entryCount) => new Uint8Array(hashInput.buffer, 0, PREFIX_BYTES + entryCount * ENTRY_BYTES),
@@ -47,6 +53,7 @@ export function writeBucketEntry(entryIndex: number, source: Uint32Array, wordOf
     byteOffset += WORD_BYTES;
   }
 
+  // Write the number of ids, which is big-endian.
   const idCount = 1;
   hashInput.setUint16(byteOffset, idCount);
   byteOffset += ID_COUNT_BYTES;

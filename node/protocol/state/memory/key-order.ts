@@ -1,6 +1,7 @@
 /**
- * Keeps the keys of a `RecordStore` sorted by their UTF-8 bytes, so that clients can list them page by page. Each key
- * is represented by the number of its cell (key-cells.ts), so the sorted array takes only 4 bytes for each key.
+ * Keeps the keys of a `RecordStore` sorted by their UTF-8 bytes, so that clients can list them page by page. The store
+ * keeps each key in a numbered place, called a cell (key-cells.ts). The sorted array holds only these numbers, so it
+ * takes 4 bytes for each key.
  *
  * The keys are not sorted until they are first listed. After that, added and removed keys are only noted, and the next
  * listing merges these changes into the sorted array in one pass. If more than a quarter of the keys change without a
@@ -116,8 +117,9 @@ export class KeyOrder {
   /**
    * Merges two sorted arrays, of which `addedCells` is usually much shorter.
    *
-   * This is the binary merge of Hwang and Lin (1972). The insertion points of the added cells are on average one stride
-   * apart. The search therefore advances in whole strides, and then uses a binary search within one stride.
+   * This is the binary merge of Hwang and Lin (1972). A stride is the average distance between the insertion points of
+   * two added cells. The search for each insertion point advances in whole strides, and then uses a binary search
+   * within one stride.
    */
   #mergeSorted(oldCells: Uint32Array, addedCells: Uint32Array): Uint32Array {
     const mergedCells = new Uint32Array(oldCells.length + addedCells.length);
@@ -154,8 +156,8 @@ export class KeyOrder {
 
 /** Returns the cells that are not in `removedCells`, which must not be empty. The input array is overwritten. */
 function removeCells(cells: Uint32Array, removedCells: ReadonlySet<number>): Uint32Array {
-  // An array of flags is faster than calling `Set.has` for every cell. The speed matters for a client that uses keys as
-  // a queue, because that client lists the keys after every removal.
+  // An array of flags is faster than calling `Set.has` for every cell. The speed matters if a client lists the keys
+  // after every removal, for example because it uses the keys as a queue.
   const highestRemovedCell = [...removedCells].reduce((a, b) => Math.max(a, b));
   const removedFlags = new Uint8Array(highestRemovedCell + 1);
   for (const cell of removedCells) removedFlags[cell] = 1;
@@ -180,8 +182,9 @@ function removeCells(cells: Uint32Array, removedCells: ReadonlySet<number>): Uin
  * word. This is four times as fast as comparing whole keys.
  */
 function sortCellsByKey(cells: Uint32Array, keySource: KeySource): void {
-  // Each 64-bit number consists of a cell followed by a word of its key. On a little-endian processor, the key's word
-  // is the more significant half. All processors that Node.js supports are little-endian, except for s390x.
+  // Each 64-bit number occupies two elements of `halves`: first a cell, and then a word of the cell's key. On a
+  // little-endian processor, the second half is the more significant one, so the numbers are sorted by the key's word.
+  // All processors that Node.js supports are little-endian, except for s390x.
   const halves = new Uint32Array(2 * cells.length);
   const combinedNumbers = new BigUint64Array(halves.buffer);
   const getKeyWord = (index: number): number => halves[2 * index + 1] ?? 0;

@@ -30,8 +30,8 @@ interface AuthorPages {
   /** Maps each relative page number to the offset at which the page begins in `LiveDots.#words`. */
   readonly pageOffsets: Map<number, number>;
   /**
-   * The relative page numbers in ascending order. Up to half of them belong to pages that were removed, because
-   * deleting each number immediately would shift the rest of the array.
+   * The relative page numbers in ascending order. The number of a removed page stays in the array for a while, because
+   * deleting it at once would shift the rest of the array. `#freePage` cleans up when most of the numbers are stale.
    */
   sortedRelativeNumbers: number[];
   /** The number of bits that are set. */
@@ -45,7 +45,10 @@ export class LiveDots {
   /** The number of pages in `#words` that have ever been used. */
   #allocatedPageCount = 0;
   readonly #freePageOffsets: number[] = [];
-  /** Caches the last page that was looked up, because consecutive calls usually concern neighbouring dots. */
+  /**
+   * Caches the last page that was looked up, because consecutive calls usually concern neighbouring dots. The page
+   * number `NOT_FOUND` means that the cache is empty.
+   */
   #lastPage = { author: '' as NodeId, pageNumber: NOT_FOUND, offset: NOT_FOUND };
 
   /** The memory that the pages take. */
@@ -221,7 +224,7 @@ export class LiveDots {
   /** Returns the index of the page's first set bit at or after `startBit`, or `NOT_FOUND` if there is none. */
   #findFirstSetBit(pageOffset: number, startBit: number): number {
     let wordIndex = getWordIndex(startBit);
-    // In the first word, this mask clears the bits below `startBit`.
+    // All bits of -1 are set, so this mask clears the bits below `startBit` in the first word.
     const startMask = -1 << (startBit % BITS_PER_WORD);
     let word = (this.#words[pageOffset + wordIndex] ?? 0) & startMask;
 

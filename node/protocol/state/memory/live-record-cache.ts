@@ -76,8 +76,9 @@ export class LiveRecordCache {
 /**
  * Returns whether the records are a conflict that is likely to last.
  *
- * When a received record resolves a conflict, the records that it replaces are removed one by one, so the key briefly
- * has two records. A pair that includes a record from a message is therefore not worth copying.
+ * While a received record replaces older records, these are removed one by one, so the key briefly has two records. A
+ * pair that includes a record from a message is probably such an intermediate state, and is not worth copying.
+ * `mayUsePooledMemory` recognises the records from messages.
  */
 function isLastingConflict(records: readonly SignedRecord[]): boolean {
   if (records.length === 2) return !records.some(mayUsePooledMemory);

@@ -3,8 +3,8 @@
  * their states differ.
  *
  * The trie has one entry for each key. An entry is found by its path, which is the hash of the key in hex, and it holds
- * the ids of the key's current records. An entry takes less than 100 bytes of memory. Digests are computed only when
- * they are requested.
+ * the ids of the key's current records. The entries are stored in the trie's leaves, which are called buckets. An entry
+ * takes less than 100 bytes of memory. Digests are computed only when they are requested.
  *
  * This class coordinates three parts. trie-nodes.ts holds the memory, trie-structure.ts inserts and removes entries,
  * and trie-digests.ts computes the digests.
@@ -29,15 +29,20 @@ import { TrieStructure } from './trie-structure.ts';
 /** The hash of an entry encodes the number of its ids in 16 bits. */
 const MAX_IDS_PER_ENTRY = 0xffff;
 const PATH_PREFIX_PATTERN = /^[0-9a-f]{0,64}$/;
-/** `addSortedEntries` lets other work run after this many insertions, which take one or a few milliseconds. */
+/** `#insertOneByOne` lets other work run after this many insertions, which take one or a few milliseconds. */
 const ENTRIES_PER_YIELD = 256;
+/** The path is at the start of the buffer `#pathAndId`. */
+const PATH_OFFSET = 0;
 
 /** See `TrieView` for the documentation of the methods that read the trie. */
 export class MerkleTrie implements TrieView {
   readonly #nodes = new TrieNodes();
   readonly #structure = new TrieStructure(this.#nodes);
   readonly #digests = new TrieDigests(this.#nodes);
-  /** A reused buffer for the path and the id of the entry that is being set. */
+  /**
+   * A reused buffer for the path and the id of the entry that is being set. It is accessible as `bytes`, and as 32-bit
+   * `words`.
+   */
   readonly #pathAndId = createMemoryChunk(PATH_AND_ID_BYTES);
   /** This is null if the trie has changed since the root was last computed. */
   #cachedRoot: Digest | null = null;
@@ -59,12 +64,13 @@ export class MerkleTrie implements TrieView {
   set(path: string, ids: readonly RecordId[]): void {
     if (ids.length > MAX_IDS_PER_ENTRY) throw new RangeError(`${ids.length} live records of one key`);
 
-    writeHexDigest(path, this.#pathAndId.bytes, 0);
-    // The buffer's id is used only if there is exactly one. Every id is written anyway, because that validates it.
+    writeHexDigest(path, this.#pathAndId.bytes, PATH_OFFSET);
+    // Each id overwrites the previous id in the buffer. That is harmless, because the id in the buffer is used only if
+    // `ids` has exactly one element. The other ids are written only because writing validates them.
     for (const id of ids) writeHexDigest(id, this.#pathAndId.bytes, HASH_BYTES);
 
     if (ids.length === 0) {
-      const wasRemoved = this.#structure.remove(this.#pathAndId, 0);
+      const wasRemoved = this.#structure.remove(this.#pathAndId, PATH_OFFSET);
       if (wasRemoved) this.#cachedRoot = null;
       return;
     }
@@ -79,7 +85,7 @@ export class MerkleTrie implements TrieView {
    * @param source Contains the 32 bytes of the path at `offset`, followed by the 32 bytes of the id.
    */
   setFromBytes(source: Buffer, offset: number): void {
-    source.copy(this.#pathAndId.bytes, 0, offset, offset + PATH_AND_ID_BYTES);
+    source.copy(this.#pathAndId.bytes, PATH_OFFSET, offset, offset + PATH_AND_ID_BYTES);
     this.#putBufferedEntry(null);
   }
 
@@ -149,6 +155,7 @@ export class MerkleTrie implements TrieView {
   }
 
   *#insertOneByOne(entries: SortedEntries): CooperativeTask<void> {
+    // An entry's rank is its position in the sorted order.
     for (let rank = 0; rank < entries.count; rank++) {
       const wordOffset = entries.getWordOffset(rank);
       const entryWords = entries.getWords(rank).subarray(wordOffset, wordOffset + PATH_AND_ID_WORDS);
@@ -164,7 +171,7 @@ export class MerkleTrie implements TrieView {
    * @param conflictIds The sorted ids if the key has several records, or null to use the single id in the buffer.
    */
   #putBufferedEntry(conflictIds: readonly RecordId[] | null): void {
-    const hasChanged = this.#structure.put(this.#pathAndId, 0, conflictIds);
+    const hasChanged = this.#structure.put(this.#pathAndId, PATH_OFFSET, conflictIds);
     if (hasChanged) this.#cachedRoot = null;
   }
 

@@ -4,7 +4,7 @@
  * An origin is an author together with a base sequence number. This table gives each origin a small number. A dot is
  * then stored as the number of its origin and the distance from the origin's base.
  *
- * Origins are never removed, even when their records are gone. The node's version vector keeps authors in the same way.
+ * Origins are never removed, even when their records are gone.
  */
 import { toNodeId, PUBLIC_KEY_BYTES } from '../../ids.ts';
 import type { Dot } from '../record.ts';
@@ -13,19 +13,21 @@ import { areByteRangesEqual } from './digest-buffers.ts';
 /** Bases are multiples of this number, so that the distance from the base fits into a varint of three bytes. */
 const SEQUENCES_PER_ORIGIN = 2 ** 21;
 /**
- * An honest author needs one origin for each time it starts, and one more for every two million writes. A malicious
- * author could scatter its sequence numbers in order to fill the memory. Once the table has this many origins, new
- * origins therefore get the base 0, which allows only one more origin for each author.
+ * An honest author needs one origin for each start, because its sequence numbers jump ahead when it restarts. It needs
+ * one more for every two million writes. A malicious author could scatter its sequence numbers in order to fill the
+ * memory. Once the table has this many origins, new origins therefore get the base 0. Each author can then add only one
+ * more origin.
  */
 const MAX_ORIGINS = 65_536;
 /**
  * The dots in a record's context (the list of records that it replaces) add origins only while the table is smaller
- * than this. Any member can name invented authors in a context, and no memory quota includes this table.
+ * than this. The limit is low because any member can name invented authors in a context. No other memory limit would
+ * stop that, because none counts this table.
  */
 const MAX_ORIGINS_FOR_CONTEXTS = 4_096;
 /**
- * The size of the lookup cache, which must be a power of two. The value is an estimate. With five members that have
- * each restarted a few times, few origins share a slot.
+ * The size of the lookup cache, which must be a power of two. The value is an estimate. It is large enough that the
+ * origins of a typical cluster rarely share a slot.
  */
 const CACHE_SLOT_COUNT = 256;
 const MIN_PUBLIC_KEY_BUFFER_BYTES = 4 * PUBLIC_KEY_BYTES;
@@ -50,6 +52,7 @@ export class OriginTable {
     const cacheHash = firstKeyByte + Math.floor(sequence / SEQUENCES_PER_ORIGIN);
     const cacheSlot = cacheHash & (CACHE_SLOT_COUNT - 1);
 
+    // The slot may hold another origin, or the initial value 0, so the cached number must be checked.
     const cachedNumber = this.#cachedNumbers[cacheSlot] ?? 0;
     if (this.#coversDot(cachedNumber, bytes, publicKeyOffset, sequence)) return cachedNumber;
 

@@ -2,8 +2,9 @@
  * A compact list of tombstones, which are the records of deletes. The node uses it to find the oldest tombstones when
  * it removes them. The list is sorted by serial number, which is the order in which this node stored the records.
  *
- * An entry takes 48 bytes in a buffer outside the JavaScript heap. The size matters because no memory quota includes
- * this list, and a node that is full may delete all of its keys at once. An entry has these fields:
+ * The list must be compact, because it does not count towards the node's memory limit. A node at that limit may delete
+ * all of its keys at once, and then needs an entry for each. An entry takes 48 bytes in a buffer outside the JavaScript
+ * heap, and has these fields:
  *
  *     float64    the serial number
  *     float64    the wall-clock time of the tombstone's timestamp, in ms since the epoch

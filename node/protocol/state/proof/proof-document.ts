@@ -35,8 +35,8 @@ import {
 
 const DOCUMENT_VERSION = 1;
 /**
- * Maximum number of records in a document. The value is an estimate, far above the number of authors that one key may
- * have. Raising it lets a document take more of the verifier's time.
+ * The maximum number of records in a document. A key normally has at most one live record for each author, and this
+ * estimate is far above that. A higher limit would let a document take more of the verifier's time.
  */
 const MAX_RECORDS = 1024;
 /** A rough limit that is above the size of the largest valid record. `decodeRecord` checks the exact limit. */
@@ -216,11 +216,11 @@ function findSignatureProblem(signedRoot: SignedRoot, expectedSigner: NodeId | n
 
 /**
  * Checks that a correct merge could have produced this list: no record appears twice, no value is replaced by another
- * record in the list, and the records are in descending merge order.
+ * record in the list, and the records are in descending merge order. `isCovered(a, b)` means that `b` replaces `a`.
  *
- * A tombstone (the record of a delete) may be in the list even if another record replaces it. An honest node has to
- * keep such a tombstone if a malicious member's record replaces the tombstone but not the deleted value (see
- * ../replacement-checker.ts).
+ * A tombstone (the record of a delete, whose value is null) may be in the list even if another record replaces it. A
+ * malicious member's record may replace the tombstone but not the deleted value. An honest node then has to keep the
+ * tombstone (see ../replacement-checker.ts).
  *
  * @returns A sentence that explains the problem, or null if there is none.
  */

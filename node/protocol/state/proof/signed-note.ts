@@ -64,7 +64,7 @@ export function verifyNote(note: string, keyName: string, signer: NodeId): strin
   return text;
 }
 
-/** Returns the signer's public key in the text form that other signed-note tools, such as witnesses, expect. */
+/** Returns the signer's public key in the text form that other tools for signed notes expect. */
 export function formatVerifierKey(keyName: string, signer: NodeId): string {
   const encodedKey = Buffer.from([ED25519_ALGORITHM_ID, ...toPublicKey(signer)]).toString('base64');
   const keyHash = computeKeyHash(keyName, signer).toString('hex');
