@@ -38,6 +38,7 @@ interface Bar {
 /** Returns an SVG document with one bar for each row that has a finite, positive ratio. */
 export function plotRatios(rows: readonly ResultRow[]): string {
   const bars = listBars(rows);
+  // The scale covers at least one doubling, so that small differences do not get long bars.
   const maxLogRatio = Math.max(1, ...bars.map((bar) => Math.abs(bar.logRatio)));
   const pixelsPerDoubling = MAX_BAR_LENGTH / maxLogRatio;
   const elements = bars.flatMap((bar, index) => renderBar(bar, index, pixelsPerDoubling));

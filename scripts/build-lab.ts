@@ -61,8 +61,8 @@ export async function packLab(job: ReleaseJob): Promise<void> {
   writeFileSync(path.join(directory, 'NOTICE'), createLicenceNotice(bundledPackageDirectories));
   await writeSchemas(path.join(directory, 'schemas'));
 
-  // In the repository, the package.json exports the TypeScript sources. As in pnpm and Yarn, its `publishConfig` holds
-  // the fields that differ in the published package.
+  // The package.json in the repository points to the TypeScript sources. Its `publishConfig` holds the fields that
+  // replace those in the published package, following the convention of pnpm and Yarn.
   const { publishConfig, ...commonFields } = manifest;
   // These fields serve only the tests. Setting them to undefined leaves them out of the written JSON.
   const omittedFields = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
@@ -91,8 +91,8 @@ async function buildPrograms(outdir: string): Promise<void> {
     outdir,
     entryPoints: {
       main: 'chaos/main.ts',
-      // The API for plug-ins is part of the same build, so that a plug-in uses the same classes as the command line and
-      // the session process.
+      // The API for plug-ins is part of the same build, so that a plug-in uses the same classes as the programs that
+      // load it. Those are the command line, and the `session` process that the `Lab` API starts.
       plugin: 'chaos/plugin.ts',
       docker: 'chaos/docker.ts',
       session: 'chaos/session/main.ts',
@@ -101,8 +101,8 @@ async function buildPrograms(outdir: string): Promise<void> {
     outExtension: { '.js': '.mjs' },
     format: 'esm',
     target: 'node24',
-    // With splitting, dynamic imports become separate files. The start-up code of the program must run before Node.js
-    // parses the rest.
+    // With splitting, dynamic imports become separate files. The program needs that, because its start-up code must run
+    // before Node.js parses the rest.
     splitting: true,
   });
 }

@@ -145,7 +145,8 @@ function removeUnshippedPackages(sbom: Sbom): void {
     ([name, pinnedVersion]) => `${name}@${pinnedVersion}`,
   );
 
-  // This is a breadth-first search from the node's package. A loop over a Set also visits the entries that it adds.
+  // This is a breadth-first search from the node's package. A loop over a Set also visits the entries that it adds. A
+  // "ref" identifies a package in the SBOM, as `name@version`.
   const shippedRefs = new Set([nodeRef]);
   for (const parent of shippedRefs) {
     const children = sbom.dependencies
@@ -175,6 +176,8 @@ async function saveImage({ file, directory, signal }: ReleaseJob): Promise<void>
   const didTagExistBefore = await doesTagExist();
 
   const baseImage = await chooseBaseImage(engine);
+  // With `--exclude=*`, git ignores all tags. It prints the commit's full hash, plus `-dirty` if there are uncommitted
+  // changes.
   const revision = await runProgram('git', 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
   const buildArguments = [`--build-arg=AETHEL_VERSION=${version}`, `--build-arg=AETHEL_REVISION=${revision}`];
   const archive = path.join(directory, 'image.tar');

@@ -35,8 +35,8 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const EXIT_FAILED = 1;
 const EXIT_NOT_STARTED = 3;
 /**
- * How long the script waits for a node to start. A node normally starts in two seconds, but under Wine on a busy
- * machine, loading its modules has taken a minute.
+ * How long the script waits for a node to start. A node normally starts in two seconds. The limit is generous, because
+ * a start has taken a minute on a busy machine that ran Node.js for Windows under Wine.
  */
 const START_TIMEOUT_MS = 120_000;
 const START_POLL_INTERVAL_MS = 50;
@@ -173,6 +173,7 @@ async function waitForP2pAddress(node: NodeSettings, signal: AbortSignal): Promi
     if (address !== null) return { address };
 
     const status = await client.fetchStatus();
+    // `enabled` and `error` describe the node's P2P transport.
     const isP2pStillStarting = status.enabled && status.error === null;
     return isP2pStillStarting ? null : { address: null };
   };

@@ -25,7 +25,7 @@ export interface ClusterPlan {
   readonly topology: Topology;
   /** Whether messages are really encoded, decoded and verified. If false, they are passed as objects, for speed. */
   readonly wire: boolean;
-  /** The options of each host's protocol core. */
+  /** The options of each host's core, which is the node's real protocol state machine. */
   readonly core: CoreOptions;
   /** The zone (site or rack) of each host, by host number. Hosts beyond the end of the list have no zone. */
   readonly zones?: readonly string[];
@@ -38,7 +38,7 @@ export interface ClusterPlan {
 
 /** How often a host tries to reconnect to a lost peer over the P2P transport. */
 const REDIAL_INTERVAL_MS = 250;
-/** The timeout of a request or poll between two hosts. On a real node, a request may take 2 s. */
+/** The timeout of a request or poll between two simulated hosts. It is shorter than the 2 s of a real node. */
 const REQUEST_TIMEOUT_MS = 1_000;
 
 /** Creates the hosts of a cluster without starting them. */
@@ -54,6 +54,7 @@ export function createHosts(world: World, plan: ClusterPlan): readonly Host[] {
   } = plan;
   const hosts: Host[] = [];
   const dependencies: HostDependencies = {
+    // The list is still empty here. The loop below fills it.
     world,
     hosts,
     hostsById: new Map(),
@@ -101,6 +102,7 @@ export function startHosts(
   const hosts = createHosts(world, {
     seed,
     hosts: Array.from({ length: hostCount }, () => ({ flushMs, driftPpm: 0, offsetMs: 0 })),
+    // With null, every host is linked with every other host.
     topology: createTopology(seed, hostCount, null),
     wire: false,
     core: CORE_DEFAULTS,

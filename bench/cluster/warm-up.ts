@@ -27,6 +27,7 @@ export async function warmUp(
   let coldSample: Sample | undefined;
 
   while (computeWarmUpState(writeRates) === 'rising') {
+    // The clients first all write to one server, and are then spread over all servers.
     const { oneNode: oneNodeRate } = await measureOneNodeWrites(cluster);
     const { spread: spreadRate } = await measureSpreadWrites(cluster);
     coldSample ??= { oneNodeCold: oneNodeRate, spreadCold: spreadRate };

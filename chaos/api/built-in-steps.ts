@@ -4,15 +4,15 @@ import type { Duration, NodeSelector } from './step-values.ts';
 
 export interface StepTiming {
   /**
-   * how long to wait after the system has recovered from all earlier steps; default 2s
+   * The step waits until the system has recovered from all earlier faults, and then for this long. Default: 2s.
    */
   readonly after?: Duration;
   /**
-   * when to start, measured from the last recovery, without waiting for earlier steps
+   * The step starts this long after the system last recovered from its faults. Unlike with `after`, the step does not wait for earlier faults to end, so faults can overlap.
    */
   readonly at?: Duration;
   /**
-   * how long the fault lasts; a crash has no duration
+   * How long the fault lasts. A crash has no duration.
    */
   readonly for?: Duration;
   /**
@@ -20,7 +20,7 @@ export interface StepTiming {
    */
   readonly times?: number;
   /**
-   * the time between the starts of two repetitions; default: each repetition waits for the recovery
+   * The time between the starts of two repetitions. By default, each waits until the system has recovered.
    */
   readonly every?: Duration;
 }
@@ -238,7 +238,7 @@ interface LinkStep {
    */
   readonly fresh?: true;
   /**
-   * Afterwards, the first request of the next connection is lost too.
+   * When the selected request has been lost, the first request of the next connection is lost too.
    */
   readonly reconnection?: true;
   /**

@@ -80,7 +80,10 @@ expect.extend({
   toReachStatus: toMatcher(assertReachesStatus, 'the node reached the status'),
 });
 
-/** The runs that were open before the current test began, such as a run from `beforeAll`. They stay open. */
+/**
+ * The runs that were open before the current test began, such as a run from `beforeAll`. They stay open. Each started
+ * lab has one run.
+ */
 let runsOpenBeforeTest = new Set<LabRun>();
 /** The runs that the previous test has started and not closed. */
 let runsToClose: readonly LabRun[] = [];
@@ -96,6 +99,7 @@ beforeEach(async () => {
   await closeAll(runsToClose);
 }, CLOSE_TIMEOUT_MS);
 
+// Each child process of the lab owns a Compose project, and removes the project when it is closed.
 afterAll(() => closeAll(LabProcess.runningProcesses), CLOSE_TIMEOUT_MS);
 
 /**

@@ -27,7 +27,7 @@ export interface ProcStat {
 export function parseProcStat(text: string): ProcStat {
   // The text starts with "PID (name) ". The name may contain spaces and parentheses, so search from the end.
   const nameEndIndex = text.lastIndexOf(')');
-  const fields = text.slice(nameEndIndex + 2).split(' ');
+  const fields = text.slice(nameEndIndex + ') '.length).split(' ');
   const usedTicks = Number(fields[USER_TICKS_INDEX]) + Number(fields[SYSTEM_TICKS_INDEX]);
 
   return {

@@ -1,10 +1,11 @@
 /**
  * Tracks whether the nodes serve requests as they did before the first fault. The workload in ./recovery-workload.ts
- * uses this to decide when a project has recovered.
+ * uses this to decide when a Compose project has recovered.
  *
- * Successful requests are grouped into success types, such as `read` or `probe 2xx`. After a fault, each type must
- * succeed without interruption on as many nodes as before. Only the number of nodes matters, because roles may move.
- * For example, a primary that has become a replica is right to refuse writes.
+ * Successful requests are grouped into success types, such as `read` or `probe 2xx`. A probe is a request that only
+ * tests whether a node responds. After a fault, each type must succeed without interruption on as many nodes as before.
+ * Only the number of nodes matters, because roles may move. For example, a primary that has become a replica is right
+ * to refuse writes.
  */
 
 /** The result of one client request. */
@@ -39,8 +40,9 @@ interface Streak {
 }
 
 /**
- * After this many failures in a row, a node counts as not serving, even if occasional failures are tolerated. They are
- * tolerated before the first fault, and afterwards for flaky success types.
+ * A single failure normally means that a node is not serving. In two cases, occasional failures are tolerated: before
+ * the first fault, and for a success type that was already unreliable ("flaky") back then. In these cases, it takes
+ * this many failures in a row.
  */
 const CONSECUTIVE_FAILURE_LIMIT = 5;
 
@@ -102,7 +104,8 @@ export class ServingTracker {
       const streaks = this.#streaks.filter((streak) => streak.successType === successType);
       const stableStreaks = streaks.filter((streak) => this.#isStable(streak, since, minDurationMs));
 
-      // The type is restored at the time when the last of the required nodes began its streak.
+      // If N nodes are required, the type was restored when the Nth earliest of the stable streaks began. With fewer
+      // than N stable streaks, the lookup returns undefined.
       const startTimes = stableStreaks.map((streak) => streak.firstSuccessAt).toSorted((a, b) => a - b);
       const typeRestoredAt = startTimes[requiredCount - 1];
 

@@ -11,8 +11,9 @@ import { requireCapability } from './parts/required-capability.ts';
 import { StepFault } from './parts/step-fault.ts';
 import { createFaultPerNode } from './parts/composite-fault.ts';
 
-// A store may have a few megabytes of free space inside its own files, so it can still accept writes on a full disk.
-// To use up that space, the check sends up to 200 large writes, which add up to 10 MB.
+// A node's database may have a few megabytes of free space inside its own files, so it can still accept writes on a
+// full disk. The check that the fault is active therefore first uses up that space. It sends up to 200 large writes,
+// which add up to 10 MB.
 const LARGE_WRITE_CHARACTERS = 50_000;
 const MAX_LARGE_WRITES = 200;
 
@@ -24,7 +25,8 @@ export const diskFull: FaultKind<NodesSpec> = {
   label: 'disk full',
   needs: 'disk',
   effect: 'no-writes',
-  // These variants are tried when the lab generates random faults to search for bugs.
+  // The lab picks this variant when it generates random faults. It hits one random node. Only the scenario `random`
+  // uses it. The command `explore` does not, because it overlaps faults, and a second fault would spoil the proof.
   exploreVariants: { 'disk-full': { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Fills the disk with a file.',
@@ -39,7 +41,8 @@ export const diskFull: FaultKind<NodesSpec> = {
       : findDiskFaultUnsupportedReason(spec.nodes, nodes);
   },
   create: (spec, { nodes }) => {
-    // Several nodes may share a disk, so this creates one fault per disk, and not one per node.
+    // Several nodes may share a disk, so there must be one fault per disk. Despite its name, `createFaultPerNode` works
+    // for any named items.
     const disks = listAffectedDisks(spec.nodes, nodes);
     const diskNames = disks.map(({ name }) => name);
     return createFaultPerNode(diskNames, disks, createDiskFullFault);
@@ -66,6 +69,7 @@ function createDiskFullFault({ name, disk, users }: AffectedDisk): StepFault {
       freeBytes = await requireCapability(disk.fill?.());
     },
     checkActive: () => checkDisk(true),
+    // `lift` removes the fault. Like `fill`, `empty` returns the number of free bytes.
     lift: async () => {
       freeBytes = await requireCapability(disk.empty?.());
     },
@@ -84,6 +88,8 @@ async function checkWrites(node: DiskUser, shouldBeFull: boolean): Promise<reado
 
   let result = await node.tryWrite(shouldBeFull ? LARGE_WRITE_CHARACTERS : SMALL_WRITE_CHARACTERS);
   if (shouldBeFull) {
+    // The writes continue until the node refuses one. The result null means that it refuses for another reason than its
+    // disk.
     for (let writeCount = 1; writeCount < MAX_LARGE_WRITES; writeCount += 1) {
       if (result === null || !result.isAccepted) break;
       result = await node.tryWrite(LARGE_WRITE_CHARACTERS);

@@ -89,7 +89,9 @@ const REQUEST_FILTERS = {
   reconnection: z
     .literal(true)
     .optional()
-    .describe('Afterwards, the first request of the next connection is lost too.'),
+    .describe(
+      'When the selected request has been lost, the first request of the next connection is lost too.',
+    ),
   predicate: z
     .int()
     .min(0)

@@ -40,7 +40,10 @@ export interface VerifyOptions {
   readonly trust: string | null;
   /** Whether the pack passes only if it contains all scenarios of the target's gate. */
   readonly needsWholeGate: boolean;
-  /** Whether the pack of another target (system under test) is refused. It is true if the user has named a target. */
+  /**
+   * Whether to refuse a pack whose results belong to another target (system under test) than the verifier's own. It is
+   * true if the user has named a target.
+   */
   readonly needsSameTarget: boolean;
 }
 

@@ -48,7 +48,8 @@ export function findShippedScenario(
     return combineAsChapters(results.scenario, shippedScenarios);
   }
 
-  // A shared cluster that failed before its first chapter has recorded no chapters, and its run has the cluster's name.
+  // A run without chapters may still belong to a shared cluster, if that cluster failed before its first chapter. The
+  // run then has the cluster's name, and stands for all scenarios that the gate assigns to that cluster.
   const clusterEntries = gate.filter((entry) => entry.cluster === results.scenario);
   const clusterScenarios = clusterEntries.map((entry) => entry.scenario);
   if (clusterScenarios.length > 0) return combineAsChapters(results.scenario, clusterScenarios);
@@ -81,6 +82,7 @@ export function compareWithShippedSteps(
   const hasUnpredictableSteps = scenario.isRandom === true || scenario.applyVariables !== undefined;
   if (hasUnpredictableSteps || verdict !== 'pass') return [];
 
+  // The last two options matter only for random scenarios, which were excluded above.
   const expectedSchedule = scenario.createSchedule({
     layout: target.createLayout(nodes.length),
     seed,
@@ -101,6 +103,7 @@ export function compareWithShippedSteps(
     .filter((step) => !skippedNames.includes(step.chapter ?? ''));
   const hasAllFaults = expectedFaults.every((fault) => wasInjectedAsScheduled(fault, faultEvents));
 
+  // A run with zero rounds would match an empty schedule, without having tested anything.
   const hasExpectedSchedule = rounds > 0 && isEqualAsJson(readRunPlan(directory).schedule, expectedSchedule);
 
   const differences: string[] = [];
@@ -122,9 +125,11 @@ export function isEqualAsJson(first: object | null, second: object): boolean {
 function wasInjectedAsScheduled(fault: ScheduledFault, faultEvents: readonly FaultEvent[]): boolean {
   const eventsOfFault = faultEvents.filter((event) => event.value.id === fault.id);
   const startEvent = eventsOfFault.find((event) => event.value.phase === 'begun');
+  // The phase `lifting` begins when the lab starts to remove the fault.
   const endEvent = eventsOfFault.find((event) => event.value.phase === 'lifting');
   if (startEvent === undefined || endEvent === undefined) return false;
 
+  // The scheduled duration is `holdMs`.
   const durationMs = endEvent.time - startEvent.time;
   return (
     isEqualAsJson(startEvent.value.spec, fault.spec) && durationMs >= fault.holdMs - ROUNDING_TOLERANCE_MS

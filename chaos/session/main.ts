@@ -21,7 +21,10 @@ const CLEAN_UP_TIMEOUT_MS = 120_000;
 /** The result of calling a test's function after the test's process has ended. `info` means "outcome unknown". */
 const TEST_ENDED_RESULT: InvocationResult = { outcome: 'info', error: "the test's process has ended" };
 
-/** Outlives the sessions, so that consecutive runs can reuse one started compose project. */
+/**
+ * Outlives the sessions, so that consecutive runs can reuse one started compose project. A session handles one run of a
+ * test.
+ */
 const sharedCluster = new SharedCluster();
 let session = createSession();
 let lastInvocationId = 0;
@@ -32,6 +35,7 @@ const testProcess = createBirpc<TestFunctions>(
   {},
   {
     ...RPC_OPTIONS,
+    // These two calls to the test's process expect no response.
     eventNames: ['reportProgress', 'cancel'],
     resolver: (command) => {
       if (command === 'exit') return cleanUpAndExit;

@@ -23,8 +23,8 @@ export interface NodeAppearance {
 }
 
 /**
- * For a cluster with more nodes than this, the page offers a search, does not animate the arcs around the nodes, and
- * draws only the edges that carry data.
+ * For a cluster with more nodes than this, the page offers a search for nodes. It also simplifies the graph, by
+ * dropping the animation around each node and drawing only the edges that carry data.
  */
 export const LARGE_CLUSTER_THRESHOLD = 12;
 
@@ -49,6 +49,7 @@ export function computeNodeAppearances(view: RoomView): readonly NodeAppearance[
 
 /** Returns the status that the node last reported, or null if the node is offline and its status is thus outdated. */
 export function getCurrentStatus(appearance: NodeAppearance): NodeStatus | null {
+  // The field `said` holds the last reported status.
   return appearance.isOffline ? null : appearance.node.said;
 }
 

@@ -99,6 +99,7 @@ export class Tour {
         await sleep(this.#pace.readingTimeMs, signal);
       }
 
+      // This initial value is never reported. It remains only if the tour is stopped, and the step is then skipped.
       let outcome = FAILED;
       if (!signal.aborted) this.#updateStep(stepName, { state: 'running' });
       if (!signal.aborted) outcome = await this.#runStep(stepName).catch(toInconclusiveOutcome);
@@ -111,6 +112,7 @@ export class Tour {
       if (hasViolation) outcome = FAILED_BY_VIOLATION;
 
       this.#updateStep(stepName, outcome);
+      // A `fact` is a line of the page's event log.
       applyEvent({
         type: 'fact',
         at: Date.now(),
@@ -150,7 +152,8 @@ export class Tour {
           lung: 'both',
         });
       case 'price':
-        // This step shows the price of safety. A payer is refused at the far site, which cannot reach his money.
+        // This step shows the price of safety. A payer pays at the site that does not hold his money. That site cannot
+        // reach the money during the partition, and so refuses the payment.
         return this.#checkSpending('far', ['funds-unreachable']);
       case 'twice':
         // A payer sends the same money at both sites, and only the site that holds the money settles the payment.
@@ -230,6 +233,7 @@ export class Tour {
     expectedOutcomes: readonly string[],
   ): Promise<StepOutcome> {
     const { payer, faults, getView } = this.#dependencies;
+    // The demo's payer is called Zeca. This field of the view shows his latest attempt to spend money.
     const getSpending = (): SpendingView | null => getView().zeca;
 
     await this.#waitFor(() => !payer.isBusy);
@@ -255,6 +259,7 @@ export class Tour {
     // An error makes the step inconclusive, and the page shows the error's message.
     if (results.verdict !== 'pass') throw new Error(results.reasons[0]);
 
+    // The checker against overdrafts also counts the settled payments.
     const overdraftCheck = results.checks.find((check) => check.checker === 'no-overdraft');
     const settledCount = overdraftCheck?.numbers?.['settled'] ?? 0;
     return { state: 'pass', detail: { type: 'audited', transfers: settledCount } };
@@ -263,6 +268,7 @@ export class Tour {
   /** Waits until every site has settled this many further payments. Returns false after a timeout. */
   #waitForMorePayments(paymentCount: number): Promise<boolean> {
     const { ledgerMonitor, getView } = this.#dependencies;
+    // `books` is the view of the ledger.
     const sites = getView().books?.sites ?? [];
     const goals = sites.map(({ name }) => ({
       siteName: name,

@@ -19,6 +19,7 @@ export const scaleFault: FaultKind<InferSpec<typeof fields>, ManagedCluster> = {
   label: 'scaling',
   fields,
   effect: 'stopped',
+  // Only the nodes that stop are affected. The list is empty if the cluster grows.
   listAffectedNodes: ({ to: targetCount }, nodeNames) => nodeNames.slice(targetCount),
   docs: { does: 'New nodes start, or some nodes stop.', proof: 'The expected number of nodes respond.' },
   createExamples: ({ nodes }) => ({

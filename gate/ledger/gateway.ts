@@ -23,7 +23,7 @@ const MIN_HEDGE_DELAY_MS = 300;
 
 /** The initial estimate is high, because a process that has just started is slow. */
 const INITIAL_LATENCY_MS = 500;
-/** Each new sample moves the average latency by one part in this many of its difference from the average. */
+/** Each new sample moves the average latency towards the sample, by their difference divided by this number. */
 const LATENCY_SMOOTHING_DIVISOR = 5;
 
 /** How long a process may wait for the outcomes of a request before it responds with `pending`. */
@@ -38,7 +38,9 @@ export class Gateway {
   preferredProcess: LedgerProcess;
   readonly #history: History;
   readonly #pendingPayments = new Set<PendingPayment>();
-  /** The exponential moving average of the latency of steady payments. */
+  /**
+   * The exponential moving average of the latency of steady payments, which are those that are sent at a fixed rate.
+   */
   #averageLatencyMs = INITIAL_LATENCY_MS;
 
   /** @param processes All processes of the site. */
@@ -83,7 +85,7 @@ export class Gateway {
     return Promise.all(recordedResults);
   }
 
-  /** Sends the pending payments that have no request in flight again, as one batch. */
+  /** Retries the pending payments for which no request is in flight, in one batch. */
   retryPendingPayments(): void {
     const idlePayments = [...this.#pendingPayments].filter((payment) => payment.activeRequestCount === 0);
     if (idlePayments.length === 0) return;
@@ -104,6 +106,7 @@ export class Gateway {
     pendingResult: Promise<PaymentResultWithReceipt>,
   ): Promise<PaymentResultWithReceipt> {
     const request = { ...transfer, sentMs: Date.now(), purpose };
+    // In the history, `f` names the kind of call.
     const call = this.#history.invoke({ f: PAY_CALL.f, value: request, node: `ledger-${this.site}` });
 
     const result = await pendingResult;

@@ -148,7 +148,10 @@ export function toPayment(op: Op, completedCall: Call | null): Payment | null {
   };
 }
 
-/** Converts the outcome of a payment to the outcome of its call in the history, where `info` means "unknown". */
+/**
+ * Converts the outcome of a payment to the outcome of its call in the history, where `info` means "unknown". After
+ * `archived`, the site no longer knows whether the payment was settled.
+ */
 export function toCallOutcome(outcome: PaymentResult['outcome']): Call['outcome'] {
   if (outcome === 'settled') return 'ok';
   if (outcome === 'pending' || outcome === 'archived') return 'info';

@@ -19,7 +19,7 @@ import { WATCH_PREFIX, WatchClient } from './watch.ts';
 import { LoopGroup } from '../loops.ts';
 import type { ClientDependencies } from '../loops.ts';
 
-/** The minimum time between the starts of two rounds of the watch client. */
+/** The watch client works in rounds. This is the minimum time between the starts of two rounds. */
 const WATCH_INTERVAL_MS = 500;
 
 /** During the warm-up, each script is retried within these limits until it has completed once. */
@@ -53,13 +53,17 @@ export class StoreClients {
    * checker reports what was not tested.
    */
   async start(): Promise<void> {
+    // The pacer slows the clients down while the machine is overloaded. Its `pace` holds the scenario's settings for
+    // them.
     const { pacer } = this.#dependencies;
     const bulkSettings = pacer.pace.bulk;
 
     this.#facts.start();
     const getOperationIntervalMs = pacer.createIntervalGetter((pace) => pace.operationEveryMs);
+    // The argument 0 starts the loop without an initial delay.
     this.#loops.startLoop(getOperationIntervalMs, 0, async () => this.#generator.startNextCalls());
 
+    // A round of the watch client runs as a script. `WATCH_PREFIX` serves as that script's name.
     const watchScript: Script = (session) => this.#watcher.runRound(session);
     const scriptWarmUps = Object.entries(SCRIPTS).map(([name, script]) => this.#warmUp(name, script));
     const watchWarmUp = this.#warmUp(WATCH_PREFIX, watchScript);

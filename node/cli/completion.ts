@@ -39,6 +39,9 @@ function createScript(commands: readonly Command[], shell: string): string {
 
   // zsh runs the same script as bash, through its compatibility layer.
   const setUpLines = shell === 'zsh' ? ['autoload -U +X bashcompinit && bashcompinit'] : [];
+  // The script joins the words between `aethel` and the cursor in `before`, with a space after each word. The `case`
+  // statement chooses the words that may follow them. `compgen` then keeps those that begin with what the user has
+  // typed so far.
   return [
     ...setUpLines,
     '_aethel() {',

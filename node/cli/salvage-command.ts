@@ -123,6 +123,7 @@ async function mergeSources(context: CommandContext, salvage: Salvage): Promise<
     }
   }
 
+  // Stray records are those in the free and damaged pages of the stores.
   await salvage.addStrayRecords();
   return { stores, backupsByPath };
 }
@@ -151,7 +152,8 @@ function listSourceFiles(source: string): readonly string[] {
   const stats = statSync(source, { throwIfNoEntry: false });
   if (stats?.isFile() === true) return [source];
 
-  // The final `*` also matches the damaged store files that a node has renamed and set aside.
+  // The three alternatives in braces are these three kinds of directory. The final `*` also matches the damaged store
+  // files that a node has renamed and set aside.
   const isDirectory = stats?.isDirectory() === true;
   const names = isDirectory ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
   if (names.length === 0)
@@ -170,6 +172,7 @@ function listSourceFiles(source: string): readonly string[] {
 async function tryOpenBackup(file: StoreFile): Promise<OpenedBackup | null> {
   const firstBytes = file.read(0, BACKUP_HEADER_PREFIX.length).toString('latin1');
   const hasBackupHeader = firstBytes === BACKUP_HEADER_PREFIX;
+  // An intact store begins with a meta page of its database, LMDB.
   if (!hasBackupHeader && file.hasMetaPage) return null;
 
   try {
@@ -186,8 +189,8 @@ async function writeBackupFile(salvage: Salvage, path: string): Promise<void> {
   const temporaryPath = `${path}.${process.pid}.tmp`;
   process.once('exit', () => rmSync(temporaryPath, { force: true }));
 
-  // The writes are synchronous so that the handler above runs after Ctrl-C. While an asynchronous write is pending, the
-  // process ends without running its exit handlers (see end-process.ts).
+  // The writes are synchronous so that the handler above runs after Ctrl-C. If an asynchronous write were pending at
+  // that moment, the process would end without running its exit handlers (see end-process.ts).
   for await (const chunk of salvage.createBackup()) appendFileSync(temporaryPath, chunk, { mode: 0o600 });
   // This empty write flushes the file to disk.
   writeFileSync(temporaryPath, '', { flag: 'a', flush: true });
@@ -217,6 +220,7 @@ function createJsonReport(
 /** Returns the JSON that describes the damage of a backup, or null if the backup is intact. */
 function toDamageJson({ damage, note }: OpenedBackup): object | null {
   if (damage === null) return null;
+  // The signed note at the end of a backup states how many keys the backup should have.
   return { reason: damage.reason, is_complete: damage.isComplete, signed_keys: note?.size ?? null };
 }
 

@@ -32,7 +32,10 @@ interface OngoingProblem {
   readonly text: string;
 }
 
-/** A condition that comes and goes is logged at most once in this interval. The value is an estimate. */
+/**
+ * How often the checks run in order to log changes. A condition that comes and goes is thus logged at most once in this
+ * interval.
+ */
 const LOG_INTERVAL_MS = 5_000;
 
 /** Evaluates the health checks on demand, and also every 5 s in order to log changes. */
@@ -55,6 +58,7 @@ export class ConditionWatch {
   }
 
   start(): void {
+    // `guardObserver` logs any error of the function, so that a faulty check cannot crash the node.
     const logChanges = guardObserver('condition log', this.#logger, () => this.#logChanges());
     this.#cancelTimer = repeat(this.#clock, LOG_INTERVAL_MS, logChanges);
   }

@@ -175,11 +175,12 @@ export type LatticeEvent =
       /** A sample of the affected keys. */
       readonly keys: readonly string[];
     }
-  /** The result of checking this node's wall clock has changed. */
+  /** The result of checking this node's wall clock has changed. `isSane` is whether the clock is considered correct. */
   | { readonly type: 'clock'; readonly isSane: boolean; readonly offsetMs: number }
   /**
-   * The timestamps of existing records are `leadMs` ahead of a clock that is known to be correct. New timestamps follow
-   * the clock again, and this node rewrites its own affected records.
+   * The timestamps of existing records are `leadMs` ahead of the true time, for example because a clock was wrong. New
+   * timestamps normally exceed all earlier ones, but from now on they follow the clock again. This node also rewrites
+   * its own affected records.
    */
   | {
       readonly type: 'stamps';
@@ -197,7 +198,10 @@ export type LatticeEvent =
       readonly sinceMs: number;
       /** Whether the duplicated identity is this node's. */
       readonly isOurs: boolean;
-      /** Whether this process stops writing, because the identity is its own and the other process started first. */
+      /**
+       * Whether this process stops writing. It does if the duplicated identity is its own, and the other process
+       * started first.
+       */
       readonly stops: boolean;
     }
   /** This node has refused a record, a message or a peer. */

@@ -20,12 +20,18 @@ export interface StoreHeader {
 
 /** The JSON part of the header. It has the numeric fields of `StoreMeta` and of `ControlTotal`. */
 interface HeaderJson {
+  /** The last sequence number that this node has used for a record of its own. */
   readonly sequence: number;
+  /** `wallMs` and `counter` are the two parts of the greatest timestamp that this node has seen. */
   readonly wallMs: number;
   readonly counter: number;
+  /** `records` and `sum` are the count and the checksum of the control total. */
   readonly records: number;
   readonly sum: number;
-  /** Whether the header has metadata. This distinguishes missing metadata from metadata with a length of zero. */
+  /**
+   * Whether the header has metadata. This distinguishes missing metadata from metadata with a length of zero. The field
+   * is stored on disk, so it keeps an older name.
+   */
   readonly hasKnowledge: boolean;
 }
 

@@ -19,7 +19,11 @@ const SECTIONS = {
   Data: 'api/types.ts',
   'Adapter modules': 'workloads/adapter/adapter-types.ts',
 };
-/** Matches the docstring at the very end of a text, or the empty string if the text does not end with a docstring. */
+/**
+ * Matches the docstring at the very end of a text, or the empty string if the text does not end with a docstring. The
+ * middle part accepts any character at which the docstring does not end. The indentation that follows the docstring is
+ * included.
+ */
 const TRAILING_DOCSTRING_PATTERN = /(\/\*\*(?:(?!\*\/)[^])*\*\/\n *)?$/;
 
 export function formatLabApiPage(): string {

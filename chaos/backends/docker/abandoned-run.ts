@@ -7,8 +7,11 @@ import { connectEngine, executeIn, listRunResources } from './engine.ts';
 import type { Container } from './engine.ts';
 
 /**
- * This script runs in every container of the run. In a node's container, it resumes the processes that SIGSTOP has
- * frozen. In a sidecar (the helper container in a node's network namespace), it deletes the lab's nftables tables.
+ * This script runs in every container of the run, and has three steps:
+ *
+ * - It sends SIGCONT to all processes. In a node's container, that resumes the processes that SIGSTOP has frozen.
+ * - It deletes the lab's nftables tables. These exist in a sidecar, the helper container in a node's network namespace.
+ * - It ends with `true`, so that it succeeds even if one of the steps does not apply to the container.
  */
 const UNDO_FAULTS_SCRIPT = `kill -CONT -1
 for table in $(nft list tables 2>/dev/null | sed -n 's/^table inet \\(${TABLE_PREFIX}_.*\\)/\\1/p')

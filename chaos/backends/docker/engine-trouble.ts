@@ -163,7 +163,8 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
 }
 
 /**
- * Pings the address, and explains a failure. Returns null if an engine responds, or if a server that needs TLS does.
+ * Pings the address, and explains a failure. Returns null if an engine responds. Also returns null if some server
+ * responds and the user has configured TLS, because this check cannot tell more in that case.
  */
 async function findConnectionProblem(
   address: EngineAddress,
@@ -199,7 +200,7 @@ async function findConnectionProblem(
       return { reason: `no response within ${PING_TIMEOUT_MS / 1000} s` };
     default: {
       // The ping uses plain HTTP. If the user has configured TLS, testcontainers must do the check, because it has the
-      // certificates. The display text of an address begins with a quotation mark.
+      // certificates. `displayText` is the address in quotation marks, hence the `"` before `https:`.
       const isTlsConfigured = env['DOCKER_TLS_VERIFY'] === '1' || address.displayText.startsWith('"https:');
       if (isTlsConfigured) return null;
 

@@ -26,15 +26,16 @@ const MAX_QUOTED_KEYS_CHARS = 200;
 /** The schemas of the timing fields, which every step accepts. */
 export const STEP_TIMING_FIELDS = {
   after: Duration.optional().describe(
-    'how long to wait after the system has recovered from all earlier steps; default 2s',
+    'The step waits until the system has recovered from all earlier faults, and then for this long. Default: 2s.',
   ),
   at: Duration.optional().describe(
-    'when to start, measured from the last recovery, without waiting for earlier steps',
+    'The step starts this long after the system last recovered from its faults. Unlike with `after`, the step ' +
+      'does not wait for earlier faults to end, so faults can overlap.',
   ),
-  for: Duration.default(5_000).describe('how long the fault lasts; a crash has no duration'),
+  for: Duration.default(5_000).describe('How long the fault lasts. A crash has no duration.'),
   times: z.int().min(1).max(100).default(1),
   every: Duration.optional().describe(
-    'the time between the starts of two repetitions; default: each repetition waits for the recovery',
+    'The time between the starts of two repetitions. By default, each waits until the system has recovered.',
   ),
 };
 

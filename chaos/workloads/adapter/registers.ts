@@ -364,5 +364,5 @@ function createViolation(message: string, { invokedAt, node }: AdapterOperation)
 }
 
 function formatValue(value: string | null): string {
-  return value ?? '(no value)';
+  return value ?? '∅';
 }

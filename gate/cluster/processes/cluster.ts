@@ -5,6 +5,9 @@
  * To make network faults possible, all traffic between nodes passes through TCP proxies. Each pair of nodes has one
  * proxy for each direction and each lung. The lungs are a node's two transports, P2P (libp2p) and HTTP.
  *
+ * There are two special kinds of node. A *guest* is an additional member with its own program or settings, such as a
+ * malicious member. A *detached* node is an additional member that no fault affects.
+ *
  * This is the main file of the folder. Read ./node.ts next for a single process, ./links.ts for the proxies, and
  * ./redirect.ts for how the nodes' connections reach the proxies.
  */
@@ -82,6 +85,7 @@ export async function startProcessCluster(options: ProcessClusterOptions): Promi
 
 export class ProcessCluster implements LatticeCluster {
   readonly backend = 'processes';
+  /** The hardened set-up with TLS, tokens and an operator, which we recommend to banks. Null in the default set-up. */
   readonly bank: BankSetup | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
@@ -111,7 +115,8 @@ export class ProcessCluster implements LatticeCluster {
 
     this.directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + options.runId);
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    // The run file is written first, because `chaos clean` only removes directories that have such a file.
+    // The run file lists the processes of the run. It is written first, because `chaos clean` only removes directories
+    // that have such a file.
     this.#updateRunFile();
 
     this.#keyFile = path.join(this.directory, 'cluster.key');
@@ -345,6 +350,7 @@ export class ProcessCluster implements LatticeCluster {
     const peers = this.#allNodes.filter((node) => node.name !== name);
     const peerPorts = peers.map((peer) => this.#getPorts(peer.name));
 
+    // A detached node has the index -1, and so gets no zone.
     const nodeIndex = this.#nodes.findIndex((node) => node.name === name);
     const zone = this.#options.zones?.[nodeIndex];
     const zoneEnv = zone === undefined ? {} : { AETHEL_ZONE: zone };

@@ -42,8 +42,8 @@ import type { VirtualTime } from './time.ts';
 /** The round-trip time on the loopback interface. It is an estimate, and is constant so that runs are deterministic. */
 const ROUND_TRIP_MS = 1;
 /**
- * The delay of the response to a read. A node shows only data that is on its disk, and after this delay both the
- * current flush and the next flush have ended.
+ * The delay of the response to a read. A real node shows only data that is on its disk, so it first waits for a flush.
+ * This delay is long enough for the simulated flush that is in progress, and for the next one.
  */
 const DURABILITY_DELAY_MS = 3;
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -246,6 +246,7 @@ export class SimulatedClient implements NodeClient {
       throw new LatticeError('catching up', SERVICE_UNAVAILABLE_STATUS);
 
     const pendingOutcome = this.#sendRequest<WriteOutcome>((respond) => {
+      // The check needs to know whether any disk is restored from a backup during the write, which may destroy a copy.
       const restoreCountAtStart = this.#checks.restoreCount;
       const handleOutcome = (outcome: WriteOutcome): void => {
         if (outcome.ok && outcome.written.length > 0)
@@ -280,6 +281,7 @@ export class SimulatedClient implements NodeClient {
     const host = this.#host;
     await this.#time.wait(ROUND_TRIP_MS);
 
+    // The incarnation changes with each start of the node, which breaks the connection.
     const incarnation = host.incarnation;
     const isConnected = (): boolean => host.isUp && host.incarnation === incarnation;
 

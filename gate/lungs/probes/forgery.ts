@@ -19,7 +19,10 @@ import type { Member } from '../../member.ts';
  */
 const FORGERY_METHODS = ['path', 'count'];
 
-/** Of any three genuine records, two belong to the same method, and a forged record was sent between those two. */
+/**
+ * With this many genuine records, a forged record must have reached the node too. There are only two methods, so two of
+ * the three records belong to the same method. A forged record of that method was sent between those two.
+ */
 const MIN_GENUINE_RECORDS = 3;
 const GENUINE_RECORDS_POLL_TIMING = { everyMs: 100, budgetMs: 20_000 };
 
@@ -39,6 +42,7 @@ export async function startForgeryProbe(context: GateContext, member: Member): P
         signal: context.signal,
       });
       const hasGenuineRecords = result !== null;
+      // A probe passes if the value `found` is one of the values `wanted`.
       recordProbe({
         what: 'whether the node has the correctly signed records of the malicious member',
         wanted: ['true'],

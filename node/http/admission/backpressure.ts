@@ -25,8 +25,8 @@ const SHORTEST_ENTRY = '{"key":"k","value":0},';
 /** A write counts as small if its estimated memory is at most this size, which corresponds to a PUT of about 1 KiB. */
 const MAX_SMALL_WRITE_BYTES = 16_384;
 /**
- * An upload has made progress when this fraction of its body has arrived. A client that sends one such fraction per
- * second needs the full 30 s that a request may take.
+ * An upload counts as making progress each time another such fraction of its body has arrived. The value corresponds to
+ * the 30 s that a request may take: a client that sends this fraction every second finishes just in time.
  */
 const MIN_PROGRESS_FRACTION = 1 / 30;
 
@@ -64,6 +64,8 @@ export class Backpressure {
     // The lease stays undefined for a small body, which is read without a lease.
     let uploadLease: Lease | undefined;
     try {
+      // For a large body, `readJsonBytes` awaits the callback before it reads. To evict an upload is to take its lease
+      // away.
       const body = await readJsonBytes(request, this.#maxBodyBytes, async (bodyBytes, abortRead) => {
         uploadLease = await this.#admission.acquire('uploads', request, bodyBytes, BUSY_MESSAGE);
         const evict = (): void => abortRead(createUnavailableProblem(TOO_SLOW_MESSAGE));
@@ -126,6 +128,7 @@ function trackUploadProgress(
     if (bytesSinceTimerRestart < MIN_PROGRESS_FRACTION * bodyBytes) return;
 
     bytesSinceTimerRestart = 0;
+    // Calling `setEvictable` again is what restarts the timer.
     lease.setEvictable(evict);
   };
 }

@@ -61,10 +61,11 @@ export async function sendListingPage(
   assertCompatibleParameters(query);
   const selection = parseKeySelection(query);
 
-  // A node that has just started must catch up with the cluster first, because a listing implies that other keys are
-  // absent.
+  // A listing implies that the keys which it omits do not exist. A node that has just started may lack keys, so it must
+  // first catch up with the cluster. `absence` names this requirement.
   await api.waitUntilCaughtUp('absence');
 
+  // `sendPage` limits the memory that all pages in progress use together.
   await admission.sendPage(response.type('json'), async () => {
     const [page, state] = await Promise.all([
       readPageContent(context, response.req, query, selection),
@@ -96,6 +97,7 @@ export function isLenientHandlingPreferred(request: Request): boolean {
 }
 
 function assertCompatibleParameters(query: StateQuery): void {
+  // These two parameters belong to the plain request for the state's summary, which has the same path.
   if (query.wait !== undefined || query.note !== undefined) {
     throw createBadQueryProblem('wait and note cannot be combined with entries=1.');
   }

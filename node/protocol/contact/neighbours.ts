@@ -32,7 +32,10 @@ const FNV_PRIME = 0x0100_0193;
 /** A position on each ring. Each position is an integer from 0 to 2^32-1. */
 export type RingPositions = readonly number[];
 
-/** Something that has positions on the rings. This is a member, or a whole zone in bridges.ts. */
+/**
+ * Something that has positions on the rings. This is usually a member. bridges.ts also places whole zones (sites or
+ * racks) on the rings.
+ */
 export interface RingParticipant<Id extends string = NodeId> {
   readonly id: Id;
   readonly ringPositions: RingPositions;
@@ -90,6 +93,7 @@ function getNearest<Id extends string>(
   let nearestDistance = RING_SIZE;
   for (const { id, ringPositions } of candidates) {
     const position = ringPositions[ringIndex] ?? 0;
+    // Adding the ring's size turns a negative difference into the distance around the end of the ring.
     const distance = (direction * (position - startPosition) + RING_SIZE) % RING_SIZE;
 
     const isNearer = distance < nearestDistance || (distance === nearestDistance && id < nearestId);

@@ -1,7 +1,8 @@
 /**
  * Queues the direct requests for acknowledgements. An acknowledgement is a member's signed statement that records are
- * on its disk. If a write waits for one that does not arrive in response to gossip, this node sends the write's records
- * to the member directly. acks.ts decides when that is needed, and gossip.ts sends the requests.
+ * on its disk. Members normally acknowledge a write in response to gossip. If an acknowledgement is missing, this node
+ * sends the write's records to that member directly. acks.ts decides when that is needed, and gossip.ts sends the
+ * requests.
  *
  * Each member has its own queues, and at most one request in flight. A queue pauses after a failure, so a failing
  * member costs only an occasional request.
@@ -34,7 +35,9 @@ export type AckRequestFailure =
 
 interface QueuedRecord {
   readonly record: SignedRecord;
-  /** If this is the last record of its write, the write's request number. It is null for the earlier records. */
+  /**
+   * If this is the last record of its write, the number that identifies the write. It is null for the earlier records.
+   */
   readonly completesWrite: number | null;
   /** Whether the record was in a request that was partly refused, so that its write must now be sent alone. */
   mustBeSentAlone: boolean;
@@ -65,8 +68,8 @@ interface MemberQueues {
 }
 
 /**
- * Holds, for each member, the records whose acknowledgement must be requested directly. A write is identified by its
- * request number. The parameter `now` is in ms on the monotonic clock.
+ * Holds, for each member, the records whose acknowledgement must be requested directly. Each write is identified by a
+ * number. The parameter `now` is in ms on the monotonic clock.
  */
 export class AckRequestQueues {
   readonly #isWritePending: (writeNumber: number) => boolean;
@@ -147,7 +150,7 @@ export class AckRequestQueues {
   /**
    * Records that the member has acknowledged all records of the request in flight.
    *
-   * @returns The request numbers of the writes that the member now has completely.
+   * @returns The numbers of the writes that the member now has completely.
    */
   handleSuccess(member: NodeId): readonly number[] {
     const queues = this.#queuesByMember.get(member);
@@ -185,8 +188,8 @@ export class AckRequestQueues {
   }
 
   /**
-   * Sorts the writes of a refused request. The response contains only the number of refused records. The writes that
-   * can be identified as refused move to the refused queue, and the other writes will be sent one at a time.
+   * Divides up the writes of a refused request. The response contains only the number of refused records. The writes
+   * that can be identified as refused move to the refused queue, and the other writes will be sent one at a time.
    *
    * @param requestEntries The records of the request, which are at the front of the main queue again.
    */
@@ -196,26 +199,28 @@ export class AckRequestQueues {
     refusedCount: number,
     now: number,
   ): void {
+    // An empty refused queue starts with the shortest pause, so that the refused writes are not sent again at once.
     if (refusedQueue.entries.length === 0) {
       refusedQueue.nextPauseMs = this.#options.minRetryDelayMs;
       this.#pauseQueue(refusedQueue, now);
     }
 
     const hadOnlyOneWrite = countRecordsOfFirstWrite(mainQueue.entries) >= requestEntries.length;
-    // A member with a full store refuses every record that has a value. The writes then need no separate attempts.
+    // A member with a full store refuses every record that has a value, and accepts only deletes. If the count suggests
+    // that, each write with a value counts as refused, without being tried alone.
     const wereAllValuesRefused = refusedCount >= requestEntries.filter(hasValue).length;
 
     const entriesToSendAlone: QueuedRecord[] = [];
-    let unsortedCount = requestEntries.length;
-    while (unsortedCount > 0) {
+    let remainingCount = requestEntries.length;
+    while (remainingCount > 0) {
       const writeEntries = mainQueue.entries.splice(0, countRecordsOfFirstWrite(mainQueue.entries));
       // The request may have contained only the beginning of its last write.
-      const sentEntries = writeEntries.slice(0, unsortedCount);
+      const sentEntries = writeEntries.slice(0, remainingCount);
       const wasRefused = hadOnlyOneWrite || (wereAllValuesRefused && sentEntries.some(hasValue));
 
       if (wasRefused) refusedQueue.entries.push(...writeEntries);
       else entriesToSendAlone.push(...writeEntries);
-      unsortedCount -= writeEntries.length;
+      remainingCount -= writeEntries.length;
     }
 
     for (const entry of entriesToSendAlone) entry.mustBeSentAlone = true;
@@ -231,7 +236,7 @@ export class AckRequestQueues {
   /** Removes the records of the writes that have succeeded or timed out. */
   #removeFinishedWrites(queues: MemberQueues): void {
     for (const queue of [queues.mainQueue, queues.refusedQueue]) {
-      // The loop runs backwards, because only the last record of a write holds the write's request number.
+      // The loop runs backwards, because only the last record of a write holds the write's number.
       const pendingEntries: QueuedRecord[] = [];
       let isCurrentWritePending = false;
       for (const entry of queue.entries.toReversed()) {

@@ -1,6 +1,7 @@
 /**
  * Lets a node of a large cluster know which members are down, although it monitors only a few of them, its neighbours
- * (ADR 67). The roster (roster.ts) drives this module. It uses the suspicion and refutation mechanism of SWIM:
+ * (ADR 67). The roster (roster.ts), which keeps the list of members, calls this module. The module uses the suspicion
+ * and refutation mechanism of SWIM:
  *
  * 1. A node that cannot reach a neighbour publishes a suspicion, which names the neighbour's current incarnation (a
  *    number that only the neighbour can raise).
@@ -55,7 +56,10 @@ export interface SuspicionsDependencies {
   readonly wasSeenRecently: (id: NodeId) => boolean;
 }
 
-/** The content of one member's suspects record. */
+/**
+ * The content of one member's suspects record. Each member has one such record, which lists the members that it
+ * suspects.
+ */
 interface SuspectsRecord {
   /** The incarnation of the record's author, which is the record's sequence number. */
   readonly incarnation: number;
@@ -65,7 +69,10 @@ interface SuspectsRecord {
 /** This node's own observation that it could not reach a neighbour. */
 interface LocalSuspicion {
   readonly incarnation: number;
-  /** A refutation does not end the suspicion before this time on the monotonic clock. */
+  /**
+   * This node does not try the neighbour again before this time on the monotonic clock, even if the neighbour refutes
+   * the suspicion.
+   */
   readonly retryAtMs: number;
   /** Whether this node could reach no neighbour at all, in which case the fault may have been its own. */
   readonly wasIsolated: boolean;
@@ -130,9 +137,10 @@ export class Suspicions {
     if (author === null) return false;
 
     const [newestRecord] = replica.getLiveRecords(key);
+    // The record's sequence number serves as the incarnation. Zero means that the member has written no such record.
     const incarnation = newestRecord?.dot.sequence ?? 0;
-    // A new incarnation shows that the author is running, unless the record was merely loaded from disk. That case is
-    // excluded here, because the neighbours are chosen only after all records have been loaded.
+    // A new incarnation shows that the author is running, unless the record was merely loaded from disk. During the
+    // loading, `activeMembers` is still null, so the first condition excludes that case.
     if (view.activeMembers !== null && incarnation > this.#getIncarnation(author))
       members.markSeenIndirectly(author);
 
@@ -201,8 +209,8 @@ export class Suspicions {
 
     const absentMembers = otherMembers.filter((member) => !member.counts && !members.hasStopped(member.id));
     const absentIds = absentMembers.map(({ id }) => id).sort();
-    // One record may be too small for all absent members. Each node therefore begins with the ids that follow its own
-    // id, so that different nodes name different members.
+    // A suspects record also names the absent members, but may be too small for all of them. Each node therefore begins
+    // with the ids that follow its own id, so that different nodes name different members.
     const idsAfterSelf = absentIds.filter((id) => id > self);
     const idsBeforeSelf = absentIds.filter((id) => id < self);
     this.#absentMembers = [...idsAfterSelf, ...idsBeforeSelf];
@@ -233,6 +241,8 @@ export class Suspicions {
   /** Drops this node's suspicion of each member that was seen again, has refuted it, or was suspected without cause. */
   #dropOutdatedLocalSuspicions(): void {
     const { step, view, wasSeenRecently } = this.#dependencies;
+    // If a member that was suspected during this node's isolation is seen again, the isolation was probably the cause
+    // of all such suspicions.
     const hasIsolationEnded = [...this.#localSuspicions].some(
       ([id, suspicion]) => suspicion.wasIsolated && wasSeenRecently(id),
     );
@@ -286,8 +296,12 @@ export class Suspicions {
   }
 
   /**
-   * Decides which members are down. A member is down if this node suspects it, or if enough members suspect it, it has
-   * not refuted their suspicions in time, and this node has not seen it recently.
+   * Decides which members are down. A member is down if this node suspects it. It is also down if all of the following
+   * is true:
+   *
+   * - Enough members suspect it.
+   * - It has not refuted their suspicions in time.
+   * - This node has not seen it recently.
    */
   #updateDownMembers(): void {
     const { self, step, view, wasSeenRecently } = this.#dependencies;
@@ -322,7 +336,8 @@ export class Suspicions {
    * followed by new suspects.
    *
    * The new suspects include the absent members. No node monitors an absent member, so all nodes keep it suspected.
-   * Otherwise a node that joins the cluster would presume that the member is up, and would count it.
+   * Otherwise a node that joins the cluster would presume that the member is up, and would count it towards write
+   * quorums.
    */
   #computeSuspectsToPublish(): Suspects {
     const { self, wasSeenRecently } = this.#dependencies;

@@ -81,7 +81,10 @@ export function isCovered(record: SignedRecord, successor: SignedRecord): boolea
   return claimsToReplace(successor, record) && compareTimestamps(successor.stamp, record.stamp) > 0;
 }
 
-/** Returns whether the context of `successor` includes `record`, either by its dot or by a wildcard. */
+/**
+ * Returns whether the context of `successor` includes `record`, either by its dot or by a wildcard. A wildcard stands
+ * for the records of all authors up to a certain time.
+ */
 export function claimsToReplace(successor: SignedRecord, record: SignedRecord): boolean {
   // A wildcard can extend to the successor's own timestamp, but a record never replaces itself.
   if (isCoveredByWildcard(record, successor)) return successor.id !== record.id;
@@ -93,13 +96,16 @@ export function claimsToReplace(successor: SignedRecord, record: SignedRecord): 
 export function replacesRecordAndContext(successor: SignedRecord, record: SignedRecord): boolean {
   if (!isCovered(record, successor)) return false;
   if (isCoveredByWildcard(record, successor)) return true;
+  // Each range of a context holds one author's sequence numbers above `after`, up to and including `sequence`.
   return record.context.every((range) => isRangeInContext(successor.context, range, range.after ?? 0));
 }
 
 /**
- * Returns whether the record is a tombstone (the record of a delete) that hides a live value without replacing it. That
- * is the case if the tombstone outranks the value in a conflict, or if it claims to replace the value but lacks a
- * greater timestamp. Without the tombstone, the value would remain.
+ * Returns whether the record is a tombstone (the record of a delete) that hides a live value without replacing it. Such
+ * a value would become visible again if the tombstone were removed. There are two cases:
+ *
+ * - The tombstone outranks the value in a conflict.
+ * - The tombstone claims to replace the value, but lacks a greater timestamp.
  */
 export function hidesValue(record: SignedRecord, liveRecords: readonly SignedRecord[]): boolean {
   if (record.value !== null) return false;
@@ -120,10 +126,11 @@ export function isBlindReplacement(successor: SignedRecord, record: SignedRecord
 }
 
 function isDotInContext({ dot }: SignedRecord, successor: SignedRecord): boolean {
+  // The range that begins after `sequence - 1` contains only this dot.
   return isRangeInContext(successor.context, dot, dot.sequence - 1);
 }
 
-/** A wildcard in a context claims to replace the records of all authors up to a certain time. */
+/** Returns whether the context of `successor` has a wildcard that extends to the time of `record`. */
 function isCoveredByWildcard(record: SignedRecord, successor: SignedRecord): boolean {
   return getWildcardEndMs(successor.context) >= record.stamp.wallMs;
 }

@@ -24,30 +24,31 @@ export const MAX_TIMESTAMP_LEAD_MS = 60_000;
 
 /**
  * The most collected tombstones that a node keeps. The value is an estimate of the number of deletes between two
- * backups. That many tombstones take about 19 MB of memory and 20 MB of disk.
+ * backups, so that a restored backup does not bring deleted values back. That many tombstones take about 19 MB of
+ * memory and 20 MB of disk.
  */
 export const MAX_COLLECTED_TOMBSTONES = 65_536;
 /**
- * Fewer collected tombstones are kept if their average size in memory exceeds this, because no quota covers them. This
- * limits them to 48 MiB in total. An honest tombstone with the longest possible key takes 750 bytes, but a malicious
- * member's tombstone may take 11,000.
+ * No quota covers the collected tombstones, so their size needs its own limit. If their average size in memory exceeds
+ * this value, fewer of them are kept. They thus take at most 48 MiB in total. An honest tombstone with the longest
+ * possible key takes 750 bytes, but a malicious member's tombstone may take 11,000.
  */
 export const MAX_MEAN_TOMBSTONE_BYTES = 768;
 /**
- * The most collected tombstones that are kept for one key. The value is an estimate. A write replaces the key's
- * collected tombstones, so each honest member leaves about one. The duration of that write grows with the square of
- * this number, and was 2.4 seconds for 4,000 tombstones.
+ * The most collected tombstones that are kept for one key. The value is an estimate. Each honest member leaves only
+ * about one, because a write replaces the key's collected tombstones. The duration of such a write grows with the
+ * square of their number, and was 2.4 seconds for 4,000 tombstones.
  */
 export const MAX_COLLECTED_PER_KEY = 256;
 /**
- * The most ranges in the version vector whose records have all been replaced. That many ranges take 128 KiB of memory
- * and 24 KB in the store.
+ * The most dead ranges that a node remembers. A dead range is a range in the version vector whose records have all been
+ * replaced. That many ranges take 128 KiB of memory and 24 KB in the store.
  */
 export const MAX_DEAD_RANGES = 8_192;
 /**
  * When `MAX_COLLECTED_TOMBSTONES` or `MAX_DEAD_RANGES` is exceeded, this fraction of the limit is forgotten in one
- * batch. Batches are cheaper, because every flush to disk that forgets anything must write the full metadata. A higher
- * value makes such flushes rarer, but forgets entries earlier.
+ * batch. A flush to disk normally writes only the changes of the node's metadata. After anything has been forgotten, it
+ * must write the full metadata. A higher value makes such flushes rarer, but forgets entries earlier.
  */
 export const FORGET_FRACTION = 1 / 8;
 /**
@@ -60,13 +61,14 @@ export const TOMBSTONES_FORGOTTEN_PER_CALL = 4;
 
 /**
  * The most ranges of this node's own sequence numbers in the context of a write. There is one range for each run of the
- * node in which it wrote the key, and each range takes 48 bytes in every later record of the key.
+ * node's process in which it wrote the key. Each range takes 48 bytes in every later record of the key.
  *
- * Beyond the limit, the oldest ranges are joined. If this node made a write between those runs and has since lost it,
- * that write is then replaced although the node does not know it.
+ * Beyond the limit, the oldest ranges are joined. The joined range also includes the sequence numbers between them.
+ * That is a risk if this node once wrote the key with such a number and has lost that write: the new write then
+ * replaces a write that the node has not seen.
  *
- * The lower limit, `confirmed`, applies once the node has received all records of every member, so that only a backup
- * could still hold such a write. Both values are estimates.
+ * The limit `confirmed` applies once the node has received all records of every member. A lost write could then exist
+ * only in a backup, so the limit can be lower. Both values are estimates.
  */
 export const MAX_OWN_RANGES = { confirmed: 3, unconfirmed: 32 } as const;
 
@@ -111,7 +113,10 @@ export const DEADLINE_BYTES = 240;
 
 // ── incidents.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The most incidents that one step of the core reports. One message may cause thousands, and each becomes an event. */
+/**
+ * The most incidents that one step of the protocol core reports. An incident is a problem that a merge has found, such
+ * as a key with too many concurrent records. One message may cause thousands, and each becomes an event.
+ */
 export const MAX_INCIDENTS_PER_STEP = 100;
 /**
  * The number of equivocations (sequence numbers that an author has signed twice) that are remembered, so that each is
@@ -141,7 +146,10 @@ export const MAX_SMALL_METADATA_MEMBERS = 16;
  * vector has many gaps. Without gaps, the metadata of 16 members takes about 1,400 bytes.
  */
 export const MAX_SMALL_METADATA_BYTES = 2_048;
-/** With fewer authors than this, the whole version vector is stored. Clusters of honest nodes have fewer authors. */
+/**
+ * From this number of authors on, only a part of the version vector is stored. Clusters of honest nodes have fewer
+ * authors, and store the whole vector.
+ */
 export const MIN_AUTHORS_FOR_PRUNING = 256;
 
 // ── live-records.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -152,8 +160,7 @@ export const MIN_AUTHORS_FOR_PRUNING = 256;
  */
 export const RECORDS_PER_LOAD_BATCH = 128;
 
-// ── key-view.ts, timestamp-correction.ts
-// ──────────────────────────────────────────────────────────────────────────────────────────
+// ── key-view.ts, timestamp-correction.ts ─────────────────────────────────────────────────────────────────────────────
 
 /**
  * The most characters of replaced values that the response to one write reports, for all of its keys together. The

@@ -1,10 +1,12 @@
 /**
- * Detects whether a peer that lacks many of this node's records is receiving them from another node. While it is, the
- * reconciler does not send those records to the peer.
+ * Detects whether a peer that lacks many of this node's records is receiving them from another node. While it is, this
+ * node does not send those records to the peer.
  *
- * Only the records that the peer lacked at the start count, because gossip may deliver newer records even though the
- * backlog does not shrink. The monitor is used only for peers that can send requests, because such peers replace a slow
- * source themselves (see donor-selector.ts).
+ * The monitor follows the backlog, which is the records that the peer lacked when the monitoring began. Newer records
+ * do not count, because gossip may deliver them even while the backlog does not shrink.
+ *
+ * The monitor is used only for peers that can send requests. Such a peer replaces a slow source by itself (see
+ * donor-selector.ts).
  */
 import type { VersionVector } from '../state/version-vector.ts';
 import type { ExchangedDots } from './delta.ts';
@@ -21,7 +23,11 @@ export class CatchUpMonitor {
    */
   #creditedChecks = 0;
 
-  /** @param backlog The writes that this node has and the peer lacks. */
+  /**
+   * Starts to monitor a peer.
+   *
+   * @param backlog The writes that this node has and the peer lacks, as a set of dots. A dot identifies one write.
+   */
   constructor(backlog: VersionVector) {
     const { backlogFraction, minRecords, maxRecords } = CATCH_UP_THRESHOLDS;
     this.#backlog = backlog;
@@ -29,8 +35,9 @@ export class CatchUpMonitor {
   }
 
   /**
-   * Performs one check. If the check passes, the caller waits for `peerFetchWaitMs` before it checks again.
+   * Performs one check. If the check passes, the caller waits for a while before it checks again.
    *
+   * @param exchangedDots What this node knows about the writes that the peer has.
    * @returns Whether the peer has recently received enough records.
    */
   checkProgress(exchangedDots: ExchangedDots): boolean {
@@ -43,6 +50,7 @@ export class CatchUpMonitor {
       CATCH_UP_THRESHOLDS.maxChecksPerBurst,
       this.#creditedChecks + earnedChecks,
     );
+    // This check uses up one credit, and the rest carries over to the next check.
     this.#creditedChecks = Math.max(0, availableChecks - 1);
     return availableChecks >= 1;
   }

@@ -21,6 +21,7 @@ import {
 } from './options.ts';
 
 export interface ExpiriesDependencies {
+  /** The current step of the protocol. `step.wallMs` is the wall-clock time, and `step.now` is the monotonic time. */
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
@@ -98,18 +99,21 @@ export class Expiries {
     // mutation point: time-of-expiry
     const nowMs = Math.min(step.wallMs, clusterTimeMs);
 
-    // This node also waits for its turn after it becomes active. After a start, many values may be overdue, and all
-    // members would otherwise expire all of them at once.
+    // A value of another author is expired only when it is overdue by this node's delay. The node also waits for that
+    // delay after it becomes active. After a start, many values may be overdue, and all members would otherwise expire
+    // all of them at once. With the cutoff -Infinity, no value is due.
     const turnDelayMs = this.#computeTurn() * EXPIRY_TURN_MS;
     const hasJustBecomeActive = step.now - this.#activeSince < turnDelayMs;
     const cutoffForOtherAuthorsMs = hasJustBecomeActive ? -Infinity : nowMs - turnDelayMs;
 
+    // `deadlines` holds the expiry times, separately for this node's own values and for those of other authors.
     const { deadlines } = replica;
     const tombstones: SignedRecord[] = [];
     for (let attempt = 0; attempt < MAX_EXPIRIES_PER_TICK; attempt++) {
       const deadline =
         deadlines.own.popEarliestDue(nowMs) ?? deadlines.others.popRandomDue(cutoffForOtherAuthorsMs, rng);
       if (deadline === null) break;
+      // `always` asserts an invariant. `sometimes` marks a rare case for the coverage report, and has no other effect.
       always(
         deadline.expiresAtMs <= step.wallMs && deadline.expiresAtMs <= clusterTimeMs,
         'no value expires before its time',

@@ -49,7 +49,7 @@ type AddressOrigin = 'configured' | 'found' | 'told';
 
 type FailedOutcome = Exclude<RequestOutcome, { kind: 'authenticated' | 'aborted' }>;
 
-/** The latest attempt to reach a member at the address that the member advertised in a request. */
+/** A member's request advertises the member's own address. This is the latest attempt to reach the member there. */
 interface RequesterAttempt {
   readonly url: string;
   /** The monotonic time of the attempt. */
@@ -59,7 +59,7 @@ interface RequesterAttempt {
 /** The tag that is printed in front of the log messages of the HTTP transport. */
 export const HTTP_LOG_TAG = 'HTTP_SYNC';
 
-/** If `probePeerSoon` finds that a probe is already running, another probe follows after this delay. */
+/** If a new probe is needed while another probe is still running, the new probe follows after this delay. */
 const FOLLOW_UP_PROBE_DELAY_MS = 250;
 
 /**
@@ -262,13 +262,15 @@ export class EndpointRegistry {
     const isOtherMember = this.recordResponse(endpoint, outcome);
     if (!isOtherMember) return;
 
+    // A beacon is the summary of its state that a member includes in the response.
     const beacon = readBeacon(outcome, endpoint);
     this.#dependencies.emit({ type: 'peer-seen', peer: outcome.member, rttMs: outcome.rttMs, beacon });
   }
 
   /**
-   * Probes all endpoints of a peer, so that the peer gets the latest headers about duplicate identities without waiting
-   * for the next poll.
+   * Probes all endpoints of a peer, so that the peer learns of a duplicate identity without waiting for the next poll.
+   * A duplicate identity means that two running processes use the same node key. Each request reports such cases in its
+   * headers.
    *
    * @param peer A member, or this node's own id to reach the other processes that use this node's identity.
    */
@@ -366,7 +368,8 @@ export class EndpointRegistry {
   #scheduleOwnUrlRetry(ownUrl: string): void {
     const cancelRetry = this.#dependencies.clock.setTimer(this.#options.addressForgetMs, () => {
       this.#ownUrlRetryCancellers.delete(cancelRetry);
-      // Backdating the entry lets `add` accept the URL, while `peerUrlCount` still excludes it.
+      // With the time -Infinity, the entry counts as old, so `add` accepts the URL. The entry is not deleted, because
+      // `peerUrlCount` must still exclude the URL.
       this.#ownUrls.set(ownUrl, -Infinity);
       this.add(ownUrl, 'configured');
     });
@@ -383,7 +386,10 @@ export class EndpointRegistry {
     this.#unreachableLog.recordSuccess(endpoint.url);
   }
 
-  /** Assigns an endpoint to the member that responded there, and activates it unless the active endpoint works. */
+  /**
+   * Assigns an endpoint to the member that responded there. The endpoint becomes the member's active endpoint, unless
+   * the member already has one that works.
+   */
   #assignEndpoint(endpoint: Endpoint, member: NodeId): void {
     if (endpoint.peer !== member) {
       this.#deactivateEndpoint(endpoint, 'another member responds at its address');

@@ -23,7 +23,10 @@ import { sendProtocolRequest, serveProtocol, type RequestProtocol } from '../str
 import type { Connection, Libp2pStack } from '../libp2p/types.ts';
 
 const MAX_ADDRESS_BYTES = 512;
-/** The limit is enough for 64 members with four addresses of a usual length. Longer lists are truncated. */
+/**
+ * A response lists at most 64 members with four addresses each. This size is enough for that, if the addresses have a
+ * usual length.
+ */
 const MAX_MEMBER_LIST_BYTES = 65_536;
 const PORT_BYTES = 2;
 const MEMBERS_PROTOCOL = {
@@ -75,7 +78,8 @@ export class PeerExchange {
    */
   fetchMembers(peer: NodeId): Promise<readonly MemberAddresses[] | null> {
     return this.#sendRequest(peer, MEMBERS_PROTOCOL, (body, remoteAddress) => {
-      // Loopback addresses are used if the peer is connected over loopback, and other addresses if it is not.
+      // A loopback address is useful only if the peer runs on this machine, which a connection over loopback shows. In
+      // that case only the loopback addresses are kept, and otherwise only the other addresses.
       const isReachable = (address: string): boolean => isLoopback(address) === isLoopback(remoteAddress);
       return decodeMembers(body).map((member) => ({
         peer: member.peer,
@@ -177,7 +181,7 @@ function encodeHttpPort(requesterAddress: string, listenAddress: HttpListenAddre
 /**
  * Builds the base URL of a peer's HTTP server from a response of the HTTP port protocol.
  *
- * @param remoteAddress the multiaddr from which the peer is connected
+ * @param remoteAddress the libp2p address from which the peer is connected, such as `/ip4/192.0.2.1/tcp/4001`
  * @returns null if the port is 0, or if `remoteAddress` contains no IP address
  */
 export function decodeHttpUrl(remoteAddress: string, body: Uint8Array): string | null {

@@ -2,12 +2,13 @@
  * Computes the fingerprints (32-bit hashes) under which record-index.ts files records in its hash tables. The input is
  * either a SHA-256 digest or a dot, which is a record's author and sequence number.
  *
- * The hash function depends on a secret of this node, so nobody else can predict a fingerprint. Without the secret, an
- * attacker could search for many keys or values that fall into the same slot of a table, and every lookup in that slot
- * would have to step through all of them.
+ * The hash function depends on a secret of this node, so nobody else can predict a fingerprint. If the function had no
+ * secret, an attacker could search for many keys or values that fall into the same slot of a hash table. Every lookup
+ * in that slot would then have to step through all of them.
  *
  * The function is simple tabulation hashing. Each digit position of the input has its own table of 16 secret words, and
- * the fingerprint is the XOR of the words that the input's hex digits select. This is random enough for linear probing.
+ * the fingerprint is the XOR of the words that the input's hex digits select. This is random enough for hash tables
+ * with linear probing.
  *
  * @see Pătrașcu, Thorup: The Power of Simple Tabulation Hashing, 2012
  */
@@ -28,8 +29,9 @@ const WORDS_PER_TABLE = 16;
 const TOTAL_TABLE_WORDS = WORDS_PER_TABLE * (DIGEST_DIGITS + SEQUENCE_DIGITS);
 
 /**
- * The limit is twice the maximum number of members in a cluster. A limit is needed because records that the node
- * refuses are looked up too, and a malicious member can invent any number of authors for them.
+ * The most authors whose fingerprints are cached. It is twice the maximum number of members in a cluster. A limit is
+ * needed because a malicious member can invent any number of authors. The node refuses their records, but still
+ * computes their fingerprints.
  */
 const MAX_CACHED_AUTHORS = 8_192;
 

@@ -76,7 +76,8 @@ export class RecordIndex {
     this.byDot.remove(dotFingerprint, cell);
 
     // If the fingerprint is still there, either another record has the same dot, or another dot has the same
-    // fingerprint. The two cases cannot be distinguished here, so the dot remains marked as live in both.
+    // fingerprint. The two cases cannot be distinguished here, so the dot remains marked as live in both. (`first`
+    // returns `NO_CURSOR` if the map has no entry with the fingerprint.)
     const mayStillBeLive = this.byDot.first(dotFingerprint) !== NO_CURSOR;
     if (!mayStillBeLive) this.liveDots.remove(dot);
   }

@@ -52,9 +52,11 @@ const NO_PAIR = 0;
 
 /** The length of the previous hash and the signature together. They are adjacent in a seal and in a header item. */
 const HASH_AND_SIGNATURE_BYTES = SEAL_HEADER_BYTES - SEAL_PREVIOUS_HASH_OFFSET;
+/** The index of the 32-bit word in a header item that holds the number of records, which are the tree's leaves. */
 const HEADER_LEAF_COUNT_WORD = HASH_AND_SIGNATURE_BYTES / WORD_BYTES;
 const HEADER_ITEM_BYTES = HASH_AND_SIGNATURE_BYTES + WORD_BYTES;
 
+/** The index of the state word among the 32-bit words of a pair. */
 const PAIR_STATE_WORD = (2 * HASH_BYTES) / WORD_BYTES;
 const PAIR_ITEM_BYTES = 2 * HASH_BYTES + WORD_BYTES;
 /** In a state word, this bit is set if the left side is in use. The next bit is set if the right side is in use. */
@@ -97,6 +99,7 @@ export class SealStore {
    * @param bytes Contains the seal of a verified record, from `sealOffset` to the end.
    */
   add(bytes: Buffer, sealOffset: number): SealLink {
+    // A seal consists of the leaf count, the record's index, the previous hash, the signature, and the path.
     const leafCount = bytes.readUInt16BE(sealOffset);
     let indexInLevel = bytes.readUInt16BE(sealOffset + SEAL_INDEX_OFFSET);
     this.#selectCommit(leafCount, bytes, sealOffset + SEAL_PREVIOUS_HASH_OFFSET);
@@ -108,6 +111,7 @@ export class SealStore {
 
     // Walk from the leaf to the root, and store each hash of the path in a pair.
     for (let levelWidth = leafCount; levelWidth > 1; levelWidth = getParentLevelWidth(levelWidth)) {
+      // The last node of a level with an odd width has no sibling, so the path has no hash for that level.
       if (hasSibling(indexInLevel, levelWidth)) {
         const side = indexInLevel & 1;
         const treePosition = levelStartPosition + getParentIndex(indexInLevel);
@@ -144,6 +148,7 @@ export class SealStore {
     while (!isHeaderLink(link)) {
       const pair = getLinkedItem(link);
       const oldState = this.#pairs.readWord(pair, PAIR_STATE_WORD);
+      // `>>> 0` makes the result unsigned again, because bit operators return signed numbers.
       const newState = (oldState & ~getInUseFlag(getLinkedSide(link))) >>> 0;
       this.#pairs.writeWord(pair, PAIR_STATE_WORD, newState);
 
@@ -251,7 +256,7 @@ export class SealStore {
 
   #freePair(pair: number): void {
     // If the pair belongs to the current commit, later seals must not share it. A tree has fewer pairs than leaves, so
-    // the search can begin at the leaf count.
+    // the backward search can begin at the leaf count instead of at the end of the array.
     const treePosition = this.#currentPairsByTreePosition.lastIndexOf(pair, this.#currentLeafCount);
     if (treePosition >= 0) this.#currentPairsByTreePosition[treePosition] = NO_PAIR;
 
